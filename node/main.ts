@@ -8,6 +8,7 @@
  *   4 HTTP port taken    130 stopped by a second signal
  */
 import { handleSignals } from './signals.ts';
+import './late-compilers.ts';
 import './quick-ticks.ts';
 import { enableCompileCache } from 'node:module';
 import { afterAwakeMs } from './awake-timer.ts';

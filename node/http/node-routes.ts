@@ -15,10 +15,8 @@ import type {
   LeaveResponse,
   NodesResponse,
   ReadyResponse,
-  StatusResponse,
   SwitchResponse,
 } from './schemas.ts';
-import { statusView } from './views.ts';
 
 /** Stands for the reasons where only clients with a token may know them. */
 const HIDDEN = 'send a token that may read to see the reasons';
@@ -42,13 +40,7 @@ export function nodeRoutes(router: Router, context: RouteContext, hot: KeyRoutes
     })
     .all(onlyMethods('GET, HEAD'));
 
-  router
-    .route('/api/lattice/p2p/status')
-    .get((request, response: Response<StatusResponse>) => {
-      parseQuery(request, NoQuery);
-      response.json(statusView(api.status()));
-    })
-    .all(onlyMethods('GET, HEAD'));
+  router.route('/api/lattice/p2p/status').get(mounted(hot.status)).all(onlyMethods('GET, HEAD'));
 
   router
     .route('/api/lattice/p2p/identity')

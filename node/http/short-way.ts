@@ -25,6 +25,7 @@ export interface ShortWayModules {
 
 const STATE = '/api/lattice/state';
 const KEYS = `${STATE}/`;
+const STATUS = '/api/lattice/p2p/status';
 
 export function shortWay({ routes, guard, logger, isExtensions }: ShortWayModules): ShortWay {
   return (request, response) => {
@@ -52,7 +53,8 @@ function handlerOf(routes: KeyRoutes, method: string, path: string, key: string)
   const isKey = key !== '';
   switch (method) {
     case 'GET':
-      return isKey ? routes.get : path === '/health' ? routes.health : null;
+      if (isKey) return routes.get;
+      return path === '/health' ? routes.health : path === STATUS ? routes.status : null;
     case 'PUT':
       return isKey ? routes.put : null;
     case 'DELETE':

@@ -61,6 +61,7 @@ function make(options: Partial<VerifyingThreadsOptions> = {}, program?: URL) {
   const verifier = new VerifyingThreads(program === undefined ? { logger } : { logger, program }, {
     ...VERIFYING_DEFAULTS,
     threads: 1,
+    wakePerSecond: 0,
     ...options,
   });
   const verify = (records: readonly SignedRecord[]): Promise<Verdicts> =>
@@ -183,6 +184,16 @@ it('verifies in place what a dying thread had, warns once, and continues', async
   }
   expect((await made.verify(records)).indexOf(null)).toBe(11);
   expect(made.warnings).toEqual(['a verifier thread died; other threads verify its records']);
+});
+
+it('starts no thread for the few hundred signatures of a short cut, but for a long page', async () => {
+  const { wakePerSecond } = VERIFYING_DEFAULTS;
+  const { verifier, verify } = make({ wakePerSecond });
+  const records = recordsOf(wakePerSecond);
+  await verify(records.slice(0, 300));
+  expect(verifier.hasWoken).toBe(false);
+  await verify(records);
+  expect(verifier.hasWoken).toBe(true);
 });
 
 it('verifies in place when no thread can start', async () => {

@@ -4,7 +4,8 @@
  *
  * Few signatures are verified in place, which is faster. While the threads are busy the limit is higher, so that fresh
  * records do not wait for a snapshot. Without a thread everything is verified in place, in slices, so that heartbeats
- * are not delayed. The verdicts are the same everywhere: one function, one library.
+ * are not delayed. The threads start only when there is more work than their start costs. The verdicts are the same
+ * everywhere: one function, one library.
  */
 import { BatchThread } from '../batch-thread.ts';
 import type { Logger, Verifier } from '../ports.ts';
@@ -30,12 +31,18 @@ export interface VerifyingThreadsOptions {
   readonly busyAwayMin: number;
   /** Signatures verified in place before the event loop continues. Default 32: 2–4 ms (measured). */
   readonly slice: number;
+  /**
+   * So many signatures in large batches within a second start the threads. Default 1024: 60 ms of work, which is less
+   * than the start of a thread costs. The heal of a short cut brings a few hundred.
+   */
+  readonly wakePerSecond: number;
 }
 
 export const VERIFYING_DEFAULTS: Omit<VerifyingThreadsOptions, 'threads'> = {
   awayMin: 16,
   busyAwayMin: 64,
   slice: 32,
+  wakePerSecond: 1_024,
 };
 
 /** In the sources, and in the bundle. */
@@ -66,6 +73,9 @@ export class VerifyingThreads implements Verifier {
   readonly #waiting: Batch[] = [];
   readonly #genuine = new GenuineCommits();
   #isSliceDue = false;
+  /** signatures in large batches since this moment, monotonic ms */
+  #recent = { since: -Infinity, signatures: 0 };
+  #hasWoken = false;
 
   constructor({ logger, program = PROGRAM }: VerifyingThreadsModules, options: VerifyingThreadsOptions) {
     this.#options = options;
@@ -74,6 +84,11 @@ export class VerifyingThreads implements Verifier {
       { length: options.threads },
       () => new BatchThread({ logger, program }, { workerData: null, lament, mustFinish: false, heapMb: 32 }),
     );
+  }
+
+  /** Whether the threads were told to start. */
+  get hasWoken(): boolean {
+    return this.#hasWoken;
   }
 
   verify(records: readonly SignedRecord[], told: (verdicts: readonly Verdict[]) => void): void {
@@ -94,9 +109,21 @@ export class VerifyingThreads implements Verifier {
   #judge(signed: readonly Signed[], told: (verdicts: readonly boolean[]) => void): void {
     const { awayMin, busyAwayMin } = this.#options;
     if (signed.length < (this.#isBusy ? busyAwayMin : awayMin)) return told(signed.map(verifySigned));
-    for (const thread of this.#threads) thread.wake();
+    if (!this.#hasWoken && this.#isWorthThreads(signed.length)) this.#wake();
     this.#waiting.push({ signed, verdicts: [], told });
     this.#handOver();
+  }
+
+  #isWorthThreads(signatures: number): boolean {
+    const now = performance.now();
+    if (now - this.#recent.since > 1_000) this.#recent = { since: now, signatures: 0 };
+    this.#recent.signatures += signatures;
+    return this.#recent.signatures >= this.#options.wakePerSecond;
+  }
+
+  #wake(): void {
+    this.#hasWoken = true;
+    for (const thread of this.#threads) thread.wake();
   }
 
   get #isBusy(): boolean {

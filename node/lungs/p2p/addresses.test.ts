@@ -231,6 +231,16 @@ describe('the address book of a strained node', () => {
     expect(addresses.takeDue(67_680, 8, nobody, strain).length).toBe(1);
   });
 
+  it('lets the other side dial first after a heal, also when calm, but not for long', () => {
+    const addresses = pairedBook();
+    addresses.add(A, 'fixed', 0, OTHER);
+    addresses.add(B, 'fixed', 0, PEER);
+    for (const peer of [OTHER, PEER]) addresses.yieldTo(peer, 1_000);
+    addresses.hurry(null, 1_000);
+    expect(addresses.takeDue(1_599, 8, nobody).map(({ text }) => text)).toEqual([A]);
+    expect(addresses.takeDue(1_600, 8, nobody).map(({ text }) => text)).toEqual([B]);
+  });
+
   it('keeps its longer pauses when another peer connects', () => {
     const addresses = book();
     addresses.add(A, 'fixed', 0);

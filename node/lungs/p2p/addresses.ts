@@ -54,6 +54,8 @@ interface Entry {
   freshAt: number;
   /** when the reason to dial it arose: it was added, or its member was lost */
   wantedAt: number;
+  /** the member there is expected to dial until then */
+  yieldsUntil: number;
   /** random position among addresses that are due at once, so that nodes do not all dial the same one */
   readonly lot: number;
   dialing: boolean;
@@ -69,6 +71,8 @@ const TIMEOUTS_TRUSTED = 600;
 /** One dial with each timeout except the longest. */
 const TOLD_DIALS_MAX = 3;
 const OWN_KEPT_MAX = 1024;
+/** A handshake takes up to this long while a busy machine heals. A member that cannot dial is linked so much later. */
+const YIELD_MS = 600;
 const PLACE = /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
 
 /** @returns the place and the id of a multiaddr that can be dialled; null for any other text */
@@ -134,6 +138,7 @@ export class AddressBook {
       enoughMs: null,
       freshAt: now,
       wantedAt: now,
+      yieldsUntil: -Infinity,
       lot: this.#rng(),
       dialing: false,
       failures: 0,
@@ -261,6 +266,15 @@ export class AddressBook {
     }
   }
 
+  /**
+   * This member is reachable again, and it has noticed the same of this node. If both dialled now, they would pay for
+   * two handshakes and keep one. So the one that goes second waits.
+   */
+  yieldTo(peer: NodeId, now: number): void {
+    for (const [place, entry] of this.#entries)
+      if (entry.peer === peer && this.#goesSecond(place)) entry.yieldsUntil = now + YIELD_MS;
+  }
+
   forget(now: number, connected: (peer: NodeId) => boolean): void {
     for (const [place, entry] of this.#entries) {
       if (entry.peer !== null && connected(entry.peer)) entry.freshAt = now;
@@ -288,7 +302,8 @@ export class AddressBook {
   }
 
   /** When both nodes of a pair are strained, one of them gets a head start. */
-  #dueAt({ text, dueAt, wantedAt }: Entry, strain: Strain): number {
+  #dueAt({ text, dueAt: plannedAt, wantedAt, yieldsUntil }: Entry, strain: Strain): number {
+    const dueAt = Math.max(plannedAt, yieldsUntil);
     const startMs = headStartMs(strain);
     if (startMs === 0 || wantedAt + startMs <= dueAt) return dueAt;
     return this.#goesSecond(parseAddress(text)?.place ?? text) ? wantedAt + startMs : dueAt;

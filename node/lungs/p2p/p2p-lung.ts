@@ -216,7 +216,7 @@ export class P2pLung implements Lung {
 
   /** Includes this node's id, so that others can dial the addresses; empty until started. */
   listenMultiaddrs(): readonly string[] {
-    return this.#running?.stack.getMultiaddrs().map((address) => address.toString()) ?? [];
+    return this.#running === null ? [] : this.#whereabouts.ownAddresses();
   }
 
   /**
@@ -244,6 +244,7 @@ export class P2pLung implements Lung {
   /** A path to this member (null: to any) works again, so others may too: dials without the long delays. */
   healed(peer: NodeId | null): void {
     this.#whereabouts.hurry(peer);
+    if (peer !== null) this.#whereabouts.book.yieldTo(peer, this.#modules.clock.monotonicMs());
     this.#running?.dialer.healed();
   }
 
@@ -374,9 +375,7 @@ export class P2pLung implements Lung {
     }
     gossip.subscribe();
     this.#running = { stack, gossip, links, beats, exchanges, httpPorts, tellings, dialer };
-    const listens = (): void => this.#whereabouts.listensOn(this.listenMultiaddrs());
-    listens();
-    stack.addEventListener('self:peer:update', listens);
+    this.#whereabouts.listensOn(() => stack.getMultiaddrs().map(String));
     dialer.start();
     this.#modules.logger.info('p2p lung listens', { tag: TAG, addresses: this.listenMultiaddrs() });
   }

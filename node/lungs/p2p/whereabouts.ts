@@ -21,30 +21,45 @@ export interface WhereaboutsModules {
 
 const TAG = 'LATTICE_P2P';
 
+/** Where this node listens, as multiaddrs with its id and as places. */
+interface Own {
+  /** monotonic ms */
+  readonly askedAt: number;
+  readonly addresses: readonly string[];
+  readonly places: readonly string[];
+}
+
+const NOT_ASKED: Own = { askedAt: -Infinity, addresses: [], places: [] };
+/** libp2p asks the kernel for all interfaces on each call, and every status and every due address needs the list. */
+const OWN_KEPT_MS = 1_000;
+
 export class Whereabouts {
   readonly book: AddressBook;
   readonly #modules: WhereaboutsModules;
   readonly #options: P2pOptions;
   readonly #dead: DeadAddresses;
-  /**
-   * Places where this node listens. The list is cached, because libp2p rebuilds it on each call and every due address
-   * needs it.
-   */
-  #ownPlaces: readonly string[] = [];
+  #askOwn: () => readonly string[] = () => [];
+  #own: Own = NOT_ASKED;
 
   constructor(modules: WhereaboutsModules, options: P2pOptions) {
     this.#modules = modules;
     this.#options = options;
     this.#dead = new DeadAddresses(modules, TAG);
     this.book = new AddressBook(modules.self, modules.rng, options, (place) =>
-      goesSecond(this.#ownPlaces, place),
+      goesSecond(this.#ownNow().places, place),
     );
     for (const address of options.bootstrap) this.add(address, 'fixed');
   }
 
-  /** @param addresses multiaddrs on which this node listens now */
-  listensOn(addresses: readonly string[]): void {
-    this.#ownPlaces = addresses.flatMap((address) => parseAddress(address)?.place ?? []);
+  /** @param ask returns the multiaddrs on which this node listens at that moment */
+  listensOn(ask: () => readonly string[]): void {
+    this.#askOwn = ask;
+    this.#own = NOT_ASKED;
+  }
+
+  /** The multiaddrs on which this node listens, as they were at most a second ago. */
+  ownAddresses(): readonly string[] {
+    return this.#ownNow().addresses;
   }
 
   add(address: string, origin: AddressOrigin): void {
@@ -83,5 +98,14 @@ export class Whereabouts {
   dialFailed({ text: address, origin }: Address, reason: string): void {
     this.#modules.logger.debug('dial failed', { tag: TAG, address, reason });
     if (origin === 'fixed') this.#dead.failed(address, reason);
+  }
+
+  #ownNow(): Own {
+    const now = this.#modules.clock.monotonicMs();
+    if (now - this.#own.askedAt < OWN_KEPT_MS) return this.#own;
+    const addresses = this.#askOwn();
+    const places = addresses.flatMap((address) => parseAddress(address)?.place ?? []);
+    this.#own = { askedAt: now, addresses, places };
+    return this.#own;
   }
 }
