@@ -111,26 +111,16 @@ export async function keepWriting(stage: Play, writers: readonly Member[]): Prom
   }
 }
 
-/** Writes once to each of these nodes. The final state must contain these writes. */
+/** Writes once to each of these nodes, all at the same time. The final state must contain these writes. */
 export async function writeFresh(stage: Play, writers: readonly Member[]): Promise<readonly Fact[]> {
-  const facts: Fact[] = [];
-  for (const writer of writers) {
-    const fact = await poll(() => stage.facts.writeOne(writer), {
-      everyMs: 50,
-      budgetMs: CARRY_LIMIT_MS,
-      signal: stage.signal,
-      time: stage.time,
-    });
-    if (fact === null)
-      throw new LimitExceededError(
-        say('wait.write', { node: writer.node.name }),
-        CARRY_LIMIT_MS,
-        seen(stage),
-      );
-    stage.history.add({ type: 'mark', mark: 'fresh', node: writer.node.name, key: fact.key });
-    facts.push(fact);
-  }
-  return facts;
+  const options = { everyMs: 50, budgetMs: CARRY_LIMIT_MS, signal: stage.signal, time: stage.time };
+  const facts = await Promise.all(writers.map((writer) => poll(() => stage.facts.writeOne(writer), options)));
+  return writers.map(({ node: { name: node } }, i) => {
+    const fact = facts[i] ?? null;
+    if (fact === null) throw new LimitExceededError(say('wait.write', { node }), CARRY_LIMIT_MS, seen(stage));
+    stage.history.add({ type: 'mark', mark: 'fresh', node, key: fact.key });
+    return fact;
+  });
 }
 
 /** Waits until all roots are equal and every node has these writes, while nobody else writes. @returns when */

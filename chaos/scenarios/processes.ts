@@ -9,6 +9,8 @@ import { FIRST, scheduled } from './scheduled.ts';
 /** The promise of the disk: a node is killed in the middle of its writes and starts again on what it had. */
 export const nodeKill = scheduled({
   name: 'node-kill',
+  // The budget for noticing is 300 ms.
+  statusEveryMs: 40,
   says: say('scenario.node-kill'),
   always: FIRST,
   checkers: [budgets],

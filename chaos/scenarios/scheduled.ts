@@ -29,7 +29,7 @@ export interface Scheduled {
   readonly always?: readonly Checker[];
   /** from the last heal to P2P everywhere and equal roots; DESIGN section 8 has it for a lifted block */
   readonly recoveryBudgetMs?: number;
-  /** how often every node is asked for its status: the error of every measured change of mode; default 40 ms */
+  /** how often every node is asked for its status: the error of every measured change of mode; default 100 ms */
   readonly statusEveryMs?: number;
   /** in any order */
   readonly steps: (cast: Cast) => readonly Strike[];
@@ -57,7 +57,8 @@ const CLIENTS: Workloads = {
   facts: { writeEveryMs: 250, readEveryMs: 40 },
   registers: { writeEveryMs: 1_000, readEveryMs: 250 },
 };
-const STATUS_EVERY_MS = 40;
+/** Every 40 ms, the lab and five nodes spent 0.7 of a slow core on it. The error only lengthens measured times. */
+const STATUS_EVERY_MS = 100;
 
 /** What holds whatever happens. */
 const ALWAYS: readonly Checker[] = [lostWrites, convergence, honestRoot, monotonicReads, availability];

@@ -3,6 +3,7 @@
  * (certainly not done) or `info` (unknown: no answer, a broken one, or a 5xx).
  */
 import http from 'node:http';
+import { text } from 'node:stream/consumers';
 import axios from 'axios';
 import type { AxiosInstance, AxiosResponse } from 'axios';
 import { decodeRecord } from '../../node/protocol/state/record.ts';
@@ -10,6 +11,7 @@ import {
   BatchResponse,
   EntriesResponse,
   EntryResponse,
+  KeysResponse,
   Problem,
   StateResponse,
   StatusResponse,
@@ -43,6 +45,8 @@ export interface NodeClient {
   batch(entries: readonly (readonly [key: string, value: unknown])[]): Promise<BatchResult>;
   /** @returns null where the node does not have the key. @throws NodeUnreachableError */
   get(key: string): Promise<FoundEntry | null>;
+  /** One page of the keys with this prefix that follow `after`, in order. @throws NodeUnreachableError */
+  keys(prefix: string, after: string): Promise<readonly string[]>;
   /** The id of the record that this node shows of a key, whatever lost against it. @throws NodeUnreachableError */
   winnerOf(key: string): Promise<string>;
   /**
@@ -69,18 +73,22 @@ const PAGES_MAX = 10_000;
 export class LatticeClient implements NodeClient {
   readonly #url: () => string;
   readonly #http: AxiosInstance;
+  readonly #headers: Readonly<Record<string, string>>;
+  readonly #timeoutMs: number;
   readonly #agent = new http.Agent({ keepAlive: true, maxSockets: 64 });
 
   /** @param url read for every call, because a restart may change it */
   constructor(url: () => string, apiToken: string | null, options: { readonly timeoutMs: number }) {
     this.#url = url;
+    this.#headers = apiToken === null ? {} : { authorization: `Bearer ${apiToken}` };
+    this.#timeoutMs = options.timeoutMs;
     this.#http = axios.create({
       httpAgent: this.#agent,
       proxy: false,
       timeout: options.timeoutMs,
       maxRedirects: 0,
       validateStatus: () => true,
-      headers: apiToken === null ? {} : { authorization: `Bearer ${apiToken}` },
+      headers: this.#headers,
     });
   }
 
@@ -135,6 +143,12 @@ export class LatticeClient implements NodeClient {
     return response.status === 404 ? null : parsed(EntryResponse, response);
   }
 
+  async keys(prefix: string, after: string): Promise<readonly string[]> {
+    const range = `prefix=${encodeURIComponent(prefix)}&after=${encodeURIComponent(after)}`;
+    const listed = await this.#get(`/api/lattice/state?entries=1&keys=1&limit=${PAGE}&${range}`);
+    return parsed(KeysResponse, listed).keys ?? [];
+  }
+
   /** The root as the node signs it. @throws NodeUnreachableError */
   async signedRoot(): Promise<StateResponse> {
     return parsed(StateResponse, await this.#get('/api/lattice/state'));
@@ -177,7 +191,8 @@ export class LatticeClient implements NodeClient {
     const word = mode === null ? 'auto' : mode.toLowerCase();
     const url = `${this.#url()}/api/lattice/sync/switch?mode=${word}`;
     try {
-      parsed(SwitchResponse, await this.#http.post(url));
+      const { status, data } = await this.#http.post<unknown>(url);
+      parsed(SwitchResponse, { status, data, path: url });
     } catch (error) {
       throw new NodeUnreachableError(`switch: ${messageOf(error)}`, { cause: error });
     }
@@ -228,9 +243,15 @@ export class LatticeClient implements NodeClient {
     }
   }
 
-  async #get(path: string): Promise<AxiosResponse<unknown>> {
+  /** Past axios, which takes three times the processor time: the lab reads hundreds of times a second. */
+  async #get(path: string): Promise<Answer> {
     try {
-      return await this.#http.get(`${this.#url()}${path}`);
+      const options = { agent: this.#agent, headers: this.#headers, timeout: this.#timeoutMs };
+      const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+        const request = http.get(`${this.#url()}${path}`, options, resolve).on('error', reject);
+        request.on('timeout', () => request.destroy(new Error('ECONNABORTED')));
+      });
+      return { status: response.statusCode ?? 0, data: jsonOrText(await text(response)), path };
     } catch (error) {
       throw new NodeUnreachableError(`${path}: ${messageOf(error)}`, { cause: error });
     }
@@ -255,16 +276,30 @@ interface Schema<T> {
   ): { readonly success: true; readonly data: T } | { readonly success: false; readonly error: Error };
 }
 
-function parsed<T>(schema: Schema<T>, response: AxiosResponse<unknown>): T {
-  if (response.status !== 200) throw new NodeUnreachableError(`${response.config.url}: ${response.status}`);
+interface Answer {
+  readonly path: string;
+  readonly status: number;
+  readonly data: unknown;
+}
+
+function jsonOrText(body: string): unknown {
+  try {
+    return JSON.parse(body);
+  } catch {
+    return body;
+  }
+}
+
+function parsed<T>(schema: Schema<T>, response: Answer): T {
+  if (response.status !== 200) throw new NodeUnreachableError(`${response.path}: ${response.status}`);
   const result = schema.safeParse(response.data);
   if (!result.success) {
-    throw new NodeUnreachableError(`${response.config.url}: not as the schema says: ${result.error.message}`);
+    throw new NodeUnreachableError(`${response.path}: not as the schema says: ${result.error.message}`);
   }
   return result.data;
 }
 
 function messageOf(error: unknown): string {
-  if (axios.isAxiosError(error)) return error.code ?? error.message;
-  return error instanceof Error ? error.message : String(error);
+  if (!(error instanceof Error)) return String(error);
+  return (error as NodeJS.ErrnoException).code ?? error.message;
 }

@@ -1,6 +1,9 @@
 /**
  * The simplest workload that shows a lost write: clients write keys that are never overwritten, and look for each
  * acknowledged one on every other node until it is readable there.
+ *
+ * The lab shares its machine with the nodes, so it reads no more than it must. It looks less often for writes that a
+ * cut holds back, and finds all that arrive together with one listing.
  */
 import { FACT_PREFIX } from '../../history/keys.ts';
 import { poll } from '../../kernel/poll.ts';
@@ -30,6 +33,11 @@ export interface Fact {
 interface GrowingFact extends Fact {
   readonly seenAt: Map<string, number>;
 }
+
+/** A write that is unseen for so long has missed every budget, so its exact time matters less. */
+const OVERDUE_MS = 2_000;
+/** The pause between two reads of an overdue write, as a multiple of `readEveryMs`. */
+const OVERDUE_PAUSES = 3;
 
 export class UniqueFacts implements Workload {
   readonly #modules: WorkloadModules;
@@ -85,7 +93,7 @@ export class UniqueFacts implements Workload {
   async writeOne(member: Member): Promise<Fact | null> {
     const { name } = member.node;
     this.#count += 1;
-    const key = `${FACT_PREFIX}${name}/${String(this.#count).padStart(8, '0')}`;
+    const key = `${prefixOf(name)}${String(this.#count).padStart(8, '0')}`;
     const written = await this.#modules.recorder.write(member, key, `${name}#${this.#count}`);
     if (written.outcome !== 'ok') return null;
     const { invokedAt, endedAt } = written;
@@ -99,14 +107,17 @@ export class UniqueFacts implements Workload {
     const facts = this.#factsByWriter.get(writer) ?? [];
     let next = 0;
     while (this.#isWatching) {
-      const fact = facts[next];
-      if (fact !== undefined && node.state === 'running' && (await isReadable(client, fact.key))) {
-        fact.seenAt.set(node.name, this.#history.add({ type: 'seen', node: node.name, key: fact.key }));
-        next += 1;
-      } else {
-        await this.#modules.time.wait(this.#options.readEveryMs);
-      }
+      const readable = node.state === 'running' ? await readableOf(client, facts.slice(next)) : [];
+      for (const { seenAt, key } of readable)
+        seenAt.set(node.name, this.#history.add({ type: 'seen', node: node.name, key }));
+      next += readable.length;
+      if (readable.length === 0) await this.#modules.time.wait(this.#pauseMs(facts[next]));
     }
+  }
+
+  #pauseMs(unseen: Fact | undefined): number {
+    const isOverdue = unseen !== undefined && this.#history.now() - unseen.ackedAt > OVERDUE_MS;
+    return this.#options.readEveryMs * (isOverdue ? OVERDUE_PAUSES : 1);
   }
 
   /** Resolves true when each of these is readable on all other running nodes. */
@@ -142,10 +153,19 @@ export function longestUnseenMs(
   return Math.max(0, ...times);
 }
 
-async function isReadable(client: Member['client'], key: string): Promise<boolean> {
-  try {
-    return (await client.get(key)) !== null;
-  } catch {
-    return false;
-  }
+function prefixOf(writer: string): string {
+  return `${FACT_PREFIX}${writer}/`;
+}
+
+/** @param facts of one writer, oldest first. @returns those before the first one that this node does not show */
+async function readableOf<F extends Fact>(
+  client: Member['client'],
+  facts: readonly F[],
+): Promise<readonly F[]> {
+  const [first] = facts;
+  if (first === undefined || (await client.get(first.key).catch(() => null)) === null) return [];
+  if (facts.length === 1) return facts;
+  const shown = new Set(await client.keys(prefixOf(first.node), first.key).catch(() => []));
+  const missing = facts.findIndex((fact) => fact !== first && !shown.has(fact.key));
+  return missing < 0 ? facts : facts.slice(0, missing);
 }

@@ -91,6 +91,18 @@ describe('a workload gives its checker enough to judge', () => {
     expect(numbers?.['converged_ms_p50']).toBeLessThan(100);
   });
 
+  it('unique facts, each seen once on every other node, and none across the cut', async () => {
+    const lines = await played(
+      (modules, history) => new UniqueFacts(modules, history, { writeEveryMs: 200, readEveryMs: 20 }),
+    );
+    const seen = lines.filter((line) => line.type === 'seen');
+    const acknowledged = judged(lostWrites, lines).numbers?.['acknowledged'] ?? 0;
+    expect(new Set(seen.map(({ node, key }) => `${node} ${key}`)).size).toBe(2 * acknowledged);
+    expect(seen).toHaveLength(2 * acknowledged);
+    const [begun = 0, , lifted = 0] = lines.filter(({ type }) => type === 'fault').map(({ at }) => at);
+    expect(seen.filter(({ node, at }) => node === 'node1' && at > begun + 100 && at < lifted)).toEqual([]);
+  });
+
   it('registers that count upwards', async () => {
     const lines = await played((modules) => new Registers(modules, { writeEveryMs: 300, readEveryMs: 100 }));
     expect(judged(monotonicReads, lines).verdict).toBe('pass');

@@ -2,6 +2,7 @@ import { poll } from '../../kernel/poll.ts';
 import { FaultError } from '../../kernel/fault.ts';
 import { NetworkRules } from './network-rules.ts';
 import type { Demand, RuledNode } from './network-rules.ts';
+import { renderRemoval } from './nft.ts';
 import type { Listing } from './nft.ts';
 import type { Sidecar } from './sidecar.ts';
 
@@ -31,13 +32,14 @@ class FakeNode implements RuledNode {
       if (this.state === 'stopped') throw new FaultError(GONE);
       return value;
     };
-    const sidecar: Pick<Sidecar, 'load' | 'table' | 'probe'> = {
+    const sidecar: Pick<Sidecar, 'load' | 'unload' | 'table' | 'probe'> = {
       load: async (ruleset) => {
         const at = await answer(1_000);
         this.taken.push(ruleset);
         this.listing = null;
         return at;
       },
+      unload: (table) => sidecar.load(renderRemoval(table)),
       table: () => answer(this.listing),
       probe: async (targets) => {
         this.asked.push(...targets.map(({ host, port }) => `${host}:${port}`));

@@ -8,7 +8,7 @@ import { say } from '../../kernel/messages/message.ts';
 import { FaultError } from '../../kernel/fault.ts';
 import type { Check, Injected } from '../../kernel/fault.ts';
 import { checkMatrix, type Cell } from '../matrix.ts';
-import { renderRemoval, renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
+import { renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
 import type { Block, Listing } from './nft.ts';
 import { Serial } from '../../kernel/serial.ts';
 import { HTTP_PORT, P2P_PORT } from '../ports.ts';
@@ -84,10 +84,8 @@ export class NetworkRules {
       const lifted = await Promise.allSettled(
         this.running.map((node) =>
           within(node, async (sidecar) => {
-            const at = await sidecar.load(renderRemoval(enforced.table));
+            const at = await sidecar.unload(enforced.table);
             if (enforced.rendered.get(node.name)?.kind === 'delay') await sidecar.endDelay(enforced.table);
-            if ((await sidecar.table(enforced.table)) !== null)
-              throw new FaultError(`${node.name}: ${enforced.table} is still there after its deletion`);
             return at;
           }),
         ),

@@ -7,7 +7,7 @@ import { GenericContainer, PullPolicy } from 'testcontainers';
 import type { StartedTestContainer } from 'testcontainers';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../kernel/fault.ts';
-import { parseTable } from './nft.ts';
+import { parseTable, renderRemoval } from './nft.ts';
 import type { DelayedPair, Listing } from './nft.ts';
 
 /** `silent`: no answer at all, as behind a drop. `refused`: the machine answers, nobody listens. */
@@ -23,6 +23,8 @@ export interface Endpoint {
  */
 const PROBE_SECONDS = 0.7;
 
+/** Takes the time in the same command: the result of an exec arrives later than a packet. */
+const LOAD = 'nft -f - <<<"$1" && date +%s%3N';
 const DOWNLOAD_MS = 15_000;
 const DELAY_PROXY = readFileSync(new URL('./delay-proxy.pl', import.meta.url), 'utf8');
 const countFile = (table: string): string => `/tmp/${table}.count`;
@@ -63,8 +65,17 @@ export class Sidecar {
    * @returns when the kernel had it, ms since the epoch. Throws FaultError.
    */
   async load(ruleset: string): Promise<number> {
-    // Take the time in the same command: the result of an exec arrives later than a packet.
-    return Number(await this.shell('nft -f - <<<"$1" && date +%s%3N', ruleset));
+    return Number(await this.shell(LOAD, ruleset));
+  }
+
+  /**
+   * Deletes a table and reads back that it is gone, in one command: each costs the machine a tenth of a second, just
+   * when the nodes need it to recover.
+   * @returns when the kernel had deleted it, ms since the epoch. Throws FaultError.
+   */
+  async unload(table: string): Promise<number> {
+    const isGone = `tables=$(nft list tables) && ! grep -xF "table inet ${table}" <<<"$tables"`;
+    return Number(await this.shell(`${LOAD} && ${isGone}`, renderRemoval(table)));
   }
 
   /** What the kernel has of this table now; null when it is not there. */

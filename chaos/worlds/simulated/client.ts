@@ -95,6 +95,11 @@ export class SimulatedClient implements NodeClient {
     return { success: true, ...entryOf(view, state.versionOf(key)) };
   }
 
+  async keys(prefix: string, after: string): Promise<readonly string[]> {
+    const views = (await this.#core()).state.entriesAfter(after, PAGE);
+    return views.map(({ winner }) => winner.key).filter((key) => key.startsWith(prefix));
+  }
+
   async winnerOf(key: string): Promise<string> {
     const view = (await this.#core()).state.get(key);
     if (view === null) throw new NodeUnreachableError(`${this.#name} does not have ${key}`);
