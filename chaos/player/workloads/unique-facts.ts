@@ -38,6 +38,8 @@ interface GrowingFact extends Fact {
 const OVERDUE_MS = 2_000;
 /** The pause between two reads of an overdue write, as a multiple of `readEveryMs`. */
 const OVERDUE_PAUSES = 3;
+/** Fewer unseen writes are read one by one: a listing costs a node as much as several reads. */
+const LISTED_MIN = 12;
 
 export class UniqueFacts implements Workload {
   readonly #modules: WorkloadModules;
@@ -164,7 +166,7 @@ async function readableOf<F extends Fact>(
 ): Promise<readonly F[]> {
   const [first] = facts;
   if (first === undefined || (await client.get(first.key).catch(() => null)) === null) return [];
-  if (facts.length === 1) return facts;
+  if (facts.length < LISTED_MIN) return [first];
   const shown = new Set(await client.keys(prefixOf(first.node), first.key).catch(() => []));
   const missing = facts.findIndex((fact) => fact !== first && !shown.has(fact.key));
   return missing < 0 ? facts : facts.slice(0, missing);

@@ -3,12 +3,13 @@
  * probes. The node's own container has neither the privilege nor the tools.
  */
 import { readFileSync } from 'node:fs';
-import { GenericContainer, PullPolicy } from 'testcontainers';
+import { GenericContainer, getContainerRuntimeClient, PullPolicy } from 'testcontainers';
 import type { StartedTestContainer } from 'testcontainers';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../kernel/fault.ts';
 import { parseTable, renderRemoval } from './nft.ts';
 import type { DelayedPair, Listing } from './nft.ts';
+import { Shell } from './shell.ts';
 
 /** `silent`: no answer at all, as behind a drop. `refused`: the machine answers, nobody listens. */
 export type Reach = 'open' | 'refused' | 'silent';
@@ -23,9 +24,10 @@ export interface Endpoint {
  */
 const PROBE_SECONDS = 0.7;
 
-/** Takes the time in the same command: the result of an exec arrives later than a packet. */
+/** Takes the time in the same command: its output arrives later than a packet. */
 const LOAD = 'nft -f - <<<"$1" && date +%s%3N';
 const DOWNLOAD_MS = 15_000;
+const PROBE = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8');
 const DELAY_PROXY = readFileSync(new URL('./delay-proxy.pl', import.meta.url), 'utf8');
 const countFile = (table: string): string => `/tmp/${table}.count`;
 const logFile = (table: string): string => `/tmp/${table}.log`;
@@ -34,6 +36,8 @@ const pidFile = (table: string): string => `/tmp/${table}.pid`;
 export class Sidecar {
   readonly #container: StartedTestContainer;
   readonly #node: string;
+  /** shells that run nothing now. Commands that overlap get one each */
+  readonly #idle: Shell[] = [];
   /** by table, what its proxy was started with */
   readonly #delays = new Map<string, string>();
 
@@ -57,7 +61,9 @@ export class Sidecar {
       .withLabels({ ...labels })
       .withPullPolicy(PullPolicy.neverPull())
       .start();
-    return new Sidecar(node, container);
+    const sidecar = new Sidecar(node, container);
+    sidecar.#idle.push(await sidecar.#openShell());
+    return sidecar;
   }
 
   /**
@@ -69,8 +75,7 @@ export class Sidecar {
   }
 
   /**
-   * Deletes a table and reads back that it is gone, in one command: each costs the machine a tenth of a second, just
-   * when the nodes need it to recover.
+   * Deletes a table and reads back that it is gone.
    * @returns when the kernel had deleted it, ms since the epoch. Throws FaultError.
    */
   async unload(table: string): Promise<number> {
@@ -142,12 +147,9 @@ cat ${log}; exit 1`;
 
   /** Tries to connect to each, all at once, from the node's own address. */
   async probe(targets: readonly Endpoint[]): Promise<readonly Reach[]> {
-    const script = `for t in "$@"; do
-( timeout ${PROBE_SECONDS} bash -c "</dev/tcp/\${t%:*}/\${t#*:}" 2>/dev/null; echo "$t $?" ) & done; wait`;
     const names = targets.map(({ host, port }) => `${host}:${port}`);
-    const output = await this.#run(['bash', '-c', script, 'probe', ...names]);
-    const codes = new Map(output.split('\n').map((line) => splitOnce(line.trim())));
-    return names.map((name) => reachOf(codes.get(name)));
+    const output = await this.#run(['perl', '-e', PROBE, '--', String(PROBE_SECONDS), ...names]);
+    return targets.length === 0 ? [] : (output.split('\n') as Reach[]);
   }
 
   async remove(): Promise<void> {
@@ -155,21 +157,18 @@ cat ${log}; exit 1`;
   }
 
   async #run(command: readonly string[]): Promise<string> {
-    const { exitCode, output } = await this.#container.exec([...command]);
+    const shell = this.#idle.pop() ?? (await this.#openShell());
+    const { exitCode, output } = await shell.run(command);
+    this.#idle.push(shell);
     if (exitCode !== 0)
       throw new FaultError(`${this.#node}: ${command[0]} ended with ${exitCode}: ${output.trim()}`);
     return output.trim();
   }
-}
 
-function splitOnce(line: string): [string, string] {
-  const [name = '', code = ''] = line.split(' ');
-  return [name, code];
-}
-
-function reachOf(code: string | undefined): Reach {
-  if (code === '0') return 'open';
-  return code === '124' ? 'silent' : 'refused';
+  async #openShell(): Promise<Shell> {
+    const engine = await getContainerRuntimeClient();
+    return Shell.in(engine.container.getById(this.#container.getId()));
+  }
 }
 
 class FaultsContainer extends GenericContainer {
