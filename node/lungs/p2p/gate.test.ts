@@ -72,6 +72,21 @@ describe('the gate', () => {
     expect(one.raw.status).toBe(secondDenied ? 'open' : 'aborted');
   });
 
+  it.each([
+    [SMALL, GREAT, 'inbound', 'outbound'],
+    [GREAT, SMALL, 'outbound', 'inbound'],
+  ] as const)(
+    'of two dials at once, keeps the first if it already carries',
+    async (own, peer, first, second) => {
+      const { world, knock } = gateOf(own, peer);
+      const one = await knock(first);
+      world.now = 200;
+      world.heardMs = 150;
+      expect((await knock(second)).denied).toBe(true);
+      expect(one.raw.status).toBe('open');
+    },
+  );
+
   it('replaces an old connection when its silent peer dials again', async () => {
     const { world, knock } = gateOf(SMALL, GREAT);
     const one = await knock('outbound');

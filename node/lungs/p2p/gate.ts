@@ -6,7 +6,7 @@
  * handshake, when the peer is authenticated and no other part has seen the connection:
  *
  *   there is no other                            → admit
- *   the other is younger than `raceMs`           → both sides dialled at once: keep the one dialled by the smaller id
+ *   the other is new, and nothing came over it   → both sides dialled at once: keep the one dialled by the smaller id
  *   the other is older, and we dialled this one  → the address belongs to a connected member: refuse
  *   the other is older, and the peer dialled     → members dial only when they have no connection, so the peer has lost
  *                                                  the other: replace it, unless something was heard just now
@@ -102,14 +102,16 @@ export class Gate {
   #replaces(peer: NodeId, seat: Seat, direction: Direction): boolean {
     const now = this.#modules.clock.monotonicMs();
     const { raceMs, aliveMs, stretched = (ms) => ms } = this.#options;
-    if (now - seat.sinceMs < stretched(raceMs)) {
+    const heardMs = this.#modules.lastHeardMs(peer);
+    // To replace a connection that already carries would look like a lung that flickers, and delay the failback.
+    const hasCarried = heardMs !== null && heardMs >= seat.sinceMs;
+    if (!hasCarried && now - seat.sinceMs < stretched(raceMs)) {
       if (seat.direction === direction) return false;
       const isOurs = direction === 'outbound';
       const oursWins = this.#modules.own < peer;
       return isOurs === oursWins;
     }
     if (direction === 'outbound') return false;
-    const heardMs = this.#modules.lastHeardMs(peer);
     return heardMs === null || now - heardMs > stretched(aliveMs);
   }
 
