@@ -3,7 +3,7 @@ const TESTS = '\\.test\\.ts$';
 const room = (name) => `^node/${name}/`;
 /** The layers of the lab, from the ground up: each imports only what stands before it. */
 const LAB = ['kernel', 'worlds', 'faults', 'history', 'player', 'checkers', 'scenarios'];
-const ABOVE = ['trials', 'reports', 'pack', 'runner', 'canaries', 'liars', 'demo'];
+const ABOVE = ['trials', 'reports', 'pack', 'runner', 'targets', 'canaries', 'liars', 'demo'];
 const layers = LAB.map((layer, i) => ({
   name: `chaos-${layer}-stands-below`,
   severity: 'error',
@@ -86,6 +86,13 @@ module.exports = {
       severity: 'error',
       from: { path: '^chaos/kernel/' },
       to: { path: '^(node|sim|dashboard)/' },
+    },
+    {
+      name: 'targets-know-no-lattice',
+      comment: 'for them, our node is one compose project among others',
+      severity: 'error',
+      from: { path: '^(chaos/)?targets/' },
+      to: { path: '^(node|dashboard)/|^chaos/(scenarios/|worlds/(client|ports|ask-node)\\.ts$)' },
     },
     {
       name: 'dashboard-imports-types-and-schemas',

@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util';
 import type { LabWorld } from './kernel/cluster.ts';
 import { UsageError } from '../sim/usage-error.ts';
+import { PROGRAM } from './kernel/program.ts';
 import { KEY_FILE } from './pack/key.ts';
 
 export interface RunCommand {
@@ -61,6 +62,25 @@ export interface PackCommand {
   readonly out: string | null;
 }
 
+export interface CountersignCommand {
+  readonly command: 'countersign';
+  readonly pack: string;
+  readonly trust: string;
+  readonly key: string;
+}
+
+/** `gate` or `run` with `--target`. */
+interface TargetCommand {
+  readonly command: 'target-gate' | 'target-run';
+  readonly target: string;
+  /** its name in the target's gate, or its file; null: none was named */
+  readonly experiment: string | null;
+  /** null: as the target says */
+  readonly nodes: number | null;
+  readonly seed: number;
+  readonly results: string;
+}
+
 export type Command =
   | RunCommand
   | GateCommand
@@ -69,6 +89,12 @@ export type Command =
   | CanariesCommand
   | { readonly command: 'compare'; readonly runs: readonly string[]; readonly results: string }
   | PackCommand
+  | CountersignCommand
+  | TargetCommand
+  | { readonly command: 'target-check'; readonly target: string }
+  | { readonly command: 'target-schema'; readonly of: 'target' | 'experiment' }
+  | { readonly command: 'new'; readonly compose: string | null; readonly out: string }
+  | { readonly command: 'peers'; readonly out: string; readonly seed: number; readonly results: string }
   | { readonly command: 'verify'; readonly pack: string; readonly trust: string | null }
   | { readonly command: 'list' | 'doctor' }
   | { readonly command: 'clean' | 'heal'; readonly force: boolean }
@@ -79,6 +105,10 @@ const OPTIONS = {
   cluster: {
     type: 'string',
     says: 'containers|processes|simulated: where the nodes run (default containers, with Docker)',
+  },
+  target: {
+    type: 'string',
+    says: 'FILE: break the compose project that this file describes (docs/TARGETS.md)',
   },
   nodes: { type: 'string', says: 'N: number of nodes, 3 to 20 (default 5)' },
   rounds: { type: 'string', says: 'N: how often the fault is injected, 1 to 100 (default 1)' },
@@ -96,8 +126,14 @@ const OPTIONS = {
     type: 'string',
     says: `FILE: Ed25519 key that signs the pack, created on first use (default ${KEY_FILE})`,
   },
-  out: { type: 'string', says: 'FILE: name of the pack (default <run>.evidence.tar.gz beside the run)' },
-  trust: { type: 'string', says: 'FINGERPRINT: refuse packs that any other key signed' },
+  out: {
+    type: 'string',
+    says: 'PATH: where to write (pack: <run>.evidence.tar.gz; new: resilience; peers: docs/PEERS.md)',
+  },
+  trust: {
+    type: 'string',
+    says: 'FINGERPRINT: refuse packs that this key has neither packed nor countersigned',
+  },
   force: { type: 'boolean', says: 'also remove resources of running runs' },
 } as const;
 
@@ -118,14 +154,14 @@ const COMMANDS = {
     takes: '',
     argumentsMin: 0,
     argumentsMax: 0,
-    options: ['cluster', 'nodes', 'seed', 'results', 'plan', 'quick'],
+    options: ['cluster', 'target', 'nodes', 'seed', 'results', 'plan', 'quick'],
   },
   run: {
-    says: 'run one scenario',
+    says: 'run one scenario; with --target, one experiment, by its name or file',
     takes: '<scenario>',
     argumentsMin: 1,
     argumentsMax: 1,
-    options: ['cluster', 'nodes', 'rounds', 'duration', 'seed', 'results', 'plan'],
+    options: ['cluster', 'target', 'nodes', 'rounds', 'duration', 'seed', 'results', 'plan'],
   },
   list: { says: 'list all scenarios', takes: '', argumentsMin: 0, argumentsMax: 0, options: [] },
   replay: {
@@ -156,6 +192,27 @@ const COMMANDS = {
     argumentsMax: 0,
     options: ['only', 'nodes', 'seed', 'results'],
   },
+  new: {
+    says: 'write a target and a first experiment for a compose project of your own',
+    takes: '[compose file]',
+    argumentsMin: 0,
+    argumentsMax: 1,
+    options: ['out'],
+  },
+  target: {
+    says: 'check a target, and start nothing; `target schema [experiment]` prints a JSON Schema',
+    takes: 'check <file>',
+    argumentsMin: 1,
+    argumentsMax: 2,
+    options: [],
+  },
+  peers: {
+    says: 'run the gates of all shipped targets, and write the page that compares them',
+    takes: '',
+    argumentsMin: 0,
+    argumentsMax: 0,
+    options: ['out', 'seed', 'results'],
+  },
   pack: {
     says: 'pack the evidence of a run or a gate into one signed archive',
     takes: '<run>',
@@ -169,6 +226,13 @@ const COMMANDS = {
     argumentsMin: 1,
     argumentsMax: 1,
     options: ['trust'],
+  },
+  countersign: {
+    says: 'verify a pack, and add your signature to its in-toto statement',
+    takes: '<pack>',
+    argumentsMin: 1,
+    argumentsMax: 1,
+    options: ['trust', 'key'],
   },
   doctor: {
     says: 'check what this machine supports',
@@ -198,6 +262,8 @@ export type CommandName = keyof typeof COMMANDS;
 
 const NAMES = Object.keys(COMMANDS).filter(isCommand);
 const DEFAULT_COMMAND = 'gate';
+/** What changes for `gate` and `run` with `--target`. */
+const WITH_TARGET = { argumentsMin: 0, options: ['target', 'nodes', 'seed', 'results'] } as const;
 
 const EXITS = `exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen),
             3 error of the lab or wrong usage, 130 interrupted`;
@@ -205,7 +271,7 @@ const EXITS = `exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven
 /** @param topic null: all commands */
 export function usageOf(topic: CommandName | null): string {
   if (topic !== null) return [`${lineOf(topic)}\n`, ...optionsOf(COMMANDS[topic].options), EXITS].join('\n');
-  return ['npm run chaos -- [command] [options]\n', ...NAMES.map(lineOf), '', EXITS].join('\n');
+  return [`${PROGRAM} [command] [options]\n`, ...NAMES.map(lineOf), '', EXITS].join('\n');
 }
 
 function lineOf(name: CommandName): string {
@@ -230,9 +296,21 @@ export function parseCommand(
   if (!isCommand(command))
     throw new UsageError(`unknown command ${command}; commands are ${NAMES.join(', ')}`);
   if (values.help === true) return { command: 'help', topic: positionals.length === 0 ? null : command };
-  checkArguments(command, rest, Object.keys(values));
   const results = values.results ?? 'chaos-results';
+  const seed = (): number => integer('--seed', values.seed, 0, 0xffff_ffff) ?? randomSeed();
+  if (values.target !== undefined && (command === 'gate' || command === 'run')) {
+    checkArguments(
+      `${command} --target`,
+      { ...COMMANDS[command], ...WITH_TARGET },
+      rest,
+      Object.keys(values),
+    );
+    const [nodes, experiment] = [integer('--nodes', values.nodes, 1, 20), rest[0] ?? null];
+    return { command: `target-${command}`, target: values.target, experiment, nodes, seed: seed(), results };
+  }
+  checkArguments(command, COMMANDS[command], rest, Object.keys(values));
   const plan = values.plan === true;
+  const trust = values.trust === undefined ? null : fingerprintOf(values.trust);
   const [first = ''] = rest;
   switch (command) {
     case 'gate':
@@ -240,7 +318,7 @@ export function parseCommand(
         command,
         world: worldOf(values.cluster),
         nodes: integer('--nodes', values.nodes, 3, 20) ?? 5,
-        seed: integer('--seed', values.seed, 0, 0xffff_ffff) ?? randomSeed(),
+        seed: seed(),
         quick: values.quick === true,
         results,
         plan,
@@ -255,10 +333,16 @@ export function parseCommand(
         nodes: integer('--nodes', values.nodes, 3, 20) ?? 5,
         rounds: integer('--rounds', values.rounds, 1, 100) ?? 1,
         durationMs: values.duration === undefined ? null : durationOf(values.duration),
-        seed: integer('--seed', values.seed, 0, 0xffff_ffff) ?? randomSeed(),
+        seed: seed(),
         results,
         plan,
       };
+    case 'new':
+      return { command, compose: rest[0] ?? null, out: values.out ?? 'resilience' };
+    case 'target':
+      return aboutTarget(rest);
+    case 'peers':
+      return { command, out: values.out ?? 'docs/PEERS.md', seed: seed(), results };
     case 'replay':
       return { command, run: first, results, plan };
     case 'shrink':
@@ -268,7 +352,7 @@ export function parseCommand(
         command,
         only: values.only ?? null,
         nodes: integer('--nodes', values.nodes, 3, 20) ?? 5,
-        seed: integer('--seed', values.seed, 0, 0xffff_ffff) ?? randomSeed(),
+        seed: seed(),
         results,
       };
     case 'compare':
@@ -276,7 +360,11 @@ export function parseCommand(
     case 'pack':
       return { command, run: first, results, key: values.key ?? KEY_FILE, out: values.out ?? null };
     case 'verify':
-      return { command, pack: first, trust: values.trust === undefined ? null : fingerprintOf(values.trust) };
+      return { command, pack: first, trust };
+    case 'countersign':
+      if (trust === null)
+        throw new UsageError('countersign needs --trust: anybody can pack a history that fits its verdict');
+      return { command, pack: first, trust, key: values.key ?? KEY_FILE };
     case 'clean':
     case 'heal':
       return { command, force: values.force === true };
@@ -287,6 +375,13 @@ export function parseCommand(
       if (rest.length > 0 && !isCommand(first)) throw new UsageError(`unknown command ${first}`);
       return { command, topic: isCommand(first) ? first : null };
   }
+}
+
+function aboutTarget([verb, what]: readonly string[]): Command {
+  if (verb === 'check' && what !== undefined) return { command: 'target-check', target: what };
+  if (verb === 'schema' && (what === undefined || what === 'experiment'))
+    return { command: 'target-schema', of: what ?? 'target' };
+  throw new UsageError('use target check <file>, target schema or target schema experiment');
 }
 
 function isCommand(name: string): name is CommandName {
@@ -304,8 +399,13 @@ function parsed(args: readonly string[]) {
   }
 }
 
-function checkArguments(command: CommandName, rest: readonly string[], given: readonly string[]): void {
-  const { takes, argumentsMin, argumentsMax, options }: Description = COMMANDS[command];
+function checkArguments(
+  command: string,
+  description: Description,
+  rest: readonly string[],
+  given: readonly string[],
+): void {
+  const { takes, argumentsMin, argumentsMax, options } = description;
   const foreign = given.find((name) => !options.some((option) => option === name));
   if (foreign !== undefined) throw new UsageError(`${command} has no option --${foreign}`);
   if (rest.length > argumentsMax) {

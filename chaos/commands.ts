@@ -1,5 +1,5 @@
 /** Performs each command and returns its exit code. */
-import { appendFileSync, existsSync } from 'node:fs';
+import { appendFileSync, existsSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { CANARIES } from './canaries/canaries.ts';
 import { hunt } from './canaries/hunt.ts';
@@ -9,6 +9,7 @@ import type {
   CanariesCommand,
   Command,
   GateCommand,
+  CountersignCommand,
   PackCommand,
   ReplayCommand,
   RunCommand,
@@ -16,6 +17,7 @@ import type {
 } from './cli.ts';
 import { diagnose } from './doctor.ts';
 import { clean } from './clean.ts';
+import { attest, attestersOf, envelopeFileOf } from './pack/attestation.ts';
 import { loadKey } from './pack/key.ts';
 import { PackRefusedError } from './pack/open.ts';
 import { verifyPack } from './pack/verify.ts';
@@ -23,6 +25,7 @@ import { writePack } from './pack/write.ts';
 import { renderComparison } from './reports/compare.ts';
 import { renderPlan } from './reports/plan.ts';
 import { Progress } from './reports/progress.ts';
+import { isOfTarget } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
 import { renderGate, renderHunt, renderOutcome, renderResult, renderVerified } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
@@ -32,17 +35,44 @@ import { run } from './runner/run.ts';
 import type { RunOptions } from './runner/run.ts';
 import { shrinkRun } from './runner/shrink.ts';
 import { english } from './kernel/messages/message.ts';
+import { IS_PACKAGED } from './kernel/program.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { GATE, SCENARIOS } from './scenarios/index.ts';
 import type { Scenario } from './scenarios/scenario.ts';
+import * as targets from './targets/commands.ts';
+
+/** Commands that build or start the lattice's node. */
+const OF_THE_LATTICE: readonly Command['command'][] = ['gate', 'run', 'list', 'canaries', 'peers', 'doctor'];
 
 /** @returns the exit code */
 export async function perform(command: Command, signal: AbortSignal): Promise<number> {
+  if (IS_PACKAGED && OF_THE_LATTICE.includes(command.command))
+    throw new UsageError(
+      `without --target, ${command.command} needs a checkout of Aethel Lattice; see \`help new\``,
+    );
   switch (command.command) {
     case 'gate':
       return performGate(command, signal);
     case 'run':
       return performRun(command, signal);
+    case 'target-gate':
+      return targets.performTargetGate(command.target, { ...command, ...optionsOf(command.results, signal) });
+    case 'target-run': {
+      const options = { ...command, ...optionsOf(command.results, signal) };
+      return targets.performExperiment(command.target, command.experiment, options);
+    }
+    case 'target-check':
+      return targets.checkTarget(command.target);
+    case 'target-schema':
+      return targets.printSchema(command.of);
+    case 'new':
+      return targets.performNew(command.compose, command.out);
+    case 'peers':
+      return targets.performPeers(command.out, {
+        ...optionsOf(command.results, signal),
+        seed: command.seed,
+        nodes: null,
+      });
     case 'replay':
       return performReplay(command, signal);
     case 'shrink':
@@ -53,9 +83,11 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       print(renderComparison(command.runs.map((one) => readResults(findRun(one, command.results)))));
       return 0;
     case 'pack':
-      return performPack(command);
+      return unlessRefused(performPack(command));
+    case 'countersign':
+      return unlessRefused(performCountersign(command));
     case 'verify':
-      return performVerify(command.pack, command.trust);
+      return unlessRefused(performVerify(command.pack, command.trust));
     case 'list':
       print(list());
       return 0;
@@ -104,6 +136,11 @@ async function performRun(command: RunCommand, signal: AbortSignal): Promise<num
 }
 
 async function performReplay(command: ReplayCommand, signal: AbortSignal): Promise<number> {
+  const directory = findRun(command.run, command.results);
+  if (isOfTarget(readResults(directory))) {
+    if (command.plan) throw new UsageError(`the plan of an experiment is in ${directory}/schedule.json`);
+    return targets.replayExperiment(directory, optionsOf(command.results, signal));
+  }
   const order = orderOf(command.run, command.results);
   if (command.plan) {
     print(renderPlan(order));
@@ -113,11 +150,18 @@ async function performReplay(command: ReplayCommand, signal: AbortSignal): Promi
 }
 
 async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promise<number> {
-  const { schedule, ...order } = orderOf(command.run, command.results);
-  const { checks, verdict } = readResults(findRun(command.run, command.results));
+  const directory = findRun(command.run, command.results);
+  const results = readResults(directory);
+  const { checks, verdict } = results;
   const failed = checks.filter((check) => check.verdict === 'fail').map(({ checker }) => checker);
   if (verdict !== 'fail' || failed.length === 0)
     throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
+  if (isOfTarget(results))
+    return targets.shrinkExperiment(directory, failed, {
+      ...optionsOf(command.results, signal),
+      runsMax: command.runs,
+    });
+  const { schedule, ...order } = orderOf(command.run, command.results);
   if (schedule === null)
     throw new UsageError(
       `${order.scenario.name} plays by hand and has no schedule: try fewer --rounds or --nodes`,
@@ -160,16 +204,46 @@ async function performPack({ run: name, results, key: keyFile, out }: PackComman
   const key = loadKey(keyFile);
   const file = out ?? `${directory}.evidence.tar.gz`;
   const files = await writePack(directory, readPackable(directory), key, file);
+  rmSync(envelopeFileOf(file), { force: true });
+  await attest(file, await verifyPack(file, key.fingerprint), key);
   if (key.isNew) print(`created a new key: ${keyFile}`);
+  print(`${envelopeFileOf(file)}: its in-toto statement`);
   print(`${file}: ${files.length} files, signed by\n${key.fingerprint}`);
   return 0;
 }
 
+/** Judges the pack again first. */
+async function performCountersign({ pack, trust, key: keyFile }: CountersignCommand): Promise<number> {
+  const { verified } = await verifySigned(pack, trust);
+  const key = loadKey(keyFile);
+  await attest(pack, verified, key);
+  if (key.isNew) print(`created a new key: ${keyFile}`);
+  print(
+    `${envelopeFileOf(pack)}: the verdict ${verified.manifest.verdict} is now also signed by\n${key.fingerprint}`,
+  );
+  return 0;
+}
+
 async function performVerify(pack: string, trust: string | null): Promise<number> {
+  const { verified, attesters } = await verifySigned(pack, trust);
+  process.stdout.write(renderVerified(verified, trust, attesters));
+  return trust === null ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
+}
+
+/** @param trust must have packed it, or have signed its statement. Throws PackRefusedError. */
+async function verifySigned(pack: string, trust: string | null) {
   if (!existsSync(pack)) throw new UsageError(`there is no file ${pack}`);
+  const verified = await verifyPack(pack, existsSync(envelopeFileOf(pack)) ? null : trust);
+  const attesters = await attestersOf(pack, verified);
+  const signers = [...new Set([verified.manifest.fingerprint, ...attesters])];
+  if (trust !== null && !signers.includes(trust))
+    throw new PackRefusedError(`signed by ${signers.join(' and ')}, not by the trusted ${trust}`);
+  return { verified, attesters };
+}
+
+async function unlessRefused(performed: Promise<number>): Promise<number> {
   try {
-    process.stdout.write(renderVerified(await verifyPack(pack, trust), trust !== null));
-    return trust === null ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
+    return await performed;
   } catch (error) {
     if (!(error instanceof PackRefusedError)) throw error;
     print(`REFUSED: ${error.message}`);

@@ -1,14 +1,17 @@
-/** `npm run chaos`: signals, exit codes, and which command. */
+#!/usr/bin/env node
+/** `npm run chaos` and `aethel-chaos`: signals, exit codes, and which command. */
 import { randomInt } from 'node:crypto';
 import { UsageError } from '../sim/usage-error.ts';
 import { parseCommand } from './cli.ts';
 import { WorldUnavailableError } from './kernel/cluster.ts';
+import { PROGRAM } from './kernel/program.ts';
 import { perform } from './commands.ts';
 import { endProcess } from './end-process.ts';
 import { KeyUnusableError } from './pack/key.ts';
 import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { SCENARIOS } from './scenarios/index.ts';
+import { BadFileError } from './targets/files.ts';
 
 /** `npm run` forwards Ctrl-C although the terminal has sent it to us as well. Two signals in this time are one. */
 const SAME_SIGNAL_MS = 1_000;
@@ -20,6 +23,7 @@ const KNOWN = [
   RunUnreadableError,
   ResultsUnwritableError,
   KeyUnusableError,
+  BadFileError,
 ];
 
 const interruption = new AbortController();
@@ -31,7 +35,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
       console.error(`${signal}: cleaning up (press again to leave at once)`);
       interruption.abort(new Error('interrupted'));
     } else if (performance.now() - interruptedAt > SAME_SIGNAL_MS) {
-      console.error('again: leaving at once; `npm run chaos -- clean` removes what is left');
+      console.error(`again: leaving at once; \`${PROGRAM} clean\` removes what is left`);
       process.exit(EXIT_CODES.interrupted);
     }
   });

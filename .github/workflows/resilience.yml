@@ -130,3 +130,19 @@ jobs:
           name: canaries
           path: chaos-results/
           if-no-files-found: error
+
+  targets:
+    name: known truths of ${{ matrix.target }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [etcd, lattice, nats, postgres, redis, zookeeper]
+    steps:
+      - *checkout
+      - uses: ./
+        with:
+          target: targets/${{ matrix.target }}/target.yml
+          artifact: target-${{ matrix.target }}

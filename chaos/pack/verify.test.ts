@@ -1,6 +1,9 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { hash, sign } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { dsse } from '@sigstore/core';
 import { Story, NODES } from '../checkers/testing/story.ts';
 import type { GateResults, Results } from '../reports/results.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
@@ -8,10 +11,12 @@ import { readProof, writeCheck } from '../reports/stored.ts';
 import { sampleProofs, sampleResults } from '../reports/testing/sample.ts';
 import { judgeAgain } from '../runner/judge-again.ts';
 import { verdictOf } from '../runner/verdict.ts';
+import { attest, attestersOf, envelopeFileOf } from './attestation.ts';
 import { loadKey } from './key.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import { hasOpenssl } from '../../test/support/throw-away-ca.ts';
 
 const [PROOF] = sampleProofs();
 const EVIDENCE = { ok: true, checks: [{ claim: 'it bit', holds: true }], dropped: 1, droppedBytes: 9 };
@@ -23,6 +28,60 @@ let files: Record<string, string>;
 beforeAll(async () => {
   place = newDirectory();
   files = await honestRun();
+});
+
+describe('the in-toto statement of a pack', () => {
+  async function attested(...signers: readonly string[]) {
+    const pack = await packed(files);
+    const verified = await verifyPack(pack, null);
+    const keys = signers.map((name) => loadKey(path.join(place, `${name}.pem`)));
+    for (const key of keys) await attest(pack, verified, key);
+    const envelope = JSON.parse(readFileSync(envelopeFileOf(pack), 'utf8')) as {
+      payload: string;
+      signatures: { keyid: string; sig: string }[];
+    };
+    return { pack, verified, keys, envelope, statement: Buffer.from(envelope.payload, 'base64').toString() };
+  }
+
+  it('names the archive by its digest, and keeps each signature once', async () => {
+    const { pack, verified, keys, statement } = await attested('tester', 'key', 'tester');
+    expect(await attestersOf(pack, verified)).toEqual(keys.slice(1).map(({ fingerprint }) => fingerprint));
+    const { subject, ...rest } = JSON.parse(statement) as { subject: { digest: object }[] };
+    expect(subject[0]?.digest).toEqual({ sha256: hash('sha256', readFileSync(pack)) });
+    expect(rest).toMatchObject({
+      _type: 'https://in-toto.io/Statement/v1',
+      predicate: { result: 'FAILED', failedTests: ['node-kill'], passedTests: [] },
+    });
+  });
+
+  (hasOpenssl() ? it : it.skip)('is verified by openssl, as the specification of DSSE says', async () => {
+    const { envelope, statement } = await attested('key');
+    const { keyid, sig } = envelope.signatures[0] ?? { keyid: '', sig: '' };
+    const type = 'application/vnd.in-toto+json';
+    const signed = `DSSEv1 ${type.length} ${type} ${Buffer.byteLength(statement)} ${statement}`;
+    writeFileSync(path.join(place, 'signed'), signed);
+    writeFileSync(path.join(place, 'key.der'), keyid, 'base64');
+    writeFileSync(path.join(place, 'sig'), sig, 'base64');
+    const words = 'pkeyutl -verify -pubin -keyform DER -inkey key.der -rawin -in signed -sigfile sig';
+    expect(String(execFileSync('openssl', words.split(' '), { cwd: place }))).toContain(
+      'Verified Successfully',
+    );
+  });
+
+  it('is refused with a better result, whether or not that is signed anew', async () => {
+    const { pack, verified, keys, envelope, statement } = await attested('key');
+    const better = Buffer.from(statement.replace('"FAILED"', '"PASSED"'));
+    const forged = { ...envelope, payload: better.toString('base64') };
+    writeFileSync(envelopeFileOf(pack), JSON.stringify(forged));
+    await expect(attestersOf(pack, verified)).rejects.toThrow('is wrong');
+    const signed = dsse.preAuthEncoding('application/vnd.in-toto+json', better);
+    const signatures = keys.map(({ privateKey }, i) => ({
+      ...envelope.signatures[i],
+      sig: sign(null, signed, privateKey).toString('base64'),
+    }));
+    writeFileSync(envelopeFileOf(pack), JSON.stringify({ ...forged, signatures }));
+    await expect(attestersOf(pack, verified)).rejects.toThrow('not that of this pack');
+  });
 });
 
 describe('a pack that is judged again', () => {

@@ -65,7 +65,7 @@ async function describe(directory: string, name: string): Promise<PackedFile> {
   return { path: name, bytes: lstatSync(file).size, sha256: await sha256OfFile(file) };
 }
 
-async function sha256OfFile(file: string): Promise<string> {
+export async function sha256OfFile(file: string): Promise<string> {
   const hash = createHash('sha256');
   await pipeline(createReadStream(file), hash);
   return hash.digest('hex');

@@ -4,15 +4,23 @@
  * @see Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input, IEEE TSE 2002
  */
 import { ddmin } from '../../sim/ddmin.ts';
-import type { Schedule, Step } from './schedule.ts';
 
-export interface ShrinkOptions {
+/** What shrinking needs to know of a schedule or an experiment. */
+interface Steps {
+  readonly steps: readonly Step[];
+}
+
+interface Step {
+  readonly holdMs: number;
+}
+
+export interface ShrinkOptions<Schedule> {
   /** A run takes half a minute on containers, and a millisecond in a test. */
   readonly runsMax: number;
   readonly onProgress?: (smallest: Schedule, runs: number) => void;
 }
 
-export interface Shrunk {
+export interface Shrunk<Schedule> {
   readonly schedule: Schedule;
   readonly runs: number;
 }
@@ -24,11 +32,11 @@ const SHORT_MS = 500;
  * @param fails whether the schedule fails as the first one did; asked for each candidate, never for the first one
  * @returns the schedule itself where nothing can be left out
  */
-export async function shrinkSchedule(
+export async function shrinkSchedule<Schedule extends Steps>(
   schedule: Schedule,
   fails: (candidate: Schedule) => Promise<boolean>,
-  { runsMax, onProgress = () => {} }: ShrinkOptions,
-): Promise<Shrunk> {
+  { runsMax, onProgress = () => {} }: ShrinkOptions<Schedule>,
+): Promise<Shrunk<Schedule>> {
   let best = schedule;
   let runs = 0;
   const accept = async (steps: readonly Step[]): Promise<boolean> => {

@@ -3,7 +3,7 @@
  * known once nodes have started; documentation addresses (RFC 5737) stand in for them.
  */
 import { NetworkRules } from '../worlds/containers/network-rules.ts';
-import { RuleFault } from '../faults/means/rules.ts';
+import { PORTS, RuleFault } from '../faults/means/rules.ts';
 import { kindOf } from '../faults/registry.ts';
 import type { Sidecar } from '../worlds/containers/sidecar.ts';
 import type { FaultSpec } from '../faults/registry.ts';
@@ -65,6 +65,7 @@ function rulesOf(spec: FaultSpec, names: readonly string[]): readonly string[] {
     name,
     state: 'running',
     address: `192.0.2.${i + 1}`,
+    ports: PORTS.both,
     inside: asksNobody,
     get sidecar(): Sidecar {
       return asksNobody();

@@ -83,6 +83,8 @@ export const Results = z.strictObject({
   version: z.literal(VERSION),
   runId: z.string().max(100),
   scenario: z.string().max(100),
+  /** the name of the target that was broken; missing for a scenario */
+  target: z.string().max(100).optional(),
   says: Text,
   world: World,
   nodes: z.array(z.string().max(100)).max(10_000).readonly(),
@@ -106,6 +108,11 @@ export const Results = z.strictObject({
   messages: Phrases.optional(),
 });
 export type Results = z.infer<typeof Results>;
+
+/** Whether it is the run of an experiment, and not of a scenario. */
+export function isOfTarget({ target }: Pick<Results, 'target'>): boolean {
+  return target !== undefined;
+}
 
 export const EvidenceFile = z.strictObject({
   version: z.literal(VERSION),

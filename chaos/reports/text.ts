@@ -101,13 +101,24 @@ function count({ runs }: Gate['results'], verdict: Results['verdict']): number {
   return runs.filter((run) => run.verdict === verdict).length;
 }
 
-/** @param isTrusted the reader has named the key */
-export function renderVerified({ manifest, runs }: Verified, isTrusted: boolean): string {
+/**
+ * @param trusted the fingerprint that the reader has named
+ * @param attesters who signed its in-toto statement
+ */
+export function renderVerified(
+  { manifest, runs }: Verified,
+  trusted: string | null,
+  attesters: readonly string[],
+): string {
+  const isTrusted = trusted !== null;
+  const named = (key: string): string => `${key}${key === trusted ? ', the trusted key' : ''}`;
   const { run, verdict, commit, dirty, packedAt, fingerprint, files } = manifest;
   const lines = [
     `${run}: the seal, the signature and the hashes of ${files.length} files are valid`,
-    `packed ${packedAt}, from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
-    `signed by ${fingerprint}${isTrusted ? ', the trusted key' : ''}`,
+    `packed ${packedAt} (time: the packer's clock)`,
+    `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
+    `signed by ${named(fingerprint)}`,
+    ...attesters.map((key) => `in-toto statement signed by ${named(key)}`),
     '',
     ...table(
       ['judged again', 'verdict', 'claims', 'acknowledged'],

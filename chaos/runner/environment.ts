@@ -3,17 +3,23 @@ import { execFile } from 'node:child_process';
 import os from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { IS_PACKAGED } from '../kernel/program.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
 import { FAULTS_IMAGE, inspectImage, NODE_IMAGE, SOURCE_LABEL } from '../worlds/containers/image.ts';
 import type { Environment } from '../reports/results.ts';
 
-const ROOT = fileURLToPath(new URL('../../', import.meta.url));
+/** The package has no source of its own, so its reports name that of the project which it breaks. */
+const ROOT = IS_PACKAGED ? process.cwd() : fileURLToPath(new URL('../../', import.meta.url));
 
-export async function describeEnvironment(usesEngine: boolean): Promise<Environment> {
+/** @param images those that the nodes run */
+export async function describeEnvironment(
+  usesEngine: boolean,
+  images: readonly string[] = [NODE_IMAGE],
+): Promise<Environment> {
   const [commit, changes, docker] = await Promise.all([
     git('rev-parse', 'HEAD'),
     git('status', '--porcelain'),
-    usesEngine ? describeEngine() : NO_ENGINE,
+    usesEngine ? describeEngine(images) : NO_ENGINE,
   ]);
   const cores = os.cpus();
   return {
@@ -31,11 +37,13 @@ export async function describeEnvironment(usesEngine: boolean): Promise<Environm
 
 const NO_ENGINE: Pick<Environment, 'engine' | 'images'> = { engine: null, images: [] };
 
-async function describeEngine(): Promise<Pick<Environment, 'engine' | 'images'>> {
+async function describeEngine(images: readonly string[]): Promise<Pick<Environment, 'engine' | 'images'>> {
   const engine = await connectEngine();
   const { Version, KernelVersion } = await engine.container.dockerode.version();
   const found = await Promise.all(
-    [NODE_IMAGE, FAULTS_IMAGE].map(async (name) => ({ name, image: await inspectImage(engine, name) })),
+    [...images, FAULTS_IMAGE]
+      .slice(0, 20)
+      .map(async (name) => ({ name, image: await inspectImage(engine, name) })),
   );
   return {
     engine: `Docker ${Version}, kernel ${KernelVersion ?? 'unknown'}`,

@@ -11,15 +11,18 @@ import { Jury } from '../checkers/checker.ts';
 import type { CheckResult } from '../checkers/checker.ts';
 import { limits } from '../checkers/limits.ts';
 import { staysUp } from '../checkers/stays-up.ts';
-import { HistoryUnreadableError, readHistory } from '../history/read.ts';
+import { HistoryUnreadableError, readHistory, readLines } from '../history/read.ts';
 import { Tally } from '../history/tally.ts';
-import type { HistoryLine, LineOf } from '../history/line.ts';
+import type { LineOf } from '../history/line.ts';
 import { english } from '../kernel/messages/message.ts';
 import type { Spoken } from '../kernel/messages/message.ts';
 import { SCENARIOS } from '../scenarios/index.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
+import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
 import { readCheck, readProof } from '../reports/stored.ts';
+import { Line, linesOf } from '../targets/history.ts';
+import { brokenEarly, judgeHistory } from '../targets/judges/jury.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from './run-directory.ts';
 import { contradictionsOfWorld } from './its-world.ts';
 import { readTrouble, verdictOf } from './verdict.ts';
@@ -39,9 +42,18 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
   const { interrupted, cleanUp } = results;
   const book = new Phrasebook(results.messages);
   const evidenceBook = new Phrasebook(evidence.messages);
-  const { differences, checks: found, strikes } = await readAgain(directory, results, book);
-  // A run that was cut short was not checked.
-  const checks = interrupted || results.troubles.length > 0 ? [] : found;
+  const file = path.join(directory, FILES.history);
+  const again = await (isOfTarget(results) ? readTargetAgain(file) : readAgain(file, results)).catch(
+    (error: unknown) => {
+      if (error instanceof HistoryUnreadableError)
+        throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
+      throw error;
+    },
+  );
+  const { checks: found, strikes } = again;
+  // A scenario that was cut short was not checked.
+  const early = isOfTarget(results) ? brokenEarly(found) : [];
+  const checks = interrupted || results.troubles.length > 0 ? early : found;
   const proofs = evidence.proofs.map((proof) => readProof(proof, evidenceBook));
   const { verdict, reasons } = verdictOf({
     checks,
@@ -58,7 +70,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     results,
     checks,
     differences: [
-      ...differences,
+      ...differencesOfHistory(again, results, book),
       ...contradictionsOfWorld(results, proofs),
       ...differencesOfChecks(
         results.checks.map((check) => readCheck(check, book)),
@@ -71,46 +83,49 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
   };
 }
 
-/** One pass over the history, for the checkers and for what results.json repeats of it. */
-async function readAgain(
-  directory: string,
-  results: Results,
-  book: Phrasebook,
-): Promise<{
-  readonly differences: readonly string[];
+/** What a history says of all that results.json repeats. */
+interface Again {
+  /** each line that names a run */
+  readonly begun: readonly Omit<LineOf<'run'>, 'type' | 'at' | 'version'>[];
   readonly checks: readonly CheckResult[];
+  readonly measurements: readonly object[];
+  readonly writes: Results['writes'];
   readonly strikes: number;
-}> {
+}
+
+/** One pass over the history. */
+async function readAgain(file: string, results: Results): Promise<Again> {
   const scenario = SCENARIOS.get(results.scenario);
   if (scenario === undefined) throw new RunUnreadableError(`this lab has no scenario ${results.scenario}`);
   const jury = new Jury([...scenario.checkers, limits, staysUp], results.nodes);
   const tally = new Tally();
-  const measured: object[] = [];
+  const measurements: object[] = [];
   const begun: LineOf<'run'>[] = [];
-  try {
-    for await (const line of readHistory(path.join(directory, FILES.history))) {
-      if (line.type === 'run') begun.push(line);
-      if (line.type === 'measured') measured.push(measurementOf(line));
-      tally.take(line);
-      jury.take(line);
-    }
-  } catch (error) {
-    if (error instanceof HistoryUnreadableError)
-      throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
-    throw error;
+  for await (const line of readHistory(file)) {
+    if (line.type === 'run') begun.push(line);
+    if (line.type === 'measured') measurements.push(measurementOf(line));
+    tally.take(line);
+    jury.take(line);
   }
+  return { begun, checks: jury.verdicts(), measurements, writes: tally.counts, strikes: tally.strikes };
+}
+
+async function readTargetAgain(file: string): Promise<Again> {
+  const lines: Line[] = [];
+  for await (const line of readLines(file, Line)) lines.push(line);
+  const begun = linesOf(lines, 'experiment').map((line) => ({ ...line, world: 'containers' }));
+  return { begun, ...judgeHistory(lines) };
+}
+
+function differencesOfHistory(again: Again, results: Results, book: Phrasebook): readonly string[] {
   const written = results.measurements.map((one) => ({ ...one, what: book.read(one.what) }));
-  return {
-    differences: [
-      ...differencesOfRun(begun, results),
-      ...(isDeepStrictEqual(tally.counts, results.writes)
-        ? []
-        : ['the counts of writes differ from the history']),
-      ...(isSame(measured, written) ? [] : ['the measured times differ from the history']),
-    ],
-    checks: jury.verdicts(),
-    strikes: tally.strikes,
-  };
+  return [
+    ...differencesOfRun(again.begun, results),
+    ...(isDeepStrictEqual(again.writes, results.writes)
+      ? []
+      : ['the counts of writes differ from the history']),
+    ...(isSame(again.measurements, written) ? [] : ['the measured times differ from the history']),
+  ];
 }
 
 function measurementOf({ what, from, ms, budgetMs, round }: LineOf<'measured'>): object {
@@ -118,15 +133,12 @@ function measurementOf({ what, from, ms, budgetMs, round }: LineOf<'measured'>):
 }
 
 /** A run without checks may have ended before its first line. */
-function differencesOfRun(
-  begun: readonly Extract<HistoryLine, { type: 'run' }>[],
-  { runId, scenario, world, seed, nodes, checks }: Results,
-): readonly string[] {
+function differencesOfRun(begun: Again['begun'], results: Results): readonly string[] {
   const [first, ...more] = begun;
   if (more.length > 0) return [`the history has ${begun.length} runs`];
-  if (first === undefined) return checks.length > 0 ? ['the history does not name its run'] : [];
-  const { type: _type, at: _at, version: _version, ...named } = first;
-  return isDeepStrictEqual(named, { runId, scenario, world, seed, nodes })
+  if (first === undefined) return results.checks.length > 0 ? ['the history does not name its run'] : [];
+  const names = ['runId', 'scenario', 'world', 'seed', 'nodes'] as const;
+  return names.every((name) => isDeepStrictEqual(first[name], results[name]))
     ? []
     : ['the history belongs to another run'];
 }

@@ -3,7 +3,6 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { CloseReport } from '../kernel/cluster.ts';
 import type { CheckResult } from '../checkers/checker.ts';
-import { renderReport } from '../reports/html/run-report.ts';
 import { renderJunit } from '../reports/junit.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { VERSION } from '../reports/results.ts';
@@ -41,13 +40,16 @@ export interface Run {
   readonly directory: string;
 }
 
-interface Happened extends Ending {
+interface Happened extends Omit<Ending, 'schedule' | 'timeline'> {
   readonly runId: string;
-  readonly scenario: Scenario;
-  readonly order: Order;
+  readonly scenario: Pick<Scenario, 'name' | 'says'>;
+  readonly target?: string;
+  readonly order: Pick<Order, 'world' | 'rounds' | 'seed'>;
   readonly startedAt: string;
   readonly tookMs: number;
   readonly environment: Environment;
+  /** @returns report.html */
+  readonly report: (results: Results, evidence: EvidenceFile) => string;
 }
 
 export function leaveReports(directory: string, happened: Happened): Run {
@@ -57,8 +59,7 @@ export function leaveReports(directory: string, happened: Happened): Run {
   writeJson(directory, FILES.results, results);
   writeJson(directory, FILES.evidence, evidence);
   writeFileSync(path.join(directory, FILES.junit), renderJunit([{ results, proofs }]));
-  const report = renderReport({ results, evidence, timeline: happened.timeline });
-  writeFileSync(path.join(directory, FILES.report), report);
+  writeFileSync(path.join(directory, FILES.report), happened.report(results, evidence));
   return { results, proofs, directory };
 }
 
@@ -77,6 +78,7 @@ function resultsOf(happened: Happened): Results {
     version: VERSION,
     runId: happened.runId,
     scenario: scenario.name,
+    ...(happened.target !== undefined && { target: happened.target }),
     says: book.write(scenario.says),
     world: order.world,
     nodes,

@@ -23,6 +23,7 @@ import { playSchedule } from '../player/play.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../player/stage.ts';
 import type { Measurement, Stage } from '../player/stage.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
+import { renderReport } from '../reports/html/run-report.ts';
 import { VERSION } from '../reports/results.ts';
 import type { Order } from '../reports/results.ts';
 import type { Proven } from '../reports/stored.ts';
@@ -76,6 +77,7 @@ export async function run(options: RunOptions): Promise<Run> {
     startedAt: startedAt.toISOString(),
     tookMs: Math.round(performance.now() - clock),
     environment: await describeEnvironment(options.world === 'containers'),
+    report: (results, evidence) => renderReport({ results, evidence, timeline: ending.timeline }),
   });
 }
 

@@ -9,8 +9,9 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import { IS_PACKAGED } from '../kernel/program.ts';
 
-const LAST_WILL = fileURLToPath(new URL('./last-will.ts', import.meta.url));
+const LAST_WILL = fileURLToPath(new URL(IS_PACKAGED ? './last-will.mjs' : './last-will.ts', import.meta.url));
 export const DISMISSED = 'dismissed';
 const LEAVE_BUDGET_MS = 5_000;
 

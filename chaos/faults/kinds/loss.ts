@@ -46,7 +46,7 @@ function rulingOf({ kind, nodes: struck, percent, scope: over }: z.infer<typeof 
     kind,
     means: `drop ${percent} % of tcp ${ports.join(' and ')} at random at ${struck.join(', ')}`,
     blockOf: (node, running) => {
-      const pairs = pairsWith(node, running, () => struck.includes(node.name), over);
+      const pairs = pairsWith(node, running, () => struck.includes(node.name), PORTS[over]);
       return pairs.length === 0 ? null : { kind: 'loss', pairs, percent };
     },
     reachOf: (from, to, port) =>

@@ -55,7 +55,7 @@ export const partition: FaultKind<typeof schema> = {
         { kind: 'pairs', how: 'drop', pairs: PAIRS },
         { kind: 'pairs', how: 'reset', pairs: PAIRS },
       ],
-      rules: rulingOf,
+      rules: (spec) => cutRuling(spec.grudges, spec.how, PORTS[spec.scope]),
     }),
     processes: byLinks({
       by: 'The forwarders hold all data back. If the cut is in both directions, they can also reset the connections.',
@@ -71,25 +71,26 @@ function trial(name: string, held: Grudges, over: Scope, how: Partition['how'] =
   return { name: `partition: ${name}`, spec: { kind: 'partition', grudges: held, scope: over, how } };
 }
 
-function rulingOf(spec: Partition): Ruling {
-  const ports = PORTS[spec.scope];
-  const ends = Object.values(spec.grudges).filter((others) => others.length > 0).length;
-  const how = spec.how === 'drop' ? 'drop' : 'reject with tcp reset';
+/** A partition of any containers, on these ports. */
+export function cutRuling(held: Grudges, how: Partition['how'], ports: readonly number[]): Ruling {
+  const ends = Object.values(held).filter((others) => others.length > 0).length;
+  const where = ends === 1 ? 'one end' : 'both ends';
+  const verdict = how === 'drop' ? 'drop' : 'reject with tcp reset';
   return {
-    kind: spec.kind,
-    means: `${how} on INPUT of tcp ${ports.join(' and ')} (sport and dport) at ${ends === 1 ? 'one end' : 'both ends'}`,
+    kind: 'partition',
+    means: `${verdict} on INPUT of tcp ${ports.join(' and ')} (sport and dport) at ${where}`,
     blockOf: (node, running) => {
-      const isMeant = (other: string): boolean => holdsGrudge(spec.grudges, node.name, other);
-      const pairs = pairsWith(node, running, isMeant, spec.scope);
-      return pairs.length === 0 ? null : { kind: 'pairs', how: spec.how, pairs };
+      const isMeant = (other: string): boolean => holdsGrudge(held, node.name, other);
+      const pairs = pairsWith(node, running, isMeant, ports);
+      return pairs.length === 0 ? null : { kind: 'pairs', how, pairs };
     },
     reachOf: (from, to, port) => {
       if (!ports.includes(port)) return null;
       // The question is stopped at the other end, or else its answer at this end, which tells only who has answered.
-      if (holdsGrudge(spec.grudges, to, from)) return [spec.how === 'drop' ? 'silent' : 'refused'];
-      return holdsGrudge(spec.grudges, from, to) ? ['silent'] : null;
+      if (holdsGrudge(held, to, from)) return [how === 'drop' ? 'silent' : 'refused'];
+      return holdsGrudge(held, from, to) ? ['silent'] : null;
     },
-    counted: (rules, standings) => countedPairs(spec.grudges, rules, standings),
+    counted: (rules, standings) => countedPairs(held, rules, standings),
     knocks: 1,
   };
 }

@@ -122,11 +122,11 @@ export function pairsWith(
   { name }: RuledNode,
   running: readonly RuledNode[],
   isMeant: (other: string) => boolean,
-  scope: Scope,
+  ports: readonly number[],
 ): readonly Pair[] {
   return running
     .filter((other) => other.name !== name && isMeant(other.name))
-    .flatMap(({ address }) => PORTS[scope].map((port) => ({ peer: address, port })));
+    .flatMap(({ address }) => ports.map((port) => ({ peer: address, port })));
 }
 
 function keyOf({ of }: Counted): string {

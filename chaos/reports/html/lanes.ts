@@ -44,6 +44,14 @@ export function renderLanes(timeline: Timeline): Markup {
   const scale = timelineScale(timeline);
   const lanes = timeline.lanes.slice(0, LANES_MAX);
   const bottom = LABELS + lanes.length * LANE + AGREE;
+  const content = html`${renderBands(timeline, lanes, scale)}
+  ${lanes.map((lane, i) => renderLane(lane, timeline, scale, LABELS + i * LANE))}
+  ${renderMarks(timeline.marks, scale, bottom - AGREE)} ${renderAgreement(lanes, scale, bottom - AGREE)}`;
+  return renderChart(scale, bottom, content);
+}
+
+/** The frame of a timeline: its axis, and the cursor that the page's script moves. */
+export function renderChart(scale: Scale, bottom: number, content: Markup): Markup {
   return html`<svg
     class="lanes"
     id="lanes"
@@ -55,9 +63,7 @@ export function renderLanes(timeline: Timeline): Markup {
     data-left="${LEFT}"
     data-right="${RIGHT}"
   >
-    ${axis(scale, bottom)} ${renderBands(timeline, lanes, scale)}
-    ${lanes.map((lane, i) => renderLane(lane, timeline, scale, LABELS + i * LANE))}
-    ${renderMarks(timeline.marks, scale, bottom - AGREE)} ${renderAgreement(lanes, scale, bottom - AGREE)}
+    ${axis(scale, bottom)} ${content}
     <g id="cursor" class="cursor" visibility="hidden">
       <line x1="0" x2="0" y1="${LABELS - 12}" y2="${bottom}" />
       <text y="${LABELS - 3}"></text>

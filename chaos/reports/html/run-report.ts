@@ -19,12 +19,17 @@ export interface ReportOf {
 }
 
 export function renderReport(report: ReportOf): string {
-  const { results, evidence, timeline } = report;
+  const { timeline } = report;
+  return renderRunPage(report, html`${figures(report)}${picture(timeline)} ${latencies(timeline)}`);
+}
+
+/** @param pictures stand between the verdict and the tables */
+export function renderRunPage({ results, evidence, timeline }: ReportOf, pictures: Markup): string {
   const book = new Phrasebook([...(results.messages ?? []), ...(evidence.messages ?? [])]);
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
-    html`${head(results, book)}${verdict(results, book)}${figures(report)}${picture(timeline)}
-    ${latencies(timeline)}${renderMeasurements(results, book)}${renderChecks(results, timeline, book)}
+    html`${head(results, book)}${verdict(results, book)}${pictures}
+    ${renderMeasurements(results, book)}${renderChecks(results, timeline, book)}
     ${renderEvidence(evidence.proofs, book)}${renderEnvironment(results)}${guide()}`,
   );
 }

@@ -2,6 +2,7 @@
 import { say } from '../../kernel/messages/message.ts';
 import { locate } from '../locate.ts';
 import type { Phrasebook } from '../phrasebook.ts';
+import { isOfTarget } from '../results.ts';
 import type { Proof, Results } from '../results.ts';
 import type { Timeline } from '../timeline.ts';
 import { html } from './markup.ts';
@@ -11,19 +12,22 @@ import { both, CHECK_WORDS, milliseconds, said } from './bilingual.ts';
 /** Longer tables are cut; results.json has all rows. */
 const ROWS_MAX = 400;
 
-export function renderMeasurements({ measurements: all, rounds }: Results, book: Phrasebook): Markup | null {
+const ABOUT_BUDGETS = html`<p class="note">
+  ${both(
+    `Budgets are 99th percentiles on a quiet machine. A scenario with the claim to meet them fails when it
+        misses one, unless the machine was too busy to judge.`,
+    `As metas são percentis 99 em uma máquina sem outra carga. Um cenário que afirma cumpri-las é reprovado
+        ao exceder uma, salvo se a máquina estava ocupada demais para julgar.`,
+  )}
+</p>`;
+
+export function renderMeasurements(results: Results, book: Phrasebook): Markup | null {
+  const { measurements: all, rounds } = results;
   if (all.length === 0) return null;
   const shown = all.slice(0, ROWS_MAX);
   return html`<section class="long">
     <h2>${both('Measured times and budgets', 'Tempos medidos e metas')}</h2>
-    <p class="note">
-      ${both(
-        `Budgets are 99th percentiles on a quiet machine. A scenario with the claim to meet them fails when it
-        misses one, unless the machine was too busy to judge.`,
-        `As metas são percentis 99 em uma máquina sem outra carga. Um cenário que afirma cumpri-las é reprovado
-        ao exceder uma, salvo se a máquina estava ocupada demais para julgar.`,
-      )}
-    </p>
+    ${isOfTarget(results) ? null : ABOUT_BUDGETS}
     <div class="wide">
       <table>
         <thead>

@@ -11,18 +11,14 @@ import { NetworkRules } from './network-rules.ts';
 import { ContainerNode } from './node.ts';
 import { lendClocks } from './lend-clocks.ts';
 import { watchContainers } from './events.ts';
-import { connectEngine, labelsOf, listLabelled, removeLabelled } from './engine.ts';
+import { connectEngine, labelsOf, removeRun } from './engine.ts';
 import { Guardian } from '../guardian.ts';
-import { FAULTS_IMAGE, NODE_IMAGE, ensureNodeImage, inspectImage } from './image.ts';
-import { WorldUnavailableError } from '../../kernel/cluster.ts';
+import { NODE_IMAGE, ensureFaultsImage, ensureNodeImage } from './image.ts';
 import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
 import { DISCOVERY_NAME } from '../ports.ts';
 import { KEY_FILE, KeyVolume } from './key-volume.ts';
 import type { LabNode } from '../lab-node.ts';
 import type { Equipment, Guest, KeyStep, Site } from '../site.ts';
-
-/** How often leftovers are looked for again: a container whose creation was under way appears late. */
-const SWEEPS_MAX = 40;
 
 export interface ContainerSite extends Site {
   readonly world: 'containers';
@@ -37,18 +33,10 @@ export interface ContainerSite extends Site {
   changeKey(step: KeyStep): Promise<string>;
 }
 
-/** from the root of the project, for people to type */
-const HERE = 'chaos/worlds/containers';
-
 export async function startContainerCluster(options: ClusterOptions): Promise<ContainerSite> {
   const progress = options.progress ?? (() => undefined);
   const engine = await connectEngine();
-  if ((await inspectImage(engine, FAULTS_IMAGE)) === null) {
-    throw new WorldUnavailableError(
-      `the image ${FAULTS_IMAGE} is missing`,
-      `run scripts/base-image.sh, or: docker build -t ${FAULTS_IMAGE} -f ${HERE}/faults.Dockerfile ${HERE}`,
-    );
-  }
+  await ensureFaultsImage(engine, progress, options.signal);
   await ensureNodeImage(engine, progress, options.signal);
 
   options.signal?.throwIfAborted();
@@ -189,24 +177,10 @@ class DockerCluster implements ContainerSite {
   }
 
   async #close(): Promise<CloseReport> {
-    const removed = new Set<string>();
     this.abandon();
     this.#unwatch();
     this.rules.close();
     await Promise.allSettled(this.nodes.map((node) => node.settled()));
-    let left: readonly string[] = [];
-    try {
-      for (let sweep = 0; sweep < SWEEPS_MAX; sweep += 1) {
-        const things = await listLabelled(this.#engine, this.runId);
-        left = things.map((thing) => `${thing.kind} ${thing.name}`);
-        if (things.length === 0) break;
-        for (const thing of things) removed.add(thing.id);
-        await removeLabelled(this.#engine, things);
-      }
-    } catch (error) {
-      left = [...left, `the engine did not answer: ${String(error)}`];
-    }
-    if ((await this.#guardian?.dismiss()) === false) left = [...left, 'the guardian did not leave'];
-    return { leftovers: left, removed: removed.size };
+    return removeRun(this.#engine, this.runId, this.#guardian);
   }
 }

@@ -7,6 +7,7 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
 import { WorldUnavailableError } from '../../kernel/cluster.ts';
+import type { CloseReport } from '../../kernel/cluster.ts';
 
 /** value: the run's id */
 export const RUN_LABEL = 'aethel.lab';
@@ -125,6 +126,32 @@ export async function removeLabelled(
   await Promise.allSettled(networks.map(({ id }) => dockerode.getNetwork(id).remove()));
   const volumes = things.filter((thing) => thing.kind === 'volume');
   await Promise.allSettled(volumes.map(({ id }) => dockerode.getVolume(id).remove()));
+}
+
+/** How often leftovers are looked for again: a container whose creation was under way appears late. */
+const SWEEPS_MAX = 40;
+
+/** Removes everything of a run, checks that it is gone, and dismisses its guardian. Never throws. */
+export async function removeRun(
+  engine: ContainerRuntimeClient,
+  runId: string,
+  guardian: { dismiss(): Promise<boolean> } | null,
+): Promise<CloseReport> {
+  const removed = new Set<string>();
+  let left: readonly string[] = [];
+  try {
+    for (let sweep = 0; sweep < SWEEPS_MAX; sweep += 1) {
+      const things = await listLabelled(engine, runId);
+      left = things.map((thing) => `${thing.kind} ${thing.name}`);
+      if (things.length === 0) break;
+      for (const thing of things) removed.add(thing.id);
+      await removeLabelled(engine, things);
+    }
+  } catch (error) {
+    left = [...left, `the engine did not answer: ${String(error)}`];
+  }
+  if ((await guardian?.dismiss()) === false) left = [...left, 'the guardian did not leave'];
+  return { leftovers: left, removed: removed.size };
 }
 
 function labelled(

@@ -60,24 +60,57 @@ export async function ensureNodeImage(
   return built.id;
 }
 
+/** Builds the image of the side containers if it is missing. Throws WorldUnavailableError. */
+export async function ensureFaultsImage(
+  engine: ContainerRuntimeClient,
+  progress: (line: string) => void,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  if ((await inspectImage(engine, FAULTS_IMAGE)) !== null) return;
+  progress(`building ${FAULTS_IMAGE}`);
+  const base = await localBaseImage(engine);
+  const here = fileURLToPath(new URL('.', import.meta.url));
+  const from = base === null ? [] : ['--network', 'host', '--build-arg', `BASE=${base}`];
+  await dockerBuild(
+    [...from, '--tag', FAULTS_IMAGE, '--file', path.join(here, 'faults.Dockerfile'), here],
+    signal,
+  );
+}
+
+/** The base image for a machine without a registry: AETHEL_BASE_IMAGE, or that of scripts/base-image.sh. */
+export async function localBaseImage(engine: ContainerRuntimeClient): Promise<string | null> {
+  return (
+    process.env['AETHEL_BASE_IMAGE'] ??
+    ((await inspectImage(engine, LOCAL_BASE)) === null ? null : LOCAL_BASE)
+  );
+}
+
 interface BaseImage {
   readonly name: string;
   readonly id: string;
 }
 
 async function baseImage(engine: ContainerRuntimeClient): Promise<BaseImage> {
-  const wanted = process.env['AETHEL_BASE_IMAGE'];
-  const name = wanted ?? ((await inspectImage(engine, LOCAL_BASE)) === null ? PUBLIC_BASE : LOCAL_BASE);
+  const name = (await localBaseImage(engine)) ?? PUBLIC_BASE;
   return { name, id: (await inspectImage(engine, name))?.id ?? '' };
 }
 
-export async function inspectImage(
-  engine: ContainerRuntimeClient,
-  name: string,
-): Promise<{ readonly id: string; readonly labels: Readonly<Record<string, string>> } | null> {
+interface Image {
+  readonly id: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** the TCP ports that it exposes */
+  readonly ports: readonly number[];
+}
+
+export async function inspectImage(engine: ContainerRuntimeClient, name: string): Promise<Image | null> {
   try {
     const image = await engine.container.dockerode.getImage(name).inspect();
-    return { id: image.Id, labels: image.Config.Labels ?? {} };
+    const tcp = Object.keys(image.Config.ExposedPorts ?? {}).filter((port) => port.endsWith('/tcp'));
+    return {
+      id: image.Id,
+      labels: image.Config.Labels ?? {},
+      ports: tcp.map((port) => Number.parseInt(port, 10)),
+    };
   } catch {
     return null;
   }

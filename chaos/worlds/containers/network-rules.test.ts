@@ -12,6 +12,7 @@ const GONE = 'the side container has gone';
 class FakeNode implements RuledNode {
   readonly name: string;
   address: string;
+  readonly ports = [9_000, 8_000];
   state = 'running';
   /** what it has of the table; a new one counts from zero */
   listing: Listing | null = null;

@@ -11,7 +11,6 @@ import { checkMatrix, type Cell } from '../matrix.ts';
 import { renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
 import type { Block, Listing } from './nft.ts';
 import { Serial } from '../../kernel/serial.ts';
-import { HTTP_PORT, P2P_PORT } from '../ports.ts';
 import type { Endpoint, Reach, Sidecar } from './sidecar.ts';
 
 export interface RuledNode {
@@ -19,6 +18,10 @@ export interface RuledNode {
   readonly state: string;
   /** in the lab's network; asked anew every time, since a restart may change it */
   readonly address: string;
+  /** on which it listens */
+  readonly ports: readonly number[];
+  /** Some of its ports may be closed. A refusal then shows as well that packets pass */
+  readonly mayRefuse?: boolean;
   readonly sidecar: Sidecar;
   /** Runs a bash script in the node's own container, as its user. @returns what it printed */
   inside(script: string): Promise<string>;
@@ -219,7 +222,10 @@ export class NetworkRules {
       const reach = demand.reachOf(from, to, port);
       return reach === null ? [] : [reach];
     });
-    if (touched.length === 0) return ['open'];
+    if (touched.length === 0)
+      return this.running.some(({ name, mayRefuse }) => name === to && mayRefuse === true)
+        ? ['open', 'refused']
+        : ['open'];
     // What one fault leaves open another may have closed; among those that close it the kernel's order decides.
     const closed = touched.filter((reach) => !reach.includes('open'));
     return [...new Set((closed.length > 0 ? closed : touched).flat())];
@@ -279,7 +285,7 @@ function targetsOf(
 ): readonly (Endpoint & { readonly to: string })[] {
   return running
     .filter((to) => to.name !== name)
-    .flatMap((to) => [P2P_PORT, HTTP_PORT].map((port) => ({ to: to.name, host: to.address, port })));
+    .flatMap((to) => to.ports.map((port) => ({ to: to.name, host: to.address, port })));
 }
 
 /**

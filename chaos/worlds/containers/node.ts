@@ -7,7 +7,7 @@ import { PullPolicy } from 'testcontainers';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { clockEnvironment, HOG_SECONDS_MAX } from '../lab-node.ts';
 import type { Damage, Hogs, LabNode } from '../lab-node.ts';
-import { HTTP_PORT } from '../ports.ts';
+import { HTTP_PORT, P2P_PORT } from '../ports.ts';
 import { Serial } from '../../kernel/serial.ts';
 import { Sidecar } from './sidecar.ts';
 import { FAULTS_IMAGE } from './image.ts';
@@ -71,6 +71,7 @@ interface Place {
 
 export class ContainerNode implements LabNode {
   readonly name: string;
+  readonly ports = [P2P_PORT, HTTP_PORT];
   readonly #engine: ContainerRuntimeClient;
   readonly #options: ContainerNodeOptions;
   readonly #serial = new Serial();

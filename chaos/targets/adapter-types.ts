@@ -1,0 +1,33 @@
+/** What a module must export to be an adapter. The package aethel-chaos has this file as its types. */
+
+/** One operation on one node. */
+export interface Call {
+  readonly node: Asked;
+  readonly key: string;
+  /** those of the target and the experiment */
+  readonly variables: Readonly<Record<string, string>>;
+  /** aborted when the lab no longer waits */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * What a module exports as its default. A write resolves with true if it was acknowledged, and with false only if it is
+ * certain that nothing was written. In every other case it rejects, and the judges assume that it may have happened.
+ */
+export interface Adapter {
+  /** @returns null if the key has no value */
+  read(call: Call): Promise<string | null>;
+  write(call: Call, value: string): Promise<boolean>;
+  /** writes only if the key has the value `from` */
+  cas?(call: Call, from: string, value: string): Promise<boolean>;
+  /** keys that have a value; the lab reads those that it misses one by one */
+  list?(call: Call): Promise<readonly string[]>;
+}
+
+/** A node, as far as a probe or an adapter needs it. */
+export interface Asked {
+  readonly name: string;
+  /** @param role absent: the port for clients */
+  endpoint(role?: string): { readonly host: string; readonly port: number };
+  execute(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
+}

@@ -1,0 +1,149 @@
+/** The clients, an adapter made of probes, and the judges together, against small servers with planted faults. */
+import { once } from 'node:events';
+import http from 'node:http';
+import net from 'node:net';
+import { text } from 'node:stream/consumers';
+import { poll } from '../kernel/poll.ts';
+import { seeded } from '../kernel/seeded.ts';
+import { adapterOf, Operations } from './adapter.ts';
+import { Clients } from './clients.ts';
+import type { Server } from './clients.ts';
+import { comparedWith } from './gate.ts';
+import type { Line } from './history.ts';
+import { judgeHistory } from './judges/jury.ts';
+import { ask, Probe } from './probe.ts';
+import { sampleResults } from '../reports/testing/sample.ts';
+
+const ADAPTER = adapterOf(
+  Operations.parse({
+    read: { http: 'GET /{{key}}', value: '^200 (.*)', decode: 'base64', missing: '^404' },
+    write: { http: 'PUT /{{key}}', body: '{{value|base64}}', refused: '^409' },
+  }),
+);
+const CLAIMS = { 'no-lost-writes': true, 'no-stale-reads': true, linearizable: true, convergence: true };
+const NEVER = new AbortController().signal;
+
+type Manner = 'honest' | 'answers from a cache' | 'acknowledges and forgets' | 'stores and hangs up';
+
+async function serving(server: net.Server, name = 'a'): Promise<Server> {
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  const { port } = server.address() as net.AddressInfo;
+  const execute = (): never => {
+    throw new Error('no container');
+  };
+  return { name, isUp: true, endpoint: () => ({ host: '127.0.0.1', port }), execute };
+}
+
+function storeOf(values: Map<string, string>, manner: Manner): http.Server {
+  const cache = new Map<string, string>();
+  let writes = 0;
+  const answer = async (
+    { method, url = '' }: http.IncomingMessage,
+    body: Promise<string>,
+    response: http.ServerResponse,
+  ) => {
+    if (method === 'GET') {
+      const value = (manner === 'answers from a cache' ? cache.get(url) : undefined) ?? values.get(url);
+      if (value !== undefined) cache.set(url, value);
+      return response.writeHead(value === undefined ? 404 : 200).end(value);
+    }
+    const isOdd = (writes += 1) % 3 === 0;
+    if (!isOdd || manner !== 'acknowledges and forgets') values.set(url, await body);
+    return isOdd && manner === 'stores and hangs up' ? response.destroy() : response.end();
+  };
+  return http.createServer(
+    (request, response) =>
+      void answer(
+        request,
+        text(request).catch(() => ''),
+        response,
+      ),
+  );
+}
+
+async function brokenBy(manner: Manner): Promise<readonly string[]> {
+  const values = new Map<string, string>();
+  const listeners = [storeOf(values, 'honest'), storeOf(values, manner)];
+  const servers = await Promise.all(listeners.map((listener, i) => serving(listener, `node-${i}`)));
+  const lines: Line[] = [{ type: 'experiment', runId: '', scenario: '', seed: 1, nodes: [], claims: CLAIMS }];
+  const clients = new Clients({
+    target: { adapter: ADAPTER, clients: { port: 'any', every: 5, timeout: 20_000 } },
+    servers,
+    variables: {},
+    random: seeded(1),
+    now: () => performance.now(),
+    record: (operation) => lines.push(operation),
+  });
+  clients.start();
+  const isEnough = (): boolean => lines.filter((line) => 'f' in line && line.f === 'read').length > 120;
+  await poll(async () => (isEnough() ? true : null), { everyMs: 20, budgetMs: 20_000 });
+  await clients.stop();
+  for (const server of servers) lines.push(await clients.readFinal(server, ADAPTER, NEVER));
+  for (const listener of listeners) listener.close();
+  return judgeHistory(lines).checks.flatMap(({ checker, verdict }) =>
+    verdict === 'pass' ? [] : `${checker} ${verdict}`,
+  );
+}
+
+describe('two nodes, of which one', () => {
+  it.each(['honest', 'stores and hangs up'] as const)('is "%s", break no claim', async (manner) => {
+    expect(await brokenBy(manner)).toEqual([]);
+  });
+
+  it('answers from a cache, are caught', async () => {
+    expect(await brokenBy('answers from a cache')).toEqual([
+      'no-stale-reads fail',
+      'linearizable fail',
+      'convergence fail',
+    ]);
+  });
+
+  it('acknowledges what it forgets, are caught', async () => {
+    expect(await brokenBy('acknowledges and forgets')).toContain('no-lost-writes fail');
+  });
+});
+
+describe('a probe', () => {
+  it('reads over TCP until its answer is complete, and gives up at its signal', async () => {
+    const server = net.createServer((socket) =>
+      socket.on('data', (bytes) => socket.write(`+${String(bytes)}`)).on('error', () => undefined),
+    );
+    const node = await serving(server);
+    const probe = { tcp: '{{node}} {{body|length}}\n', body: 'é{{key}}' };
+    expect(await ask(node, Probe.parse({ ...probe, until: '\n' }), { key: 'k' }, NEVER)).toBe('+a 3\n');
+    await expect(ask(node, Probe.parse(probe), {}, AbortSignal.timeout(50))).rejects.toThrow('aborted');
+    server.close();
+  });
+
+  it('counts a write as refused only if it was certainly not done', async () => {
+    const server = http.createServer(({ url = '' }, response) =>
+      response.writeHead(Number(url.slice(1))).end(),
+    );
+    const call = { node: await serving(server), variables: {}, signal: NEVER };
+    expect(await ADAPTER.write({ ...call, key: '409' }, 'v')).toBe(false);
+    await expect(ADAPTER.write({ ...call, key: '503' }, 'v')).rejects.toThrow('503');
+    await expect(ADAPTER.read({ ...call, key: '503' })).rejects.toThrow('503');
+    await once(server.close(), 'close');
+    expect(await ADAPTER.write({ ...call, key: '200' }, 'v')).toBe(false);
+  });
+});
+
+describe('the gate of a target', () => {
+  it('is not green if an experiment cannot run here', () => {
+    const results = { ...sampleResults(), verdict: 'unsupported' } as const;
+    expect(comparedWith([], { results, proofs: [] }).verdict).toBe('inconclusive');
+  });
+
+  it.each([
+    ['pass', 'what is known to break breaks', 'fail', ['x'], true],
+    ['fail', 'something else breaks', 'fail', [], true],
+    ['fail', 'what is known to break holds', 'pass', ['x'], true],
+    ['inconclusive', 'it breaks as known, but the fault did not bite', 'fail', ['x'], false],
+  ] as const)('says %s when %s', (wanted, _name, verdict, breaks, ok) => {
+    const checks = [{ checker: 'x', claim: '', verdict, detail: '', violations: [] }];
+    const proofs = [{ what: '', at: 0, evidence: { ok, checks: [], dropped: 0, droppedBytes: 0 } }];
+    expect(comparedWith(breaks, { results: { ...sampleResults(), verdict, checks }, proofs }).verdict).toBe(
+      wanted,
+    );
+  });
+});

@@ -1,0 +1,210 @@
+/**
+ * The clients of a target. Each stays with one node, so that a fault shows what that node tells its users.
+ *
+ *   adding      writes new keys at a steady pace, whether or not earlier writes are answered: shows losses and gaps
+ *   registers   reads, writes and swaps a few keys, one request after the other: shows stale reads
+ *   probing     asks the steady probe, where there is no adapter
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { Adapter, Asked, Call } from './adapter-types.ts';
+import type { LineOf, Operation } from './history.ts';
+import { ask, isOk, untilAborted } from './probe.ts';
+import type { Target } from './target.ts';
+import type { Variables } from './template.ts';
+
+export interface Server extends Asked {
+  readonly isUp: boolean;
+}
+
+export interface ClientsModules {
+  readonly target: Pick<Target, 'adapter' | 'steady' | 'clients'>;
+  readonly servers: readonly Server[];
+  readonly variables: Variables;
+  /** in [0, 1) */
+  readonly random: () => number;
+  /** on the history's clock */
+  readonly now: () => number;
+  readonly record: (operation: Operation) => void;
+}
+
+/** Few, so that requests of different clients meet. */
+const REGISTERS = ['register-a', 'register-b', 'register-c'];
+const READ_SHARE = 0.5;
+const CAS_SHARE = 0.2;
+/** Requests of one client that wait for their answers, at most. */
+const UNANSWERED_MAX = 32;
+/** Final reads that go to one node at once. */
+const READERS = 8;
+
+type Asking = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
+
+export class Clients {
+  readonly #modules: ClientsModules;
+  /** new keys that were or may have been written */
+  readonly #added: string[] = [];
+  readonly #acknowledged: string[] = [];
+  #loops: readonly Promise<void>[] = [];
+  #isRunning = false;
+  #count = 0;
+
+  constructor(modules: ClientsModules) {
+    this.#modules = modules;
+  }
+
+  start(): void {
+    const { servers, target } = this.#modules;
+    const { adapter } = target;
+    this.#isRunning = true;
+    this.#loops = servers.flatMap((node) => {
+      if (adapter === null) return this.#repeat(node, UNANSWERED_MAX, () => this.#probe(node));
+      const seen = new Map<string, string>();
+      return [
+        this.#repeat(node, UNANSWERED_MAX, () => this.#add(node, adapter)),
+        this.#repeat(node, 1, () => this.#useRegister(node, adapter, seen)),
+      ];
+    });
+  }
+
+  /** Resolves when every request has ended. */
+  async stop(): Promise<void> {
+    this.#isRunning = false;
+    await Promise.all(this.#loops);
+  }
+
+  /**
+   * Reads the registers, and every new key that was not refused.
+   *
+   * @param deadline keys that are not read by then stay unanswered
+   */
+  async readFinal(node: Server, adapter: Adapter, deadline: AbortSignal): Promise<LineOf<'final'>> {
+    const read = (key: string): Promise<string | null | undefined> =>
+      this.#call(node, key, (call) => adapter.read(call)).catch(() => undefined);
+    const listed = new Set(await this.#call(node, '', async (call) => adapter.list?.(call)).catch(() => []));
+    const shown = this.#added.filter((key) => listed.has(key));
+    const missing: string[] = [];
+    const unread = this.#added.filter((key) => !listed.has(key)).values();
+    const reader = async (): Promise<void> => {
+      for (const key of unread) {
+        const value = deadline.aborted ? undefined : await read(key);
+        // A key with another value than its own is as lost as a missing one.
+        if (value !== undefined) (value === key ? shown : missing).push(key);
+      }
+    };
+    await Promise.all(Array.from({ length: READERS }, reader));
+    const values = await Promise.all(REGISTERS.map(read));
+    const registers = values.includes(undefined)
+      ? null
+      : Object.fromEntries(REGISTERS.map((key, i) => [key, values[i]?.slice(0, 1_000) ?? null]));
+    return { type: 'final', node: node.name, at: this.#modules.now(), shown, missing, registers };
+  }
+
+  /** Whether all nodes gave the same answers, and show every acknowledged key. */
+  areSettled(finals: readonly LineOf<'final'>[]): boolean {
+    const [first, ...others] = finals.map(({ shown, missing, registers }) => ({
+      shown: new Set(shown),
+      answers: shown.length + missing.length,
+      registers,
+    }));
+    return (
+      first?.answers === this.#added.length &&
+      first.registers !== null &&
+      this.#acknowledged.every((key) => first.shown.has(key)) &&
+      others.every((other) => isDeepStrictEqual(other, first))
+    );
+  }
+
+  async #repeat(node: Server, atOnce: number, request: () => Promise<unknown>): Promise<void> {
+    const { target, random } = this.#modules;
+    const unanswered = new Set<Promise<unknown>>();
+    while (this.#isRunning) {
+      if (node.isUp && unanswered.size < atOnce) {
+        const answered = request().finally(() => unanswered.delete(answered));
+        unanswered.add(answered);
+      }
+      await delay(target.clients.every * (0.5 + random()));
+    }
+    await Promise.all(unanswered);
+  }
+
+  async #add(node: Server, adapter: Adapter): Promise<void> {
+    const key = `key-${this.#next()}`;
+    const { outcome } = await this.#perform(node, { f: 'add', key, value: key }, (call) =>
+      adapter.write(call, key),
+    );
+    if (outcome !== 'fail') this.#added.push(key);
+    if (outcome === 'ok') this.#acknowledged.push(key);
+  }
+
+  /** Every written value is unique, so a read shows which write it saw. */
+  async #useRegister(node: Server, adapter: Adapter, seen: Map<string, string>): Promise<void> {
+    const { random } = this.#modules;
+    const key = REGISTERS[Math.floor(random() * REGISTERS.length)] ?? '';
+    const [lot, from, value] = [random(), seen.get(key), `v${this.#next()}`];
+    const cas = adapter.cas?.bind(adapter);
+    let done: Operation;
+    if (lot < READ_SHARE)
+      done = await this.#perform(node, { f: 'read', key, value: null }, (call) => adapter.read(call));
+    else if (lot < READ_SHARE + CAS_SHARE && cas !== undefined && from !== undefined)
+      done = await this.#perform(node, { f: 'cas', key, from, value }, (call) => cas(call, from, value));
+    else done = await this.#perform(node, { f: 'write', key, value }, (call) => adapter.write(call, value));
+    if (done.outcome === 'ok' && done.value !== null) seen.set(key, done.value);
+  }
+
+  #probe(node: Server): Promise<Operation> {
+    const { steady = {} } = this.#modules.target;
+    return this.#perform(node, { f: 'probe', key: '', value: null }, async ({ variables, signal }) => {
+      const answer = await ask(node, steady, variables, signal);
+      if (!isOk(steady, answer)) throw new Error(answer);
+      return true;
+    });
+  }
+
+  async #perform(
+    node: Server,
+    asking: Asking,
+    work: (call: Call) => Promise<boolean | string | null>,
+  ): Promise<Operation> {
+    const { now, record } = this.#modules;
+    const invokedAt = now();
+    const result = await this.#call(node, asking.key, work).then(
+      (answer) => resultOf(asking, answer),
+      (error: unknown) => ({
+        // What changes nothing has certainly not happened if it has no answer.
+        outcome: asking.f === 'read' || asking.f === 'probe' ? ('fail' as const) : ('info' as const),
+        reason: (error instanceof Error ? error.message : String(error)).slice(0, 250),
+      }),
+    );
+    const operation = {
+      type: 'operation',
+      node: node.name,
+      ...asking,
+      invokedAt,
+      endedAt: now(),
+      ...result,
+    } as const;
+    record(operation);
+    return operation;
+  }
+
+  async #call<T>(node: Server, key: string, work: (call: Call) => Promise<T>): Promise<T> {
+    const { target, variables } = this.#modules;
+    const signal = AbortSignal.timeout(target.clients.timeout);
+    return untilAborted(
+      work({ node, key, variables: { ...variables, id: String(this.#next()) }, signal }),
+      signal,
+    );
+  }
+
+  #next(): number {
+    return (this.#count += 1);
+  }
+}
+
+/** A module is code of others: whatever it returns beside the agreed values tells nothing. */
+function resultOf({ f }: Asking, answer: unknown): Pick<Operation, 'outcome'> & Partial<Operation> {
+  if (f !== 'read' && typeof answer === 'boolean') return { outcome: answer ? 'ok' : 'fail' };
+  if (f === 'read' && (answer === null || typeof answer === 'string'))
+    return { outcome: 'ok', value: answer?.slice(0, 1_000) ?? null };
+  return { outcome: f === 'read' ? 'fail' : 'info', reason: `the adapter returned a ${typeof answer}` };
+}

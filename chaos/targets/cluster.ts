@@ -1,0 +1,179 @@
+/** A copy of a target's compose project, started and removed by the lab. */
+import { randomBytes } from 'node:crypto';
+import type { ContainerRuntimeClient } from 'testcontainers';
+import type { CloseReport } from '../kernel/cluster.ts';
+import { labelsOf, removeRun } from '../worlds/containers/engine.ts';
+import { watchContainers } from '../worlds/containers/events.ts';
+import { localBaseImage } from '../worlds/containers/image.ts';
+import { NetworkRules } from '../worlds/containers/network-rules.ts';
+import { Guardian } from '../worlds/guardian.ts';
+import { BadFileError } from './files.ts';
+import { TargetNode } from './node.ts';
+import { ask, isOk } from './probe.ts';
+import type { Probe } from './probe.ts';
+import { compose, copyOf, readProject } from './project.ts';
+import { nodeNameOf, servesClients } from './target.ts';
+import type { Target } from './target.ts';
+import { fill } from './template.ts';
+import type { Variables } from './template.ts';
+
+export interface TargetClusterOptions {
+  readonly runId: string;
+  readonly variables: Variables;
+  readonly signal: AbortSignal;
+  readonly progress: (line: string) => void;
+  readonly onDeath: (node: string) => void;
+}
+
+/** Of the lab's own questions, such as readiness. A guess: a busy machine takes a second to run a command. */
+const PROBE_TIMEOUT_MS = 3_000;
+
+export class TargetCluster {
+  readonly target: Target;
+  /** with `secret`, which is random for each run */
+  readonly variables: Variables;
+  readonly rules = new NetworkRules(() => this.#nodes);
+  readonly #engine: ContainerRuntimeClient;
+  readonly #options: TargetClusterOptions;
+  #nodes: readonly TargetNode[] = [];
+  #images: readonly string[] = [];
+  #network: string | null = null;
+  #guardian: Guardian | null = null;
+  #unwatch: () => void = () => undefined;
+
+  constructor(engine: ContainerRuntimeClient, target: Target, options: TargetClusterOptions) {
+    this.target = target;
+    this.variables = { ...options.variables, secret: randomBytes(24).toString('hex') };
+    this.#engine = engine;
+    this.#options = options;
+  }
+
+  get nodes(): readonly TargetNode[] {
+    return this.#nodes;
+  }
+
+  /** Those that clients use. */
+  get servers(): readonly TargetNode[] {
+    return this.#nodes.filter(({ service }) => servesClients(service, this.target));
+  }
+
+  /** The names of the images that the nodes run. */
+  get images(): readonly string[] {
+    return this.#images;
+  }
+
+  /** Whether all nodes meet in one network and in no other, over IPv4 only. Otherwise packets could pass a cut. */
+  get hasOneNetwork(): boolean {
+    return this.#network !== null;
+  }
+
+  /** Call `close` also when this fails. @throws BadFileError */
+  async open(): Promise<void> {
+    const { runId, signal, progress } = this.#options;
+    const name = `aethel-lab-${runId}`;
+    const project = await readProject(this.target.compose, name, { env: await this.#environment(), signal });
+    const input = JSON.stringify(copyOf(project, this.target, labelsOf(runId)));
+    this.#guardian = Guardian.over('containers', runId);
+    progress('building and starting the project');
+    // Without -p, COMPOSE_PROJECT_NAME would win over the file's name, and compose would replace the user's project.
+    const copy = ['-p', name, '-f', '-'];
+    await compose([...copy, 'build'], { input, signal });
+    // The engine completes what an interrupted compose has asked for, and the clean-up would come too early for that.
+    await compose([...copy, 'up', '--no-start', '--no-build', '--quiet-pull'], { input });
+    await compose([...copy, 'up', '--detach', '--no-build', '--no-recreate'], { input, signal });
+    await this.#find(name);
+    this.#unwatch = await watchContainers(this.#engine, runId, (container) => {
+      if (!container.endsWith('-faults'))
+        for (const node of this.#nodes) node.refresh().catch(() => undefined);
+    });
+    // All settle before anything is thrown: nothing may still be starting while the clean-up runs.
+    const found = await Promise.allSettled(this.#nodes.map((node) => node.refresh()));
+    for (const result of found) if (result.status === 'rejected') throw result.reason;
+  }
+
+  /** @returns null if the probe is ok, else its answer or why there is none */
+  async trouble(node: TargetNode, probe: Probe, timeoutMs = PROBE_TIMEOUT_MS): Promise<string | null> {
+    try {
+      const answer = await ask(node, probe, this.variables, AbortSignal.timeout(timeoutMs));
+      return isOk(probe, answer) ? null : answer.slice(0, 200);
+    } catch (error) {
+      return (error as Error).message;
+    }
+  }
+
+  /** @returns null if the node is ready, else why not */
+  async whyNotReady(node: TargetNode): Promise<string | null> {
+    if (node.state !== 'running') return node.state;
+    if (node.service.ready !== undefined) return this.trouble(node, node.service.ready);
+    const { Health } = await node.inspect();
+    if (Health !== undefined && Health.Status !== 'healthy') return `health check: ${Health.Status}`;
+    // Images expose ports that nobody may listen on, so one is enough.
+    const forClients = node.service.ports[this.target.clients.port];
+    const ports = forClients === undefined ? node.ports : [forClients];
+    const reaches = await node.sidecar.probe(ports.map((port) => ({ host: node.address, port })));
+    return ports.length === 0 || reaches.includes('open') ? null : `nobody listens on ${ports.join(', ')}`;
+  }
+
+  /** Never throws. */
+  async close(): Promise<CloseReport> {
+    this.#unwatch();
+    this.rules.close();
+    await Promise.allSettled(this.#nodes.map((node) => node.abandon()));
+    return removeRun(this.#engine, this.#options.runId, this.#guardian);
+  }
+
+  async #environment(): Promise<Readonly<Record<string, string>>> {
+    const { services, env } = this.target;
+    const base = await localBaseImage(this.#engine);
+    const serving = Object.values(services).find((service) => servesClients(service, this.target));
+    return {
+      ...(base !== null && { AETHEL_BASE_IMAGE: base }),
+      LAB_REPLICAS: String(serving?.replicas),
+      ...Object.fromEntries(Object.entries(env).map(([name, text]) => [name, fill(text, this.variables)])),
+    };
+  }
+
+  async #find(project: string): Promise<void> {
+    const filters = { label: [`com.docker.compose.project=${project}`] };
+    const listed = await this.#engine.container.dockerode.listContainers({ all: true, filters });
+    const found = Object.entries(this.target.services).flatMap(([serviceName, service]) =>
+      listed
+        .filter(({ Labels }) => Labels['com.docker.compose.service'] === serviceName)
+        .map((container) => ({
+          container,
+          number: Number(container.Labels['com.docker.compose.container-number']),
+        }))
+        .toSorted((a, b) => a.number - b.number)
+        .map(({ container, number }) => ({ container, serviceName, service, number })),
+    );
+    const wanted = Object.values(this.target.services).reduce((sum, { replicas }) => sum + replicas, 0);
+    if (found.length !== wanted)
+      throw new BadFileError(`compose started ${found.length} nodes, not ${wanted}`);
+    this.#images = [...new Set(found.map(({ container }) => container.Image))];
+    this.#network = onlyNetworkOf(found.map(({ container }) => container.NetworkSettings.Networks));
+    this.#nodes = found.map(
+      ({ container, serviceName, service, number }) =>
+        new TargetNode(this.#engine, {
+          name: nodeNameOf(serviceName, service, number),
+          serviceName,
+          service,
+          clientRole: this.target.clients.port,
+          id: container.Id,
+          network: this.#network,
+          runId: this.#options.runId,
+          onNamespace: (name, since) => this.rules.reassert(name, since),
+          onDeath: this.#options.onDeath,
+        }),
+    );
+  }
+}
+
+type Joined = Readonly<Record<string, { readonly GlobalIPv6Address: string }>>;
+
+/** @param nodes the networks of each. @returns null if they meet in several, or not all in one, or also over IPv6 */
+export function onlyNetworkOf(nodes: readonly Joined[]): string | null {
+  const names = [...new Set(nodes.flatMap((networks) => Object.keys(networks)))];
+  const [only, ...others] = names.filter((name) => nodes.filter((networks) => name in networks).length > 1);
+  if (only === undefined || others.length > 0) return null;
+  return nodes.every((networks) => networks[only]?.GlobalIPv6Address === '') ? only : null;
+}

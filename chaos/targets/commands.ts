@@ -1,0 +1,151 @@
+/** The commands of the lab that concern targets. Each returns its exit code. */
+import { appendFileSync, existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { z } from 'zod';
+import { UsageError } from '../../sim/usage-error.ts';
+import { PROGRAM } from '../kernel/program.ts';
+import { EXIT_CODES } from '../kernel/verdict.ts';
+import { shrinkSchedule } from '../player/shrink.ts';
+import { renderResult } from '../reports/text.ts';
+import type { Run } from '../runner/leave.ts';
+import { newRunId } from '../runner/run-directory.ts';
+import { worstOf } from '../runner/verdict.ts';
+import { connectEngine } from '../worlds/containers/engine.ts';
+import { inspectImage } from '../worlds/containers/image.ts';
+import { Experiment } from './experiment.ts';
+import { renderTargetGate, runTargetGate } from './gate.ts';
+import type { TargetGate } from './gate.ts';
+import { renderPeers } from './peers.ts';
+import { copyOf, readProject } from './project.ts';
+import type { ComposeService } from './project.ts';
+import { readExperimentOrder, runExperiment } from './run.ts';
+import type { ExperimentOptions } from './run.ts';
+import { scaffold } from './scaffold.ts';
+import { readExperiment, readTarget, TargetFile } from './target.ts';
+import type { Target } from './target.ts';
+
+type Common = Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'>;
+type Chosen = Common & Pick<ExperimentOptions, 'nodes' | 'seed'>;
+
+const ROOT = fileURLToPath(new URL('../../', import.meta.url));
+
+export async function performTargetGate(file: string, options: Chosen): Promise<number> {
+  const target = await readTarget(file);
+  if (target.gate.length === 0) throw new UsageError(`${file} has no gate; use run with an experiment`);
+  const gate = await runTargetGate({ ...options, target });
+  const text = renderTargetGate(gate);
+  console.log(text);
+  const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
+  if (summary !== '') appendFileSync(summary, `## ${target.name}\n\n\`\`\`${text}\n\`\`\`\n`);
+  return EXIT_CODES[gate.verdict];
+}
+
+/** @param name an experiment of the target's gate, or a file; null: the first of the gate */
+export async function performExperiment(file: string, name: string | null, options: Chosen): Promise<number> {
+  const target = await readTarget(file);
+  const experiment = experimentOf(target, name);
+  return told(await runExperiment({ ...options, target, experiment, seed: experiment.seed ?? options.seed }));
+}
+
+/** The target is read again. The experiment and the seed are those of the run. */
+export async function replayExperiment(directory: string, options: Common): Promise<number> {
+  const order = readExperimentOrder(directory);
+  return told(await runExperiment({ ...options, ...order, target: await readTarget(order.target) }));
+}
+
+/** @param failed names of claims, one of which must break again */
+export async function shrinkExperiment(
+  directory: string,
+  failed: readonly string[],
+  { runsMax, ...options }: Common & { readonly runsMax: number },
+): Promise<number> {
+  const { experiment, ...order } = readExperimentOrder(directory);
+  const target = await readTarget(order.target);
+  const resultsIn = path.join(options.resultsIn, `shrink-${newRunId()}`);
+  const whole = { steps: experiment.steps.map((step) => ({ step, holdMs: step.for })) };
+  const stepsOf = ({ steps }: typeof whole) => steps.map(({ step, holdMs }) => ({ ...step, for: holdMs }));
+  let smallest = directory;
+  const fails = async (candidate: typeof whole): Promise<boolean> => {
+    options.signal.throwIfAborted();
+    if (candidate.steps.length === 0) return false;
+    const smaller = { ...experiment, steps: stepsOf(candidate) };
+    const run = await runExperiment({ ...options, ...order, target, resultsIn, experiment: smaller });
+    const isSame = run.results.checks.some(
+      (check) => check.verdict === 'fail' && failed.includes(check.checker),
+    );
+    options.progress(`${smaller.steps.length} steps: ${run.results.verdict}${isSame ? ', as before' : ''}`);
+    if (isSame) smallest = run.directory;
+    return isSame;
+  };
+  const { schedule } = await shrinkSchedule(whole, fails, { runsMax });
+  console.log(
+    smallest === directory ? 'No smaller experiment fails the same way.' : 'This fails the same way:',
+  );
+  for (const step of stepsOf(schedule)) console.log(`  ${JSON.stringify(step)}`);
+  console.log(`${PROGRAM} replay ${path.relative(process.cwd(), smallest)}`);
+  return EXIT_CODES.pass;
+}
+
+/** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */
+export async function checkTarget(file: string): Promise<number> {
+  const target = await readTarget(file);
+  copyOf(await readProject(target.compose, 'check', { env: target.env }), target, {});
+  const names = target.gate.map(({ experiment }) => experiment.name);
+  console.log(`${file} is valid. Its experiments: ${names.join(', ') || 'none'}`);
+  return EXIT_CODES.pass;
+}
+
+/** JSON Schema, for editors. */
+export function printSchema(of: 'target' | 'experiment'): number {
+  const schema = z.toJSONSchema(of === 'target' ? TargetFile : Experiment, { io: 'input' });
+  console.log(JSON.stringify(schema, null, 2));
+  return EXIT_CODES.pass;
+}
+
+export async function performNew(compose: string | null, out: string): Promise<number> {
+  const [target = '', ...others] = await scaffold(compose, out, exposedBy);
+  console.log(`wrote ${[target, ...others].join(' and ')}`);
+  await checkTarget(target);
+  console.log(`Read both, then run: ${PROGRAM} run --target ${target}`);
+  return EXIT_CODES.pass;
+}
+
+/** Runs the gates of all shipped targets, and writes the page that compares them. */
+export async function performPeers(out: string, options: Chosen): Promise<number> {
+  const gates = new Map<string, TargetGate>();
+  for (const file of globSync('targets/*/target.yml', { cwd: ROOT }).toSorted()) {
+    const target = await readTarget(path.join(ROOT, file));
+    const progress = (line: string): void => options.progress(`${target.name}/${line}`);
+    const gate = await runTargetGate({ ...options, target, progress });
+    console.log(renderTargetGate(gate));
+    if (options.signal.aborted) return EXIT_CODES.interrupted;
+    gates.set(target.name, gate);
+  }
+  writeFileSync(out, renderPeers(gates));
+  console.log(`wrote ${out}`);
+  return EXIT_CODES[worstOf(Array.from(gates.values(), ({ verdict }) => verdict))];
+}
+
+function experimentOf(target: Target, name: string | null): Experiment {
+  const known = target.gate.map(({ experiment }) => experiment);
+  const found = known.find((experiment) => name === null || experiment.name === name);
+  if (found !== undefined) return found;
+  if (name !== null && existsSync(name)) return readExperiment(name, target);
+  const names = known.map((experiment) => experiment.name).join(', ') || 'none';
+  throw new UsageError(`name the file of an experiment, or one of the target's: ${names}`);
+}
+
+async function exposedBy({ image, build }: ComposeService): Promise<readonly number[]> {
+  if (build === undefined) return (await inspectImage(await connectEngine(), image ?? ''))?.ports ?? [];
+  const { context = '.', dockerfile = 'Dockerfile' } = build;
+  const file = path.resolve(context, dockerfile);
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').matchAll(/^EXPOSE +(.*)$/gim) : [];
+  const words = Array.from(lines, ([, ports = '']) => ports.trim().split(/ +/)).flat();
+  return words.map((word) => Number(word.replace('/tcp', ''))).filter(Number.isInteger);
+}
+
+function told(run: Run): number {
+  process.stdout.write(renderResult(run));
+  return EXIT_CODES[run.results.verdict];
+}

@@ -1,0 +1,96 @@
+/**
+ * The gate of a target: all its experiments, each on a new copy of the project. An experiment may be known to break a
+ * claim. Then it passes only if the lab shows exactly that, so the known weaknesses of a system also test the lab.
+ */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import type { Verdict } from '../kernel/verdict.ts';
+import { renderJunit } from '../reports/junit.ts';
+import { table } from '../reports/text.ts';
+import type { Run } from '../runner/leave.ts';
+import { FILES, makeRunDirectory, newRunId } from '../runner/run-directory.ts';
+import { worstOf } from '../runner/verdict.ts';
+import { runExperiment } from './run.ts';
+import type { ExperimentOptions } from './run.ts';
+
+export interface Tried {
+  readonly run: Run;
+  readonly breaks: readonly string[];
+  /** pass: it came out as known */
+  readonly verdict: Verdict;
+  /** why not */
+  readonly reason: string;
+}
+
+export interface TargetGate {
+  readonly tried: readonly Tried[];
+  readonly verdict: Verdict;
+  readonly directory: string;
+}
+
+export async function runTargetGate(options: Omit<ExperimentOptions, 'experiment'>): Promise<TargetGate> {
+  const { target, signal, progress } = options;
+  const directory = makeRunDirectory(options.resultsIn, `${target.name}-${newRunId()}`);
+  const tried: Tried[] = [];
+  for (const { experiment, breaks } of target.gate) {
+    if (signal.aborted) break;
+    const run = await runExperiment({
+      ...options,
+      experiment,
+      seed: experiment.seed ?? options.seed,
+      resultsIn: directory,
+      progress: (line) => progress(`${experiment.name}: ${line}`),
+    });
+    tried.push({ run, breaks, ...comparedWith(breaks, run) });
+  }
+  writeFileSync(path.join(directory, FILES.junit), renderJunit(tried.map(asKnown)));
+  const verdict = signal.aborted ? 'interrupted' : worstOf(tried.map((one) => one.verdict));
+  return { tried, verdict, directory };
+}
+
+/** @param breaks the claims that are known to break */
+export function comparedWith(
+  breaks: readonly string[],
+  { results, proofs }: Pick<Run, 'results' | 'proofs'>,
+): Pick<Tried, 'verdict' | 'reason'> {
+  const { verdict, checks, reasons } = results;
+  // Every experiment of a gate was asked for, so one that cannot run here is never green.
+  if (verdict === 'unsupported') return { verdict: 'inconclusive', reason: reasons[0] ?? '' };
+  if (verdict !== 'pass' && verdict !== 'fail') return { verdict, reason: reasons[0] ?? '' };
+  const broken = checks.find((check) => check.verdict === 'fail' && !breaks.includes(check.checker));
+  if (broken !== undefined)
+    return { verdict: 'fail', reason: `${broken.checker}: ${broken.violations[0]?.text ?? broken.detail}` };
+  if (results.troubles.length > 0) return { verdict: 'inconclusive', reason: results.troubles[0] ?? '' };
+  const open = checks.find((check) => check.verdict === 'unknown');
+  if (open !== undefined) return { verdict: 'inconclusive', reason: `${open.checker}: ${open.detail}` };
+  const unproven = proofs.find(({ evidence }) => !evidence.ok);
+  if (unproven !== undefined) return { verdict: 'inconclusive', reason: `not proven: ${unproven.what}` };
+  const held = checks.find((check) => check.verdict === 'pass' && breaks.includes(check.checker));
+  if (held !== undefined) return { verdict: 'fail', reason: `${held.checker} held, but is known to break` };
+  return { verdict: 'pass', reason: '' };
+}
+
+export function renderTargetGate({ tried, verdict, directory }: TargetGate): string {
+  const rows = tried.map(({ run: { results }, ...one }) => [
+    results.scenario,
+    one.verdict.toUpperCase(),
+    `${(results.tookMs / 1000).toFixed(1)} s`,
+    String(results.writes.ok),
+    one.verdict === 'pass' && one.breaks.length > 0
+      ? `breaks ${one.breaks.join(', ')}, as known`
+      : (one.reason.split('\n')[0] ?? ''),
+  ]);
+  const head = ['experiment', 'verdict', 'took', 'acknowledged', ''];
+  return ['', ...table(head, rows), `reports: ${directory}`, `verdict: ${verdict.toUpperCase()}`].join('\n');
+}
+
+/** For CI, a claim that is known to break is a test that it does. */
+function asKnown({ run, breaks, verdict }: Tried): Run {
+  const OTHER = { pass: 'fail', fail: 'pass', unknown: 'unknown' } as const;
+  const checks = run.results.checks.map((check) =>
+    breaks.includes(check.checker)
+      ? { ...check, claim: `known to break: ${check.claim}`, verdict: OTHER[check.verdict] }
+      : check,
+  );
+  return { ...run, results: { ...run.results, checks, verdict } };
+}

@@ -1,0 +1,80 @@
+/** The history of a run against a target: all that its judges see. Times are ms since the run began. */
+import { z } from 'zod';
+import { Claims } from './experiment.ts';
+
+const Text = z.string().max(1_000);
+const at = z.number();
+const node = z.string().max(100);
+const Keys = z.array(Text).readonly();
+
+const Operation = z.strictObject({
+  type: z.literal('operation'),
+  /** `add` writes a key that nobody writes again; `probe` asks a target without an adapter */
+  f: z.enum(['read', 'write', 'cas', 'add', 'probe']),
+  node,
+  key: Text,
+  /** written or read; null: the key had none */
+  value: Text.nullable(),
+  /** what a `cas` expects */
+  from: Text.optional(),
+  invokedAt: at,
+  endedAt: at,
+  /** `fail`: certainly not done. `info`: nobody knows */
+  outcome: z.enum(['ok', 'fail', 'info']),
+  reason: Text.optional(),
+});
+export type Operation = z.infer<typeof Operation>;
+
+export const Line = z.discriminatedUnion('type', [
+  z.strictObject({
+    type: z.literal('experiment'),
+    runId: Text,
+    scenario: Text,
+    seed: z.number(),
+    nodes: z.array(node).readonly(),
+    claims: Claims,
+  }),
+  Operation,
+  /** from `steady` to `end`, clients ask without a pause */
+  z.strictObject({ type: z.literal('mark'), mark: z.enum(['steady', 'end']), at }),
+  z.strictObject({
+    type: z.literal('fault'),
+    id: z.number(),
+    kind: z.enum(['kill', 'freeze', 'partition']),
+    nodes: z.array(node).readonly(),
+    begunAt: at,
+    liftedAt: at,
+    /** all nodes were ready, and a request had succeeded; null: not within the limit */
+    recoveredAt: at.nullable(),
+  }),
+  z.strictObject({ type: z.literal('death'), node, at }),
+  /** What a node showed in the end. Of new keys in neither list, it gave no answer. */
+  z.strictObject({
+    type: z.literal('final'),
+    node,
+    at,
+    shown: Keys,
+    missing: Keys,
+    /** the keys that are overwritten; null: it gave no answer for one of them */
+    registers: z.record(Text, Text.nullable()).nullable(),
+  }),
+]);
+export type Line = z.infer<typeof Line>;
+export type LineOf<Type extends Line['type']> = Extract<Line, { readonly type: Type }>;
+
+export function linesOf<Type extends Line['type']>(
+  lines: readonly Line[],
+  type: Type,
+): readonly LineOf<Type>[] {
+  return lines.filter((line): line is LineOf<Type> => line.type === type);
+}
+
+/** Whether it changes a key. */
+export function isWrite({ f }: Operation): boolean {
+  return f === 'write' || f === 'cas' || f === 'add';
+}
+
+/** Whether it shows that the target does its work: an acknowledged write, or an answered probe. */
+export function isService(operation: Operation): boolean {
+  return operation.outcome === 'ok' && operation.f !== 'read';
+}

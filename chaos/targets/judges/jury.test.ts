@@ -1,0 +1,152 @@
+import { english } from '../../kernel/messages/message.ts';
+import type { Claims } from '../experiment.ts';
+import type { Line, LineOf, Operation } from '../history.ts';
+import { judgeHistory } from './jury.ts';
+
+const ALL: Claims = {
+  'no-lost-writes': true,
+  'no-stale-reads': true,
+  'monotonic-reads': true,
+  linearizable: true,
+  convergence: true,
+  availability: 500,
+  recovery: 500,
+};
+const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`);
+
+function operation(f: Operation['f'], key: string, value: string | null, at: number, more = {}): Operation {
+  return {
+    type: 'operation',
+    f,
+    node: 'a',
+    key,
+    value,
+    invokedAt: at,
+    endedAt: at + 10,
+    outcome: 'ok',
+    ...more,
+  };
+}
+
+function final(node: string, more: Partial<LineOf<'final'>> = {}): Line {
+  return { type: 'final', node, at: 3_000, shown: KEYS, missing: [], registers: { r: 'v19' }, ...more };
+}
+
+function fault(recoveredAt: number | null): Line {
+  return { type: 'fault', id: 0, kind: 'kill', nodes: ['b'], begunAt: 500, liftedAt: 1_000, recoveredAt };
+}
+
+/** Every 100 ms, a new key, a new value of the register, and a read of it. */
+function honest({
+  more = [] as readonly Line[],
+  finals = [final('a'), final('b')],
+  endAt = 2_000,
+}): readonly Line[] {
+  return [
+    { type: 'experiment', runId: 'run', scenario: 'a/b', seed: 1, nodes: ['a', 'b'], claims: ALL },
+    { type: 'mark', mark: 'steady', at: 0 },
+    ...KEYS.flatMap((key, i) => [
+      operation('add', key, key, 100 * i),
+      operation('write', 'r', `v${i}`, 100 * i + 20),
+      operation('read', 'r', `v${i}`, 100 * i + 40),
+    ]),
+    fault(1_200),
+    ...more,
+    { type: 'mark', mark: 'end', at: endAt },
+    ...finals,
+  ];
+}
+
+function not(verdict: string, lines: readonly Line[]): Record<string, string> {
+  const others = judgeHistory(lines).checks.filter((check) => check.verdict !== verdict);
+  return Object.fromEntries(others.map((check) => [check.checker, check.verdict]));
+}
+
+it('passes every claim of an honest history', () => {
+  expect(judgeHistory(honest({})).checks).toHaveLength(8);
+  expect(not('pass', honest({}))).toEqual({});
+});
+
+const WITHOUT_FIRST = { shown: KEYS.slice(1), missing: KEYS.slice(0, 1) };
+const STALE = { 'no-stale-reads': 'fail', linearizable: 'fail' };
+
+it.each([
+  [
+    'a key that no node has',
+    { finals: [final('a', WITHOUT_FIRST), final('b', WITHOUT_FIRST)] },
+    { 'no-lost-writes': 'fail' },
+  ],
+  ['a key that one node lacks', { finals: [final('a'), final('b', WITHOUT_FIRST)] }, { convergence: 'fail' }],
+  [
+    'registers that differ',
+    { finals: [final('a'), final('b', { registers: { r: 'v1' } })] },
+    { convergence: 'fail' },
+  ],
+  [
+    'a key that one node lacks and the other does not tell of',
+    { finals: [final('a', { shown: KEYS.slice(1) }), final('b', WITHOUT_FIRST)] },
+    { 'no-lost-writes': 'unknown', convergence: 'unknown' },
+  ],
+  ['no final reads', { finals: [] }, { 'no-lost-writes': 'unknown', convergence: 'unknown' }],
+  ['a stale read on another node', { more: [operation('read', 'r', 'v3', 460, { node: 'b' })] }, STALE],
+  [
+    'a read that goes back',
+    { more: [operation('read', 'r', 'v3', 460)] },
+    { ...STALE, 'monotonic-reads': 'fail' },
+  ],
+  ['a value that nobody wrote', { more: [operation('read', 'r', 'other', 460)] }, STALE],
+  [
+    'a refused value that is read',
+    { more: [operation('write', 'r', 'no', 450, { outcome: 'fail' }), operation('read', 'r', 'no', 470)] },
+    STALE,
+  ],
+  [
+    'an unanswered write that arrives late, which is allowed',
+    {
+      more: [operation('write', 'r', 'late', 5, { outcome: 'info' }), operation('read', 'r', 'late', 1_470)],
+    },
+    {},
+  ],
+  [
+    'reads but no writes until the end',
+    { endAt: 2_600, more: [operation('read', 'r', 'v19', 2_300)] },
+    { availability: 'fail' },
+  ],
+  [
+    'an unanswered write that one node shows for ever',
+    {
+      more: [
+        operation('write', 'r', 'own', 45, { outcome: 'info' }),
+        ...[60, 1_470].map((at) => operation('read', 'r', 'own', at, { node: 'b' })),
+      ],
+    },
+    STALE,
+  ],
+  [
+    'an unanswered key that only one node keeps',
+    {
+      more: [operation('add', 'k', 'k', 45, { outcome: 'info' })],
+      finals: [final('a', { shown: [...KEYS, 'k'] }), final('b', { missing: ['k'] })],
+    },
+    { convergence: 'fail' },
+  ],
+  ['a slow recovery', { more: [fault(1_600)] }, { recovery: 'fail' }],
+  ['no recovery', { more: [fault(null)] }, { recovery: 'fail', 'stays-up': 'fail' }],
+  [
+    'a node that ends by itself',
+    { more: [{ type: 'death', node: 'b', at: 9 } as const] },
+    { 'stays-up': 'fail' },
+  ],
+])('judges %s', (_name, planted, verdicts) => {
+  expect(not('pass', honest(planted))).toEqual(verdicts);
+});
+
+it('passes no claim when nothing was seen', () => {
+  expect(not('unknown', honest({}).slice(0, 1))).toEqual({ 'stays-up': 'pass' });
+});
+
+it('says how stale a read was', () => {
+  const { checks } = judgeHistory(honest({ more: [operation('read', 'r', 'v3', 460, { node: 'b' })] }));
+  const [violation] = checks.find(({ checker }) => checker === 'no-stale-reads')?.violations ?? [];
+  expect(english(violation?.what ?? '')).toBe('r: b showed v3, although v4 was acknowledged 30 ms before');
+});

@@ -1,0 +1,75 @@
+/** Everything that results.json says about a history. It depends on nothing else, so anybody can compute it again. */
+import { judged } from '../../checkers/checker.ts';
+import type { CheckResult, Finding } from '../../checkers/checker.ts';
+import { say } from '../../kernel/messages/message.ts';
+import type { Spoken } from '../../kernel/messages/message.ts';
+import type { Measurement } from '../../player/stage.ts';
+import { ClaimName } from '../experiment.ts';
+import type { Claims } from '../experiment.ts';
+import { isWrite, linesOf } from '../history.ts';
+import type { Line } from '../history.ts';
+import { convergence, noLostWrites } from './finals.ts';
+import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
+import { gapsOf, recoveriesOf, withinBudget } from './times.ts';
+
+interface TargetJudge {
+  readonly claim: Spoken;
+  readonly judge: (lines: readonly Line[], claims: Claims) => Finding;
+}
+
+const JUDGES: Readonly<Record<ClaimName, TargetJudge>> = {
+  'no-lost-writes': { claim: say('claim.lost-writes'), judge: noLostWrites },
+  'no-stale-reads': { claim: say('claim.no-stale-reads'), judge: noStaleReads },
+  'monotonic-reads': { claim: say('claim.monotonic-reads'), judge: monotonicReads },
+  linearizable: { claim: say('claim.linearizable'), judge: linearizable },
+  convergence: { claim: say('claim.same-data'), judge: convergence },
+  availability: { claim: say('claim.serves'), judge: (...all) => withinBudget(gapsOf(...all)) },
+  recovery: { claim: say('claim.recovers'), judge: (...all) => withinBudget(recoveriesOf(...all)) },
+};
+
+export interface Judgement {
+  readonly checks: readonly CheckResult[];
+  readonly measurements: readonly Measurement[];
+  readonly writes: { readonly ok: number; readonly fail: number; readonly info: number };
+  /** faults that were injected */
+  readonly strikes: number;
+}
+
+export function judgeHistory(lines: readonly Line[]): Judgement {
+  const claims = linesOf(lines, 'experiment')[0]?.claims ?? {};
+  const claimed = ClaimName.options.filter((name) => (claims[name] ?? false) !== false);
+  const writes = linesOf(lines, 'operation').filter(isWrite);
+  const count = (wanted: string): number => writes.filter(({ outcome }) => outcome === wanted).length;
+  return {
+    checks: [
+      ...claimed.map((name) => ({
+        checker: name,
+        claim: JUDGES[name].claim,
+        ...JUDGES[name].judge(lines, claims),
+      })),
+      { checker: 'stays-up', claim: say('claim.stays-up'), ...staysUp(lines) },
+    ],
+    measurements: [...gapsOf(lines, claims), ...recoveriesOf(lines, claims)],
+    writes: { ok: count('ok'), fail: count('fail'), info: count('info') },
+    strikes: linesOf(lines, 'fault').length,
+  };
+}
+
+/** What a run that ended early has shown all the same. The other claims need its end. */
+export function brokenEarly(checks: readonly CheckResult[]): readonly CheckResult[] {
+  const provable = ['no-stale-reads', 'monotonic-reads', 'linearizable', 'stays-up'];
+  return checks.filter(({ checker, verdict }) => verdict === 'fail' && provable.includes(checker));
+}
+
+/** Whatever is claimed: no node ends by itself, and all come back after each fault. */
+function staysUp(lines: readonly Line[]): Finding {
+  const deaths = linesOf(lines, 'death').map(({ node, at }) => ({
+    what: say('target.ended', { node }),
+    at,
+    node,
+  }));
+  const unrecovered = linesOf(lines, 'fault')
+    .filter(({ recoveredAt }) => recoveredAt === null)
+    .map(({ id, liftedAt }) => ({ what: say('target.never-back', { id }), at: liftedAt, node: null }));
+  return judged([...deaths, ...unrecovered], say('target.watched'));
+}

@@ -1,0 +1,93 @@
+/**
+ * Decides whether the history of one register is linearizable: whether its operations can be put into one order that
+ * keeps real time, and in which every read returns the latest value.
+ *
+ * The search is that of Wing and Gong, with Lowe's cache of visited states. Two rules keep it small. A read that fits
+ * the present value is taken at once, because it changes nothing. A write with an unknown outcome is left out if nobody
+ * saw its value, because then it may as well not have happened.
+ *
+ * @see Herlihy, Wing: Linearizability, TOPLAS 1990. Lowe: Testing for linearizability, CCPE 2017
+ */
+
+export interface RegisterOperation {
+  readonly f: string;
+  /** written or read; null: none, as at the beginning */
+  readonly value: string | null;
+  /** of a `cas`: the value that it replaces */
+  readonly from?: string | undefined;
+  readonly invokedAt: number;
+  readonly endedAt: number;
+  /** `info` may take effect at any time after its invocation, or never */
+  readonly outcome: 'ok' | 'fail' | 'info';
+}
+
+export type Decision<Operation> =
+  | { readonly is: 'linearizable' | 'undecided'; readonly states: number }
+  /** the search got farthest with an order that ends in `value`, and that `stuck` does not fit */
+  | {
+      readonly is: 'impossible';
+      readonly states: number;
+      readonly stuck: Operation;
+      readonly value: string | null;
+    };
+
+/** Measured: two million states take about four seconds and 300 MB. */
+const STATES_MAX = 2_000_000;
+
+/** An order so far. It contains all operations before `next` except those in `open`. */
+interface State {
+  readonly value: string | null;
+  readonly next: number;
+  readonly open: readonly number[];
+}
+
+/** @param statesMax beyond so many states of the search, the answer is `undecided` */
+export function decide<Operation extends RegisterOperation>(
+  history: readonly Operation[],
+  statesMax = STATES_MAX,
+): Decision<Operation> {
+  const operations = relevant(history).toSorted((a, b) => a.invokedAt - b.invokedAt);
+  const at = (i: number): Operation => operations[i] as Operation;
+  const ends = operations.map(({ outcome, endedAt }) => (outcome === 'ok' ? endedAt : Infinity));
+  const endOf = (i: number): number => ends[i] ?? Infinity;
+  const visited = new Set<string>();
+  const stack: State[] = [{ value: null, next: 0, open: [] }];
+  let farthest = { stuck: 0, value: null as string | null, end: -Infinity };
+  for (let state = stack.pop(); state !== undefined; state = stack.pop()) {
+    // Whatever began before the first end among the open operations may come next.
+    const open = [...state.open];
+    let { next } = state;
+    let end = Math.min(...open.map(endOf));
+    for (; next < operations.length && at(next).invokedAt <= end; next += 1) {
+      open.push(next);
+      end = Math.min(end, endOf(next));
+    }
+    if (end === Infinity) return { is: 'linearizable', states: visited.size };
+    const { value } = state;
+    if (end > farthest.end) farthest = { stuck: open.find((i) => endOf(i) === end) ?? 0, value, end };
+    const read = open.find((i) => at(i).f === 'read' && at(i).value === value);
+    const choices = read === undefined ? open.filter((i) => canWrite(at(i), value)) : [read];
+    // The one that ends first is tried first.
+    for (const chosen of choices.toSorted((a, b) => (endOf(a) > endOf(b) ? -1 : 1))) {
+      const after = { value: at(chosen).value, next, open: open.filter((i) => i !== chosen) };
+      const name = `${next} ${after.open.join()} ${after.value === null ? '' : `=${after.value}`}`;
+      if (visited.has(name)) continue;
+      if (visited.size >= statesMax) return { is: 'undecided', states: visited.size };
+      visited.add(name);
+      stack.push(after);
+    }
+  }
+  return { is: 'impossible', states: visited.size, stuck: at(farthest.stuck), value: farthest.value };
+}
+
+function canWrite({ f, from }: RegisterOperation, value: string | null): boolean {
+  return f === 'write' || (f === 'cas' && from === value);
+}
+
+function relevant<Operation extends RegisterOperation>(history: readonly Operation[]): readonly Operation[] {
+  const possible = history.filter(
+    ({ f, outcome }) => outcome === 'ok' || (outcome === 'info' && f !== 'read'),
+  );
+  const seen = new Set(possible.map(({ f, value, from }) => (f === 'read' ? value : from)));
+  return possible.filter(({ outcome, value }) => outcome === 'ok' || seen.has(value));
+}

@@ -1,0 +1,53 @@
+/** Measures how long a target did not serve and how long it took to recover, and judges both by their budgets. */
+import { judged, unknown } from '../../checkers/checker.ts';
+import type { Finding } from '../../checkers/checker.ts';
+import { say } from '../../kernel/messages/message.ts';
+import type { Measurement } from '../../player/stage.ts';
+import type { Claims } from '../experiment.ts';
+import { isService, linesOf } from '../history.ts';
+import type { Line } from '../history.ts';
+
+/** The longest time in which no node acknowledged a write or answered the probe. None if the run did not end. */
+export function gapsOf(lines: readonly Line[], { availability = false }: Claims): readonly Measurement[] {
+  const [steady, end] = linesOf(lines, 'mark');
+  if (steady === undefined || end === undefined) return [];
+  const served = linesOf(lines, 'operation')
+    .filter(
+      (operation) => isService(operation) && operation.endedAt > steady.at && operation.endedAt < end.at,
+    )
+    .map(({ endedAt }) => endedAt);
+  let longest = { from: steady.at, ms: 0 };
+  let from = steady.at;
+  for (const to of [...served.toSorted((a, b) => a - b), end.at]) {
+    if (to - from > longest.ms) longest = { from, ms: to - from };
+    from = to;
+  }
+  return [
+    { what: say('target.gap'), ...longest, budgetMs: availability === false ? null : availability, round: 0 },
+  ];
+}
+
+export function recoveriesOf(lines: readonly Line[], { recovery = false }: Claims): readonly Measurement[] {
+  return linesOf(lines, 'fault').map(({ id, liftedAt, recoveredAt }) => ({
+    what: say('target.recovered', { id }),
+    from: liftedAt,
+    ms: (recoveredAt ?? Infinity) - liftedAt,
+    budgetMs: recovery === false ? null : recovery,
+    round: 0,
+  }));
+}
+
+export function withinBudget(measurements: readonly Measurement[]): Finding {
+  if (measurements.length === 0) return unknown(say('budgets.none'));
+  const late = measurements.filter(({ ms, budgetMs }) => ms > (budgetMs ?? Infinity));
+  const violations = late.map(({ what, from, ms, budgetMs }) => {
+    const budget = { what, budgetMs: budgetMs ?? 0 };
+    const over =
+      ms === Infinity ? say('budgets.never', budget) : say('budgets.over', { ...budget, ms: Math.round(ms) });
+    return { what: over, at: from, node: null };
+  });
+  return judged(
+    violations,
+    say('budgets.met', { met: measurements.length - late.length, all: measurements.length }),
+  );
+}

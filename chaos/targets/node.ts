@@ -1,0 +1,200 @@
+/** One container of a target. The lab knows its ports by role, and nothing of what runs in it. */
+import type { ContainerRuntimeClient } from 'testcontainers';
+import type { NodeState } from '../kernel/cluster.ts';
+import { Serial } from '../kernel/serial.ts';
+import { demultiplexed, executeIn, labelsOf } from '../worlds/containers/engine.ts';
+import type { Container } from '../worlds/containers/engine.ts';
+import type { RuledNode } from '../worlds/containers/network-rules.ts';
+import { Sidecar } from '../worlds/containers/sidecar.ts';
+import type { Endpoint } from '../worlds/containers/sidecar.ts';
+import type { Asked } from './adapter-types.ts';
+import type { Service } from './target.ts';
+
+type Inspection = Awaited<ReturnType<Container['inspect']>>;
+
+export interface TargetNodeOptions {
+  readonly name: string;
+  readonly serviceName: string;
+  readonly service: Service;
+  readonly clientRole: string;
+  readonly id: string;
+  /** the one in which it meets the other nodes; null: there is no such network */
+  readonly network: string | null;
+  readonly runId: string;
+  /** It has a new network namespace. @param since ms since the epoch */
+  readonly onNamespace: (name: string, since: number) => Promise<void>;
+  /** It ended although the lab did not end it. */
+  readonly onDeath: (name: string) => void;
+}
+
+/** Commands that have not ended, at most. The engine cannot end one that the lab no longer waits for. */
+const COMMANDS_MAX = 16;
+
+export class TargetNode implements RuledNode, Asked {
+  readonly name: string;
+  readonly serviceName: string;
+  readonly service: Service;
+  readonly mayRefuse = true;
+  readonly #engine: ContainerRuntimeClient;
+  readonly #options: TargetNodeOptions;
+  readonly #container: Container;
+  readonly #serial = new Serial();
+  /** null: its process does not run */
+  #info: Inspection | null = null;
+  #sidecar: Sidecar | null = null;
+  #commands = 0;
+  #state: NodeState = 'stopped';
+  #isAbandoned = false;
+
+  constructor(engine: ContainerRuntimeClient, options: TargetNodeOptions) {
+    this.name = options.name;
+    this.serviceName = options.serviceName;
+    this.service = options.service;
+    this.#engine = engine;
+    this.#options = options;
+    this.#container = engine.container.getById(options.id);
+  }
+
+  get state(): NodeState {
+    return this.#state;
+  }
+
+  /** Clients can ask it. After a start, this is so before `state` says that it runs. */
+  get isUp(): boolean {
+    return this.#info !== null;
+  }
+
+  get ports(): readonly number[] {
+    return [...new Set(Object.values(this.service.ports))];
+  }
+
+  get address(): string {
+    const { Networks } = this.#running(this.#info).NetworkSettings;
+    return (Networks[this.#options.network ?? ''] ?? Object.values(Networks)[0])?.IPAddress ?? '';
+  }
+
+  get sidecar(): Sidecar {
+    return this.#running(this.#sidecar);
+  }
+
+  /** As seen from this machine. A restart changes it. */
+  endpoint(role = this.#options.clientRole): Endpoint {
+    const port = this.service.ports[role] ?? 0;
+    const published = this.#running(this.#info).NetworkSettings.Ports[`${port}/tcp`]?.[0]?.HostPort;
+    // An internal network publishes nothing.
+    return published === undefined
+      ? { host: this.address, port }
+      : { host: '127.0.0.1', port: Number(published) };
+  }
+
+  async execute(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }> {
+    if (this.#commands >= COMMANDS_MAX) throw new Error(`${COMMANDS_MAX} commands still run on ${this.name}`);
+    this.#commands += 1;
+    const executing = this.#engine.container.exec(this.#container, [...command], { log: false });
+    return executing.finally(() => (this.#commands -= 1));
+  }
+
+  inside(script: string): Promise<string> {
+    return executeIn(this.#container, ['sh', '-c', script]);
+  }
+
+  /** What the engine says of it now. */
+  async inspect(): Promise<Inspection['State']> {
+    return (await this.#container.inspect()).State;
+  }
+
+  /** Catches up with the container: it may have started or ended by itself. */
+  refresh(): Promise<void> {
+    return this.#serial.run(async () => {
+      if (this.#isAbandoned) return;
+      const info = await this.#container.inspect();
+      const isRunning = info.State.Running && !info.State.Restarting;
+      if (isRunning && info.State.StartedAt === this.#info?.State.StartedAt) return;
+      if (this.#info !== null) {
+        this.#options.onDeath(this.name);
+        await this.#leave();
+      }
+      if (isRunning) await this.#settle(info);
+    });
+  }
+
+  /** The engine does not restart a container that it was told to kill. @returns when, ms since the epoch */
+  kill(): Promise<number> {
+    return this.#serial.run(async () => {
+      const at = Date.now();
+      await this.#container.kill({ signal: 'SIGKILL' });
+      await this.#container.wait();
+      await this.#leave();
+      return at;
+    });
+  }
+
+  /** @returns when its process began, ms since the epoch */
+  start(): Promise<number> {
+    return this.#serial.run(async () => {
+      await this.#container.start();
+      const info = await this.#container.inspect();
+      await this.#settle(info);
+      return Date.parse(info.State.StartedAt);
+    });
+  }
+
+  /** @returns when, ms since the epoch */
+  setFrozen(isFrozen: boolean): Promise<number> {
+    return this.#serial.run(async () => {
+      const at = Date.now();
+      await (isFrozen ? this.#container.pause() : this.#container.unpause());
+      this.#state = isFrozen ? 'frozen' : 'running';
+      return at;
+    });
+  }
+
+  async logs(): Promise<string> {
+    const { Config } = await this.#container.inspect();
+    const frames = await this.#container.logs({
+      follow: false,
+      stdout: true,
+      stderr: true,
+      timestamps: true,
+    });
+    return Config.Tty ? frames.toString() : demultiplexed(frames);
+  }
+
+  /** Starts no side container from now on. Resolves when nothing is under way. */
+  abandon(): Promise<void> {
+    this.#isAbandoned = true;
+    return this.#serial.run(async () => undefined);
+  }
+
+  #running<T>(part: T | null): T {
+    if (part === null) throw new Error(`${this.name} does not run`);
+    return part;
+  }
+
+  async #settle(info: Inspection): Promise<void> {
+    const name = `${info.Name.slice(1)}-faults`;
+    this.#info = info;
+    try {
+      this.#sidecar = await Sidecar.start(this.name, name, info.Id, labelsOf(this.#options.runId));
+    } catch (error) {
+      this.#info = null;
+      const { Running, Restarting, StartedAt } = await this.inspect();
+      if (Running && !Restarting && StartedAt === info.State.StartedAt) throw error;
+      // It ended at once, for example because it cannot read its data. That is a finding, not a failure of the lab.
+      this.#options.onDeath(this.name);
+      await this.#engine.container
+        .getById(name)
+        .remove({ force: true })
+        .catch(() => undefined);
+      return;
+    }
+    this.#state = 'running';
+    await this.#options.onNamespace(this.name, Date.parse(info.State.StartedAt));
+  }
+
+  async #leave(): Promise<void> {
+    const sidecar = this.#sidecar;
+    [this.#info, this.#sidecar, this.#state] = [null, null, 'stopped'];
+    await sidecar?.remove();
+  }
+}

@@ -1,0 +1,211 @@
+/**
+ * Plays an experiment on a target: waits until it serves, performs the steps one after the other while clients work,
+ * and reads everything in the end. It only acts and records; the judges decide afterwards.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { FaultError } from '../kernel/fault.ts';
+import type { Evidence } from '../kernel/fault.ts';
+import { say } from '../kernel/messages/message.ts';
+import { poll } from '../kernel/poll.ts';
+import { seeded, shuffled } from '../kernel/seeded.ts';
+import { strike } from '../player/strike.ts';
+import type { Proven } from '../reports/stored.ts';
+import type { Adapter } from './adapter-types.ts';
+import { Clients } from './clients.ts';
+import type { TargetCluster } from './cluster.ts';
+import { faultOf } from './experiment.ts';
+import type { Experiment, Step } from './experiment.ts';
+import { choose, faultOn, needsLeader } from './faults.ts';
+import { isService } from './history.ts';
+import type { Line, Operation } from './history.ts';
+import type { TargetNode } from './node.ts';
+
+export interface PlayModules {
+  readonly cluster: TargetCluster;
+  readonly seed: number;
+  readonly signal: AbortSignal;
+  /** ms since the epoch at which the history's clock is 0 */
+  readonly epoch: number;
+  readonly now: () => number;
+  readonly record: (line: Line) => void;
+  readonly prove: (proof: Proven) => void;
+  readonly progress: (line: string) => void;
+}
+
+/** The target did not work before any fault, so the run says nothing about faults. */
+export class NotSteadyError extends Error {
+  readonly code = 'not_steady';
+}
+
+/** Guesses, all generous: a timeout should mean a broken target, not a slow machine. */
+const START_LIMIT_MS = 120_000;
+const RECOVERY_LIMIT_MS = 60_000;
+const LEADER_LIMIT_MS = 20_000;
+const READ_LIMIT_MS = 60_000;
+/** How long nodes may still differ after the clients have stopped. */
+const SETTLE_LIMIT_MS = 15_000;
+/** Clients go on for so long after the last recovery. */
+const AFTERMATH_MS = 2_000;
+const LOOK_EVERY_MS = 200;
+
+export class Play {
+  readonly #modules: PlayModules;
+  readonly #clients: Clients;
+  /** Only for the choice of nodes: how many numbers the clients draw depends on timing. */
+  readonly #random: () => number;
+  /** when the newest request began that succeeded */
+  #servedAt = -Infinity;
+  #lastTrouble = '';
+
+  constructor(modules: PlayModules) {
+    const { cluster, seed, now } = modules;
+    const { target, servers, variables } = cluster;
+    const record = (operation: Operation): void => this.#record(operation);
+    this.#modules = modules;
+    this.#random = seeded(seed);
+    this.#clients = new Clients({ target, servers, variables, random: seeded(~seed), now, record });
+  }
+
+  /** @throws NotSteadyError, FaultError, FaultUnsupportedError, or the signal's reason */
+  async play({ steps, claims: { recovery = false } }: Experiment): Promise<void> {
+    const { cluster, signal, now, record } = this.#modules;
+    await this.#prepare();
+    this.#clients.start();
+    try {
+      await this.#require(START_LIMIT_MS, 'no request succeeds', this.#whyNotServing(now()));
+      record({ type: 'mark', mark: 'steady', at: now() });
+      for (const [id, step] of steps.entries()) {
+        await delay(step.after, null, { signal });
+        if (!(await this.#strike(step, id, Math.max(RECOVERY_LIMIT_MS, recovery === false ? 0 : recovery))))
+          break;
+      }
+      await delay(AFTERMATH_MS, null, { signal });
+      record({ type: 'mark', mark: 'end', at: now() });
+    } finally {
+      await this.#clients.stop();
+    }
+    if (cluster.target.adapter !== null) await this.#readFinals(cluster.target.adapter);
+  }
+
+  async #prepare(): Promise<void> {
+    const { cluster, progress } = this.#modules;
+    progress('steady state');
+    await this.#require(START_LIMIT_MS, 'not ready', () => this.#whyNotReady());
+    for (const probe of cluster.target.setup)
+      await this.#require(START_LIMIT_MS, 'the set-up fails', async () => {
+        let trouble: string | null = null;
+        for (const node of cluster.servers)
+          if ((trouble = await cluster.trouble(node, probe)) === null) break;
+        return trouble;
+      });
+  }
+
+  /** @returns whether the target recovered */
+  async #strike(step: Step, id: number, recoveryLimitMs: number): Promise<boolean> {
+    const { cluster, signal, epoch, now, record, prove, progress } = this.#modules;
+    const { kind, who } = faultOf(step);
+    const nodes = choose(who, await this.#ranked(needsLeader(who)), cluster.nodes);
+    const fault = faultOn(cluster, step, nodes);
+    const proof = (what: 'proof.in-force' | 'proof.gone', evidence: Evidence): void =>
+      prove({ what: say(what, { id, kind: say(`fault.${kind}`) }), at: now(), evidence });
+    progress(`#${id} ${kind} of ${nodes.join(', ')}: ${fault.means}`);
+    let begunAt = 0;
+    let isBack = false;
+    const held = (share: number): Promise<null> =>
+      delay(Math.max(0, begunAt + share * step.for - now()), null, { signal });
+    const gone = await strike(fault, {
+      inForce: async ({ beganAt }) => {
+        begunAt = beganAt - epoch;
+        await held(0.5);
+      },
+      // The evidence is gathered while the fault lasts anyway, so that it does not lengthen an outage.
+      look: async (evidence) => (await Promise.all([evidence(), held(1)]))[0],
+      proven: (evidence) => proof('proof.in-force', evidence),
+      lifted: async (at) => {
+        progress(`#${id} lifted`);
+        const liftedAt = at - epoch;
+        const whyNotServing = this.#whyNotServing(liftedAt);
+        const trouble = await this.#until(
+          recoveryLimitMs,
+          async () => (await this.#whyNotReady()) ?? whyNotServing(),
+        );
+        isBack = trouble === null;
+        if (!isBack) progress(`#${id} no recovery: ${trouble}`);
+        record({ type: 'fault', id, kind, nodes, begunAt, liftedAt, recoveredAt: isBack ? now() : null });
+      },
+    });
+    proof('proof.gone', gone);
+    return isBack;
+  }
+
+  /** The nodes that clients use, in the order of the seed. If asked for, the leader comes first. */
+  async #ranked(isLeaderFirst: boolean): Promise<readonly TargetNode[]> {
+    const { cluster, signal } = this.#modules;
+    const { leader: probe } = cluster.target;
+    const nodes = shuffled(cluster.servers, this.#random);
+    if (!isLeaderFirst || probe === undefined) return nodes;
+    const onlyLeader = async (): Promise<TargetNode | null> => {
+      const troubles = await Promise.all(nodes.map((node) => cluster.trouble(node, probe)));
+      const [first = null, ...others] = nodes.filter((_node, i) => troubles[i] === null);
+      return others.length === 0 ? first : null;
+    };
+    const leader = await poll(onlyLeader, { everyMs: LOOK_EVERY_MS, budgetMs: LEADER_LIMIT_MS, signal });
+    if (leader === null) throw new FaultError('there is no single leader to strike');
+    return [leader, ...nodes.filter((node) => node !== leader)];
+  }
+
+  /** Reads until all nodes show the same, or the time is over. Only the last round counts. */
+  async #readFinals(adapter: Adapter): Promise<void> {
+    const { cluster, signal, record, progress } = this.#modules;
+    progress('final reads');
+    let finals: readonly Line[] = [];
+    await this.#until(SETTLE_LIMIT_MS, async () => {
+      const deadline = AbortSignal.any([signal, AbortSignal.timeout(READ_LIMIT_MS)]);
+      const read = await Promise.all(
+        cluster.servers.map((node) => this.#clients.readFinal(node, adapter, deadline)),
+      );
+      finals = read;
+      return this.#clients.areSettled(read) ? null : 'the nodes differ';
+    });
+    signal.throwIfAborted();
+    for (const final of finals) record(final);
+  }
+
+  #record(operation: Operation): void {
+    if (isService(operation)) this.#servedAt = Math.max(this.#servedAt, operation.invokedAt);
+    else if (operation.reason !== undefined) this.#lastTrouble = `${operation.node}: ${operation.reason}`;
+    this.#modules.record(operation);
+  }
+
+  #whyNotServing(since: number): Question {
+    return async () => (this.#servedAt >= since ? null : this.#lastTrouble || 'all are refused');
+  }
+
+  async #whyNotReady(): Promise<string | null> {
+    const { cluster } = this.#modules;
+    const troubles = await Promise.all(
+      cluster.nodes.map(async (node) => {
+        // It may end while it is asked.
+        const trouble = await cluster.whyNotReady(node).catch((error: unknown) => (error as Error).message);
+        return trouble === null ? [] : `${node.name}: ${trouble}`;
+      }),
+    );
+    return troubles.flat().join('; ') || null;
+  }
+
+  async #require(limitMs: number, what: string, question: Question): Promise<void> {
+    const trouble = await this.#until(limitMs, question);
+    if (trouble !== null) throw new NotSteadyError(`${what} after ${limitMs / 1000} s: ${trouble}`);
+  }
+
+  /** Asks until nothing is wrong. @returns what was still wrong at the limit */
+  async #until(limitMs: number, question: Question): Promise<string | null> {
+    let trouble: string | null = null;
+    const isFine = async (): Promise<true | null> => ((trouble = await question()) === null ? true : null);
+    await poll(isFine, { everyMs: LOOK_EVERY_MS, budgetMs: limitMs, signal: this.#modules.signal });
+    return trouble;
+  }
+}
+
+/** @returns what is wrong; null: nothing */
+type Question = () => Promise<string | null>;

@@ -1,0 +1,118 @@
+/**
+ * One question to one node: an HTTP request, some text over TCP, or a command in its container. Each kind gives one
+ * text as its answer, and regular expressions say what that text means:
+ *
+ *   http      the status, a blank, the body       `200 {"value":"7"}`
+ *   tcp       all that came, up to `until`        `+OK\r\n`
+ *   command   the exit code, a blank, the output  `0 PONG`
+ */
+import http from 'node:http';
+import { connect } from 'node:net';
+import { z } from 'zod';
+import type { Asked } from './adapter-types.ts';
+import { Name } from './files.ts';
+import { fill } from './template.ts';
+import type { Variables } from './template.ts';
+
+const Text = z.string().max(20_000);
+
+/** `.` also matches line ends. */
+export const Pattern = Text.transform((source, context) => {
+  try {
+    return new RegExp(source, 's');
+  } catch (error) {
+    context.addIssue({ code: 'custom', message: (error as Error).message });
+    return z.NEVER;
+  }
+});
+
+export const PROBE_FIELDS = {
+  port: Name.optional().describe('the role of the port; default: that of the clients'),
+  http: z
+    .string()
+    .regex(/^(GET|HEAD|PUT|POST|PATCH|DELETE) \/\S{0,2000}$/, 'must be a method and a path, like GET /health')
+    .optional(),
+  headers: z.record(z.string().regex(/^[\w-]{1,100}$/), Text).optional(),
+  body: Text.optional().describe('of the HTTP request; for tcp, it is the variable {{body}}'),
+  tcp: Text.optional().describe('what is sent'),
+  until: Pattern.optional().describe(
+    'the answer over TCP is complete when it matches; default: at the close',
+  ),
+  command: z.array(Text).min(1).max(100).optional(),
+  ok: Pattern.optional().describe('default: status 2xx, exit code 0, any answer over TCP'),
+};
+
+export const isOneKind = (probe: Pick<Probe, 'http' | 'tcp' | 'command'>): boolean =>
+  [probe.http, probe.tcp, probe.command].filter((way) => way !== undefined).length === 1;
+export const ONE_KIND = 'needs exactly one of http, tcp and command';
+
+const Fields = z.strictObject(PROBE_FIELDS);
+export type Probe = z.infer<typeof Fields>;
+export const Probe = Fields.refine(isOneKind, ONE_KIND);
+
+/** A guess: listings of some ten thousand keys. */
+const ANSWER_BYTES_MAX = 8_388_608;
+
+/** @returns the answer. Rejects when none comes before the signal; `code` is ECONNREFUSED if nothing was sent */
+export async function ask(node: Asked, probe: Probe, given: Variables, signal: AbortSignal): Promise<string> {
+  const body = fill(probe.body ?? '', { ...given, node: node.name });
+  const filled = (text: string): string => fill(text, { ...given, node: node.name, body });
+  if (probe.command !== undefined) {
+    const { exitCode, output } = await untilAborted(node.execute(probe.command.map(filled)), signal);
+    return `${exitCode} ${output}`;
+  }
+  const endpoint = node.endpoint(probe.port);
+  if (probe.tcp !== undefined) {
+    const socket = connect({ ...endpoint, signal, noDelay: true });
+    socket.write(filled(probe.tcp));
+    return textOf(socket, probe.until);
+  }
+  const [method, path] = filled(probe.http ?? '').split(' ');
+  const headers = Object.entries(probe.headers ?? {}).map(([name, text]) => [name, filled(text)] as const);
+  const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+    // A connection of its own: on a kept one, a request that was never sent could not be told from a lost answer.
+    const options = { ...endpoint, method, path, headers: Object.fromEntries(headers), agent: false, signal };
+    http.request(options, resolve).on('error', reject).end(body);
+  });
+  return `${response.statusCode} ${await textOf(response)}`;
+}
+
+export function isOk(probe: Probe, answer: string): boolean {
+  if (probe.ok !== undefined) return probe.ok.test(answer);
+  if (probe.tcp !== undefined) return answer !== '';
+  return (probe.command === undefined ? /^2\d\d / : /^0 /).test(answer);
+}
+
+/** The texts of a probe that may have holes. */
+export function templatesOf({
+  http: request,
+  headers = {},
+  body,
+  tcp,
+  command = [],
+}: Probe): readonly string[] {
+  return [request, body, tcp, ...Object.values(headers), ...command].filter((text) => text !== undefined);
+}
+
+/** Rejects at the signal, also if the work does not listen to it. */
+export async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const { promise, resolve, reject } = Promise.withResolvers<T>();
+  const giveUp = (): void => reject(signal.reason);
+  signal.addEventListener('abort', giveUp);
+  if (signal.aborted) giveUp();
+  work.then(resolve, reject);
+  return promise.finally(() => signal.removeEventListener('abort', giveUp));
+}
+
+/** Leaving the loop closes the stream. */
+async function textOf(stream: NodeJS.ReadableStream, until?: RegExp): Promise<string> {
+  let text = '';
+  for await (const chunk of stream.setEncoding('utf8')) {
+    text += String(chunk);
+    if (until?.test(text) === true) return text;
+    if (text.length > ANSWER_BYTES_MAX)
+      throw new Error(`the answer is longer than ${ANSWER_BYTES_MAX} bytes`);
+  }
+  if (until !== undefined) throw new Error(`closed after ${JSON.stringify(text.slice(-100))}`);
+  return text;
+}

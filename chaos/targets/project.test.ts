@@ -1,0 +1,140 @@
+import { onlyNetworkOf } from './cluster.ts';
+import { Experiment } from './experiment.ts';
+import { parseText } from './files.ts';
+import { copyOf, Project } from './project.ts';
+import { draftsOf } from './scaffold.ts';
+import { TargetFile } from './target.ts';
+
+const TARGET = {
+  name: 'shop',
+  file: 't.yml',
+  services: { web: { replicas: 2, ports: { http: 80 } } },
+  'writable-mounts': false,
+};
+const LABELS = { 'aethel.lab': 'run' };
+
+function projectOf(services: object, more: object = {}): Project {
+  return Project.parse({ name: 'copy', services: { web: { image: 'web' }, ...services }, ...more });
+}
+
+describe('the copy of a project', () => {
+  it('shares no name, port or image with the original', () => {
+    const build = { tags: ['shop/web:latest'] };
+    const web = {
+      build,
+      labels: { 'traefik.enable': 'true' },
+      image: 'shop/web:prod',
+      ports: [{ target: 80, published: '8080' }],
+    };
+    const db = {
+      image: 'db',
+      container_name: 'the-db',
+      networks: { default: null },
+      ports: [{ target: 1, published: '1' }],
+    };
+    const shared = { networks: { default: { name: 'live' } }, volumes: { data: { name: 'precious' } } };
+    expect(copyOf(projectOf({ web, db, worker: { image: web.image } }, shared), TARGET, LABELS)).toEqual({
+      name: 'copy',
+      services: {
+        web: {
+          build: {},
+          image: 'aethel-target/shop-web',
+          labels: LABELS,
+          deploy: { replicas: 2 },
+          healthcheck: { interval: '2s', retries: 300 },
+          ports: [{ target: 80, host_ip: '127.0.0.1' }],
+        },
+        worker: { image: 'aethel-target/shop-web', labels: LABELS, deploy: { replicas: 1 }, ports: [] },
+        db: {
+          image: 'db',
+          labels: LABELS,
+          deploy: { replicas: 1 },
+          ports: [],
+          networks: { default: { aliases: ['the-db'] } },
+        },
+      },
+      networks: { default: { name: 'copy_default', labels: LABELS } },
+      volumes: { data: { name: 'copy_data', labels: LABELS } },
+    });
+  });
+
+  it.each([
+    ['uses a network outside the project: host', { db: { network_mode: 'host' } }, {}],
+    ['uses a network outside the project: container:x', { db: { network_mode: 'container:x' } }, {}],
+    ['web has no network of its own', { web: { network_mode: 'none' } }, {}],
+    ['has power over this machine: privileged', { db: { privileged: true } }, {}],
+    ['shares memory outside', { db: { ipc: 'host' } }, {}],
+    [
+      'controls the Docker engine',
+      { db: { volumes: [{ type: 'bind', source: '/var/run', read_only: true }] } },
+      {},
+    ],
+    ['sees processes outside', { db: { pid: 'host' } }, {}],
+    ['can write to /srv/data', { db: { volumes: [{ type: 'bind', source: '/srv/data' }] } }, {}],
+    [
+      'controls the Docker engine',
+      { db: { volumes: [{ type: 'bind', source: '/run/docker.sock', read_only: true }] } },
+      {},
+    ],
+    ['uses the volumes of container:x', { db: { volumes_from: ['container:x'] } }, {}],
+    ['the network n is external', {}, { networks: { n: { external: true } } }],
+    ['the network n reaches beyond', {}, { networks: { n: { driver: 'macvlan' } } }],
+    ['the volume v is external', {}, { volumes: { v: { external: true } } }],
+    ['the volume v stores its data outside', {}, { volumes: { v: { driver_opts: { device: '/srv' } } } }],
+  ])('is refused if it %s', (why, services, more) => {
+    expect(() => copyOf(projectOf(services, more), TARGET, LABELS)).toThrow(why);
+  });
+
+  it('can be cut only where the nodes meet in exactly one IPv4 network', () => {
+    const [v4, v6] = [{ GlobalIPv6Address: '' }, { GlobalIPv6Address: 'fd00::2' }];
+    expect(onlyNetworkOf([{ front: v4, back: v4 }, { back: v4 }])).toBe('back');
+    expect(
+      onlyNetworkOf([
+        { a: v4, b: v4 },
+        { a: v4, b: v4 },
+      ]),
+    ).toBeNull();
+    expect(onlyNetworkOf([{ a: v4 }, { a: v4 }, { b: v4 }])).toBeNull();
+    expect(onlyNetworkOf([{ a: v6 }, { a: v6 }])).toBeNull();
+  });
+});
+
+describe('the first target for a project', () => {
+  async function drafted(services: object) {
+    const exposed = async ({ image }: { image?: string | undefined }) => (image === 'postgres' ? [5432] : []);
+    const texts = await draftsOf(Project.parse({ name: 'my_shop', services }), '../compose.yml', exposed);
+    return {
+      target: parseText(texts['target.yml'], TargetFile, 'target.yml'),
+      steps: parseText(texts['first.yml'], Experiment, 'first.yml').steps.map(
+        (step) => step.kill ?? `|${step.isolate}`,
+      ),
+    };
+  }
+
+  it('asks the web server at the path of its health check, and leaves migrations alone', async () => {
+    const { target, steps } = await drafted({
+      db: { image: 'postgres' },
+      migrate: { image: 'migrate' },
+      web: {
+        ports: [{ target: 3000 }],
+        healthcheck: { test: ['CMD', 'curl', 'http://localhost:3000/up'] },
+        depends_on: { migrate: { condition: 'service_completed_successfully' } },
+      },
+    });
+    expect(target).toMatchObject({ name: 'my-shop', steady: { http: 'GET /up' } });
+    expect(target.services).toEqual({
+      db: { replicas: 1, ports: { postgres: 5432 } },
+      web: { replicas: 1, ports: { client: 3000 } },
+    });
+    expect(steps).toEqual(['db', 'web', '|web']);
+  });
+
+  it('asks the queue where nothing speaks HTTP, and strikes one of the workers', async () => {
+    const { target, steps } = await drafted({
+      queue: { expose: ['6379'] },
+      worker: { deploy: { replicas: 3 } },
+    });
+    expect(target.steady).toMatchObject({ tcp: 'PING\r\n' });
+    expect(steps).toEqual(['queue', 'worker-1', '|queue']);
+  });
+});

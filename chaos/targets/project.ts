@@ -1,0 +1,188 @@
+/**
+ * The lab never touches a project that runs. It starts a copy of its own, with other names for containers, networks,
+ * volumes and ports, and with the labels by which `chaos clean` finds them. What cannot be copied is refused.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import { z } from 'zod';
+import { BadFileError } from './files.ts';
+import type { Target } from './target.ts';
+
+const Labels = z.record(z.string(), z.string()).optional();
+const Shared = z
+  .record(
+    z.string(),
+    z.looseObject({
+      external: z.unknown().optional(),
+      driver: z.string().optional(),
+      driver_opts: z.record(z.string(), z.unknown()).optional(),
+      labels: Labels,
+    }),
+  )
+  .default({});
+
+const ComposeService = z.looseObject({
+  image: z.string().optional(),
+  build: z.looseObject({ context: z.string().optional(), dockerfile: z.string().optional() }).optional(),
+  container_name: z.string().optional(),
+  network_mode: z.string().optional(),
+  pid: z.string().optional(),
+  ipc: z.string().optional(),
+  scale: z.number().optional(),
+  deploy: z.looseObject({ replicas: z.number().optional() }).optional(),
+  healthcheck: z.looseObject({}).optional(),
+  expose: z.array(z.union([z.string(), z.number()])).optional(),
+  ports: z.array(z.looseObject({ target: z.number(), protocol: z.string().optional() })).optional(),
+  volumes_from: z.array(z.string()).optional(),
+  volumes: z
+    .array(
+      z.looseObject({ type: z.string(), source: z.string().optional(), read_only: z.boolean().optional() }),
+    )
+    .optional(),
+});
+export type ComposeService = z.infer<typeof ComposeService>;
+
+/** What `docker compose config` prints, as far as the lab reads it. */
+export const Project = z.looseObject({
+  name: z.string(),
+  services: z.record(z.string(), ComposeService),
+  networks: Shared,
+  volumes: Shared,
+});
+export type Project = z.infer<typeof Project>;
+
+export interface ComposeOptions {
+  /** beside the environment of this process */
+  readonly env?: Readonly<Record<string, string>>;
+  readonly input?: string;
+  /** without it, not even Ctrl-C ends the command */
+  readonly signal?: AbortSignal;
+}
+
+const LINES_KEPT = 20;
+
+/** Runs `docker compose`. @returns what it printed. @throws BadFileError with the end of its complaints */
+export async function compose(args: readonly string[], options: ComposeOptions): Promise<string> {
+  const { env, input = '', signal } = options;
+  const child = spawn('docker', ['compose', ...args], {
+    env: { ...process.env, ...env },
+    signal,
+    detached: signal === undefined,
+  });
+  child.stdin.on('error', () => undefined).end(input);
+  const [output, complaints] = [text(child.stdout), text(child.stderr)];
+  const [code] = (await once(child, 'close').catch((cause: unknown) => {
+    throw new BadFileError(`docker compose: ${(cause as Error).message}`, { cause });
+  })) as [number | null];
+  if (code === 0) return output;
+  const said = `${await output}\n${await complaints}`.trim().split('\n').slice(-LINES_KEPT);
+  throw new BadFileError(`docker compose: ${said.join('\n')}`);
+}
+
+/** @param name of the project; null: the one that compose would choose. @throws BadFileError */
+export async function readProject(
+  files: readonly string[],
+  name: string | null,
+  options: ComposeOptions,
+): Promise<Project> {
+  const args = [...(name === null ? [] : ['-p', name]), ...files.flatMap((file) => ['-f', file])];
+  return Project.parse(JSON.parse(await compose([...args, 'config', '--format', 'json'], options)));
+}
+
+/** Docker checks every 30 s by default, and a recovery would seem to take that long. */
+const EAGER = { interval: '2s', retries: 300 };
+/** Settings of a service that give it power over the machine. */
+const POWERS = ['privileged', 'devices', 'use_api_socket', 'provider'];
+/** Mounts that include the engine's socket. It can be used through a read-only mount, too. */
+const ENGINE = /^\/(var|(var\/)?run)?\/?$|docker\.sock$/;
+
+type Copied = Pick<Target, 'name' | 'file' | 'services' | 'writable-mounts'>;
+
+/** @throws BadFileError with all reasons why a copy would touch something else */
+export function copyOf(project: Project, target: Copied, labels: Readonly<Record<string, string>>): Project {
+  const refusals = [...refusalsOf(project, target)];
+  if (refusals.length > 0) throw new BadFileError(refusals.map((why) => `${target.file}: ${why}`).join('\n'));
+  const renamed = (all: Project['networks']): Project['networks'] =>
+    mapValues(all, (one, name) => ({
+      ...one,
+      name: `${project.name}_${name}`,
+      labels: { ...one.labels, ...labels },
+    }));
+  // A build must not replace an image of the user's. Other services may run the same image.
+  const builtAs = (name: string): string => `aethel-target/${target.name}-${name.toLowerCase()}`;
+  const builders = Object.entries(project.services).filter(([, { build }]) => build !== undefined);
+  const services = mapValues(project.services, (service, name) => {
+    const { container_name: fixed, scale, deploy, build, ports: _published, ...rest } = service;
+    const { tags: _tags, cache_to: _cache, ...building } = build ?? {};
+    const isItsImage = ([, { image }]: (typeof builders)[number]): boolean =>
+      image !== undefined && image === service.image;
+    const builder = build === undefined ? builders.find(isItsImage)?.[0] : name;
+    const struck = Object.hasOwn(target.services, name) ? target.services[name] : undefined;
+    return {
+      ...rest,
+      ...(build !== undefined && { build: building }),
+      ...(builder !== undefined && { image: builtAs(builder) }),
+      ...(fixed !== undefined && aliased(rest['networks'], fixed)),
+      ...(struck !== undefined &&
+        struck.ready === undefined && { healthcheck: { ...service.healthcheck, ...EAGER } }),
+      // By the user's labels, a proxy on this machine could send real requests to the copy.
+      labels,
+      deploy: { ...deploy, replicas: struck?.replicas ?? scale ?? deploy?.replicas ?? 1 },
+      ports: [...new Set(Object.values(struck?.ports ?? {}))].map((port) => ({
+        target: port,
+        host_ip: '127.0.0.1',
+      })),
+    };
+  });
+  return { ...project, services, networks: renamed(project.networks), volumes: renamed(project.volumes) };
+}
+
+/** Other services may know a container by its fixed name. */
+function aliased(networks: unknown, name: string): object {
+  if (networks === undefined) return {};
+  const joined = networks as Readonly<Record<string, { readonly aliases?: readonly string[] } | null>>;
+  return { networks: mapValues(joined, (one) => ({ ...one, aliases: [...(one?.aliases ?? []), name] })) };
+}
+
+function* refusalsOf({ services, networks, volumes }: Project, target: Copied): Generator<string> {
+  for (const name of Object.keys(target.services)) {
+    if (!Object.hasOwn(services, name))
+      yield `the compose project has no service ${name}, only ${Object.keys(services).join(', ')}`;
+    else if (services[name]?.network_mode !== undefined) yield `${name} has no network of its own to disturb`;
+  }
+  for (const [name, service] of Object.entries(services)) {
+    const { network_mode: mode = 'none', pid = '', volumes_from: lent = [], volumes: mounts = [] } = service;
+    if (mode !== 'none' && !mode.startsWith('service:'))
+      yield `${name} uses a network outside the project: ${mode}`;
+    if (pid !== '' && !pid.startsWith('service:')) yield `${name} sees processes outside the project: ${pid}`;
+    if (/^(host|container:)/.test(service.ipc ?? '')) yield `${name} shares memory outside the project`;
+    for (const power of POWERS)
+      if ((service[power] ?? false) !== false) yield `${name} has power over this machine: ${power}`;
+    for (const from of lent) if (from.startsWith('container:')) yield `${name} uses the volumes of ${from}`;
+    for (const { type, source = '', read_only: isReadOnly } of mounts) {
+      if (type === 'bind' && ENGINE.test(source)) yield `${name} controls the Docker engine`;
+      else if (type === 'bind' && isReadOnly !== true && !target['writable-mounts'])
+        yield `${name} can write to ${source}; mount it with :ro, or allow it with writable-mounts: true`;
+    }
+  }
+  for (const [name, { external = false, driver = 'bridge' }] of Object.entries(networks)) {
+    if (external !== false) yield `the network ${name} is external`;
+    else if (driver !== 'bridge') yield `the network ${name} reaches beyond this machine: ${driver}`;
+  }
+  for (const [name, { external = false, driver = 'local', driver_opts: options }] of Object.entries(
+    volumes,
+  )) {
+    const isElsewhere = driver !== 'local' || (options?.['device'] ?? 'tmpfs') !== 'tmpfs';
+    if (external !== false) yield `the volume ${name} is external`;
+    else if (isElsewhere && !target['writable-mounts'])
+      yield `the volume ${name} stores its data outside the project`;
+  }
+}
+
+function mapValues<A, B>(
+  all: Readonly<Record<string, A>>,
+  map: (one: A, name: string) => B,
+): Record<string, B> {
+  return Object.fromEntries(Object.entries(all).map(([name, one]) => [name, map(one, name)]));
+}

@@ -1,0 +1,106 @@
+import { globSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import fc from 'fast-check';
+import { newDirectory } from '../../test/support/directory.ts';
+import { choose } from './faults.ts';
+import { BadFileError, parseText } from './files.ts';
+import { readExperiment, readTarget, TargetFile } from './target.ts';
+
+const ROOT = fileURLToPath(new URL('../../', import.meta.url));
+const SHOP = `name: shop
+compose: [compose.yml]
+services:
+  web:
+    replicas: 2
+    ports: { http: 80 }
+  db: { ports: { sql: 5432 } }
+clients: { port: http }
+steady: { http: GET / }
+claims: { recovery: 1.5s }
+`;
+
+function problemsOf(text: string): readonly string[] {
+  try {
+    parseText(text, TargetFile, 't.yml');
+    return [];
+  } catch (error) {
+    if (!(error instanceof BadFileError)) throw error;
+    return error.message.split('\n');
+  }
+}
+
+describe('the file of a target', () => {
+  it.each([
+    ['replicas: 2', 'replicas: two', 't.yml:5: services.web.replicas: '],
+    ['replicas: 2', 'replica: 2', 't.yml:5: services.web: Unrecognized key: "replica"'],
+    ['{ port: http }', '{ port: web }', 't.yml:8: clients.port: no service has a port web'],
+    ['1.5s', 'soon', 't.yml:10: claims.recovery: '],
+    ['recovery: 1.5s', 'linearizable: true', 't.yml:10: claims.linearizable: needs an adapter'],
+    ['http: GET /', 'http: GET /, tcp: x', 't.yml:9: steady: needs exactly one of http, tcp and command'],
+    ['http: GET /', "http: 'GET /{{key}}'", 't.yml:9: steady: {{key}}: the variables here are'],
+    ['http: GET /', "http: GET /, ok: '('", 't.yml:9: steady.ok: Invalid regular expression'],
+    ['http: GET /', 'http: GET /, port: sql', 't.yml:9: steady: there is no port sql here'],
+    ['name: shop', 'name: shop\nname: again', 't.yml:2: Map keys must be unique'],
+    ['steady: { http: GET / }', '', 't.yml:1: needs exactly one of adapter, adapter-module and steady'],
+  ])('names the line where %s became %s', (from, to, line) => {
+    expect(problemsOf(SHOP.replace(from, to))[0]).toContain(line);
+  });
+
+  it('reports all problems at once', () => {
+    expect(problemsOf(SHOP.replace('80', '0').replace('shop', 'Shop!'))).toHaveLength(2);
+  });
+
+  it('is taken or refused with a line, whatever was typed into it', () => {
+    const edit = fc.tuple(fc.nat(SHOP.length), fc.nat(8), fc.string({ maxLength: 6 }));
+    fc.assert(
+      fc.property(edit, ([at, removed, added]) => {
+        for (const problem of problemsOf(SHOP.slice(0, at) + added + SHOP.slice(at + removed)).slice(0, 1))
+          expect(problem).toMatch(/^t\.yml:\d+: /);
+      }),
+      { numRuns: 500 },
+    );
+  });
+
+  it.each(globSync('targets/*/target.yml', { cwd: ROOT }))('%s is valid, and has a gate', async (file) => {
+    expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(2);
+  });
+});
+
+describe('an experiment', () => {
+  async function read(steps: string) {
+    const directory = newDirectory();
+    writeFileSync(path.join(directory, 't.yml'), SHOP);
+    writeFileSync(path.join(directory, 'e.yml'), `name: e\nhypothesis: it holds\nsteps:\n${steps}`);
+    return readExperiment(path.join(directory, 'e.yml'), await readTarget(path.join(directory, 't.yml')));
+  }
+
+  it('gets the claims of its target, and times in ms', async () => {
+    expect(await read('  - { kill: web-2, for: 2m }\nclaims: { availability: 250ms }')).toMatchObject({
+      steps: [{ kill: 'web-2', after: 2_000, for: 120_000 }],
+      claims: { recovery: 1_500, availability: 250 },
+    });
+  });
+
+  it.each([
+    ['  - kill: db\n  - kill: web-3', 'e.yml:5: steps.1: web-3 is none of'],
+    ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0.ports: shop has no port peer'],
+    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of kill, freeze and isolate'],
+    ['  - { kill: db, how: reset }', 'ports and how belong to isolate'],
+    ['  - kill: db\nvariables: { x: 1 }', 'e.yml:5: variables.x: shop has no such variable'],
+  ])('is refused with %j', async (steps, line) => {
+    await expect(read(steps)).rejects.toThrow(line);
+  });
+
+  it.each([
+    ['leader', ['c']],
+    ['follower', ['a']],
+    ['minority', ['c', 'a']],
+    ['majority', ['c', 'a', 'e']],
+    ['db', ['db']],
+    ['store', ['c', 'a', 'e', 'b', 'd']],
+  ])('strikes %s', (who, names) => {
+    const ranked = 'caebd'.split('').map((name) => ({ name, serviceName: 'store' }));
+    expect(choose(who, ranked, [...ranked, { name: 'db', serviceName: 'db' }])).toEqual(names);
+  });
+});

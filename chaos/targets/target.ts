@@ -1,0 +1,207 @@
+/**
+ * A target is a file that describes somebody's compose project to the lab: which services may be struck, their ports,
+ * how to ask them, what they claim, and which experiments make up their gate. docs/TARGETS.md explains every field.
+ */
+import path from 'node:path';
+import { z } from 'zod';
+import { adapterOf, importAdapter, Operations } from './adapter.ts';
+import type { Adapter } from './adapter-types.ts';
+import { ABOUT_DATA, ClaimName, Claims, Experiment, faultOf, ROLES, VariableValues } from './experiment.ts';
+import { BadFileError, Duration, Name, readFile } from './files.ts';
+import { Probe, templatesOf } from './probe.ts';
+import { problemsOf } from './template.ts';
+
+const NODES_MAX = 20;
+const File = z.string().min(1).max(1_000);
+
+const Service = z.strictObject({
+  replicas: z.int().min(1).max(NODES_MAX).default(1),
+  ports: z.record(Name, z.int().min(1).max(65_535)).default({}).describe('all TCP ports, by role'),
+  ready: Probe.optional().describe('default: its ports are open, and its health check passes'),
+});
+export type Service = z.infer<typeof Service>;
+
+const GateEntry = z.strictObject({
+  experiment: File,
+  name: Name.optional(),
+  claims: Claims.default({}),
+  variables: VariableValues.default({}),
+  breaks: z.array(ClaimName).default([]).describe('claims that are known to break here'),
+});
+
+const Fields = z.strictObject({
+  name: Name,
+  compose: z.array(File).min(1).max(10),
+  env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
+  'writable-mounts': z.boolean().default(false).describe('services may write to directories of this machine'),
+  variables: VariableValues.default({}),
+  services: z.record(z.string().regex(/^[a-zA-Z0-9][\w.-]{0,62}$/), Service),
+  clients: z.strictObject({
+    port: Name.describe('the role of the port that clients use'),
+    every: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),
+    timeout: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(1_000),
+  }),
+  leader: Probe.optional().describe('is ok on the leader only'),
+  setup: z.array(Probe).max(20).default([]).describe('each is repeated until it is ok on one node'),
+  steady: Probe.optional().describe('what clients ask of a target without an adapter'),
+  adapter: Operations.optional(),
+  'adapter-module': File.optional(),
+  claims: Claims.default({}),
+  gate: z.array(GateEntry).max(100).default([]),
+});
+type Fields = z.infer<typeof Fields>;
+
+export const TargetFile = Fields.superRefine(
+  (target, context) => {
+    for (const [place, message] of contradictionsOf(target))
+      context.addIssue({ code: 'custom', path: [...place], message });
+  },
+  { when: ({ issues }) => issues.length === 0 },
+);
+
+export interface Target extends Omit<Fields, 'adapter' | 'adapter-module' | 'gate'> {
+  /** absolute, like the files in `compose` */
+  readonly file: string;
+  readonly adapter: Adapter | null;
+  readonly gate: readonly Trial[];
+}
+
+/** An experiment with the claims and variables of its target, and what is known to come of it. */
+interface Trial {
+  readonly experiment: Experiment;
+  readonly breaks: readonly ClaimName[];
+}
+
+/** Reads the target, its adapter and the experiments of its gate. @throws BadFileError */
+export async function readTarget(given: string): Promise<Target> {
+  const { adapter, 'adapter-module': module, gate, ...fields } = readFile(given, TargetFile);
+  const beside = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(given), name);
+  const probed = adapter === undefined ? null : adapterOf(adapter);
+  const target: Target = {
+    ...fields,
+    file: path.resolve(given),
+    compose: fields.compose.map((name) => path.resolve(beside(name))),
+    adapter: module === undefined ? probed : await importAdapter(path.resolve(beside(module))),
+    gate: [],
+  };
+  const trials = gate.map(({ experiment: file, breaks, ...more }) => {
+    const experiment = readExperiment(beside(file), target, more);
+    const unclaimed = breaks.find((name) => (experiment.claims[name] ?? false) === false);
+    if (unclaimed !== undefined)
+      throw new BadFileError(`${given}: ${experiment.name} cannot break ${unclaimed}, which nobody claims`);
+    return { experiment, breaks };
+  });
+  return { ...target, gate: trials };
+}
+
+/** @param more what the target's gate says about it. @throws BadFileError, also if it does not fit the target */
+export function readExperiment(
+  file: string,
+  target: Target,
+  more: Partial<Pick<z.infer<typeof GateEntry>, 'name' | 'claims' | 'variables'>> = {},
+): Experiment {
+  const fitting = Experiment.superRefine(
+    (experiment, context) => {
+      for (const [place, message] of misfitsOf(experiment, target))
+        context.addIssue({ code: 'custom', path: [...place], message });
+    },
+    { when: ({ issues }) => issues.length === 0 },
+  );
+  const experiment = readFile(file, fitting);
+  return {
+    ...experiment,
+    name: more.name ?? experiment.name,
+    claims: { ...target.claims, ...experiment.claims, ...more.claims },
+    variables: { ...target.variables, ...experiment.variables, ...more.variables },
+  };
+}
+
+/** With so many replicas of the services that clients use. */
+export function scaled(target: Target, replicas: number | null): Target {
+  const services = Object.entries(target.services).map(
+    ([name, service]) =>
+      [
+        name,
+        replicas !== null && servesClients(service, target) ? { ...service, replicas } : service,
+      ] as const,
+  );
+  return { ...target, services: Object.fromEntries(services) };
+}
+
+export function servesClients({ ports }: Service, { clients }: Pick<Fields, 'clients'>): boolean {
+  return Object.hasOwn(ports, clients.port);
+}
+
+/** `db` for a single container; `web-1`, `web-2` for replicas. */
+export function nodeNameOf(name: string, { replicas }: Service, number: number): string {
+  return replicas === 1 ? name : `${name}-${number}`;
+}
+
+type Problem = readonly [place: readonly (string | number)[], message: string];
+
+function* contradictionsOf(target: Fields): Generator<Problem> {
+  const { services, clients, adapter, leader, steady, setup, claims, gate } = target;
+  const serving = Object.values(services).filter((service) => servesClients(service, target));
+  if (serving.length === 0) yield [['clients', 'port'], `no service has a port ${clients.port}`];
+  if (Object.values(services).reduce((sum, { replicas }) => sum + replicas, 0) > NODES_MAX)
+    yield [['services'], `more than ${NODES_MAX} containers`];
+  const ways = [adapter, target['adapter-module'], steady].filter((way) => way !== undefined);
+  if (ways.length !== 1) yield [[], 'needs exactly one of adapter, adapter-module and steady'];
+  if (steady !== undefined) {
+    yield* dataClaimsOf(claims, ['claims']);
+    for (const [i, entry] of gate.entries()) yield* dataClaimsOf(entry.claims, ['gate', i, 'claims']);
+  }
+  const always = ['secret', ...Object.keys(target.variables)];
+  for (const [name, text] of Object.entries(target.env))
+    for (const problem of problemsOf(text, always)) yield [['env', name], problem];
+  for (const [i, entry] of gate.entries()) yield* strangeVariablesOf(entry, target, ['gate', i]);
+  function* of(place: Problem[0], probe: Probe | undefined, more: readonly string[] = [], at = serving) {
+    if (probe === undefined) return;
+    const role = probe.port ?? clients.port;
+    if (probe.command === undefined && at.some(({ ports }) => !Object.hasOwn(ports, role)))
+      yield [place, `there is no port ${role} here`] as const;
+    for (const text of templatesOf(probe))
+      for (const problem of problemsOf(text, [...more, 'node', 'body', ...always]))
+        yield [place, problem] as const;
+  }
+  for (const [name, service] of Object.entries(services))
+    yield* of(['services', name, 'ready'], service.ready, [], [service]);
+  yield* of(['leader'], leader);
+  yield* of(['steady'], steady);
+  for (const [i, probe] of setup.entries()) yield* of(['setup', i], probe);
+  yield* of(['adapter', 'read'], adapter?.read, ['key', 'id']);
+  yield* of(['adapter', 'write'], adapter?.write, ['key', 'value', 'id']);
+  yield* of(['adapter', 'cas'], adapter?.cas, ['key', 'from', 'value', 'id']);
+  yield* of(['adapter', 'list'], adapter?.list, ['id']);
+}
+
+function* misfitsOf(experiment: Experiment, target: Target): Generator<Problem> {
+  const services = Object.entries(target.services);
+  const nodes = services.flatMap(([name, service]) =>
+    Array.from({ length: service.replicas }, (_, i) => nodeNameOf(name, service, i + 1)),
+  );
+  const known = [...new Set([...ROLES, ...Object.keys(target.services), ...nodes])];
+  const roles = new Set(services.flatMap(([, { ports }]) => Object.keys(ports)));
+  for (const [i, step] of experiment.steps.entries()) {
+    const { who } = faultOf(step);
+    if (!known.includes(who)) yield [['steps', i], `${who} is none of ${known.join(', ')}`];
+    for (const role of step.ports ?? [])
+      if (!roles.has(role)) yield [['steps', i, 'ports'], `${target.name} has no port ${role}`];
+  }
+  if (target.adapter === null) yield* dataClaimsOf(experiment.claims, ['claims']);
+  yield* strangeVariablesOf(experiment, target, []);
+}
+
+function* dataClaimsOf(claims: Claims, place: Problem[0]): Generator<Problem> {
+  for (const name of ABOUT_DATA) if (claims[name] === true) yield [[...place, name], 'needs an adapter'];
+}
+
+function* strangeVariablesOf(
+  { variables }: Pick<Experiment, 'variables'>,
+  target: Pick<Fields, 'name' | 'variables'>,
+  place: Problem[0],
+): Generator<Problem> {
+  for (const name of Object.keys(variables))
+    if (!Object.hasOwn(target.variables, name))
+      yield [[...place, 'variables', name], `${target.name} has no such variable`];
+}

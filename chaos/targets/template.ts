@@ -1,0 +1,27 @@
+/** Texts with holes: `{{key}}`, `{{value|base64}}`, `{{body|length}}`. */
+
+export type Variables = Readonly<Record<string, string>>;
+
+const HOLE = /\{\{([a-z0-9-]+)(?:\|([a-z0-9]+))?\}\}/g;
+
+const FILTERS: ReadonlyMap<string, (text: string) => string> = new Map([
+  ['base64', (text) => Buffer.from(text).toString('base64')],
+  ['length', (text) => String(Buffer.byteLength(text))],
+]);
+
+/** A value is put in as it is; holes in it stay. `problemsOf` has ruled out unknown names. */
+export function fill(template: string, variables: Variables): string {
+  return template.replaceAll(HOLE, (_hole, name: string, filter: string | undefined) => {
+    const value = variables[name] ?? '';
+    return FILTERS.get(filter ?? '')?.(value) ?? value;
+  });
+}
+
+/** @returns what is wrong with the holes of this text, if only these variables exist */
+export function problemsOf(template: string, known: readonly string[]): readonly string[] {
+  return [...template.matchAll(HOLE)].flatMap(([hole, name = '', filter]) => {
+    if (!known.includes(name)) return `${hole}: the variables here are ${known.join(', ')}`;
+    if (filter === undefined || FILTERS.has(filter)) return [];
+    return `${hole}: the filters are ${[...FILTERS.keys()].join(', ')}`;
+  });
+}

@@ -1,0 +1,17 @@
+services:
+  etcd:
+    build:
+      context: ..
+      network: host
+      args:
+        BASE: ${AETHEL_BASE_IMAGE:-debian:bookworm-slim}
+        PACKAGES: etcd-server
+        TARGET: etcd
+    init: true
+    cap_drop: [ALL]
+    environment:
+      PREFIX: ${COMPOSE_PROJECT_NAME}-etcd
+      REPLICAS: ${LAB_REPLICAS:-3}
+    # Nobody listens there. Otherwise Docker would ask other DNS servers for the name of a killed replica.
+    dns: [127.0.0.1]
+    dns_search: [.]

@@ -1,0 +1,5 @@
+name: majority
+hypothesis: Nothing acknowledged is lost when most nodes are killed and start again.
+steps:
+  - { kill: majority, for: 4s }
+claims: { availability: false }

@@ -1,0 +1,29 @@
+# Our own compose file, as anybody else's. The lab's scenarios know more of it: its modes, its roots, its conflicts.
+name: lattice
+compose: [../../docker-compose.yml]
+env: { AETHEL_API_TOKEN: '{{secret}}' }
+services:
+  node:
+    replicas: 3
+    ports: { http: 8000, p2p: 9000 }
+    ready: { http: GET /api/lattice/p2p/status, ok: '"sync_mode":"P2P"' }
+clients: { port: http }
+adapter:
+  read:
+    http: GET /api/lattice/state/{{key}}
+    value: '^200 .*?"value":"([^"]*)"'
+    missing: '^404 '
+  write:
+    http: PUT /api/lattice/state/{{key}}
+    headers: { authorization: 'Bearer {{secret}}', content-type: application/json }
+    body: '{"value": "{{value}}"}'
+    refused: '^4'
+claims: { no-lost-writes: true, convergence: true, availability: 1500ms, recovery: 20s }
+gate:
+  - experiment: ../experiments/kill.yml
+  - experiment: ../experiments/freeze.yml
+  # There is no consensus: both sides of a cut take writes, and neither sees those of the other.
+  - experiment: ../experiments/minority.yml
+    claims: { no-stale-reads: true, linearizable: true }
+    breaks: [no-stale-reads, linearizable]
+  - { experiment: ../experiments/majority.yml, claims: { availability: 1500ms } }

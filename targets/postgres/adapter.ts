@@ -1,0 +1,61 @@
+/** Keys as rows of one table. Each statement is a transaction of its own. */
+import { DatabaseError, Pool } from 'pg';
+import type { Adapter, Call } from '../../chaos/targets/adapter-types.ts';
+
+/** SQLSTATE of a write on a standby, and of a server that is starting. */
+const REFUSALS: ReadonlySet<string | undefined> = new Set(['25006', '57P03']);
+
+/** By address and port. Idle connections close by themselves. */
+const pools = new Map<string, Pool>();
+
+export default {
+  read: async (call) => {
+    const { rows } = await query(call, 'SELECT value FROM lab WHERE key = $1', [call.key]);
+    return rows[0]?.value ?? null;
+  },
+  write: (call, value) =>
+    change(call, 'INSERT INTO lab VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = $2', [
+      call.key,
+      value,
+    ]),
+  cas: (call, from, value) =>
+    change(call, 'UPDATE lab SET value = $3 WHERE key = $1 AND value = $2', [call.key, from, value]),
+  list: async (call) =>
+    (await query(call, 'SELECT key AS value FROM lab', [])).rows.map(({ value }) => value),
+} satisfies Adapter;
+
+async function change(call: Call, text: string, values: string[]): Promise<boolean> {
+  try {
+    return (await query(call, text, values)).rowCount === 1;
+  } catch (error) {
+    if (error instanceof DatabaseError && REFUSALS.has(error.code)) return false;
+    throw error;
+  }
+}
+
+/** A statement that the lab no longer waits for loses its connection. */
+async function query({ node, signal }: Call, text: string, values: string[]) {
+  const client = await poolOf(node.endpoint()).connect();
+  const { promise: aborted, reject } = Promise.withResolvers<never>();
+  aborted.catch(() => undefined);
+  signal.addEventListener('abort', () => reject(signal.reason));
+  let isUsable = false;
+  try {
+    signal.throwIfAborted();
+    const answered = client.query<{ value: string }>(text, values).finally(() => (isUsable = true));
+    return await Promise.race([answered, aborted]);
+  } finally {
+    client.release(!isUsable);
+  }
+}
+
+function poolOf({ host, port }: { readonly host: string; readonly port: number }): Pool {
+  const known = pools.get(`${host}:${port}`);
+  if (known !== undefined) return known;
+  const times = { connectionTimeoutMillis: 1_000, idleTimeoutMillis: 2_000 };
+  const pool = new Pool({ host, port, user: 'lab', database: 'postgres', allowExitOnIdle: true, ...times });
+  // A killed server ends connections at any moment. The statement on them fails, and that is enough.
+  pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined));
+  pools.set(`${host}:${port}`, pool);
+  return pool;
+}

@@ -1,0 +1,30 @@
+# PostgreSQL with synchronous streaming replication and no failover. Clients of a standby can only read.
+name: postgres
+compose: [compose.yml]
+services:
+  postgres:
+    replicas: 3
+    ports: { client: 5432 }
+    ready:
+      { command: [bash, -c, 'exec /usr/lib/postgresql/*/bin/pg_isready --host localhost --username lab'] }
+clients: { port: client }
+leader: { command: [test, '!', -e, /data/postgres/standby.signal] }
+setup:
+  - command:
+      [
+        psql,
+        'postgres://lab@localhost/postgres',
+        -c,
+        'CREATE TABLE IF NOT EXISTS lab (key text PRIMARY KEY, value text)',
+      ]
+adapter-module: adapter.ts
+claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, recovery: 40s }
+gate:
+  - experiment: ../experiments/kill.yml
+  - experiment: ../experiments/freeze.yml
+  - experiment: ../experiments/minority.yml
+  - experiment: ../experiments/majority.yml
+  # The other standby confirms the commits, and this one goes on answering reads.
+  - experiment: ../experiments/follower.yml
+    claims: { no-stale-reads: true, availability: 2s }
+    breaks: [no-stale-reads]

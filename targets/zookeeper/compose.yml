@@ -1,0 +1,17 @@
+services:
+  zookeeper:
+    build:
+      context: ..
+      network: host
+      args:
+        BASE: ${AETHEL_BASE_IMAGE:-debian:bookworm-slim}
+        PACKAGES: zookeeper default-jre-headless
+        TARGET: zookeeper
+    init: true
+    cap_drop: [ALL]
+    environment:
+      PREFIX: ${COMPOSE_PROJECT_NAME}-zookeeper
+      REPLICAS: ${LAB_REPLICAS:-3}
+    # Nobody listens there. Otherwise Docker would ask other DNS servers for the name of a killed replica.
+    dns: [127.0.0.1]
+    dns_search: [.]

@@ -1,0 +1,17 @@
+# ZooKeeper. Its writes are linearizable. A server answers reads by itself, so they can be stale.
+name: zookeeper
+compose: [compose.yml]
+services:
+  zookeeper:
+    replicas: 3
+    ports: { client: 2181, quorum: 2888, election: 3888 }
+    ready: { tcp: srvr, ok: 'Mode: (leader|follower)' }
+clients: { port: client }
+leader: { tcp: srvr, ok: 'Mode: leader' }
+adapter-module: adapter.ts
+claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, recovery: 40s }
+gate:
+  - experiment: ../experiments/kill.yml
+  - experiment: ../experiments/freeze.yml
+  - experiment: ../experiments/minority.yml
+  - experiment: ../experiments/majority.yml
