@@ -70,6 +70,13 @@ export class TokenError extends StartError {
   readonly exitCode = EXIT.config;
 }
 
+/** `tls` was called wrongly, or cannot read or write its files. */
+export class CertificateError extends StartError {
+  override readonly name = 'CertificateError';
+  readonly code = 'certificate';
+  readonly exitCode = EXIT.config;
+}
+
 /** A backup cannot be restored here. */
 export class BackupError extends StartError {
   override readonly name = 'BackupError';

@@ -85,6 +85,7 @@ async function runNode(): Promise<void> {
         () => config.api.tokensFile,
         () => config.tls.certFile,
         () => config.tls.keyFile,
+        () => config.tls.clientCaFile,
       ],
       onSecretChange: () => reload(() => withSecretsOf(config, readConfig())),
     });

@@ -30,8 +30,9 @@ export function planReload(running: Config, read: Config): ReloadPlan {
 /** What is to be read when only the secrets may change. */
 export function withSecretsOf(running: Config, read: Config): Config {
   const { clusterKey, acceptedKey, clusterKeyFile } = read;
-  // To begin or to end with TLS takes a restart.
-  const tls = running.tls.cert === null || read.tls.cert === null ? running.tls : read.tls;
+  // To begin or to end with TLS takes a restart. So does giving up the certificates of clients, which opens the node.
+  const isOpening = running.tls.clientCa !== null && read.tls.clientCa === null;
+  const tls = running.tls.cert === null || read.tls.cert === null || isOpening ? running.tls : read.tls;
   return {
     ...running,
     clusterKey,

@@ -13,20 +13,26 @@ import { replaceFile } from './replace-file.ts';
 
 /**
  * @param words `add NAME ROLE…`, `list` or `revoke NAME…`
+ * @param isCertificate `add` gives the roles to the client certificate with this name, and makes no token
  * @returns what to print
  * @throws TokenError, and changes nothing then
  */
-export function runToken(words: readonly string[], file: string): string {
+export function runToken(words: readonly string[], file: string, isCertificate = false): string {
   const [verb, ...names] = words;
   const tokens = tokensIn(file);
-  if (verb === 'add') return add(tokens, names, file);
+  if (verb === 'add') return add(tokens, names, file, isCertificate);
   if (verb === 'revoke') return revoke(tokens, names, file);
   if (verb === 'list' && names.length === 0)
     return tokens.length === 0 ? 'there are no tokens' : tokens.map(lineOf).join('\n');
   throw new TokenError('use token add NAME ROLE…, token list or token revoke NAME…; see --help');
 }
 
-function add(tokens: readonly TokenEntry[], [name, ...roles]: readonly string[], file: string): string {
+function add(
+  tokens: readonly TokenEntry[],
+  [name, ...roles]: readonly string[],
+  file: string,
+  isCertificate: boolean,
+): string {
   const named = TokenName.safeParse(name);
   if (!named.success) throw new TokenError(`the name of a token ${messageOf(named.error)}`);
   if (tokens.some((token) => token.name === named.data))
@@ -37,13 +43,14 @@ function add(tokens: readonly TokenEntry[], [name, ...roles]: readonly string[],
     if (!parsed.success) throw new TokenError(`the role ${role} ${messageOf(parsed.error)}`);
   }
   const id = newId(tokens);
+  const entry = { id, name: named.data, roles: [...roles], created: new Date().toISOString() };
+  if (isCertificate) {
+    write(file, [...tokens, { ...entry, certificate: true }]);
+    return `the client certificate ${named.data} has the roles ${roles.join(' ')}`;
+  }
   const token = `aethel_${id}_${randomBytes(32).toString('base64url')}`;
   const salt = randomBytes(16).toString('hex');
-  const hash = saltedHash(salt, token);
-  write(file, [
-    ...tokens,
-    { id, name: named.data, roles: [...roles], salt, hash, created: new Date().toISOString() },
-  ]);
+  write(file, [...tokens, { ...entry, salt, hash: saltedHash(salt, token) }]);
   return token;
 }
 
@@ -67,8 +74,8 @@ function revoke(tokens: readonly TokenEntry[], names: readonly string[], file: s
   return `revoked ${names.join(', ')}`;
 }
 
-function lineOf({ id, name, roles, created }: TokenEntry): string {
-  return `${name}  ${roles.join(' ')}  (${id}, since ${created.slice(0, 10)})`;
+function lineOf({ id, name, roles, created, certificate }: TokenEntry): string {
+  return `${name}  ${roles.join(' ')}  (${certificate === true ? 'certificate' : id}, since ${created.slice(0, 10)})`;
 }
 
 function tokensIn(file: string): readonly TokenEntry[] {

@@ -1,4 +1,4 @@
-/** `config check`, `keygen`, `key …`, `operator init`, `member …`: what is done before nodes run, or beside them. */
+/** `config check`, `keygen`, `key …`, `token …`, `tls …`, `operator init`, `member …`: setting a cluster up. */
 import { makeTokenFile } from '../api-token.ts';
 import { checkConfig } from '../config/check.ts';
 import { disk } from '../config/exposure.ts';
@@ -13,6 +13,10 @@ import { CommandError } from './command-error.ts';
 import type { Call, Command } from './command.ts';
 
 const OPERATOR: readonly [string, string] = ['--operator <dir>', 'the directory of the operator’s key'];
+const AUTHORITY: readonly [string, string] = [
+  '--authority <dir>',
+  'the directory of the certificate authority',
+];
 
 export const SET_UP_COMMANDS: readonly Command[] = [
   {
@@ -67,6 +71,37 @@ export const SET_UP_COMMANDS: readonly Command[] = [
   tokenStep('list', undefined, 'list the tokens of the API'),
   tokenStep('revoke', '<name...>', 'revoke tokens of the API'),
   {
+    name: 'tls init',
+    summary: 'create a certificate authority, unless there is one, and a new certificate for the nodes',
+    args: '[name...]',
+    options: [AUTHORITY, ['--out <dir>', 'where to write node.pem and ca.pem']],
+    help:
+      'Name every host name and address under which clients reach a node; localhost is always included. The ' +
+      'certificate is valid for a year. Run the command again to renew it; running nodes notice that.',
+    examples: ['aethel tls init lattice.example 192.0.2.1 --authority ~/aethel-authority --out .aethel'],
+    run: async (call) => {
+      const { initTls } = await import('../certificates.ts');
+      const made = await initTls(needed(call, 'authority', 'DIR'), needed(call, 'out', 'DIR'), call.args);
+      const settings = `AETHEL_TLS_CERT_FILE=${made.node}\nAETHEL_TLS_KEY_FILE=${made.node}`;
+      call.say(`# for ${made.names.join(', ')}; give ${made.ca} to clients\n${settings}`, made);
+      return EXIT.ok;
+    },
+  },
+  {
+    name: 'tls client',
+    summary: 'print a certificate for a client, with its private key',
+    args: '<name>',
+    options: [AUTHORITY],
+    help: 'To give it roles, run `token add NAME ROLE… --certificate` with the same name.',
+    examples: ['(umask 077; aethel tls client billing --authority ~/aethel-authority > billing.pem)'],
+    run: async (call) => {
+      const { clientCertificate } = await import('../certificates.ts');
+      const pem = await clientCertificate(needed(call, 'authority', 'DIR'), call.args[0] ?? '');
+      call.say(pem.trimEnd(), { pem });
+      return EXIT.ok;
+    },
+  },
+  {
     name: 'operator init',
     summary: 'create an operator’s key, unless there is one, and print its AETHEL_OPERATOR_KEY',
     options: [OPERATOR],
@@ -115,16 +150,23 @@ function tokenStep(verb: 'add' | 'list' | 'revoke', args: string | undefined, su
     name: `token ${verb}`,
     summary,
     ...(args !== undefined && { args }),
-    options: [['--file <file>', 'the file of tokens; default: the one that AETHEL_API_TOKENS_FILE names']],
+    options: [
+      ['--file <file>', 'the file of tokens; default: the one that AETHEL_API_TOKENS_FILE names'],
+      ...(verb === 'add'
+        ? [['--certificate', 'make no token: the roles are for the TLS client of this name'] as const]
+        : []),
+    ],
     ...(verb === 'add' && {
       help: 'Roles: read, write, operate, read:PREFIX, write:PREFIX.',
       examples: ['aethel token add billing read write:bills/'],
     }),
-    run: async ({ args: names, value, say }) => {
+    run: async ({ args: names, value, has, say }) => {
       const file = value('file') ?? inspectConfig(process.env, disk).apiTokensFile;
       if (file === null) throw new CommandError('token needs --file FILE, or AETHEL_API_TOKENS_FILE');
-      const text = runToken([verb, ...names], file);
-      say(text, verb === 'add' ? { name: names[0], token: text } : text.split('\n'));
+      const isCertificate = has('certificate');
+      const text = runToken([verb, ...names], file, isCertificate);
+      const added = { name: names[0], token: isCertificate ? null : text };
+      say(text, verb === 'add' ? added : text.split('\n'));
       return EXIT.ok;
     },
   };

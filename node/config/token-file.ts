@@ -5,7 +5,7 @@
  *   {"version": 1, "tokens": [{"id": "1f3a9c2e", "name": "billing", "roles": ["read", "write:bills/"], "salt": …}]}
  */
 import { z } from 'zod';
-import type { ApiTokens, Rights } from '../http/tokens.ts';
+import { subjectOf, type ApiTokens, type Rights } from '../http/tokens.ts';
 import type { Exposure, Files } from './exposure.ts';
 import { isClosedEnough, type SecretContext } from './secrets.ts';
 import { clip, codeOf } from './values.ts';
@@ -27,14 +27,22 @@ export const TokenName = z
   .string()
   .regex(/^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/, 'must be 1–64 letters, digits, dots, dashes, @ or _');
 
-const TokenEntry = z.strictObject({
-  id: hex(4),
-  name: TokenName,
-  roles: z.array(Role).min(1).max(ROLES_MAX),
-  salt: hex(16),
-  hash: hex(32),
-  created: z.iso.datetime(),
-});
+const TokenEntry = z
+  .strictObject({
+    id: hex(4),
+    name: TokenName,
+    roles: z.array(Role).min(1).max(ROLES_MAX),
+    salt: hex(16).optional(),
+    hash: hex(32).optional(),
+    /** instead of salt and hash: the roles are those of the TLS client with this name */
+    certificate: z.literal(true).optional(),
+    created: z.iso.datetime(),
+  })
+  .refine(
+    ({ salt, hash, certificate }) =>
+      [salt, hash].every((part) => (part === undefined) === (certificate === true)),
+    'needs either salt and hash, or certificate',
+  );
 export type TokenEntry = z.infer<typeof TokenEntry>;
 
 const TokenFile = z.strictObject({
@@ -89,8 +97,8 @@ export function readTokens(
     return null;
   }
   return new Map(
-    entries.map(({ id, name, salt, hash, roles }) => [
-      id,
+    entries.map(({ id, name, salt = '', hash = '', certificate, roles }) => [
+      certificate === true ? subjectOf(name) : id,
       { salt, hash, rights: { ...rightsOf(roles), holder: name } },
     ]),
   );

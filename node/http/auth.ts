@@ -3,7 +3,7 @@
  *
  * Writes and operator calls:
  *
- *   with API tokens     everybody who sends one that allows it (tokens.ts)
+ *   with API tokens     everybody who sends one that allows it (tokens.ts), or whose TLS certificate has such roles
  *   without             clients on the same machine, or everybody where the node is explicitly insecure. A browser may
  *                       only write from a page of this very node, because any other page can make it call loopback
  *                       (CSRF, DNS rebinding), also one that another program on this machine serves
@@ -14,6 +14,7 @@
  * if it names an unknown host, see host-names.ts.
  */
 import type { IncomingMessage } from 'node:http';
+import type { PeerCertificate, TLSSocket } from 'node:tls';
 import { HttpProblem } from '../errors.ts';
 import { hostCheck } from './host-names.ts';
 import { isLoopbackAddress } from './loopback.ts';
@@ -23,6 +24,7 @@ import {
   EVERYTHING,
   hasTokens,
   rightsOf,
+  subjectOf,
   type Prefixes,
   type Rights,
   type Tokens,
@@ -63,12 +65,11 @@ export function readerCheck(tokens: Tokens, options: ReaderOptions): ReaderCheck
       if (host === undefined || isOurs(host)) return;
       // A page of another site cannot know a token.
       if (hasTokens(tokens) && authorization !== undefined) rightsIn(request, tokens);
-      else throw unknownHost(host);
+      else if (rightsShown(request, tokens) === null) throw unknownHost(host);
     },
     mayKnowReasons: (request) => {
       if (!options.closed || !hasTokens(tokens)) return true;
-      const given = bearerOf(request);
-      const rights = given === null ? null : rightsOf(given, tokens);
+      const rights = rightsShown(request, tokens);
       return rights !== null && mayRead(rights, request, '/ready');
     },
   };
@@ -122,9 +123,9 @@ function notAllowed(what: string): HttpProblem {
 
 /** @throws HttpProblem without a valid token */
 function rightsIn(request: IncomingMessage, tokens: Tokens): Rights {
-  const given = bearerOf(request);
-  const rights = given === null ? null : rightsOf(given, tokens);
+  const rights = rightsShown(request, tokens);
   if (rights !== null) return rights;
+  const given = bearerOf(request);
   throw new HttpProblem(
     'unauthorized',
     given === null ? 'Needs an API token: "Authorization: Bearer <token>".' : 'The bearer token is wrong.',
@@ -135,6 +136,28 @@ function rightsIn(request: IncomingMessage, tokens: Tokens): Rights {
       },
     },
   );
+}
+
+/** A token comes first. A browser shows its certificate for any page, so other sites' pages get no rights from it. */
+function rightsShown(request: IncomingMessage, tokens: Tokens): Rights | null {
+  const given = bearerOf(request);
+  if (given !== null) return rightsOf(given, tokens);
+  const name = commonNameOf(request.socket as TLSSocket);
+  if (name === null || isFromForeignPage(request, [])) return null;
+  return tokens.apiTokens?.get(subjectOf(name))?.rights ?? null;
+}
+
+/** Reading a certificate costs as much as several requests. */
+const commonNames = new WeakMap<TLSSocket, string | null>();
+
+/** @returns null unless our authority has signed a certificate with exactly one common name */
+function commonNameOf(socket: TLSSocket): string | null {
+  if (!socket.authorized) return null;
+  if (!commonNames.has(socket)) {
+    const name = (socket.getPeerCertificate() as Partial<PeerCertificate> | null)?.subject?.CN;
+    commonNames.set(socket, typeof name === 'string' ? name : null);
+  }
+  return commonNames.get(socket) ?? null;
 }
 
 function bearerOf({ headers }: IncomingMessage): string | null {

@@ -40,6 +40,14 @@ const STATUS = '/api/lattice/p2p/status';
     other.end();
   });
 
+  it('keeps to TLS 1.3 after a renewal, and wants certificates if that names an authority', async () => {
+    const { port, server } = await start();
+    await server.secure(optionsOf(ca));
+    await expect(ask(port, { ca: ca.pem, maxVersion: 'TLSv1.2' })).rejects.toThrow(/protocol version/);
+    await server.secure({ ...optionsOf(ca), clientCa: Buffer.from(ca.pem) });
+    await expect(ask(port, { ca: ca.pem })).rejects.toThrow(/certificate|ECONNRESET|hang up/);
+  });
+
   it('wants certificates of clients where an authority is named', async () => {
     const { port } = await start({ clientCa: Buffer.from(ca.pem) });
     // With TLS 1.3, the refusal may come before or after the client's request.

@@ -26,7 +26,8 @@ const TIMEOUT_MS = 10_000;
 const PROBES: ReadonlySet<string> = new Set(['/health', '/ready']);
 
 export class TlsDoor {
-  readonly #tls: TlsServer;
+  readonly #onSecure: (socket: TLSSocket) => void;
+  #tls: TlsServer;
   /** connections that have not begun to speak HTTP, by address and port */
   readonly #arriving = new Map<string, Socket>();
 
@@ -39,21 +40,23 @@ export class TlsDoor {
     if (speak === undefined) throw new Error('the HTTP server takes no connections');
     server.off('connection', speak);
     server.on('connection', (raw: Socket) => this.#arrived(raw, () => speak.call(server, raw)));
-    this.#tls = createServer({ ...contextOf(options), handshakeTimeout: TIMEOUT_MS, minVersion: 'TLSv1.3' });
-    this.#tls.on('secureConnection', (socket) => {
+    this.#onSecure = (socket) => {
       const name = nameOf(socket);
       const raw = this.#arriving.get(name);
       this.#arriving.delete(name);
       if (raw === undefined) return void socket.destroy();
       secured(raw, socket);
       speak.call(server, socket);
-    });
-    this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
+    };
+    this.#tls = this.#serverOf(options);
   }
 
-  /** For new connections. */
+  /**
+   * For new connections. They get a new server: `setSecureContext` would forget the version of TLS, and could not begin
+   * to ask for certificates.
+   */
   renew(options: TlsOptions): void {
-    this.#tls.setSecureContext(contextOf(options));
+    this.#tls = this.#serverOf(options);
   }
 
   readonly problemOf = plainnessProblem;
@@ -61,6 +64,12 @@ export class TlsDoor {
   /** Ends what has not begun to speak HTTP. */
   close(): void {
     for (const socket of this.#arriving.values()) socket.destroy();
+  }
+
+  #serverOf(options: TlsOptions): TlsServer {
+    return createServer({ ...contextOf(options), handshakeTimeout: TIMEOUT_MS, minVersion: 'TLSv1.3' })
+      .on('secureConnection', this.#onSecure)
+      .on('tlsClientError', (_error, socket) => socket.destroy());
   }
 
   #arrived(raw: Socket, speakPlainly: () => void): void {

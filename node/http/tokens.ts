@@ -22,7 +22,7 @@ export interface Rights {
   readonly holder?: string;
 }
 
-/** By id: eight hex digits. */
+/** By id: eight hex digits. Rights of a client certificate stand under its subject, and have no salt and no hash. */
 export type ApiTokens = ReadonlyMap<string, ApiToken>;
 
 export interface ApiToken {
@@ -57,6 +57,11 @@ export function rightsOf(given: string, { apiToken, apiTokens }: Tokens): Rights
   if (token !== undefined && isSame(saltedHash(token.salt, given), token.hash)) return token.rights;
   // Digests have one length, so the time taken reveals neither content nor length.
   return apiToken !== null && isSame(hash('sha256', given), digestOf(apiToken)) ? EVERYTHING : null;
+}
+
+/** No token has such an id, so none gets the rights of a certificate. */
+export function subjectOf(commonName: string): string {
+  return `CN=${commonName}`;
 }
 
 /** @returns hex */

@@ -1,13 +1,18 @@
-/** A node with a certificate, which is replaced while it runs. */
+/** A node with a certificate, which is replaced while it runs; and one that knows its clients by theirs. */
+import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { request } from 'node:https';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
+import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../support/directory.ts';
 import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../support/throw-away-ca.ts';
 
+const MAIN = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
 const BUDGET_MS = 60_000;
 const nodes: NodeProcess[] = [];
 afterEach(async () => {
@@ -36,6 +41,66 @@ afterEach(async () => {
     );
   },
   2 * BUDGET_MS,
+);
+
+it(
+  'tls init, tls client and token add give a client its roles by its certificate',
+  async () => {
+    const dir = newDirectory();
+    const aethel = (line: string): string =>
+      execFileSync(process.execPath, [MAIN, ...line.split(' ')], { cwd: dir, encoding: 'utf8' });
+    aethel('tls init --authority ours --out tls');
+    aethel('tls init --authority theirs --out elsewhere');
+    const ca = readFileSync(join(dir, 'tls/ca.pem'), 'utf8');
+    const [billing, nobody, forged] = [
+      'billing --authority ours',
+      'nobody --authority ours',
+      'billing --authority theirs',
+    ].map((words) => aethel(`tls client ${words}`));
+    aethel('tls init lattice.example --authority ours --out tls');
+    aethel('token add billing write:bills/ --certificate --file tokens');
+    const own = join(dir, 'tls/node.pem');
+    const { url } = await startedNode(nodes, {
+      AETHEL_TLS_CERT_FILE: own,
+      AETHEL_TLS_KEY_FILE: own,
+      AETHEL_TLS_CLIENT_CA_FILE: join(dir, 'tls/ca.pem'),
+      AETHEL_API_TOKENS_FILE: join(dir, 'tokens'),
+      AETHEL_API_TOKEN: 'J8kq2vXw7RtY4mNp9ZcL',
+      AETHEL_API_READS: 'open',
+    });
+    const put = async (
+      pem: string | undefined,
+      key: string,
+      more: object = {},
+    ): Promise<number | undefined> => {
+      const headers = { 'content-type': 'application/json', ...more };
+      const options = {
+        method: 'PUT',
+        headers,
+        ca,
+        cert: pem,
+        key: pem,
+        servername: 'lattice.example',
+        agent: false,
+      };
+      const asked = request(`${url.replace('http:', 'https:')}/api/lattice/state/${key}`, options).end(
+        '{"value":1}',
+      );
+      const [response] = (await once(asked, 'response')) as [IncomingMessage];
+      return response.resume().statusCode;
+    };
+    expect(await put(billing, 'bills%2F1')).toBe(201);
+    expect(await put(billing, 'salaries')).toBe(403);
+    expect(await put(nobody, 'bills%2F2')).toBe(401);
+    expect(await put(billing, 'bills%2F2', { origin: 'https://evil.example' })).toBe(401);
+    expect(await put(billing, 'bills%2F2', { authorization: 'Bearer CN=billing' })).toBe(401);
+    const refused = /certificate|unknown ca|ECONNRESET|hang up/;
+    await expect(put(forged, 'bills%2F2')).rejects.toThrow(refused);
+    await expect(put(readFileSync(own, 'utf8'), 'bills%2F2')).rejects.toThrow(refused);
+    aethel('token revoke billing --file tokens');
+    await until(async () => ((await put(billing, 'bills%2F1')) === 401 ? true : null), nodes, BUDGET_MS);
+  },
+  3 * BUDGET_MS,
 );
 
 function fingerprintOf({ server }: ThrowAwayCa): string {
