@@ -146,6 +146,9 @@ describe('invalid values', () => {
   it.each([
     ['AETHEL_NODE_NAME', 'a b'],
     ['AETHEL_NODE_NAME', 'x'.repeat(254)],
+    ['AETHEL_ZONE', 'a"b'],
+    ['AETHEL_ZONE', 'a-'],
+    ['AETHEL_ZONE', 'x'.repeat(64)],
     ['AETHEL_HTTP_HOST', 'http://x'],
     ['AETHEL_HTTP_HOST', '256.1.1.1'],
     ['AETHEL_HTTP_PORT', '65536'],

@@ -112,6 +112,7 @@ const SETTINGS: SettingNames = {
   memberAbsenceMs: 'AETHEL_MEMBER_ABSENCE_MS',
   operator: 'AETHEL_OPERATOR_KEY',
   membersMax: 'AETHEL_MEMBERS_MAX',
+  zone: 'AETHEL_ZONE',
   proxies: { http: 'HTTP_PROXY', https: 'HTTPS_PROXY', exempt: 'NO_PROXY' },
   log: { level: 'AETHEL_LOG_LEVEL', format: 'AETHEL_LOG_FORMAT', file: 'AETHEL_LOG_FILE' },
   traces: { url: 'AETHEL_TRACES_URL', percent: 'AETHEL_TRACES_PERCENT' },

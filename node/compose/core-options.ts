@@ -15,6 +15,7 @@ type Settings = Pick<
   | 'memberAbsenceMs'
   | 'membersMax'
   | 'operator'
+  | 'zone'
   | 'stateBytesMax'
   | 'storeBytesMax'
   | 'memoryMax'
@@ -40,6 +41,7 @@ export function coreOptionsOf(settings: Settings): CoreOptions {
       admission: 'key',
       membersMax,
       operator,
+      zone: settings.zone,
     },
     detector: { ...CORE_DEFAULTS.detector, suspicionMs, suspectMs, restingSuspectMs, httpWarmMs },
   };

@@ -1,6 +1,7 @@
 /** The settings of a node with their parsers and defaults. docs/OPERATIONS.md describes them for operators. */
 import { z } from 'zod';
 import { isNodeId } from '../protocol/ids.ts';
+import { ZONE_NAME } from '../protocol/members/zones.ts';
 import { PROXY_VARIABLES } from './proxies.ts';
 import { DEFAULT_TOPIC } from './scope.ts';
 import { SECRETS } from './secrets.ts';
@@ -88,6 +89,11 @@ export const Variables = z.object({
   ).optional(),
   /** as many as a store remembers, see contact/members.ts */
   AETHEL_MEMBERS_MAX: integer(1, 4_096).default(4_096),
+  /** the site of this node, see protocol/members/zones.ts */
+  AETHEL_ZONE: text(
+    ZONE_NAME,
+    'must be 1–63 letters, digits, dots, dashes and underscores, with a letter or digit at both ends',
+  ).optional(),
   AETHEL_LOG_LEVEL: choice(['error', 'warn', 'info', 'debug']).default('info'),
   AETHEL_LOG_FORMAT: choice(['pretty', 'json']).default('pretty'),
   AETHEL_LOG_FILE: path().optional(),

@@ -9,6 +9,8 @@ export interface MembersKnobs {
   readonly admission: 'key' | 'open';
   /** Whose certificates alone count; null: every member's. Default null. This key lives on no node. */
   readonly operator: NodeId | null;
+  /** The zone of this node, see zones.ts. Default null: it has none, and signs nothing about it. */
+  readonly zone: string | null;
   /** Members on the list, this node included. Default 4096, as many as a store remembers (`contact/members.ts`). */
   readonly membersMax: number;
   /**
@@ -31,6 +33,7 @@ export interface MembersKnobs {
 export const MEMBERS_DEFAULTS: MembersKnobs = {
   admission: 'open',
   operator: null,
+  zone: null,
   membersMax: 4_096,
   foundingMs: 10_000,
   foundersMax: 32,

@@ -18,6 +18,7 @@ import type { MembersKnobs } from './knobs.ts';
 import { Outsiders, type OutsidersModules } from './outsiders.ts';
 import { Register, type Admitter } from './register.ts';
 import { restEntry } from './rest.ts';
+import { Zones } from './zones.ts';
 
 type Refusal = Extract<WriteOutcome, { readonly reason: 'members' }>;
 
@@ -62,6 +63,7 @@ const NOTHING: readonly SignedRecord[] = [];
 const TELL_EVERY_MS = 60_000;
 
 export class Roster {
+  readonly zones: Zones;
   readonly #modules: RosterModules;
   readonly #knobs: MembersKnobs;
   #list: ReadonlySet<NodeId>;
@@ -83,6 +85,7 @@ export class Roster {
     this.#outsiders = new Outsiders(modules);
     this.#admissions = new Admissions(knobs);
     this.#register = new Register(modules, knobs);
+    this.zones = new Zones(modules, knobs.zone);
   }
 
   /** Members that count now, this node included. */
@@ -145,14 +148,15 @@ export class Roster {
     return [restEntry(this.#modules.self, parting)];
   }
 
-  /** With every tick: judges who is silent. @returns the word that this node runs again, if that is news */
+  /** With every tick: judges who is silent. @returns that this node runs again, and its zone, if they are news */
   sweep(): readonly SignedRecord[] {
     const { self, replica, step, presence, mayWrite } = this.#modules;
     this.#isSettled ||= this.#hearsMajority;
     presence.sweep(this.#isSettled);
     if (!mayWrite()) return NOTHING;
     const isAwake = this.#isParting || !this.#register.rests.has(self);
-    const entries = [...(isAwake ? [] : [restEntry(self, null)]), ...this.#tidied()];
+    const zone = this.isMember ? this.zones.due : [];
+    const entries = [...(isAwake ? [] : [restEntry(self, null)]), ...zone, ...this.#tidied()];
     if (entries.length === 0) return NOTHING;
     const result = replica.write(entries, null, step.wallMs);
     return result.ok ? result.records : NOTHING;
@@ -211,6 +215,7 @@ export class Roster {
   #follow(): void {
     const { self, replica, presence } = this.#modules;
     const changed = replica.reserved.takeChanged();
+    for (const key of changed) this.zones.read(key);
     if (changed.size === 0 || this.#knobs.admission === 'open') return;
     const register = this.#register;
     for (const key of changed) register.read(key);
