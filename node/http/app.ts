@@ -15,6 +15,7 @@ import { isOpen } from './calls.ts';
 import { docRoutes } from './doc-routes.ts';
 import { backupRoutes } from './backup-route.ts';
 import { keyRoutes } from './key-routes.ts';
+import { monitorRoutes } from './monitor-routes.ts';
 import { nodeRoutes } from './node-routes.ts';
 import { REPLAYS_DEFAULTS, type ReplaysOptions } from './idempotency.ts';
 import { PAGES_DEFAULTS, type PagesOptions } from './pages.ts';
@@ -61,8 +62,6 @@ export interface AppOptions {
   readonly closedMetrics?: boolean;
   /** host names under which clients reach this node, beside addresses and private names; default none */
   readonly hostNames?: readonly string[];
-  /** this node's host names, beside loopback, whose pages may write; default none */
-  readonly ownHosts?: readonly string[];
   /** at most KEY_BYTES_MAX, which is also the default */
   readonly keyBytesMax?: number;
   /** of a value's JSON text; default VALUE_BYTES_MAX */
@@ -123,7 +122,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     metricsText: modules.metricsText,
     audit: (request, by, action, detail = {}) =>
       modules.audit?.({ action, by, from: request.socket.remoteAddress ?? null, detail }),
-    ...writerCheck(tokens, { insecure: options.insecure, ownHosts: options.ownHosts ?? [] }),
+    ...writerCheck(tokens, { insecure: options.insecure }),
     mayKnowReasons: reader.mayKnowReasons,
     closing: closing.signal,
     limits: {
@@ -151,7 +150,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     if (modules.isForMember?.(response) !== true) guard(request, request.path);
     next();
   });
-  const hot = keyRoutes(context);
+  const hot = { ...keyRoutes(context), ...monitorRoutes(context) };
   const router = newRouter();
   nodeRoutes(router, context, hot);
   stateRoutes(router, context, hot);

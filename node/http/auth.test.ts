@@ -46,7 +46,7 @@ describe('a node without a token', () => {
     ['a page of the node', { Origin: 'http://localhost:8000', Host: 'localhost:8000' }, 200],
     ['a page of the node over IPv6', { Origin: 'http://[::1]:8000', Host: '[::1]:8000' }, 200],
     ['a page of the node at the usual port', { Origin: 'http://localhost', Host: 'localhost:80' }, 200],
-    ['a page of the own host', { Origin: 'http://node-1:8000', Host: 'node-1:8000' }, 200],
+    ['a page under another name', { Origin: 'http://node-1:8000', Host: 'node-1:8000' }, 403],
     ['a page of the node, named by the browser only', { 'Sec-Fetch-Site': 'same-origin' }, 200],
     [
       'a page of another program on this machine',
@@ -140,7 +140,7 @@ it.each([
 });
 
 async function start({ apiToken = null, ...options }: Partial<WriterOptions & Tokens>): Promise<number> {
-  const check = writerCheck({ apiToken }, { insecure: false, ownHosts: ['node-1'], ...options });
+  const check = writerCheck({ apiToken }, { insecure: false, ...options });
   return serve((request) => check.assertWriter(request));
 }
 

@@ -32,8 +32,6 @@ import {
 
 export interface WriterOptions {
   readonly insecure: boolean;
-  /** host names under which this node serves pages of its own, beside loopback */
-  readonly ownHosts: readonly string[];
 }
 
 export interface ReaderOptions {
@@ -138,12 +136,15 @@ function rightsIn(request: IncomingMessage, tokens: Tokens): Rights {
   );
 }
 
-/** A token comes first. A browser shows its certificate for any page, so other sites' pages get no rights from it. */
+/**
+ * A token comes first. A browser shows its certificate for any page, so a script gets no rights from it, unless its
+ * page came from loopback. The node's own pages lose nothing by that: they have no scripts and no forms.
+ */
 function rightsShown(request: IncomingMessage, tokens: Tokens): Rights | null {
   const given = bearerOf(request);
   if (given !== null) return rightsOf(given, tokens);
   const name = commonNameOf(request.socket as TLSSocket);
-  if (name === null || isFromForeignPage(request, [])) return null;
+  if (name === null || isFromForeignPage(request)) return null;
   return tokens.apiTokens?.get(subjectOf(name))?.rights ?? null;
 }
 
@@ -165,7 +166,7 @@ function bearerOf({ headers }: IncomingMessage): string | null {
 }
 
 function assertNearby(request: IncomingMessage, options: WriterOptions): void {
-  if (isFromForeignPage(request, options.ownHosts)) {
+  if (isFromForeignPage(request)) {
     throw new HttpProblem(
       'forbidden',
       'Web pages of other sites may not write to this node. Set AETHEL_API_TOKEN and send it as a bearer token.',
@@ -195,18 +196,18 @@ function isForwarded({ headers, httpVersion }: IncomingMessage): boolean {
  * Browsers send Origin with every write. Some leave it out in special cases, but then send Sec-Fetch-Site. Other
  * clients send neither.
  */
-function isFromForeignPage({ headers }: IncomingMessage, ownHosts: readonly string[]): boolean {
+function isFromForeignPage({ headers }: IncomingMessage): boolean {
   const { origin, host = '' } = headers;
   const site = headers['sec-fetch-site'];
   if (site !== undefined && site !== 'same-origin' && site !== 'none') return true;
-  return origin !== undefined && !isOwnOrigin(origin, host, ownHosts);
+  return origin !== undefined && !isOwnOrigin(origin, host);
 }
 
-/** Whether the page comes from the address that the request goes to, and this address is ours. */
-function isOwnOrigin(origin: string, asked: string, ownHosts: readonly string[]): boolean {
+/** Whether the page comes from the address that the request goes to, and this address is loopback. */
+function isOwnOrigin(origin: string, asked: string): boolean {
   const url = URL.parse(origin);
   if (url === null || (url.protocol !== 'http:' && url.protocol !== 'https:')) return false;
   if (URL.parse(`${url.protocol}//${asked}`)?.host !== url.host) return false;
   const host = url.hostname.replace(/^\[|\]$/g, '');
-  return host === 'localhost' || isLoopbackAddress(host) || ownHosts.includes(host);
+  return host === 'localhost' || isLoopbackAddress(host);
 }

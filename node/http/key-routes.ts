@@ -1,6 +1,6 @@
 /**
- * The hot routes: reads and writes of keys, and what monitors ask all the time. They do not use Express, so they can be
- * reached through it and past it (short-way.ts).
+ * Reads and writes of keys. These routes do not use Express, so they can be reached through it and past it
+ * (short-way.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ProofDocument, ReadEntry } from '../ports.ts';
@@ -22,14 +22,11 @@ import { HttpProblem } from '../errors.ts';
 import { describeIssues } from './problems.ts';
 import { hasQuery, parseQuery } from './query.ts';
 import type { PlainHandler, RouteContext } from './route-context.ts';
-import { BatchRequest, EntryQuery, Key, NoQuery, PutRequest } from './schemas.ts';
-import { HEALTHY } from './starting.ts';
-import { absentText, entryResponseText, proofText, replacedText, statusView } from './views.ts';
+import { BatchRequest, EntryQuery, Key, PutRequest } from './schemas.ts';
+import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
 import { ackDemandOf, LOCAL, write, writtenOf } from './writes.ts';
 
 export interface KeyRoutes {
-  readonly health: PlainHandler;
-  readonly status: PlainHandler;
   readonly get: PlainHandler;
   readonly put: PlainHandler;
   readonly remove: PlainHandler;
@@ -41,16 +38,6 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
   const replays = new Replays(limits.replays);
 
   return {
-    health(request, response) {
-      if (hasQuery(request)) parseQuery(request, NoQuery);
-      sendJson(response, 200, HEALTHY);
-    },
-
-    status(request, response) {
-      if (hasQuery(request)) parseQuery(request, NoQuery);
-      sendJson(response, 200, JSON.stringify(statusView(api.status())));
-    },
-
     get(request, response, key) {
       const isProofWanted = hasQuery(request) && parseQuery(request, EntryQuery).proof === '1';
       assertKey(key);

@@ -5,7 +5,7 @@ import { isNodeId, type NodeId } from '../protocol/ids.ts';
 import { readJson } from './body.ts';
 import { describeIssues } from './problems.ts';
 import { parseQuery } from './query.ts';
-import type { KeyRoutes } from './key-routes.ts';
+import type { MonitorRoutes } from './monitor-routes.ts';
 import { mounted, onlyMethods } from './route-context.ts';
 import type { RouteContext } from './route-context.ts';
 import { MembersRequest, NoQuery, SwitchQuery } from './schemas.ts';
@@ -14,31 +14,17 @@ import type {
   IdentityResponse,
   LeaveResponse,
   NodesResponse,
-  ReadyResponse,
   SwitchResponse,
 } from './schemas.ts';
 
-/** Stands for the reasons where only clients with a token may know them. */
-const HIDDEN = 'send a token that may read to see the reasons';
 const FORCED = { p2p: 'P2P', http: 'HTTP', auto: null } as const;
 
-export function nodeRoutes(router: Router, context: RouteContext, hot: KeyRoutes): void {
+export function nodeRoutes(router: Router, context: RouteContext, hot: MonitorRoutes): void {
   const { api, metricsText, assertOperator, audit } = context;
 
   router.route('/health').get(mounted(hot.health)).all(onlyMethods('GET, HEAD'));
 
-  router
-    .route('/ready')
-    .get((request, response: Response<ReadyResponse>) => {
-      parseQuery(request, NoQuery);
-      const reasons = context.closing.aborted ? ['stopping'] : [...api.notReady()];
-      const isReady = reasons.length === 0;
-      const told = context.mayKnowReasons(request)
-        ? { reasons, warnings: [...api.warnings()] }
-        : { reasons: isReady ? [] : [HIDDEN], warnings: [] };
-      response.status(isReady ? 200 : 503).json({ status: isReady ? 'ready' : 'not ready', ...told });
-    })
-    .all(onlyMethods('GET, HEAD'));
+  router.route('/ready').get(mounted(hot.ready)).all(onlyMethods('GET, HEAD'));
 
   router.route('/api/lattice/p2p/status').get(mounted(hot.status)).all(onlyMethods('GET, HEAD'));
 

@@ -6,6 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Logger } from '../ports.ts';
 import type { KeyRoutes } from './key-routes.ts';
+import type { MonitorRoutes } from './monitor-routes.ts';
 import { answerFailure } from './problems.ts';
 import type { PlainHandler } from './route-context.ts';
 
@@ -15,8 +16,10 @@ export type ShortWay = (request: IncomingMessage, response: ServerResponse) => b
 /** Throws a problem for a client that may not read this path. */
 export type Guard = (request: IncomingMessage, path: string) => void;
 
+type HotRoutes = KeyRoutes & MonitorRoutes;
+
 export interface ShortWayModules {
-  readonly routes: KeyRoutes;
+  readonly routes: HotRoutes;
   readonly guard: Guard;
   readonly logger: Logger;
   /** requests that an extension handles; they must go through Express */
@@ -49,11 +52,12 @@ export function shortWay({ routes, guard, logger, isExtensions }: ShortWayModule
   };
 }
 
-function handlerOf(routes: KeyRoutes, method: string, path: string, key: string): PlainHandler | null {
+function handlerOf(routes: HotRoutes, method: string, path: string, key: string): PlainHandler | null {
   const isKey = key !== '';
   switch (method) {
     case 'GET':
       if (isKey) return routes.get;
+      if (path === '/ready') return routes.ready;
       return path === '/health' ? routes.health : path === STATUS ? routes.status : null;
     case 'PUT':
       return isKey ? routes.put : null;

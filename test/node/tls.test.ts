@@ -93,6 +93,8 @@ it(
     expect(await put(billing, 'salaries')).toBe(403);
     expect(await put(nobody, 'bills%2F2')).toBe(401);
     expect(await put(billing, 'bills%2F2', { origin: 'https://evil.example' })).toBe(401);
+    const named = { host: 'lattice.example', origin: 'https://lattice.example' };
+    expect(await put(billing, 'bills%2F2', named)).toBe(401);
     expect(await put(billing, 'bills%2F2', { authorization: 'Bearer CN=billing' })).toBe(401);
     const refused = /certificate|unknown ca|ECONNRESET|hang up/;
     await expect(put(forged, 'bills%2F2')).rejects.toThrow(refused);

@@ -1,0 +1,44 @@
+/**
+ * What monitors ask all the time: health, readiness and status. These routes do not use Express, so they can be reached
+ * through it and past it (short-way.ts).
+ */
+import { sendJson } from './answer.ts';
+import { hasQuery, parseQuery } from './query.ts';
+import type { PlainHandler, RouteContext } from './route-context.ts';
+import { NoQuery, type ReadyResponse } from './schemas.ts';
+import { HEALTHY } from './starting.ts';
+import { statusView } from './views.ts';
+
+export interface MonitorRoutes {
+  readonly health: PlainHandler;
+  readonly ready: PlainHandler;
+  readonly status: PlainHandler;
+}
+
+/** Stands for the reasons where only clients with a token may know them. */
+const HIDDEN = 'send a token that may read to see the reasons';
+
+export function monitorRoutes({ api, closing, mayKnowReasons }: RouteContext): MonitorRoutes {
+  return {
+    health(request, response) {
+      if (hasQuery(request)) parseQuery(request, NoQuery);
+      sendJson(response, 200, HEALTHY);
+    },
+
+    ready(request, response) {
+      if (hasQuery(request)) parseQuery(request, NoQuery);
+      const reasons = closing.aborted ? ['stopping'] : [...api.notReady()];
+      const isReady = reasons.length === 0;
+      const told = mayKnowReasons(request)
+        ? { reasons, warnings: [...api.warnings()] }
+        : { reasons: isReady ? [] : [HIDDEN], warnings: [] };
+      const answer: ReadyResponse = { status: isReady ? 'ready' : 'not ready', ...told };
+      sendJson(response, isReady ? 200 : 503, JSON.stringify(answer));
+    },
+
+    status(request, response) {
+      if (hasQuery(request)) parseQuery(request, NoQuery);
+      sendJson(response, 200, JSON.stringify(statusView(api.status())));
+    },
+  };
+}
