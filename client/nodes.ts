@@ -47,6 +47,7 @@ const NOT_DONE: ReadonlySet<string> = new Set(
     'identity-in-use',
     'not-admitted',
     'too-few-members',
+    'too-few-zones',
     'unknown-host',
   ].map((slug) => `urn:aethel:problem:${slug}`),
 );

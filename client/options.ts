@@ -15,8 +15,8 @@ export interface ClientOptions {
 }
 
 export interface WriteOptions {
-  /** how many members must have the write on disk, this node included; default 1 */
-  readonly w?: number | 'majority' | 'all';
+  /** how many members must have the write on disk, this node included, or in how many zones; default 1 */
+  readonly w?: number | 'majority' | 'all' | `zones:${number}`;
   /** longest wait for the members of `w`, ms */
   readonly timeoutMs?: number;
   /** write only if the key has this version; `*`: any value */

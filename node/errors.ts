@@ -244,6 +244,7 @@ const PROBLEMS = {
   internal: [500, 'Internal error'],
   unavailable: [503, 'Unavailable'],
   'too-few-members': [503, 'Too few members'],
+  'too-few-zones': [503, 'Too few zones'],
   'bad-clock': [503, 'Bad clock'],
   'identity-in-use': [503, 'The identity is in use'],
   'not-admitted': [503, 'The node is not admitted'],

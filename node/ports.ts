@@ -5,6 +5,7 @@
 import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/border.ts';
 import type { DatedEvent, LinkState, LungName, SyncMode } from './protocol/events.ts';
 import type { Digest, NodeId } from './protocol/ids.ts';
+import type { ZoneReport } from './protocol/read-view.ts';
 import type { Verdict } from './protocol/members/certificate.ts';
 import type { LogEnd } from './protocol/state/author-log.ts';
 import type { KeyRange, Walk } from './protocol/state/key-range.ts';
@@ -272,6 +273,7 @@ export interface LinkStatus {
 
 export interface PeerStatus {
   readonly peerId: NodeId;
+  readonly zone: string | null;
   readonly url: string | null;
   readonly p2p: LinkStatus;
   readonly http: LinkStatus;
@@ -288,6 +290,8 @@ interface MembersStatus {
   readonly counted: number;
   /** what `w=majority` needs */
   readonly majority: number;
+  /** of the members that count, sorted by name */
+  readonly zones: readonly ZoneReport[];
   /**
    * known members that are silent now, longest first. Times in ms since the epoch; `heardAtMs` null: unknown;
    * `countsUntilMs` null: does not count
@@ -304,6 +308,7 @@ export interface NodeStatus {
   /** the slot of a shared volume that holds the state; null: the node has a state directory of its own */
   readonly slot: number | null;
   readonly peerId: NodeId;
+  readonly zone: string | null;
   readonly p2p: {
     readonly enabled: boolean;
     readonly started: boolean;

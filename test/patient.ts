@@ -56,6 +56,7 @@ export const PATIENT = [
   'test/node/tls.test.ts',
   'test/node/twins.test.ts',
   'test/node/write-acks.test.ts',
+  'test/node/zones.test.ts',
   'test/observability/alerts.test.ts',
   'test/observability/traces.test.ts',
 ] as const;

@@ -22,7 +22,7 @@ const STATUS_NOT_FOUND = 404;
 
 const W: readonly [string, string] = [
   '-w, --w <members>',
-  'how many members must have it on disk before the answer: a number, majority or all',
+  'how many members must have it on disk before the answer: a number, majority, all or zones:N',
 ];
 
 export const ENTRY_COMMANDS: readonly Command[] = [

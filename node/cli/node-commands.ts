@@ -25,13 +25,9 @@ export const NODE_COMMANDS: readonly Command[] = [
     asksNode: true,
     examples: ['aethel members'],
     run: async ({ node, say }) => {
-      const { peer_id, merkle_root, peers, members } = await statusOf(node());
-      say(describeMembers({ peer_id, merkle_root, peers, members }), {
-        peer_id,
-        merkle_root,
-        peers,
-        members,
-      });
+      const status = await statusOf(node());
+      const { peer_id, zone, merkle_root, peers, members } = status;
+      say(describeMembers(status), { peer_id, zone, merkle_root, peers, members });
       return EXIT.ok;
     },
   },
@@ -64,6 +60,7 @@ function describe(status: StatusResponse): string {
   const rows = [
     ['node', `${name}${slot === null ? '' : `, slot ${slot}`}`],
     ['peer id', peer_id],
+    ...(status.zone === undefined ? [] : [['zone', status.zone]]),
     ['mode', `${sync_mode} since ${dateOf(mode_since)}${forced_mode === null ? '' : ', forced'}`],
     ['keys', String(state_size)],
     ['root', merkle_root],
@@ -71,23 +68,27 @@ function describe(status: StatusResponse): string {
     ...(members === undefined
       ? []
       : [['members', `${members.counted} count for w=, a majority is ${members.needed_majority}`]]),
+    ...(members?.zones ?? []).map((zone) => [
+      'in zone',
+      `${zone.name}: ${zone.reachable} of ${zone.counted} members reachable`,
+    ]),
     ...(status.warnings ?? []).map((warning) => ['warning', warning]),
   ];
   return table(rows);
 }
 
-function describeMembers(
-  status: Pick<StatusResponse, 'peer_id' | 'merkle_root' | 'peers' | 'members'>,
-): string {
+function describeMembers(status: StatusResponse): string {
   const absent = new Map(status.members?.absent.map((member) => [member.peer_id, member]));
-  const rows = status.peers.map(({ peer_id, url, p2p, http, merkle_root }) => {
+  const hasZones = [status, ...status.peers].some(({ zone }) => zone !== undefined);
+  const zoneCell = (text = '-'): readonly string[] => (hasZones ? [text] : []);
+  const rows = status.peers.map(({ peer_id, zone, url, p2p, http, merkle_root }) => {
     const until = absent.get(peer_id)?.counts_until;
     const root = merkle_root === null ? 'unknown' : merkle_root === status.merkle_root ? 'same' : 'other';
     const counts = until === undefined ? 'yes' : until === null ? 'no' : `until ${dateOf(until)}`;
-    return [peer_id, url ?? '-', linkOf(p2p), linkOf(http), root, counts];
+    return [peer_id, url ?? '-', linkOf(p2p), linkOf(http), root, counts, ...zoneCell(zone)];
   });
-  const own = [status.peer_id, '(this node)', '-', '-', 'same', 'yes'];
-  return table([['PEER ID', 'URL', 'P2P', 'HTTP', 'ROOT', 'COUNTS'], own, ...rows]);
+  const own = [status.peer_id, '(this node)', '-', '-', 'same', 'yes', ...zoneCell(status.zone)];
+  return table([['PEER ID', 'URL', 'P2P', 'HTTP', 'ROOT', 'COUNTS', ...zoneCell('ZONE')], own, ...rows]);
 }
 
 function linkOf({ state, rtt_ms }: StatusResponse['peers'][number]['p2p']): string {

@@ -288,6 +288,9 @@ describe('acknowledgements', () => {
     'w=most',
     'w=',
     'w=Majority',
+    'w=zones',
+    'w=zones:0',
+    'w=zones:all',
     'timeout_ms=0',
     'timeout_ms=60001',
     'timeout_ms=-1',
@@ -325,6 +328,12 @@ describe('acknowledgements', () => {
       { ok: false, reason: 'members', reachable: 2, need: 3 },
       503,
       { type: 'urn:aethel:problem:too-few-members', reachable: 2, need: 3, accepted: false },
+    ],
+    [
+      'too few zones',
+      { ok: false, reason: 'zones', reachable: ['a'], unreachable: ['b'], need: 2 },
+      503,
+      { type: 'urn:aethel:problem:too-few-zones', unreachable_zones: ['b'], need_zones: 2, accepted: false },
     ],
     [
       'a bad clock',

@@ -48,6 +48,7 @@ const WRITING: readonly ProblemSlug[] = [
   'identity-in-use',
   'not-admitted',
   'too-few-members',
+  'too-few-zones',
   'too-few-acks',
 ];
 /** Reads fail with the store as well. */

@@ -88,6 +88,10 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'Too few members can be reached. Nothing was written. Check the other nodes, or use a smaller `w`.',
     'Há poucos membros ao alcance. Nada foi escrito. Verifique os outros nós, ou use um `w` menor.',
   ],
+  'too-few-zones': [
+    'Too few zones can be reached. Nothing was written. Check the zones in `unreachable_zones`, or ask for fewer.',
+    'Há poucas zonas ao alcance. Nada foi escrito. Verifique as zonas em `unreachable_zones`, ou peça menos zonas.',
+  ],
   'bad-clock': [
     'The clock of the node differs too much from the others, so it takes no writes. Set it, or use another node.',
     'O relógio do nó está longe demais dos outros, então ele não aceita escritas. Acerte o relógio, ou use outro nó.',

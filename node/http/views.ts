@@ -16,6 +16,7 @@ export function statusView(status: NodeStatus): StatusResponse {
     success: true,
     name: status.name,
     slot: status.slot,
+    ...(status.zone !== null && { zone: status.zone }),
     enabled: status.p2p.enabled,
     started: status.p2p.started,
     libp2p_available: true,
@@ -40,6 +41,7 @@ export function statusView(status: NodeStatus): StatusResponse {
     store_bytes_max: limitOf(status.room.store),
     peers: status.peers.map((peer) => ({
       peer_id: peer.peerId,
+      ...(peer.zone !== null && { zone: peer.zone }),
       url: peer.url,
       p2p: linkView(peer.p2p),
       http: linkView(peer.http),
@@ -50,6 +52,7 @@ export function statusView(status: NodeStatus): StatusResponse {
       ...(status.members.admitted !== null && { admitted: status.members.admitted }),
       counted: status.members.counted,
       needed_majority: status.members.majority,
+      ...(status.members.zones.length > 0 && { zones: [...status.members.zones] }),
       absent_count: status.members.absent.length,
       absent: status.members.absent.slice(0, ABSENT_TOLD_MAX).map(({ id, heardAtMs, countsUntilMs }) => ({
         peer_id: id,

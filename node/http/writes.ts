@@ -15,13 +15,18 @@ import { standingView } from './views.ts';
 type Written = Extract<WriteAnswer, { ok: true }>;
 type Unwritten = Extract<WriteAnswer, { ok: false }>;
 
+const ZONES = 'zones:';
+
 /** `w` and `timeout_ms` of a write; null: this node alone, which `w=1` means too. */
 export function ackDemandOf(request: IncomingMessage): AckDemand | null {
   if (!hasQuery(request)) return null;
   const { w, timeout_ms: timeout } = parseQuery(request, WriteQuery);
   if (w === undefined || w === '1') return null;
-  const need = w === 'majority' || w === 'all' ? w : Number(w);
-  return { need, timeoutMs: timeout === undefined ? ACK_TIMEOUT_MS : Number(timeout) };
+  const timeoutMs = timeout === undefined ? ACK_TIMEOUT_MS : Number(timeout);
+  if (w === 'majority' || w === 'all') return { need: w, timeoutMs };
+  if (!w.startsWith(ZONES)) return { need: Number(w), timeoutMs };
+  const zones = Number(w.slice(ZONES.length));
+  return { need: zones, zones, timeoutMs };
 }
 
 /** @throws HttpProblem when the node is stopping. Pass the resolved value to `writtenOf` */
@@ -50,12 +55,17 @@ export const LOCAL = 'local';
 function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
   switch (outcome.reason) {
     case 'acks': {
-      const { acks, need, root } = outcome;
+      const { acks, need, root, zones } = outcome;
+      const where =
+        zones === undefined
+          ? `on ${acks} of the ${need} members`
+          : `in ${zones.have} of the ${zones.need} zones`;
+      const ofZones = zones && { zones: zones.have, need_zones: zones.need };
       return new HttpProblem(
         'too-few-acks',
-        `The write is durable on ${acks} of the ${need} members that you asked for. It is accepted and will reach ` +
-          'the others; do not repeat it.',
-        { extra: { accepted: true, acks, need, merkle_root: root } },
+        `The write is durable ${where} that you asked for. It is accepted and will reach the others; ` +
+          'do not repeat it.',
+        { extra: { accepted: true, acks, need, ...ofZones, merkle_root: root } },
       );
     }
     case 'members': {
@@ -65,6 +75,23 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
         `Nothing was written: the write needs ${need} members, but only ${reachable} are reachable, including ` +
           'this one.',
         { extra: { accepted: false, reachable, need } },
+      );
+    }
+    case 'zones': {
+      const { reachable, unreachable, need } = outcome;
+      const known = reachable.length + unreachable.length;
+      const why = known < need ? `knows only ${known}` : `reaches only ${reachable.length} of ${known}`;
+      return new HttpProblem(
+        'too-few-zones',
+        `Nothing was written: the write needs ${need} zones, but this node ${why}, including its own.`,
+        {
+          extra: {
+            accepted: false,
+            reachable_zones: reachable,
+            unreachable_zones: unreachable,
+            need_zones: need,
+          },
+        },
       );
     }
     case 'clock':

@@ -75,6 +75,9 @@ it('tells why the node is not ready, who counts, and how full the state is', asy
   expect(text).toContain('aethel_not_ready{reason="store"} 0');
   expect(text).toContain('aethel_members{state="counted"} 2');
   expect(text).toContain('aethel_members{state="silent"} 1');
+  expect(text).toContain('aethel_zone_info{zone="a"} 1');
+  expect(text).toContain('aethel_zone_members{zone="b",state="counted"} 1');
+  expect(text).toContain('aethel_zone_members{zone="b",state="reachable"} 0');
   expect(text).toContain('aethel_state_siblings 2');
   expect(text).toContain('aethel_unequal_peers 1');
   expect(text).toContain('aethel_state_bytes{in="store"} 6');
@@ -172,6 +175,7 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
   return {
     name: 'n',
     slot: null,
+    zone: 'a',
     peerId: peer,
     p2p: { enabled: true, started: true, error: null, topic: 't', listenMultiaddrs: [], bootstrapPeers: [] },
     httpUrls: [],
@@ -185,12 +189,20 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
     siblings: 2,
     peers: heardMs.map((lastHeardMs) => ({
       peerId: peer,
+      zone: 'b',
       url: null,
       p2p: { state: 'dead', lastHeardMs: null, rttMs: null },
       http: { state: 'alive', lastHeardMs, rttMs: 1 },
       root: 'b'.repeat(64) as Digest,
     })),
-    members: { admitted: null, isMember: true, counted: 2, majority: 2, absent: [silent(9), silent(null)] },
+    members: {
+      admitted: null,
+      isMember: true,
+      counted: 2,
+      majority: 2,
+      zones: [{ name: 'b', counted: 1, reachable: 0 }],
+      absent: [silent(9), silent(null)],
+    },
     warnings: [],
   };
 }

@@ -155,6 +155,12 @@ export class NodeMetrics {
     'Members: how many count for w=, and how many are silent',
     ['state'],
   );
+  readonly #zone = this.#gauge('aethel_zone_info', 'Always 1; the label is the zone of this node', ['zone']);
+  readonly #zones = this.#gauge(
+    'aethel_zone_members',
+    'Members in each zone: how many count for w=, and how many of them would answer now',
+    ['zone', 'state'],
+  );
   readonly #warnings = this.#gauge('aethel_warnings', 'What an operator should look at; see /ready', []);
   readonly #keys = this.#gauge('aethel_state_keys', 'Keys that have a value', []);
   readonly #siblings = this.#gauge(
@@ -305,6 +311,7 @@ export class NodeMetrics {
     // Who stopped on purpose is silent as well, but does not count for long.
     const silent = status.members.absent.filter(({ countsUntilMs }) => countsUntilMs !== null);
     this.#members.set({ state: 'silent' }, silent.length);
+    this.#readZones(status);
     const reasons = new Set(this.#notReady().map((text) => /^(\w+):/.exec(text)?.[1] ?? 'lungs'));
     for (const reason of NOT_READY) this.#unready.set({ reason }, reasons.has(reason) ? 1 : 0);
     for (const where of ['memory', 'store'] as const) {
@@ -320,6 +327,16 @@ export class NodeMetrics {
       for (const state of LINK_STATES) {
         this.#peers.set({ lung, state }, status.peers.filter((peer) => peer[lung].state === state).length);
       }
+    }
+  }
+
+  #readZones({ zone, members }: NodeStatus): void {
+    if (zone !== null) this.#zone.set({ zone }, 1);
+    // Members choose the names, so the series of a zone that is gone must go too.
+    this.#zones.reset();
+    for (const { name, counted, reachable } of members.zones) {
+      this.#zones.set({ zone: name, state: 'counted' }, counted);
+      this.#zones.set({ zone: name, state: 'reachable' }, reachable);
     }
   }
 

@@ -54,6 +54,8 @@ export interface Beacon {
 /** How many members, this one included, must have a write on disk before it is answered. */
 export interface AckDemand {
   readonly need: number | 'majority' | 'all';
+  /** in how many zones they must stand; at most `need`. Absent: anywhere */
+  readonly zones?: number;
   readonly timeoutMs: number;
 }
 
@@ -69,6 +71,16 @@ export type WriteOutcome =
       readonly ok: false;
       readonly reason: 'acks';
       readonly acks: number;
+      readonly need: number;
+      /** where zones were asked for: in how many the members stand that have it */
+      readonly zones?: { readonly have: number; readonly need: number };
+    }
+  /** not written: members of fewer zones can be reached than were asked for; both lists are sorted */
+  | {
+      readonly ok: false;
+      readonly reason: 'zones';
+      readonly reachable: readonly string[];
+      readonly unreachable: readonly string[];
       readonly need: number;
     }
   /** not written: fewer members can be reached than were asked for */

@@ -10,6 +10,7 @@ import { orInvalid } from './codec.ts';
 import type { CoreModules, CoreOptions, Kept } from './defaults.ts';
 import type { Cause, LungName } from './events.ts';
 import { needOf } from './gossip/acks.ts';
+import type { WaitingWrite } from './gossip/gossip.ts';
 import type { Digest, NodeId } from './ids.ts';
 import { toEnd, type Pieces } from './pieces.ts';
 import type { ClockReport, MembersReport, ModeReport, PeerReport, ReadView, StateView } from './read-view.ts';
@@ -17,21 +18,11 @@ import { makeRooms, type Rooms } from './rooms.ts';
 import { decodeKnowledge, type Knowledge } from './state/knowledge.ts';
 import type { SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { LoadedRecord } from './state/live-records.ts';
-import type { WriteResult } from './state/outcomes.ts';
 import type { Session } from './sync/session.ts';
 import { isPush, recordsOf, type Offered } from './sync/messages.ts';
 import { describeClock } from './upkeep/own-clock.ts';
 
 type Refusal = Extract<WriteOutcome, { readonly ok: false }>;
-
-/** A write that lives here, and what it waits for. */
-interface Accepted {
-  readonly request: number;
-  /** members that must have it, this one included */
-  readonly need: number;
-  readonly timeoutMs: number;
-  readonly result: Extract<WriteResult, { readonly ok: true }>;
-}
 
 type Of<T extends Input['type']> = Input & { readonly type: T };
 
@@ -270,26 +261,27 @@ export class Core implements ReadView {
   }
 
   /** @returns null when it is refused, which the writer is told */
-  #accept(write: WriteRequest): Accepted | null {
+  #accept(write: WriteRequest): WaitingWrite | null {
     const { request, precondition, acks } = write;
     const need = acks === null ? 1 : needOf(acks.need, this.#roster.count);
+    const { zones = 0, timeoutMs = 0 } = acks ?? {};
     const result =
-      this.#refusal(need) ??
+      this.#refusal(need, zones) ??
       orInvalid(() => this.#replica.write(this.#roster.entriesOf(write), precondition, this.#step.wallMs));
-    if (result.ok)
-      return { request, need: result.written.length > 0 ? need : 1, timeoutMs: acks?.timeoutMs ?? 0, result };
+    if (result.ok) return { request, need: result.written.length > 0 ? need : 1, zones, timeoutMs, result };
     this.#reply(request, result);
     return null;
   }
 
   /** Why no write is taken now; nothing has been changed. */
-  #refusal(need: number): Refusal | null {
+  #refusal(need: number, zones: number): Refusal | null {
     if (this.retirement !== null) return { ok: false, reason: 'twin', detail: this.retirement };
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
     this.#spread(this.#clock.judgeIfSet(), 'write', null);
     const clock = this.clock();
     // seam: refuse-with-bad-clock
     if (!clock.isSane) return { ok: false, reason: 'clock', detail: describeClock(clock) };
+    if (zones > 0) return this.#roster.refusalOfZones(zones) ?? this.#roster.refusal(need);
     // seam: accept-alone
     if (need <= 1) return null;
     return this.#roster.refusal(need);
@@ -440,6 +432,10 @@ export class Core implements ReadView {
 
   members(): MembersReport {
     return this.#roster.report();
+  }
+
+  zoneOf(id: NodeId): string | null {
+    return this.#roster.zones.of(id);
   }
 
   isOutsider(id: NodeId): boolean {

@@ -19,6 +19,8 @@ export interface ReadView {
   clock(): ClockReport;
   /** Who counts for `w=`, and who is silent now: longest silent first. */
   members(): MembersReport;
+  /** The zone that this node or another has; null: none that is known. */
+  zoneOf(id: NodeId): string | null;
   /** The operator revoked this node, or admitted others only. Nobody listens to it. */
   isOutsider(id: NodeId): boolean;
   /** In order of first acquaintance. */
@@ -101,6 +103,14 @@ export interface AbsentMember {
   readonly countsUntilMs: number | null;
 }
 
+/** A zone in which members stand that count for `w=`. This node is included. */
+export interface ZoneReport {
+  readonly name: string;
+  readonly counted: number;
+  /** how many of them would answer now */
+  readonly reachable: number;
+}
+
 export interface MembersReport {
   /** members on the list, this node included; null: nobody is admitted, everybody counts */
   readonly admitted: number | null;
@@ -113,6 +123,8 @@ export interface MembersReport {
   /** what `w=majority` needs */
   readonly majority: number;
   readonly absent: readonly AbsentMember[];
+  /** sorted by name */
+  readonly zones: readonly ZoneReport[];
   /** who may have invented members, and how many; see members/roster.ts */
   readonly suspects: readonly { readonly id: NodeId; readonly members: number }[];
 }

@@ -158,6 +158,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       rng,
       ids: () => contact.ids(),
       isMember: (id) => members.counts(id),
+      zonesOf: (ids) => roster.zones.tally(ids).size,
       reach,
       exchanges,
       acknowledge,

@@ -144,6 +144,7 @@ export class Api implements LatticeApi {
       name: surroundings.name,
       slot: surroundings.slot,
       peerId: identity.id,
+      zone: core.zoneOf(identity.id),
       p2p: surroundings.p2p(),
       httpUrls: surroundings.httpUrls(),
       mode: mode.mode,
@@ -154,7 +155,9 @@ export class Api implements LatticeApi {
       size: core.state.size(),
       siblings: core.state.siblingCount(),
       room: core.room(),
-      peers: core.peers().map((peer) => peerStatus(peer, surroundings.urlOf(peer.id), now)),
+      peers: core
+        .peers()
+        .map((peer) => peerStatus(peer, core.zoneOf(peer.id), surroundings.urlOf(peer.id), now)),
       members: core.members(),
       warnings: this.warnings(),
     };
@@ -268,9 +271,10 @@ function fullest({ memory, store }: ReturnType<ReadView['room']>): Use & { reado
   return isStore ? { ...store, where: ' on disk' } : { ...memory, where: '' };
 }
 
-function peerStatus(peer: PeerReport, url: string | null, now: number): PeerStatus {
+function peerStatus(peer: PeerReport, zone: string | null, url: string | null, now: number): PeerStatus {
   return {
     peerId: peer.id,
+    zone,
     url,
     p2p: linkStatus(peer.p2p, now),
     http: linkStatus(peer.http, now),

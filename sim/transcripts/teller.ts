@@ -96,6 +96,8 @@ export function tellOutcome(keys: string, outcome: WriteOutcome): string {
       return `does not acknowledge ${keys}: only ${outcome.acks} of ${outcome.need} members had it in time`;
     case 'members':
       return `refuses ${keys}: ${outcome.reachable} of ${outcome.need} members needed are reachable`;
+    case 'zones':
+      return `refuses ${keys}: ${outcome.reachable.length} of ${outcome.need} zones needed are reachable`;
     case 'clock':
     case 'twin':
     case 'invalid':

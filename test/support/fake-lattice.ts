@@ -184,6 +184,7 @@ export class FakeLattice implements LatticeApi {
     this.#assertWhole();
     return {
       name: 'fake',
+      zone: null,
       slot: null,
       peerId: PEER_ID,
       p2p: {
@@ -206,6 +207,7 @@ export class FakeLattice implements LatticeApi {
       peers: [
         {
           peerId: '12D3KooWOther' as NodeId,
+          zone: null,
           url: 'http://127.0.0.1:8001',
           p2p: { state: 'alive', lastHeardMs: 12, rttMs: 1.5 },
           http: { state: 'unknown', lastHeardMs: null, rttMs: null },
@@ -217,6 +219,7 @@ export class FakeLattice implements LatticeApi {
         isMember: true,
         counted: 3,
         majority: 2,
+        zones: [],
         absent: [{ id: '12D3KooWAway' as NodeId, heardAtMs: 1, countsUntilMs: 2 }],
       },
       warnings: this.told,

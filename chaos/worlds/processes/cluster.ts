@@ -244,8 +244,10 @@ class LoopbackCluster implements ProcessSite {
   #envOf(name: string): Readonly<Record<string, string>> {
     const { httpPort, p2pPort } = this.#placeOf(name);
     const others = this.#nodes.filter((node) => node.name !== name).map((node) => this.#placeOf(node.name));
+    const zone = this.#options.zones?.[this.#nodes.findIndex((node) => node.name === name)];
     return {
       AETHEL_NODE_NAME: name,
+      ...(zone !== undefined && { AETHEL_ZONE: zone }),
       AETHEL_HTTP_HOST: '127.0.0.1',
       AETHEL_HTTP_PORT: String(httpPort),
       AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${p2pPort}`,

@@ -36,6 +36,7 @@ export type LinkStatusResponse = z.infer<typeof LinkStatusResponse>;
 
 const PeerStatusResponse = z.object({
   peer_id: PeerId,
+  zone: z.string().optional().describe('The zone that the peer signed. Absent: it has none.'),
   url: z.string().nullable().describe('Base URL at which the peer answers HTTP. Null: not known.'),
   p2p: LinkStatusResponse.describe('The peer over P2P.'),
   http: LinkStatusResponse.describe('The peer over HTTP.'),
@@ -51,6 +52,16 @@ const AbsentMember = z.object({
   ),
 });
 
+const Zone = z.object({
+  name: z.string().describe('AETHEL_ZONE of its members.'),
+  counted: z.number().int().positive().describe('Its members that count for `w=`.'),
+  reachable: z
+    .number()
+    .int()
+    .nonnegative()
+    .describe('How many of them would answer now, this node included.'),
+});
+
 const MembersResponse = z
   .object({
     admitted: z
@@ -61,6 +72,10 @@ const MembersResponse = z
       .describe('Members on the list, this node and absent ones included. It is the same on all nodes.'),
     counted: z.number().int().positive().describe('Members that `w=all` waits for, this node included.'),
     needed_majority: z.number().int().positive().describe('Members that `w=majority` waits for.'),
+    zones: z
+      .array(Zone)
+      .optional()
+      .describe('The zones for `w=zones:N`, by name. Absent: no member has one.'),
     absent_count: z.number().int().nonnegative().describe('Members met before and not heard now.'),
     absent: z
       .array(AbsentMember)
@@ -79,6 +94,7 @@ export const StatusResponse = z.object({
     .describe(
       'The slot of the shared volume that holds this node’s state. Null: the node has a directory of its own.',
     ),
+  zone: z.string().optional().describe('The node’s zone (AETHEL_ZONE). Absent: it has none.'),
   enabled: z.boolean().describe('Whether the configuration enables P2P.'),
   started: z.boolean().describe('Whether P2P is running.'),
   libp2p_available: z.boolean().describe('Always true: every build contains libp2p.'),

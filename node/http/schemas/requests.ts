@@ -65,10 +65,14 @@ export const NoQuery = z.strictObject({});
 export const WriteQuery = z.strictObject({
   w: z
     .string()
-    .regex(/^(majority|all|[1-9][0-9]{0,3})$/, 'must be a count, majority or all')
+    .regex(
+      /^(majority|all|(zones:)?[1-9][0-9]{0,3})$/,
+      'must be a count, majority, all, or zones:N with N from 1',
+    )
     .describe(
       'How many members must have the write on disk before the answer, this node included: a count, ' +
-        '`majority` or `all`. Default: 1.',
+        '`majority` or `all`. With `zones:N`, members in N zones must have it; a node without a zone answers 400. ' +
+        'Default: 1.',
     )
     .optional(),
   timeout_ms: z

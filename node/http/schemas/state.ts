@@ -221,5 +221,12 @@ export const TooFewAcksProblem = Problem.extend({
     .positive()
     .describe('Members that had the write on disk in time, this node included.'),
   need: z.number().int().positive().describe('Members that the request asked for.'),
+  zones: z
+    .number()
+    .int()
+    .positive()
+    .optional()
+    .describe('With `w=zones:N`: zones that had the write in time.'),
+  need_zones: z.number().int().positive().optional().describe('With `w=zones:N`: N.'),
   merkle_root: Digest,
 });

@@ -70,11 +70,11 @@ it('gives no number to a batch that nobody waits for', () => {
 type Identity = ReturnType<typeof testIdentity>;
 
 function make() {
-  const acks = new Acks(1_000);
+  const acks = new Acks(1_000, () => 0);
   let sequence = 0;
   const write = (request: number, need: number, count = 1) => {
     const records = Array.from({ length: count }, () => testRecord({ author, sequence: (sequence += 1) }));
-    acks.open(request, { need, written: [], records }, SELF, 0);
+    acks.open(request, { need, zones: 0, written: [], records }, SELF, 0);
     return records;
   };
   return { acks, write };

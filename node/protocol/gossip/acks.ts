@@ -17,6 +17,8 @@ export const PATIENCE_MS = 400;
 export interface Waiting {
   /** members that must have it, this one included */
   readonly need: number;
+  /** in how many zones they must stand; 0: anywhere */
+  readonly zones: number;
   readonly have: Set<NodeId>;
   /** for the reply */
   readonly written: Extract<WriteOutcome, { readonly ok: true }>['written'];
@@ -45,6 +47,9 @@ interface Batch {
   readonly answers: Map<NodeId, boolean>;
 }
 
+/** In how many zones these members stand. */
+export type ZonesOf = (members: Iterable<NodeId>) => number;
+
 export class Acks {
   /** in order of their time */
   readonly #waiting = new Map<number, Waiting>();
@@ -52,10 +57,12 @@ export class Acks {
   /** records that writes wait for and gossip has not taken yet, with their write */
   readonly #unsent = new Map<RecordId, number>();
   #lastNumber: number;
+  readonly #zonesOf: ZonesOf;
   readonly questions = new AckQuestions((request) => this.#waiting.has(request), ACK_QUESTIONS_DEFAULTS);
 
   /** @param lastNumber of a batch. Random, so that answers to an earlier process of this node fit none */
-  constructor(lastNumber: number) {
+  constructor(lastNumber: number, zonesOf: ZonesOf) {
+    this.#zonesOf = zonesOf;
     this.#lastNumber = lastNumber;
   }
 
@@ -71,12 +78,13 @@ export class Acks {
 
   open(
     request: number,
-    { need, written, records }: Pick<Waiting, 'need' | 'written' | 'records'>,
+    { need, zones, written, records }: Pick<Waiting, 'need' | 'zones' | 'written' | 'records'>,
     self: NodeId,
     now: number,
   ): void {
     this.#waiting.set(request, {
       need,
+      zones,
       written,
       records,
       have: new Set([self]),
@@ -160,6 +168,7 @@ export class Acks {
     waiting.have.add(member);
     // seam: wait-for-acknowledgements
     if (waiting.have.size < waiting.need) return [];
+    if (waiting.zones > 0 && this.#zonesOf(waiting.have) < waiting.zones) return [];
     this.#close(request, waiting);
     return [{ request, waiting }];
   }

@@ -9,7 +9,7 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Written } from '../state/write.ts';
 import type { Step } from '../step.ts';
 import { Announcements, ANNOUNCEMENTS_DEFAULTS } from './announcements.ts';
-import { Acks, type Done } from './acks.ts';
+import { Acks, type Done, type ZonesOf } from './acks.ts';
 import type { Awaited, BatchAcknowledgement } from './batch.ts';
 import type { GossipKnobs } from './knobs.ts';
 import { Pushes, PUSHES_DEFAULTS } from './pushes.ts';
@@ -23,6 +23,7 @@ export interface GossipModules {
   readonly ids: () => Iterable<NodeId>;
   /** whether its acknowledgement counts */
   readonly isMember: (id: NodeId) => boolean;
+  readonly zonesOf: ZonesOf;
   readonly reach: {
     mayUse(lung: LungName): boolean;
     isLinked(id: NodeId): boolean;
@@ -46,9 +47,13 @@ export interface GossipModules {
   readonly stir: () => void;
 }
 
-interface WaitingWrite {
+/** A write that lives here, and what it waits for. */
+export interface WaitingWrite {
   readonly request: number;
+  /** members that must have it, this one included */
   readonly need: number;
+  /** in how many zones they must stand; 0: anywhere */
+  readonly zones: number;
   readonly timeoutMs: number;
   readonly result: { readonly written: readonly Written[]; readonly records: readonly SignedRecord[] };
 }
@@ -73,7 +78,7 @@ export class Gossip {
     this.#modules = modules;
     this.#knobs = knobs;
     this.#announcements = new Announcements(ANNOUNCEMENTS_DEFAULTS, modules.rng);
-    this.#acks = new Acks(Math.floor(modules.rng() * 2 ** 32));
+    this.#acks = new Acks(Math.floor(modules.rng() * 2 ** 32), modules.zonesOf);
   }
 
   forget(id: NodeId): void {
@@ -158,9 +163,9 @@ export class Gossip {
    * A write is answered once `need` members have it, this one included, or after its time limit. Call it before
    * `spread`, so that its records ask for acknowledgements as they leave.
    */
-  await({ request, need, timeoutMs, result }: WaitingWrite): void {
+  await({ request, need, zones, timeoutMs, result }: WaitingWrite): void {
     const { step, self, ids, reach, isMember } = this.#modules;
-    this.#acks.open(request, { ...result, need }, self, step.now);
+    this.#acks.open(request, { ...result, need, zones }, self, step.now);
     step.setTimer(`acks:${request}`, timeoutMs);
     for (const id of ids()) if (isMember(id) && !reach.isLinked(id)) this.#acks.ask(id, request);
   }
@@ -231,7 +236,8 @@ export class Gossip {
     const late = this.#acks.expire(request);
     if (late === null) return;
     const { need, have } = late;
-    const outcome = { ok: false, reason: 'acks', acks: have.size, need } as const;
+    const zones = late.zones > 0 && { zones: { have: this.#modules.zonesOf(have), need: late.zones } };
+    const outcome = { ok: false, reason: 'acks', acks: have.size, need, ...zones } as const;
     this.#modules.step.say({ type: 'reply', request, outcome });
   }
 

@@ -6,7 +6,7 @@
 import type { Input, WriteOutcome, WriteRequest } from '../border.ts';
 import type { Counting, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
-import type { MembersReport } from '../read-view.ts';
+import type { MembersReport, ZoneReport } from '../read-view.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { fromClient } from '../state/reserved.ts';
@@ -20,7 +20,7 @@ import { Register, type Admitter } from './register.ts';
 import { restEntry } from './rest.ts';
 import { Zones } from './zones.ts';
 
-type Refusal = Extract<WriteOutcome, { readonly reason: 'members' }>;
+type Refusal = Extract<WriteOutcome, { readonly reason: 'members' | 'zones' | 'invalid' }>;
 
 /** Members with the time of their silence. A member counts until it has been silent for too long. */
 interface Presence {
@@ -109,11 +109,35 @@ export class Roster {
     return reachable < need ? { ok: false, reason: 'members', reachable, need } : null;
   }
 
+  /** The same for a write that members in this many zones must have. */
+  refusalOfZones(need: number): Refusal | null {
+    if (this.#knobs.zone === null)
+      return { ok: false, reason: 'invalid', detail: 'w=zones needs a node with a zone; set AETHEL_ZONE.' };
+    const reached = this.zones.tally(this.#answering);
+    if (reached.size >= need) return null;
+    const unreachable = this.#zones.flatMap(({ name }) => (reached.has(name) ? [] : name));
+    return { ok: false, reason: 'zones', reachable: [...reached.keys()].sort(), unreachable, need };
+  }
+
   get #reachable(): number {
-    const { contact, presence, mayAnswer } = this.#modules;
-    let reachable = 1;
-    for (const id of contact.ids()) if (presence.counts(id) && mayAnswer(id)) reachable += 1;
-    return reachable;
+    return this.#answering.length;
+  }
+
+  /** Members that count and would answer now, this node included. */
+  get #answering(): readonly NodeId[] {
+    const { self, contact, presence, mayAnswer } = this.#modules;
+    const answering = [self];
+    for (const id of contact.ids()) if (presence.counts(id) && mayAnswer(id)) answering.push(id);
+    return answering;
+  }
+
+  get #zones(): readonly ZoneReport[] {
+    const { self, presence } = this.#modules;
+    const others = Array.from(presence.known(), ({ id }) => id).filter((id) => presence.counts(id));
+    const reached = this.zones.tally(this.#answering);
+    return [...this.zones.tally([self, ...others])]
+      .map(([name, counted]) => ({ name, counted, reachable: reached.get(name) ?? 0 }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   report(): MembersReport {
@@ -127,6 +151,7 @@ export class Roster {
       reachable: this.#reachable,
       majority: majorityOf(this.count),
       absent,
+      zones: this.#zones,
       suspects: this.#suspects,
     };
   }

@@ -40,6 +40,21 @@ export class Zones {
     else this.#signed.set(member, zone);
   }
 
+  /** null: it has none, or its word has not arrived */
+  of(id: NodeId): string | null {
+    return id === this.#modules.self ? this.#own : (this.#signed.get(id) ?? null);
+  }
+
+  /** How many of these members stand in each zone. Each is in one zone at most, whatever it signed before. */
+  tally(members: Iterable<NodeId>): ReadonlyMap<string, number> {
+    const tally = new Map<string, number>();
+    for (const id of members) {
+      const zone = this.of(id);
+      if (zone !== null) tally.set(zone, (tally.get(zone) ?? 0) + 1);
+    }
+    return tally;
+  }
+
   /** What this node must write so that its signed zone is the one of its settings. */
   get due(): readonly WriteEntry[] {
     const { self } = this.#modules;
