@@ -69,9 +69,9 @@ export interface CountersignCommand {
   readonly key: string;
 }
 
-/** `gate` or `run` with `--target`. */
+/** `gate`, `run` or `canaries` with `--target`. */
 interface TargetCommand {
-  readonly command: 'target-gate' | 'target-run';
+  readonly command: 'target-gate' | 'target-run' | 'target-canaries';
   readonly target: string;
   /** its name in the target's gate, or its file; null: none was named */
   readonly experiment: string | null;
@@ -186,11 +186,11 @@ const COMMANDS = {
     options: ['results'],
   },
   canaries: {
-    says: 'run sabotaged nodes as processes; the lab must catch each of them',
+    says: 'run sabotaged nodes, or plant defects in a --target; the lab must catch each',
     takes: '',
     argumentsMin: 0,
     argumentsMax: 0,
-    options: ['only', 'nodes', 'seed', 'results'],
+    options: ['only', 'target', 'nodes', 'seed', 'results'],
   },
   new: {
     says: 'write a target and a first experiment for a compose project of your own',
@@ -262,7 +262,7 @@ export type CommandName = keyof typeof COMMANDS;
 
 const NAMES = Object.keys(COMMANDS).filter(isCommand);
 const DEFAULT_COMMAND = 'gate';
-/** What changes for `gate` and `run` with `--target`. */
+/** What changes for `gate`, `run` and `canaries` with `--target`. */
 const WITH_TARGET = { argumentsMin: 0, options: ['target', 'nodes', 'seed', 'results'] } as const;
 
 const EXITS = `exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen),
@@ -298,7 +298,7 @@ export function parseCommand(
   if (values.help === true) return { command: 'help', topic: positionals.length === 0 ? null : command };
   const results = values.results ?? 'chaos-results';
   const seed = (): number => integer('--seed', values.seed, 0, 0xffff_ffff) ?? randomSeed();
-  if (values.target !== undefined && (command === 'gate' || command === 'run')) {
+  if (values.target !== undefined && (command === 'gate' || command === 'run' || command === 'canaries')) {
     checkArguments(
       `${command} --target`,
       { ...COMMANDS[command], ...WITH_TARGET },

@@ -61,6 +61,8 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       const options = { ...command, ...optionsOf(command.results, signal) };
       return targets.performExperiment(command.target, command.experiment, options);
     }
+    case 'target-canaries':
+      return targets.performCanaries(command.target, { ...command, ...optionsOf(command.results, signal) });
     case 'target-check':
       return targets.checkTarget(command.target);
     case 'target-schema':

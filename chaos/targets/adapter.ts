@@ -7,6 +7,7 @@ import { z } from 'zod';
 import type { Adapter, Call } from './adapter-types.ts';
 import { BadFileError } from './files.ts';
 import { ask, isOk, isOneKind, ONE_KIND, Pattern, PROBE_FIELDS } from './probe.ts';
+import type { Probe } from './probe.ts';
 import type { Variables } from './template.ts';
 
 const Change = z
@@ -28,10 +29,15 @@ export const Operations = z.strictObject({
     .strictObject({ ...PROBE_FIELDS, ...Finding })
     .refine(isOneKind, ONE_KIND)
     .optional(),
+  transfer: Change.optional(),
+  balances: z
+    .strictObject({ ...PROBE_FIELDS, value: Pattern.describe('each match: an account, and its balance') })
+    .refine(isOneKind, ONE_KIND)
+    .optional(),
 });
 export type Operations = z.infer<typeof Operations>;
 
-export function adapterOf({ read, write, cas, list }: Operations): Adapter {
+export function adapterOf({ read, write, cas, list, transfer, balances }: Operations): Adapter {
   return {
     read: async ({ node, key, variables, signal }) => {
       const answer = await ask(node, read, { ...variables, key }, signal);
@@ -44,11 +50,13 @@ export function adapterOf({ read, write, cas, list }: Operations): Adapter {
     write: (call, value) => change(write, call, { value }),
     ...(cas !== undefined && { cas: (call, from, value) => change(cas, call, { from, value }) }),
     ...(list !== undefined && {
-      list: async ({ node, variables, signal }) => {
-        const answer = await ask(node, list, variables, signal);
-        if (!isOk(list, answer)) throw notUnderstood(answer);
-        const found = answer.matchAll(new RegExp(list.value, 'gs'));
-        return Array.from(found, ([, key = '']) => decoded(key, list.decode));
+      list: async (call) => (await matchesOf(list, call)).map(([, key = '']) => decoded(key, list.decode)),
+    }),
+    ...(transfer !== undefined && { transfer: (call, from, to) => change(transfer, call, { from, to }) }),
+    ...(balances !== undefined && {
+      balances: async (call) => {
+        const found = await matchesOf(balances, call);
+        return Object.fromEntries(found.map(([, account = '', balance]) => [account, Number(balance)]));
       },
     }),
   };
@@ -76,6 +84,12 @@ async function change(probe: Operations['write'], call: Call, values: Variables)
   if (isOk(probe, answer)) return true;
   if (probe.refused?.test(answer) === true) return false;
   throw notUnderstood(answer);
+}
+
+async function matchesOf(probe: Probe & { readonly value: RegExp }, { node, variables, signal }: Call) {
+  const answer = await ask(node, probe, variables, signal);
+  if (!isOk(probe, answer)) throw notUnderstood(answer);
+  return [...answer.matchAll(new RegExp(probe.value, 'gs'))];
 }
 
 function decoded(text: string, how: 'base64' | undefined): string {

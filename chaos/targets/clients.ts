@@ -3,11 +3,14 @@
  *
  *   adding      writes new keys at a steady pace, whether or not earlier writes are answered: shows losses and gaps
  *   registers   reads, writes and swaps a few keys, one request after the other: shows stale reads
+ *   banking     transfers and reads balances, one request after the other, if a claim asks for it
  *   probing     asks the steady probe, where there is no adapter
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
 import type { Adapter, Asked, Call } from './adapter-types.ts';
+import { COMMON_ACCOUNT, isRead } from './history.ts';
 import type { LineOf, Operation } from './history.ts';
 import { ask, isOk, untilAborted } from './probe.ts';
 import type { Target } from './target.ts';
@@ -37,6 +40,8 @@ const UNANSWERED_MAX = 32;
 /** Final reads that go to one node at once. */
 const READERS = 8;
 
+const Balances = z.record(z.string().max(100), z.int()).refine((all) => Object.keys(all).length <= 100);
+
 type Asking = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
 
 export class Clients {
@@ -52,16 +57,17 @@ export class Clients {
     this.#modules = modules;
   }
 
-  start(): void {
+  start({ hasBank = false } = {}): void {
     const { servers, target } = this.#modules;
     const { adapter } = target;
     this.#isRunning = true;
-    this.#loops = servers.flatMap((node) => {
+    this.#loops = servers.flatMap((node, i) => {
       if (adapter === null) return this.#repeat(node, UNANSWERED_MAX, () => this.#probe(node));
       const seen = new Map<string, string>();
       return [
         this.#repeat(node, UNANSWERED_MAX, () => this.#add(node, adapter)),
         this.#repeat(node, 1, () => this.#useRegister(node, adapter, seen)),
+        ...(hasBank ? [this.#repeat(node, 1, () => this.#useBank(node, adapter, `account-${i + 1}`))] : []),
       ];
     });
   }
@@ -151,6 +157,16 @@ export class Clients {
     if (done.outcome === 'ok' && done.value !== null) seen.set(key, done.value);
   }
 
+  #useBank(node: Server, adapter: Adapter, account: string): Promise<Operation> {
+    if (this.#modules.random() < READ_SHARE)
+      return this.#perform(node, { f: 'balances', key: '', value: null }, async (call) =>
+        adapter.balances?.(call),
+      );
+    return this.#perform(node, { f: 'transfer', key: account, value: null }, async (call) =>
+      adapter.transfer?.(call, COMMON_ACCOUNT, account),
+    );
+  }
+
   #probe(node: Server): Promise<Operation> {
     const { steady = {} } = this.#modules.target;
     return this.#perform(node, { f: 'probe', key: '', value: null }, async ({ variables, signal }) => {
@@ -160,18 +176,14 @@ export class Clients {
     });
   }
 
-  async #perform(
-    node: Server,
-    asking: Asking,
-    work: (call: Call) => Promise<boolean | string | null>,
-  ): Promise<Operation> {
+  async #perform(node: Server, asking: Asking, work: (call: Call) => Promise<unknown>): Promise<Operation> {
     const { now, record } = this.#modules;
     const invokedAt = now();
     const result = await this.#call(node, asking.key, work).then(
       (answer) => resultOf(asking, answer),
       (error: unknown) => ({
         // What changes nothing has certainly not happened if it has no answer.
-        outcome: asking.f === 'read' || asking.f === 'probe' ? ('fail' as const) : ('info' as const),
+        outcome: isRead(asking) || asking.f === 'probe' ? ('fail' as const) : ('info' as const),
         reason: (error instanceof Error ? error.message : String(error)).slice(0, 250),
       }),
     );
@@ -202,9 +214,14 @@ export class Clients {
 }
 
 /** A module is code of others: whatever it returns beside the agreed values tells nothing. */
-function resultOf({ f }: Asking, answer: unknown): Pick<Operation, 'outcome'> & Partial<Operation> {
-  if (f !== 'read' && typeof answer === 'boolean') return { outcome: answer ? 'ok' : 'fail' };
-  if (f === 'read' && (answer === null || typeof answer === 'string'))
+function resultOf(asking: Asking, answer: unknown): Pick<Operation, 'outcome'> & Partial<Operation> {
+  if (!isRead(asking) && typeof answer === 'boolean') return { outcome: answer ? 'ok' : 'fail' };
+  if (asking.f === 'read' && (answer === null || typeof answer === 'string'))
     return { outcome: 'ok', value: answer?.slice(0, 1_000) ?? null };
-  return { outcome: f === 'read' ? 'fail' : 'info', reason: `the adapter returned a ${typeof answer}` };
+  const balances = asking.f === 'balances' ? Balances.safeParse(answer).data : undefined;
+  if (balances !== undefined) return { outcome: 'ok', balances };
+  return {
+    outcome: isRead(asking) ? 'fail' : 'info',
+    reason: `the adapter returned a wrong ${typeof answer}`,
+  };
 }

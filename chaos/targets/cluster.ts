@@ -1,19 +1,23 @@
 /** A copy of a target's compose project, started and removed by the lab. */
+import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { promisify } from 'node:util';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import type { CloseReport } from '../kernel/cluster.ts';
+import { FaultUnsupportedError } from '../kernel/fault.ts';
 import { labelsOf, removeRun } from '../worlds/containers/engine.ts';
 import { watchContainers } from '../worlds/containers/events.ts';
 import { localBaseImage } from '../worlds/containers/image.ts';
 import { NetworkRules } from '../worlds/containers/network-rules.ts';
 import { Guardian } from '../worlds/guardian.ts';
+import { mountPowerDisk } from '../worlds/power-disk.ts';
 import { BadFileError } from './files.ts';
 import { TargetNode } from './node.ts';
 import { ask, isOk } from './probe.ts';
 import type { Probe } from './probe.ts';
-import { compose, copyOf, readProject } from './project.ts';
+import { compose, copyOf, readProject, withDisks } from './project.ts';
 import { nodeNameOf, servesClients } from './target.ts';
-import type { Target } from './target.ts';
+import type { Service, Target } from './target.ts';
 import { fill } from './template.ts';
 import type { Variables } from './template.ts';
 
@@ -22,11 +26,15 @@ export interface TargetClusterOptions {
   readonly variables: Variables;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
-  readonly onDeath: (node: string) => void;
+  /** The services that name a disk get one that can be full or lose its power. */
+  readonly hasDisks: boolean;
+  readonly onDeath: (node: string, isAllowed: boolean) => void;
 }
 
 /** Of the lab's own questions, such as readiness. A guess: a busy machine takes a second to run a command. */
 const PROBE_TIMEOUT_MS = 3_000;
+/** Room for the logs that etcd and PostgreSQL allocate ahead. The file is sparse. */
+const DISK_MEGABYTES = 1_024;
 
 export class TargetCluster {
   readonly target: Target;
@@ -37,7 +45,6 @@ export class TargetCluster {
   readonly #options: TargetClusterOptions;
   #nodes: readonly TargetNode[] = [];
   #images: readonly string[] = [];
-  #network: string | null = null;
   #guardian: Guardian | null = null;
   #unwatch: () => void = () => undefined;
 
@@ -62,17 +69,14 @@ export class TargetCluster {
     return this.#images;
   }
 
-  /** Whether all nodes meet in one network and in no other, over IPv4 only. Otherwise packets could pass a cut. */
-  get hasOneNetwork(): boolean {
-    return this.#network !== null;
-  }
-
   /** Call `close` also when this fails. @throws BadFileError */
   async open(): Promise<void> {
-    const { runId, signal, progress } = this.#options;
+    const { runId, hasDisks, signal, progress } = this.#options;
     const name = `aethel-lab-${runId}`;
     const project = await readProject(this.target.compose, name, { env: await this.#environment(), signal });
-    const input = JSON.stringify(copyOf(project, this.target, labelsOf(runId)));
+    const input = JSON.stringify(
+      copyOf(hasDisks ? withDisks(project, this.target) : project, this.target, labelsOf(runId)),
+    );
     this.#guardian = Guardian.over('containers', runId);
     progress('building and starting the project');
     // Without -p, COMPOSE_PROJECT_NAME would win over the file's name, and compose would replace the user's project.
@@ -80,8 +84,13 @@ export class TargetCluster {
     await compose([...copy, 'build'], { input, signal });
     // The engine completes what an interrupted compose has asked for, and the clean-up would come too early for that.
     await compose([...copy, 'up', '--no-start', '--no-build', '--quiet-pull'], { input });
-    await compose([...copy, 'up', '--detach', '--no-build', '--no-recreate'], { input, signal });
     await this.#find(name);
+    for (const disk of this.#disks)
+      if (!mountPowerDisk(disk, DISK_MEGABYTES))
+        throw new FaultUnsupportedError(
+          'faults of disks need root, loop devices, and an engine on this machine',
+        );
+    await compose([...copy, 'up', '--detach', '--no-build', '--no-recreate'], { input, signal });
     this.#unwatch = await watchContainers(this.#engine, runId, (container) => {
       if (!container.endsWith('-faults'))
         for (const node of this.#nodes) node.refresh().catch(() => undefined);
@@ -114,12 +123,21 @@ export class TargetCluster {
     return ports.length === 0 || reaches.includes('open') ? null : `nobody listens on ${ports.join(', ')}`;
   }
 
+  /** What the project wrote while it was set up must survive a power cut, as after a day of service. */
+  async flushDisks(): Promise<void> {
+    await Promise.all(this.#disks.map((disk) => promisify(execFile)('sync', ['--file-system', disk])));
+  }
+
   /** Never throws. */
   async close(): Promise<CloseReport> {
     this.#unwatch();
     this.rules.close();
     await Promise.allSettled(this.#nodes.map((node) => node.abandon()));
     return removeRun(this.#engine, this.#options.runId, this.#guardian);
+  }
+
+  get #disks(): readonly string[] {
+    return [...new Set(this.#nodes.flatMap(({ disk }) => disk ?? []))];
   }
 
   async #environment(): Promise<Readonly<Record<string, string>>> {
@@ -148,9 +166,8 @@ export class TargetCluster {
     );
     const wanted = Object.values(this.target.services).reduce((sum, { replicas }) => sum + replicas, 0);
     if (found.length !== wanted)
-      throw new BadFileError(`compose started ${found.length} nodes, not ${wanted}`);
+      throw new BadFileError(`compose created ${found.length} nodes, not ${wanted}`);
     this.#images = [...new Set(found.map(({ container }) => container.Image))];
-    this.#network = onlyNetworkOf(found.map(({ container }) => container.NetworkSettings.Networks));
     this.#nodes = found.map(
       ({ container, serviceName, service, number }) =>
         new TargetNode(this.#engine, {
@@ -159,21 +176,25 @@ export class TargetCluster {
           service,
           clientRole: this.target.clients.port,
           id: container.Id,
-          network: this.#network,
+          disk: this.#options.hasDisks ? diskOf(container.Mounts, service) : null,
           runId: this.#options.runId,
           onNamespace: (name, since) => this.rules.reassert(name, since),
-          onDeath: this.#options.onDeath,
+          onDeath: (name) => this.#options.onDeath(name, service['may-restart'] === true),
         }),
     );
   }
 }
 
-type Joined = Readonly<Record<string, { readonly GlobalIPv6Address: string }>>;
+interface Mount {
+  readonly Type: string;
+  readonly Source: string;
+  readonly Destination: string;
+}
 
-/** @param nodes the networks of each. @returns null if they meet in several, or not all in one, or also over IPv6 */
-export function onlyNetworkOf(nodes: readonly Joined[]): string | null {
-  const names = [...new Set(nodes.flatMap((networks) => Object.keys(networks)))];
-  const [only, ...others] = names.filter((name) => nodes.filter((networks) => name in networks).length > 1);
-  if (only === undefined || others.length > 0) return null;
-  return nodes.every((networks) => networks[only]?.GlobalIPv6Address === '') ? only : null;
+/** @returns where the engine keeps the volume. @throws FaultUnsupportedError for a directory of the user's */
+function diskOf(mounts: readonly Mount[], { disk }: Service): string | null {
+  if (disk === undefined) return null;
+  const mount = mounts.find(({ Destination }) => Destination === disk);
+  if (mount?.Type !== 'volume') throw new FaultUnsupportedError(`${disk} is no volume`);
+  return mount.Source;
 }

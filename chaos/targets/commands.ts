@@ -7,12 +7,13 @@ import { UsageError } from '../../sim/usage-error.ts';
 import { PROGRAM } from '../kernel/program.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
 import { shrinkSchedule } from '../player/shrink.ts';
-import { renderResult } from '../reports/text.ts';
+import { renderResult, table } from '../reports/text.ts';
 import type { Run } from '../runner/leave.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
 import { inspectImage } from '../worlds/containers/image.ts';
+import { canariesOf } from './canaries.ts';
 import { Experiment } from './experiment.ts';
 import { renderTargetGate, runTargetGate } from './gate.ts';
 import type { TargetGate } from './gate.ts';
@@ -22,7 +23,7 @@ import type { ComposeService } from './project.ts';
 import { readExperimentOrder, runExperiment } from './run.ts';
 import type { ExperimentOptions } from './run.ts';
 import { scaffold } from './scaffold.ts';
-import { readExperiment, readTarget, TargetFile } from './target.ts';
+import { readExperiment, readTarget, scaled, TargetFile } from './target.ts';
 import type { Target } from './target.ts';
 
 type Common = Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'>;
@@ -44,8 +45,25 @@ export async function performTargetGate(file: string, options: Chosen): Promise<
 /** @param name an experiment of the target's gate, or a file; null: the first of the gate */
 export async function performExperiment(file: string, name: string | null, options: Chosen): Promise<number> {
   const target = await readTarget(file);
-  const experiment = experimentOf(target, name);
-  return told(await runExperiment({ ...options, target, experiment, seed: experiment.seed ?? options.seed }));
+  const { experiment, nodes } = trialOf(target, name);
+  const chosen = { nodes: options.nodes ?? nodes, seed: experiment.seed ?? options.seed };
+  return told(await runExperiment({ ...options, ...chosen, target, experiment }));
+}
+
+export async function performCanaries(file: string, options: Chosen): Promise<number> {
+  const target = scaled(await readTarget(file), options.nodes);
+  const resultsIn = path.join(options.resultsIn, `canaries-${target.name}-${newRunId()}`);
+  const rows: string[][] = [];
+  for (const { name, proofIn, options: planted } of canariesOf(target)) {
+    const progress = (line: string): void => options.progress(`${name}: ${line}`);
+    const run = await runExperiment({ ...options, ...planted, resultsIn, progress });
+    const { verdict, reasons } = run.results;
+    if (verdict === 'interrupted' || verdict === 'error') return told(run);
+    const proof = proofIn(run);
+    rows.push([name, proof === null ? 'WRONG' : 'right', proof ?? `${verdict}: ${reasons[0] ?? ''}`]);
+  }
+  console.log(['', ...table(['planted', 'the lab is', ''], rows), `reports: ${resultsIn}`].join('\n'));
+  return rows.every(([, judged]) => judged === 'right') ? EXIT_CODES.pass : EXIT_CODES.fail;
 }
 
 /** The target is read again. The experiment and the seed are those of the run. */
@@ -127,12 +145,11 @@ export async function performPeers(out: string, options: Chosen): Promise<number
   return EXIT_CODES[worstOf(Array.from(gates.values(), ({ verdict }) => verdict))];
 }
 
-function experimentOf(target: Target, name: string | null): Experiment {
-  const known = target.gate.map(({ experiment }) => experiment);
-  const found = known.find((experiment) => name === null || experiment.name === name);
+function trialOf(target: Target, name: string | null): Pick<ExperimentOptions, 'experiment' | 'nodes'> {
+  const found = target.gate.find(({ experiment }) => name === null || experiment.name === name);
   if (found !== undefined) return found;
-  if (name !== null && existsSync(name)) return readExperiment(name, target);
-  const names = known.map((experiment) => experiment.name).join(', ') || 'none';
+  if (name !== null && existsSync(name)) return { experiment: readExperiment(name, target), nodes: null };
+  const names = target.gate.map(({ experiment }) => experiment.name).join(', ') || 'none';
   throw new UsageError(`name the file of an experiment, or one of the target's: ${names}`);
 }
 

@@ -32,11 +32,12 @@ export async function runTargetGate(options: Omit<ExperimentOptions, 'experiment
   const { target, signal, progress } = options;
   const directory = makeRunDirectory(options.resultsIn, `${target.name}-${newRunId()}`);
   const tried: Tried[] = [];
-  for (const { experiment, breaks } of target.gate) {
+  for (const { experiment, nodes, breaks } of target.gate) {
     if (signal.aborted) break;
     const run = await runExperiment({
       ...options,
       experiment,
+      nodes: options.nodes ?? nodes,
       seed: experiment.seed ?? options.seed,
       resultsIn: directory,
       progress: (line) => progress(`${experiment.name}: ${line}`),

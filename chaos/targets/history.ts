@@ -1,22 +1,30 @@
 /** The history of a run against a target: all that its judges see. Times are ms since the run began. */
 import { z } from 'zod';
-import { Claims } from './experiment.ts';
+import { Claims, FaultKind } from './experiment.ts';
 
 const Text = z.string().max(1_000);
 const at = z.number();
 const node = z.string().max(100);
 const Keys = z.array(Text).readonly();
 
+/** Every transfer of the bank takes from this account. */
+export const COMMON_ACCOUNT = 'bank';
+
 const Operation = z.strictObject({
   type: z.literal('operation'),
-  /** `add` writes a key that nobody writes again; `probe` asks a target without an adapter */
-  f: z.enum(['read', 'write', 'cas', 'add', 'probe']),
+  /**
+   * `add` writes a key that nobody writes again. `transfer` moves one unit from the common account to `key`. `probe`
+   * asks a target without an adapter.
+   */
+  f: z.enum(['read', 'write', 'cas', 'add', 'transfer', 'balances', 'probe']),
   node,
   key: Text,
   /** written or read; null: the key had none */
   value: Text.nullable(),
   /** what a `cas` expects */
   from: Text.optional(),
+  /** by account, as read */
+  balances: z.record(Text, z.number()).optional(),
   invokedAt: at,
   endedAt: at,
   /** `fail`: certainly not done. `info`: nobody knows */
@@ -37,17 +45,20 @@ export const Line = z.discriminatedUnion('type', [
   Operation,
   /** from `steady` to `end`, clients ask without a pause */
   z.strictObject({ type: z.literal('mark'), mark: z.enum(['steady', 'end']), at }),
+  /** of all running nodes together; processor time counts from the start of each */
+  z.strictObject({ type: z.literal('usage'), at, cpuMs: z.number(), memoryBytes: z.number() }),
   z.strictObject({
     type: z.literal('fault'),
     id: z.number(),
-    kind: z.enum(['kill', 'freeze', 'partition']),
+    kind: FaultKind,
     nodes: z.array(node).readonly(),
     begunAt: at,
     liftedAt: at,
     /** all nodes were ready, and a request had succeeded; null: not within the limit */
     recoveredAt: at.nullable(),
   }),
-  z.strictObject({ type: z.literal('death'), node, at }),
+  /** `isAllowed`: the target says that this service may end and restart by itself */
+  z.strictObject({ type: z.literal('death'), node, at, isAllowed: z.literal(true).optional() }),
   /** What a node showed in the end. Of new keys in neither list, it gave no answer. */
   z.strictObject({
     type: z.literal('final'),
@@ -71,10 +82,14 @@ export function linesOf<Type extends Line['type']>(
 
 /** Whether it changes a key. */
 export function isWrite({ f }: Operation): boolean {
-  return f === 'write' || f === 'cas' || f === 'add';
+  return f === 'write' || f === 'cas' || f === 'add' || f === 'transfer';
+}
+
+export function isRead({ f }: Pick<Operation, 'f'>): boolean {
+  return f === 'read' || f === 'balances';
 }
 
 /** Whether it shows that the target does its work: an acknowledged write, or an answered probe. */
 export function isService(operation: Operation): boolean {
-  return operation.outcome === 'ok' && operation.f !== 'read';
+  return operation.outcome === 'ok' && !isRead(operation);
 }

@@ -1,9 +1,12 @@
 /** One container of a target. The lab knows its ports by role, and nothing of what runs in it. */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import type { NodeState } from '../kernel/cluster.ts';
+import { FaultError } from '../kernel/fault.ts';
+import { poll } from '../kernel/poll.ts';
 import { Serial } from '../kernel/serial.ts';
-import { demultiplexed, executeIn, labelsOf } from '../worlds/containers/engine.ts';
+import { demultiplexed, executeIn, labelsOf, runOnce } from '../worlds/containers/engine.ts';
 import type { Container } from '../worlds/containers/engine.ts';
+import { FAULTS_IMAGE } from '../worlds/containers/image.ts';
 import type { RuledNode } from '../worlds/containers/network-rules.ts';
 import { Sidecar } from '../worlds/containers/sidecar.ts';
 import type { Endpoint } from '../worlds/containers/sidecar.ts';
@@ -18,8 +21,8 @@ export interface TargetNodeOptions {
   readonly service: Service;
   readonly clientRole: string;
   readonly id: string;
-  /** the one in which it meets the other nodes; null: there is no such network */
-  readonly network: string | null;
+  /** where this machine sees its data; null: not on a disk of the lab */
+  readonly disk: string | null;
   readonly runId: string;
   /** It has a new network namespace. @param since ms since the epoch */
   readonly onNamespace: (name: string, since: number) => Promise<void>;
@@ -34,6 +37,7 @@ export class TargetNode implements RuledNode, Asked {
   readonly name: string;
   readonly serviceName: string;
   readonly service: Service;
+  readonly disk: string | null;
   readonly mayRefuse = true;
   readonly #engine: ContainerRuntimeClient;
   readonly #options: TargetNodeOptions;
@@ -50,6 +54,7 @@ export class TargetNode implements RuledNode, Asked {
     this.name = options.name;
     this.serviceName = options.serviceName;
     this.service = options.service;
+    this.disk = options.disk;
     this.#engine = engine;
     this.#options = options;
     this.#container = engine.container.getById(options.id);
@@ -69,8 +74,14 @@ export class TargetNode implements RuledNode, Asked {
   }
 
   get address(): string {
-    const { Networks } = this.#running(this.#info).NetworkSettings;
-    return (Networks[this.#options.network ?? ''] ?? Object.values(Networks)[0])?.IPAddress ?? '';
+    return [...this.networks.values()].flat()[0] ?? '';
+  }
+
+  get networks(): ReadonlyMap<string, readonly string[]> {
+    const joined = Object.entries(this.#info?.NetworkSettings.Networks ?? {});
+    return new Map(
+      joined.map(([name, one]) => [name, [one.IPAddress, one.GlobalIPv6Address].filter(Boolean)]),
+    );
   }
 
   get sidecar(): Sidecar {
@@ -103,6 +114,17 @@ export class TargetNode implements RuledNode, Asked {
     return (await this.#container.inspect()).State;
   }
 
+  /** Memory is without the page cache. */
+  async usage(): Promise<{ readonly cpuMs: number; readonly memoryBytes: number }> {
+    const { cpu_stats: cpu, memory_stats: memory } = await this.#container.stats({
+      stream: false,
+      'one-shot': true,
+    });
+    // The name depends on the version of control groups. A stopped container has neither.
+    const { anon, rss } = (memory.stats as Partial<Record<string, number>> | undefined) ?? {};
+    return { cpuMs: cpu.cpu_usage.total_usage / 1e6, memoryBytes: anon ?? rss ?? 0 };
+  }
+
   /** Catches up with the container: it may have started or ended by itself. */
   refresh(): Promise<void> {
     return this.#serial.run(async () => {
@@ -118,12 +140,15 @@ export class TargetNode implements RuledNode, Asked {
     });
   }
 
-  /** The engine does not restart a container that it was told to kill. @returns when, ms since the epoch */
-  kill(): Promise<number> {
+  /** The engine applies the restart policy only after a crash. @returns when, ms since the epoch */
+  end(how: 'kill' | 'stop' | 'crash'): Promise<number> {
     return this.#serial.run(async () => {
       const at = Date.now();
-      await this.#container.kill({ signal: 'SIGKILL' });
-      await this.#container.wait();
+      if (how === 'crash') await this.#crash();
+      else {
+        await (how === 'kill' ? this.#container.kill({ signal: 'SIGKILL' }) : this.#container.stop());
+        await this.#container.wait();
+      }
       await this.#leave();
       return at;
     });
@@ -164,6 +189,24 @@ export class TargetNode implements RuledNode, Asked {
   abandon(): Promise<void> {
     this.#isAbandoned = true;
     return this.#serial.run(async () => undefined);
+  }
+
+  /** As the kernel kills a process that is out of memory. Only a process outside the container can do that. */
+  async #crash(): Promise<void> {
+    const { Pid, StartedAt } = await this.inspect();
+    if (Pid < 2) throw new FaultError(`${this.name} does not run`);
+    const errand = { runId: this.#options.runId, image: FAULTS_IMAGE, script: `kill -KILL ${Pid}` };
+    const { code, output } = await runOnce(this.#engine, {
+      ...errand,
+      capabilities: ['KILL'],
+      seesProcesses: true,
+    });
+    if (code !== 0) throw new FaultError(`${this.name} cannot be killed: ${output}`);
+    const isGone = async (): Promise<true | null> => {
+      const now = await this.inspect();
+      return now.Pid !== Pid || now.StartedAt !== StartedAt ? true : null;
+    };
+    await poll(isGone, { everyMs: 50, budgetMs: 10_000 });
   }
 
   #running<T>(part: T | null): T {

@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { FaultError } from '../kernel/fault.ts';
-import type { Evidence } from '../kernel/fault.ts';
+import type { Evidence, Fault } from '../kernel/fault.ts';
 import { say } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
 import { seeded, shuffled } from '../kernel/seeded.ts';
@@ -13,7 +13,7 @@ import type { Proven } from '../reports/stored.ts';
 import type { Adapter } from './adapter-types.ts';
 import { Clients } from './clients.ts';
 import type { TargetCluster } from './cluster.ts';
-import { faultOf } from './experiment.ts';
+import { faultOf, hasBank } from './experiment.ts';
 import type { Experiment, Step } from './experiment.ts';
 import { choose, faultOn, needsLeader } from './faults.ts';
 import { isService } from './history.ts';
@@ -30,6 +30,8 @@ export interface PlayModules {
   readonly record: (line: Line) => void;
   readonly prove: (proof: Proven) => void;
   readonly progress: (line: string) => void;
+  /** for canaries */
+  readonly tamper?: ((fault: Fault) => Fault) | undefined;
 }
 
 /** The target did not work before any fault, so the run says nothing about faults. */
@@ -67,20 +69,21 @@ export class Play {
   }
 
   /** @throws NotSteadyError, FaultError, FaultUnsupportedError, or the signal's reason */
-  async play({ steps, claims: { recovery = false } }: Experiment): Promise<void> {
-    const { cluster, signal, now, record } = this.#modules;
+  async play({ steps, claims }: Experiment): Promise<void> {
+    const { recovery = false } = claims;
+    const { cluster, signal, now } = this.#modules;
     await this.#prepare();
-    this.#clients.start();
+    this.#clients.start({ hasBank: hasBank(claims) });
     try {
       await this.#require(START_LIMIT_MS, 'no request succeeds', this.#whyNotServing(now()));
-      record({ type: 'mark', mark: 'steady', at: now() });
+      await this.#mark('steady');
       for (const [id, step] of steps.entries()) {
         await delay(step.after, null, { signal });
         if (!(await this.#strike(step, id, Math.max(RECOVERY_LIMIT_MS, recovery === false ? 0 : recovery))))
           break;
       }
       await delay(AFTERMATH_MS, null, { signal });
-      record({ type: 'mark', mark: 'end', at: now() });
+      await this.#mark('end');
     } finally {
       await this.#clients.stop();
     }
@@ -98,6 +101,16 @@ export class Play {
           if ((trouble = await cluster.trouble(node, probe)) === null) break;
         return trouble;
       });
+    await cluster.flushDisks();
+  }
+
+  async #mark(mark: 'steady' | 'end'): Promise<void> {
+    const { cluster, now, record } = this.#modules;
+    record({ type: 'mark', mark, at: now() });
+    const all = await Promise.all(cluster.nodes.map((node) => node.usage()));
+    const total = (of: 'cpuMs' | 'memoryBytes'): number =>
+      Math.round(all.reduce((sum, one) => sum + one[of], 0));
+    record({ type: 'usage', at: now(), cpuMs: total('cpuMs'), memoryBytes: total('memoryBytes') });
   }
 
   /** @returns whether the target recovered */
@@ -105,14 +118,16 @@ export class Play {
     const { cluster, signal, epoch, now, record, prove, progress } = this.#modules;
     const { kind, who } = faultOf(step);
     const nodes = choose(who, await this.#ranked(needsLeader(who)), cluster.nodes);
-    const fault = faultOn(cluster, step, nodes);
+    const planned = faultOn(cluster, step, nodes);
+    const fault = this.#modules.tamper?.(planned) ?? planned;
+    const lastsMs = kind === 'crash' ? 0 : step.for;
     const proof = (what: 'proof.in-force' | 'proof.gone', evidence: Evidence): void =>
       prove({ what: say(what, { id, kind: say(`fault.${kind}`) }), at: now(), evidence });
     progress(`#${id} ${kind} of ${nodes.join(', ')}: ${fault.means}`);
     let begunAt = 0;
     let isBack = false;
     const held = (share: number): Promise<null> =>
-      delay(Math.max(0, begunAt + share * step.for - now()), null, { signal });
+      delay(Math.max(0, begunAt + share * lastsMs - now()), null, { signal });
     const gone = await strike(fault, {
       inForce: async ({ beganAt }) => {
         begunAt = beganAt - epoch;

@@ -1,4 +1,3 @@
-import { onlyNetworkOf } from './cluster.ts';
 import { Experiment } from './experiment.ts';
 import { parseText } from './files.ts';
 import { copyOf, Project } from './project.ts';
@@ -83,19 +82,6 @@ describe('the copy of a project', () => {
     ['the volume v stores its data outside', {}, { volumes: { v: { driver_opts: { device: '/srv' } } } }],
   ])('is refused if it %s', (why, services, more) => {
     expect(() => copyOf(projectOf(services, more), TARGET, LABELS)).toThrow(why);
-  });
-
-  it('can be cut only where the nodes meet in exactly one IPv4 network', () => {
-    const [v4, v6] = [{ GlobalIPv6Address: '' }, { GlobalIPv6Address: 'fd00::2' }];
-    expect(onlyNetworkOf([{ front: v4, back: v4 }, { back: v4 }])).toBe('back');
-    expect(
-      onlyNetworkOf([
-        { a: v4, b: v4 },
-        { a: v4, b: v4 },
-      ]),
-    ).toBeNull();
-    expect(onlyNetworkOf([{ a: v4 }, { a: v4 }, { b: v4 }])).toBeNull();
-    expect(onlyNetworkOf([{ a: v6 }, { a: v6 }])).toBeNull();
   });
 });
 

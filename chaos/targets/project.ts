@@ -27,6 +27,7 @@ const ComposeService = z.looseObject({
   build: z.looseObject({ context: z.string().optional(), dockerfile: z.string().optional() }).optional(),
   container_name: z.string().optional(),
   network_mode: z.string().optional(),
+  restart: z.string().optional(),
   pid: z.string().optional(),
   ipc: z.string().optional(),
   scale: z.number().optional(),
@@ -37,7 +38,12 @@ const ComposeService = z.looseObject({
   volumes_from: z.array(z.string()).optional(),
   volumes: z
     .array(
-      z.looseObject({ type: z.string(), source: z.string().optional(), read_only: z.boolean().optional() }),
+      z.looseObject({
+        type: z.string(),
+        source: z.string().optional(),
+        target: z.string().optional(),
+        read_only: z.boolean().optional(),
+      }),
     )
     .optional(),
 });
@@ -136,6 +142,16 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
     };
   });
   return { ...project, services, networks: renamed(project.networks), volumes: renamed(project.volumes) };
+}
+
+/** Gives each disk a volume, unless something is mounted there. Each replica gets its own. */
+export function withDisks(project: Project, target: Pick<Target, 'services'>): Project {
+  const services = mapValues(project.services, (service, name) => {
+    const [disk, { volumes = [] }] = [target.services[name]?.disk, service];
+    if (disk === undefined || volumes.some((mount) => mount.target === disk)) return service;
+    return { ...service, volumes: [...volumes, { type: 'volume', target: disk }] };
+  });
+  return { ...project, services };
 }
 
 /** Other services may know a container by its fixed name. */

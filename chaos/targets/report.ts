@@ -9,7 +9,7 @@ import { round } from '../reports/html/scale.ts';
 import type { Scale } from '../reports/html/scale.ts';
 import type { EvidenceFile, Results } from '../reports/results.ts';
 import type { Timeline } from '../reports/timeline.ts';
-import { linesOf } from './history.ts';
+import { isRead, linesOf } from './history.ts';
 import type { Line, LineOf, Operation } from './history.ts';
 
 const TOP = 46;
@@ -37,15 +37,11 @@ export function renderTargetReport(results: Results, evidence: EvidenceFile, lin
       ${linesOf(lines, 'fault').flatMap((fault) => (fault.nodes.includes(node) ? band(fault, scale, top) : []))}
       <text class="name" x="${scale.left - 8}" y="${top + 36}">${node.slice(-14)}</text>
       ${strip(
-        own.filter(({ f }) => f !== 'read'),
+        own.filter((operation) => !isRead(operation)),
         scale,
         top + 19,
       )}
-      ${strip(
-        own.filter(({ f }) => f === 'read'),
-        scale,
-        top + 21 + STRIP,
-      )}
+      ${strip(own.filter(isRead), scale, top + 21 + STRIP)}
     </g>`;
   });
   const picture = html`<section>

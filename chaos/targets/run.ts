@@ -14,7 +14,7 @@ import type { Trouble } from '../runner/verdict.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
 import { ensureFaultsImage } from '../worlds/containers/image.ts';
 import { TargetCluster } from './cluster.ts';
-import { Experiment } from './experiment.ts';
+import { Experiment, needsDisk } from './experiment.ts';
 import { BadFileError, parseText } from './files.ts';
 import type { Line } from './history.ts';
 import { brokenEarly, judgeHistory } from './judges/jury.ts';
@@ -24,7 +24,7 @@ import { renderTargetReport } from './report.ts';
 import { scaled } from './target.ts';
 import type { Target } from './target.ts';
 
-export interface ExperimentOptions {
+export interface ExperimentOptions extends Pick<PlayModules, 'tamper'> {
   readonly target: Target;
   readonly experiment: Experiment;
   /** replicas of the services that clients use; null: as the target says */
@@ -66,10 +66,12 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     lines.push(line);
     file.write(`${JSON.stringify(line)}\n`);
   };
-  const onDeath = (node: string): void => record({ type: 'death', node, at: now() });
+  const onDeath = (node: string, isAllowed: boolean): void =>
+    record({ type: 'death', node, at: now(), ...(isAllowed && { isAllowed }) });
   const cluster = new TargetCluster(engine, target, {
     runId,
     variables: experiment.variables,
+    hasDisks: experiment.steps.some(needsDisk),
     signal,
     progress,
     onDeath,
@@ -84,6 +86,7 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     now,
     record,
     progress,
+    tamper: options.tamper,
     prove: (one) => proofs.push(one),
   };
 

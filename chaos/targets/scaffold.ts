@@ -78,9 +78,13 @@ export async function draftsOf(project: Project, compose: string, exposedBy: Exp
     name: project.name.replaceAll('_', '-').slice(0, 40),
     compose: [compose],
     services: Object.fromEntries(
-      services.map(({ name, ports, replicas }) => [
+      services.map(({ name, ports, replicas, service }) => [
         name,
-        { replicas, ports: Object.fromEntries(ports.map((port) => [roleOf(name, port), port])) },
+        {
+          replicas,
+          ports: Object.fromEntries(ports.map((port) => [roleOf(name, port), port])),
+          ...(restarts(service) && { 'may-restart': true }),
+        },
       ]),
     ),
     clients: { port: 'client' },
@@ -90,10 +94,10 @@ export async function draftsOf(project: Project, compose: string, exposedBy: Exp
     claims: { recovery: '30s' },
     gate: [{ experiment: 'first.yml' }],
   };
-  const kills = services.map(({ name, replicas }) => ({
-    kill: replicas > 1 ? `${name}-1` : name,
-    for: '3s',
-  }));
+  const kills = services.map(({ name, replicas, service }) => {
+    const who = replicas > 1 ? `${name}-1` : name;
+    return restarts(service) ? { crash: who } : { kill: who, for: '3s' };
+  });
   const cut = { isolate: front.replicas > 1 ? `${front.name}-1` : front.name, for: '3s' };
   const hasPeers = services.length > 1 || front.replicas > 1;
   const experiment = {
@@ -109,10 +113,10 @@ export async function draftsOf(project: Project, compose: string, exposedBy: Exp
 }
 
 const TARGET_HEAD = `# A first guess. Check two things:
-#   ports    a cut drops packets on these ports only, so list all on which the services talk to each other
+#   ports    the lab proves a cut by probing these, so list all on which the services talk to each other
 #   steady   should fail when your users would notice; a page that needs the database is better than /health
 `;
-const EXPERIMENT_HEAD = `# Steps: kill, freeze or isolate a service or a node. To limit outages, add:
+const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, lose, delay or no-dns, of a service or a node. To limit outages, add:
 # claims: { availability: 5s }
 `;
 
@@ -120,6 +124,10 @@ const EXPERIMENT_HEAD = `# Steps: kill, freeze or isolate a service or a node. T
 function awaitedJobsOf(service: ComposeService): readonly string[] {
   const awaited = (service['depends_on'] ?? {}) as Readonly<Record<string, { readonly condition?: string }>>;
   return Object.keys(awaited).filter((name) => awaited[name]?.condition === 'service_completed_successfully');
+}
+
+function restarts({ restart = 'no' }: ComposeService): boolean {
+  return restart !== 'no';
 }
 
 function healthPathOf({ healthcheck }: ComposeService): string {

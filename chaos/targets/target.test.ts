@@ -85,8 +85,11 @@ describe('an experiment', () => {
   it.each([
     ['  - kill: db\n  - kill: web-3', 'e.yml:5: steps.1: web-3 is none of'],
     ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0.ports: shop has no port peer'],
-    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of kill, freeze and isolate'],
-    ['  - { kill: db, how: reset }', 'ports and how belong to isolate'],
+    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of kill, stop,'],
+    ['  - { kill: db, how: reset }', 'kill takes no how'],
+    ['  - { delay: db, by: 0ms }', 'steps.0.by: must be 1ms to 10s'],
+    ['  - power-cut: db', 'e.yml:4: steps.0: no service of shop names its disk'],
+    ['  - kill: db\nclaims: { conservation: true }', 'claims.conservation: needs an adapter'],
     ['  - kill: db\nvariables: { x: 1 }', 'e.yml:5: variables.x: shop has no such variable'],
   ])('is refused with %j', async (steps, line) => {
     await expect(read(steps)).rejects.toThrow(line);

@@ -6,7 +6,18 @@ import path from 'node:path';
 import { z } from 'zod';
 import { adapterOf, importAdapter, Operations } from './adapter.ts';
 import type { Adapter } from './adapter-types.ts';
-import { ABOUT_DATA, ClaimName, Claims, Experiment, faultOf, ROLES, VariableValues } from './experiment.ts';
+import {
+  ABOUT_BANK,
+  ABOUT_DATA,
+  ClaimName,
+  Claims,
+  Experiment,
+  faultOf,
+  hasBank,
+  needsDisk,
+  ROLES,
+  VariableValues,
+} from './experiment.ts';
 import { BadFileError, Duration, Name, readFile } from './files.ts';
 import { Probe, templatesOf } from './probe.ts';
 import { problemsOf } from './template.ts';
@@ -18,12 +29,22 @@ const Service = z.strictObject({
   replicas: z.int().min(1).max(NODES_MAX).default(1),
   ports: z.record(Name, z.int().min(1).max(65_535)).default({}).describe('all TCP ports, by role'),
   ready: Probe.optional().describe('default: its ports are open, and its health check passes'),
+  disk: z
+    .string()
+    .regex(/^(\/[\w.-]{1,100}){1,20}$/, 'must be an absolute path, like /data')
+    .optional()
+    .describe('the directory with its data, for power-cut and fill-disk'),
+  'may-restart': z
+    .boolean()
+    .optional()
+    .describe('it may end by itself, if its restart policy brings it back'),
 });
 export type Service = z.infer<typeof Service>;
 
 const GateEntry = z.strictObject({
   experiment: File,
   name: Name.optional(),
+  nodes: z.int().min(1).max(NODES_MAX).optional().describe('replicas of the services that clients use'),
   claims: Claims.default({}),
   variables: VariableValues.default({}),
   breaks: z.array(ClaimName).default([]).describe('claims that are known to break here'),
@@ -69,6 +90,7 @@ export interface Target extends Omit<Fields, 'adapter' | 'adapter-module' | 'gat
 /** An experiment with the claims and variables of its target, and what is known to come of it. */
 interface Trial {
   readonly experiment: Experiment;
+  readonly nodes: number | null;
   readonly breaks: readonly ClaimName[];
 }
 
@@ -84,12 +106,12 @@ export async function readTarget(given: string): Promise<Target> {
     adapter: module === undefined ? probed : await importAdapter(path.resolve(beside(module))),
     gate: [],
   };
-  const trials = gate.map(({ experiment: file, breaks, ...more }) => {
-    const experiment = readExperiment(beside(file), target, more);
+  const trials = gate.map(({ experiment: file, breaks, nodes = null, ...more }) => {
+    const experiment = readExperiment(beside(file), scaled(target, nodes), more);
     const unclaimed = breaks.find((name) => (experiment.claims[name] ?? false) === false);
     if (unclaimed !== undefined)
       throw new BadFileError(`${given}: ${experiment.name} cannot break ${unclaimed}, which nobody claims`);
-    return { experiment, breaks };
+    return { experiment, nodes, breaks };
   });
   return { ...target, gate: trials };
 }
@@ -108,10 +130,13 @@ export function readExperiment(
     { when: ({ issues }) => issues.length === 0 },
   );
   const experiment = readFile(file, fitting);
+  const claims = { ...target.claims, ...experiment.claims, ...more.claims };
+  if (hasBank(claims) && (target.adapter?.transfer === undefined || target.adapter.balances === undefined))
+    throw new BadFileError(`${file}: ${ABOUT_BANK.join(' and ')} need an adapter with transfer and balances`);
   return {
     ...experiment,
     name: more.name ?? experiment.name,
-    claims: { ...target.claims, ...experiment.claims, ...more.claims },
+    claims,
     variables: { ...target.variables, ...experiment.variables, ...more.variables },
   };
 }
@@ -173,6 +198,8 @@ function* contradictionsOf(target: Fields): Generator<Problem> {
   yield* of(['adapter', 'write'], adapter?.write, ['key', 'value', 'id']);
   yield* of(['adapter', 'cas'], adapter?.cas, ['key', 'from', 'value', 'id']);
   yield* of(['adapter', 'list'], adapter?.list, ['id']);
+  yield* of(['adapter', 'transfer'], adapter?.transfer, ['from', 'to', 'id']);
+  yield* of(['adapter', 'balances'], adapter?.balances, ['id']);
 }
 
 function* misfitsOf(experiment: Experiment, target: Target): Generator<Problem> {
@@ -185,6 +212,8 @@ function* misfitsOf(experiment: Experiment, target: Target): Generator<Problem> 
   for (const [i, step] of experiment.steps.entries()) {
     const { who } = faultOf(step);
     if (!known.includes(who)) yield [['steps', i], `${who} is none of ${known.join(', ')}`];
+    if (needsDisk(step) && services.every(([, { disk }]) => disk === undefined))
+      yield [['steps', i], `no service of ${target.name} names its disk`];
     for (const role of step.ports ?? [])
       if (!roles.has(role)) yield [['steps', i, 'ports'], `${target.name} has no port ${role}`];
   }

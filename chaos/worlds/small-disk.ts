@@ -2,10 +2,10 @@
  * Small file systems for nodes that run as processes, so that a disk can be full or lose its power. It is ext4 on a
  * file if this machine allows that, else a tmpfs, which can only be full. Both need root.
  */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { closeSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import path from 'node:path';
-import { mountPowerDisk } from './processes/power-disk.ts';
+import { mountPowerDisk } from './power-disk.ts';
 
 /** Room for the 300,000 small records of half an hour, filled within a second. */
 export const DISK_MEGABYTES = 256;
@@ -18,7 +18,7 @@ export const NO_EXT4 = 'mounting ext4 on a file is not permitted here';
 
 /** @returns what the directory lies on now; null: on what it did, this machine does not let us */
 export function mountDisk(directory: string): DiskKind | null {
-  if (mountPowerDisk(directory)) return 'ext4';
+  if (mountPowerDisk(directory, DISK_MEGABYTES)) return 'ext4';
   try {
     const size = `size=${DISK_MEGABYTES}m,mode=0700`;
     execFileSync('mount', ['-t', 'tmpfs', '-o', size, 'aethel-lab', directory], { stdio: 'ignore' });
@@ -43,9 +43,11 @@ export function unmountDisks(directory: string): number {
   return left;
 }
 
-/** Block by block, then byte by byte, until there is no room. */
+/** Most of it at once where the file system can, then block by block, then byte by byte, until there is no room. */
 export function fillDisk(directory: string): void {
-  const file = openSync(path.join(directory, FILLER), 'w');
+  const filler = path.join(directory, FILLER);
+  spawnSync('fallocate', ['--length', String(freeBytes(directory)), filler], { stdio: 'ignore' });
+  const file = openSync(filler, 'a');
   try {
     for (const block of [BLOCK, BLOCK.subarray(0, 1)]) while (isWritten(file, block));
   } finally {

@@ -1,9 +1,10 @@
-# etcd, through its JSON gateway. Add --nodes 5 for five members.
+# etcd, through its JSON gateway.
 name: etcd
 compose: [compose.yml]
 services:
   etcd:
     replicas: 3
+    disk: /data
     ports: { client: 2379, peer: 2380 }
     ready: { http: GET /health }
 clients: { port: client }
@@ -48,6 +49,8 @@ gate:
   - experiment: ../experiments/freeze.yml
   - experiment: ../experiments/minority.yml
   - experiment: ../experiments/majority.yml
+  - experiment: ../experiments/power-cut.yml
+  - { experiment: ../experiments/minority.yml, name: five, nodes: 5 }
   # A serializable read is answered by the member alone, also behind a cut.
   - experiment: ../experiments/minority.yml
     name: serializable

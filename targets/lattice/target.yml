@@ -5,6 +5,7 @@ env: { AETHEL_API_TOKEN: '{{secret}}' }
 services:
   node:
     replicas: 3
+    disk: /var/lib/aethel
     ports: { http: 8000, p2p: 9000 }
     ready: { http: GET /api/lattice/p2p/status, ok: '"sync_mode":"P2P"' }
 clients: { port: http }
@@ -27,3 +28,4 @@ gate:
     claims: { no-stale-reads: true, linearizable: true }
     breaks: [no-stale-reads, linearizable]
   - { experiment: ../experiments/majority.yml, claims: { availability: 1500ms } }
+  - experiment: ../experiments/power-cut.yml

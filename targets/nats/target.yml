@@ -4,6 +4,7 @@ compose: [compose.yml]
 services:
   nats:
     replicas: 3
+    disk: /data
     ports: { client: 4222, route: 6222, monitor: 8222 }
     ready: { port: monitor, http: GET /healthz }
 clients: { port: client }
@@ -36,3 +37,5 @@ gate:
   - experiment: ../experiments/freeze.yml
   - experiment: ../experiments/minority.yml
   - experiment: ../experiments/majority.yml
+  # By default, NATS flushes every two minutes.
+  - { experiment: ../experiments/power-cut.yml, breaks: [no-lost-writes] }

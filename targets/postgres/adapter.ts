@@ -5,6 +5,8 @@ import type { Adapter, Call } from '../../chaos/targets/adapter-types.ts';
 /** SQLSTATE of a write on a standby, and of a server that is starting. */
 const REFUSALS: ReadonlySet<string | undefined> = new Set(['25006', '57P03']);
 
+const ADDED = 'ON CONFLICT (key) DO UPDATE SET balance = accounts.balance + excluded.balance';
+
 /** By address and port. Idle connections close by themselves. */
 const pools = new Map<string, Pool>();
 
@@ -22,11 +24,21 @@ export default {
     change(call, 'UPDATE lab SET value = $3 WHERE key = $1 AND value = $2', [call.key, from, value]),
   list: async (call) =>
     (await query(call, 'SELECT key AS value FROM lab', [])).rows.map(({ value }) => value),
+  transfer: async (call, from, to) => {
+    const add = (rows: string, values: string[]): Promise<boolean> =>
+      change(call, `INSERT INTO accounts VALUES ${rows} ${ADDED}`, values);
+    if (call.variables['transactions'] === 'true') return add('($1, -1), ($2, 1)', [from, to]);
+    return (await add('($1, -1)', [from])) && add('($1, 1)', [to]);
+  },
+  balances: async (call) => {
+    const { rows } = await query(call, 'SELECT key, balance AS value FROM accounts', []);
+    return Object.fromEntries(rows.map(({ key, value }) => [key, Number(value)]));
+  },
 } satisfies Adapter;
 
 async function change(call: Call, text: string, values: string[]): Promise<boolean> {
   try {
-    return (await query(call, text, values)).rowCount === 1;
+    return (await query(call, text, values)).rowCount !== 0;
   } catch (error) {
     if (error instanceof DatabaseError && REFUSALS.has(error.code)) return false;
     throw error;
@@ -42,7 +54,9 @@ async function query({ node, signal }: Call, text: string, values: string[]) {
   let isUsable = false;
   try {
     signal.throwIfAborted();
-    const answered = client.query<{ value: string }>(text, values).finally(() => (isUsable = true));
+    const answered = client
+      .query<{ key: string; value: string }>(text, values)
+      .finally(() => (isUsable = true));
     return await Promise.race([answered, aborted]);
   } finally {
     client.release(!isUsable);

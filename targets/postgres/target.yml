@@ -4,10 +4,12 @@ compose: [compose.yml]
 services:
   postgres:
     replicas: 3
+    disk: /data
     ports: { client: 5432 }
     ready:
       { command: [bash, -c, 'exec /usr/lib/postgresql/*/bin/pg_isready --host localhost --username lab'] }
 clients: { port: client }
+variables: { transactions: true }
 leader: { command: [test, '!', -e, /data/postgres/standby.signal] }
 setup:
   - command:
@@ -16,15 +18,23 @@ setup:
         'postgres://lab@localhost/postgres',
         -c,
         'CREATE TABLE IF NOT EXISTS lab (key text PRIMARY KEY, value text)',
+        -c,
+        'CREATE TABLE IF NOT EXISTS accounts (key text PRIMARY KEY, balance integer)',
       ]
 adapter-module: adapter.ts
-claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, recovery: 40s }
+claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, conservation: true, recovery: 40s }
 gate:
   - experiment: ../experiments/kill.yml
   - experiment: ../experiments/freeze.yml
   - experiment: ../experiments/minority.yml
   - experiment: ../experiments/majority.yml
+  - experiment: ../experiments/power-cut.yml
   # The other standby confirms the commits, and this one goes on answering reads.
   - experiment: ../experiments/follower.yml
     claims: { no-stale-reads: true, availability: 2s }
     breaks: [no-stale-reads]
+  # Without its standbys, the primary commits the first half of a transfer and never answers.
+  - experiment: ../experiments/minority.yml
+    name: no-transactions
+    variables: { transactions: false }
+    breaks: [conservation]

@@ -4,6 +4,7 @@ compose: [compose.yml]
 services:
   redis:
     replicas: 3
+    disk: /data
     ports: { client: 6379, sentinel: 26379 }
     # A master with two replicas, or a replica that follows one. A deposed master is neither.
     ready:
@@ -29,12 +30,22 @@ adapter:
     until: '\r\n'
     ok: '^\+OK'
     refused: '^-(READONLY|LOADING)'
-claims: { no-lost-writes: true, convergence: true, recovery: 40s }
+  transfer:
+    tcp: "MULTI\r\nHINCRBY accounts {{from}} -1\r\nHINCRBY accounts {{to}} 1\r\nEXEC\r\n"
+    until: '(:-?\d+\r\n){2}|-EXECABORT'
+    ok: '\*2\r\n:'
+    refused: '-EXECABORT'
+  balances:
+    tcp: "HGETALL accounts\r\nPING\r\n"
+    until: 'PONG|^-'
+    ok: '^\*'
+    value: '\n([a-z][\w-]*)\r\n\$\d+\r\n(-?\d+)'
+claims: { no-lost-writes: true, convergence: true, conservation: true, recovery: 40s }
 gate:
   # Whether a kill or a freeze loses the last writes depends on the moment.
   - { experiment: ../experiments/kill.yml, claims: { no-lost-writes: false } }
   - { experiment: ../experiments/freeze.yml, claims: { no-lost-writes: false } }
   # The old master goes on acknowledging writes behind the cut. It drops them when it becomes a replica.
   - experiment: ../experiments/minority.yml
-    claims: { no-stale-reads: true, linearizable: true }
-    breaks: [no-lost-writes, no-stale-reads, linearizable]
+    claims: { no-stale-reads: true, linearizable: true, linearizable-bank: true }
+    breaks: [no-lost-writes, no-stale-reads, linearizable, linearizable-bank]

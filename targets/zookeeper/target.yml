@@ -4,6 +4,7 @@ compose: [compose.yml]
 services:
   zookeeper:
     replicas: 3
+    disk: /data
     ports: { client: 2181, quorum: 2888, election: 3888 }
     ready: { tcp: srvr, ok: 'Mode: (leader|follower)' }
 clients: { port: client }
@@ -15,3 +16,4 @@ gate:
   - experiment: ../experiments/freeze.yml
   - experiment: ../experiments/minority.yml
   - experiment: ../experiments/majority.yml
+  - experiment: ../experiments/power-cut.yml

@@ -20,34 +20,36 @@ export const dns: FaultKind<typeof schema> = {
     containers: byRules({
       by: 'nftables drops the answers of the DNS server.',
       tries: [{ kind: 'dns' }],
-      rules: rulingOf,
+      rules: (spec) => dnsRuling(spec.nodes, DISCOVERY_NAME),
     }),
     processes: say('unsupported.dns'),
     simulated: null,
   },
 };
 
-function rulingOf({ kind, nodes: struck }: z.infer<typeof schema>): Ruling {
+/** @param known a name that these containers can resolve without the fault */
+export function dnsRuling(struck: readonly string[], known: string): Ruling {
   return {
-    kind,
+    kind: 'dns',
     means: `drop every answer of the resolver at ${struck.join(', ')}`,
     blockOf: ({ name }) => (struck.includes(name) ? { kind: 'dns' } : null),
     reachOf: () => null,
-    measured: (rules) => lookUps(rules, struck, false),
-    healed: (rules) => lookUps(rules, struck, true),
+    measured: (rules) => lookUps(rules, struck, known, false),
+    healed: (rules) => lookUps(rules, struck, known, true),
   };
 }
 
 async function lookUps(
   { running }: NetworkRules,
   struck: readonly string[],
+  known: string,
   isWanted: boolean,
 ): Promise<readonly Check[]> {
   return Promise.all(
     running
       .filter(({ name }) => struck.includes(name))
       .map(async ({ name, sidecar }) => {
-        const found = await sidecar.resolves(DISCOVERY_NAME);
+        const found = await sidecar.resolves(known);
         return {
           claim: say(found ? 'evidence.resolves' : 'evidence.resolves-not', { node: name }),
           holds: found === isWanted,

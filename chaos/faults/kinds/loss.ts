@@ -33,20 +33,20 @@ export const loss: FaultKind<typeof schema> = {
       by: 'nftables drops packets at random.',
       onAdopted: true,
       tries: [{ kind: 'loss', pairs: [{ peer: '192.0.2.1', port: 9000 }], percent: 20 }],
-      rules: rulingOf,
+      rules: (spec) => lossRuling(spec.nodes, spec.percent, PORTS[spec.scope]),
     }),
     processes: say('unsupported.loss'),
     simulated: null,
   },
 };
 
-function rulingOf({ kind, nodes: struck, percent, scope: over }: z.infer<typeof schema>): Ruling {
-  const ports = PORTS[over];
+/** A loss at any containers, on these ports. */
+export function lossRuling(struck: readonly string[], percent: number, ports: readonly number[]): Ruling {
   return {
-    kind,
+    kind: 'loss',
     means: `drop ${percent} % of tcp ${ports.join(' and ')} at random at ${struck.join(', ')}`,
     blockOf: (node, running) => {
-      const pairs = pairsWith(node, running, () => struck.includes(node.name), PORTS[over]);
+      const pairs = pairsWith(node, running, () => struck.includes(node.name), ports);
       return pairs.length === 0 ? null : { kind: 'loss', pairs, percent };
     },
     reachOf: (from, to, port) =>

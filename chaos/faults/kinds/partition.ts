@@ -3,6 +3,7 @@ import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import type { NetworkRules, Standing } from '../../worlds/containers/network-rules.ts';
+import { OTHER_PORTS } from '../../worlds/containers/nft.ts';
 import type { Condition, ForwarderCounts } from '../../worlds/processes/forwarder.ts';
 import type { Link } from '../../worlds/processes/links.ts';
 import type { SimulatedSite } from '../../worlds/simulated/cluster.ts';
@@ -73,12 +74,14 @@ function trial(name: string, held: Grudges, over: Scope, how: Partition['how'] =
 
 /** A partition of any containers, on these ports. */
 export function cutRuling(held: Grudges, how: Partition['how'], ports: readonly number[]): Ruling {
-  const ends = Object.values(held).filter((others) => others.length > 0).length;
+  const ends = Object.values(held).filter((grudge) => grudge.length > 0).length;
   const where = ends === 1 ? 'one end' : 'both ends';
+  const named = ports.filter((port) => port !== OTHER_PORTS);
+  const others = named.length < ports.length ? ', and of all other tcp and udp,' : '';
   const verdict = how === 'drop' ? 'drop' : 'reject with tcp reset';
   return {
     kind: 'partition',
-    means: `${verdict} on INPUT of tcp ${ports.join(' and ')} (sport and dport) at ${where}`,
+    means: `${verdict} on INPUT of tcp ${named.join(' and ')} (sport and dport)${others} at ${where}`,
     blockOf: (node, running) => {
       const isMeant = (other: string): boolean => holdsGrudge(held, node.name, other);
       const pairs = pairsWith(node, running, isMeant, ports);

@@ -5,7 +5,9 @@
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
+import { addressesOf } from '../../worlds/containers/network-rules.ts';
 import type { NetworkRules, RuledNode, Standing } from '../../worlds/containers/network-rules.ts';
+import { ruleCountOf } from '../../worlds/containers/nft.ts';
 import type { Block, Pair } from '../../worlds/containers/nft.ts';
 import { HTTP_PORT, P2P_PORT } from '../../worlds/ports.ts';
 import type { ContainerWay } from '../kind.ts';
@@ -119,14 +121,15 @@ export const PORTS: Readonly<Record<Scope, readonly number[]>> = {
 
 /** Everything that comes to this node from those others that are meant, on these ports. */
 export function pairsWith(
-  { name }: RuledNode,
+  node: RuledNode,
   running: readonly RuledNode[],
   isMeant: (other: string) => boolean,
   ports: readonly number[],
 ): readonly Pair[] {
   return running
-    .filter((other) => other.name !== name && isMeant(other.name))
-    .flatMap(({ address }) => ports.map((port) => ({ peer: address, port })));
+    .filter((other) => other.name !== node.name && isMeant(other.name))
+    .flatMap((other) => addressesOf(other, node))
+    .flatMap((peer) => ports.map((port) => ({ peer, port })));
 }
 
 function keyOf({ of }: Counted): string {
@@ -147,14 +150,8 @@ function inForce({ node, block, rendered, listing }: Standing): Check {
       pairsOf(block)
         .split(' ')
         .every((pair) => present.has(pair)) &&
-      listing.chains.get(block.kind === 'delay' ? 'detour' : 'input')?.length === rulesOf(block),
+      listing.chains.get(block.kind === 'delay' ? 'detour' : 'input')?.length === ruleCountOf(block),
   };
-}
-
-/** of the chain that tells */
-function rulesOf(block: Block): number {
-  if (block.kind === 'delay') return block.pairs.length;
-  return block.kind === 'dns' ? 1 : 2;
 }
 
 function pairsOf(block: Block): string {

@@ -130,6 +130,11 @@ it.each([
     },
     { convergence: 'fail' },
   ],
+  [
+    'a node that may restart and does',
+    { more: [{ type: 'death', node: 'b', at: 9, isAllowed: true } as const] },
+    {},
+  ],
   ['a slow recovery', { more: [fault(1_600)] }, { recovery: 'fail' }],
   ['no recovery', { more: [fault(null)] }, { recovery: 'fail', 'stays-up': 'fail' }],
   [

@@ -4,10 +4,11 @@ import type { CheckResult, Finding } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Spoken } from '../../kernel/messages/message.ts';
 import type { Measurement } from '../../player/stage.ts';
-import { ClaimName } from '../experiment.ts';
+import { ABOUT_BANK, ClaimName } from '../experiment.ts';
 import type { Claims } from '../experiment.ts';
 import { isWrite, linesOf } from '../history.ts';
 import type { Line } from '../history.ts';
+import { conservation, linearizableBank } from './bank.ts';
 import { convergence, noLostWrites } from './finals.ts';
 import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
 import { gapsOf, recoveriesOf, withinBudget } from './times.ts';
@@ -23,6 +24,8 @@ const JUDGES: Readonly<Record<ClaimName, TargetJudge>> = {
   'monotonic-reads': { claim: say('claim.monotonic-reads'), judge: monotonicReads },
   linearizable: { claim: say('claim.linearizable'), judge: linearizable },
   convergence: { claim: say('claim.same-data'), judge: convergence },
+  conservation: { claim: say('claim.conservation'), judge: conservation },
+  'linearizable-bank': { claim: say('claim.linearizable-bank'), judge: linearizableBank },
   availability: { claim: say('claim.serves'), judge: (...all) => withinBudget(gapsOf(...all)) },
   recovery: { claim: say('claim.recovers'), judge: (...all) => withinBudget(recoveriesOf(...all)) },
 };
@@ -57,17 +60,19 @@ export function judgeHistory(lines: readonly Line[]): Judgement {
 
 /** What a run that ended early has shown all the same. The other claims need its end. */
 export function brokenEarly(checks: readonly CheckResult[]): readonly CheckResult[] {
-  const provable = ['no-stale-reads', 'monotonic-reads', 'linearizable', 'stays-up'];
+  const provable = ['no-stale-reads', 'monotonic-reads', 'linearizable', ...ABOUT_BANK, 'stays-up'];
   return checks.filter(({ checker, verdict }) => verdict === 'fail' && provable.includes(checker));
 }
 
 /** Whatever is claimed: no node ends by itself, and all come back after each fault. */
 function staysUp(lines: readonly Line[]): Finding {
-  const deaths = linesOf(lines, 'death').map(({ node, at }) => ({
-    what: say('target.ended', { node }),
-    at,
-    node,
-  }));
+  const deaths = linesOf(lines, 'death')
+    .filter(({ isAllowed }) => isAllowed !== true)
+    .map(({ node, at }) => ({
+      what: say('target.ended', { node }),
+      at,
+      node,
+    }));
   const unrecovered = linesOf(lines, 'fault')
     .filter(({ recoveredAt }) => recoveredAt === null)
     .map(({ id, liftedAt }) => ({ what: say('target.never-back', { id }), at: liftedAt, node: null }));

@@ -1,25 +1,35 @@
 /**
- * Decides whether the history of one register is linearizable: whether its operations can be put into one order that
- * keeps real time, and in which every read returns the latest value.
- *
- * The search is that of Wing and Gong, with Lowe's cache of visited states. Two rules keep it small. A read that fits
- * the present value is taken at once, because it changes nothing. A write with an unknown outcome is left out if nobody
- * saw its value, because then it may as well not have happened.
+ * Decides whether a history is linearizable: whether its operations can be put into one order that keeps real time, and
+ * in which every read returns the latest value. The search is that of Wing and Gong, with Lowe's cache of visited states.
  *
  * @see Herlihy, Wing: Linearizability, TOPLAS 1990. Lowe: Testing for linearizability, CCPE 2017
  */
 
-export interface RegisterOperation {
-  readonly f: string;
-  /** written or read; null: none, as at the beginning */
-  readonly value: string | null;
-  /** of a `cas`: the value that it replaces */
-  readonly from?: string | undefined;
+export interface Timed {
   readonly invokedAt: number;
   readonly endedAt: number;
   /** `info` may take effect at any time after its invocation, or never */
   readonly outcome: 'ok' | 'fail' | 'info';
 }
+
+export interface RegisterOperation extends Timed {
+  readonly f: string;
+  /** written or read; null: none, as at the beginning */
+  readonly value: string | null;
+  /** of a `cas`: the value that it replaces */
+  readonly from?: string | undefined;
+}
+
+/**
+ * The sequential specification of an object whose state is one text.
+ *
+ * @param open the operations that may come next, in the order of their ends
+ * @returns those that are worth trying, the best first, each with the state after it
+ */
+type Model<Operation> = (
+  value: string | null,
+  open: readonly Operation[],
+) => readonly (readonly [Operation, string | null])[];
 
 export type Decision<Operation> =
   | { readonly is: 'linearizable' | 'undecided'; readonly states: number }
@@ -41,18 +51,39 @@ interface State {
   readonly open: readonly number[];
 }
 
-/** @param statesMax beyond so many states of the search, the answer is `undecided` */
+/**
+ * For one register. Two rules keep the search small. A read that fits the present value is taken at once, because it
+ * changes nothing. A write with an unknown outcome is left out if nobody saw its value, because then it may as well not
+ * have happened.
+ */
 export function decide<Operation extends RegisterOperation>(
   history: readonly Operation[],
   statesMax = STATES_MAX,
 ): Decision<Operation> {
-  const operations = relevant(history).toSorted((a, b) => a.invokedAt - b.invokedAt);
+  const register: Model<Operation> = (value, open) => {
+    const read = open.find((one) => one.f === 'read' && one.value === value);
+    return (read === undefined ? open.filter((one) => canWrite(one, value)) : [read]).map((one) => [
+      one,
+      one.value,
+    ]);
+  };
+  return search(relevant(history), null, register, statesMax);
+}
+
+/** @param history without refused operations. @param statesMax beyond so many states, the answer is `undecided` */
+export function search<Operation extends Timed>(
+  history: readonly Operation[],
+  initial: string | null,
+  model: Model<Operation>,
+  statesMax = STATES_MAX,
+): Decision<Operation> {
+  const operations = history.toSorted((a, b) => a.invokedAt - b.invokedAt);
   const at = (i: number): Operation => operations[i] as Operation;
   const ends = operations.map(({ outcome, endedAt }) => (outcome === 'ok' ? endedAt : Infinity));
   const endOf = (i: number): number => ends[i] ?? Infinity;
   const visited = new Set<string>();
-  const stack: State[] = [{ value: null, next: 0, open: [] }];
-  let farthest = { stuck: 0, value: null as string | null, end: -Infinity };
+  const stack: State[] = [{ value: initial, next: 0, open: [] }];
+  let farthest = { stuck: 0, value: initial, end: -Infinity };
   for (let state = stack.pop(); state !== undefined; state = stack.pop()) {
     // Whatever began before the first end among the open operations may come next.
     const open = [...state.open];
@@ -65,11 +96,9 @@ export function decide<Operation extends RegisterOperation>(
     if (end === Infinity) return { is: 'linearizable', states: visited.size };
     const { value } = state;
     if (end > farthest.end) farthest = { stuck: open.find((i) => endOf(i) === end) ?? 0, value, end };
-    const read = open.find((i) => at(i).f === 'read' && at(i).value === value);
-    const choices = read === undefined ? open.filter((i) => canWrite(at(i), value)) : [read];
-    // The one that ends first is tried first.
-    for (const chosen of choices.toSorted((a, b) => (endOf(a) > endOf(b) ? -1 : 1))) {
-      const after = { value: at(chosen).value, next, open: open.filter((i) => i !== chosen) };
+    const byEnd = open.toSorted((a, b) => (endOf(a) === endOf(b) ? a - b : endOf(a) - endOf(b))).map(at);
+    for (const [chosen, changed] of model(value, byEnd).toReversed()) {
+      const after = { value: changed, next, open: open.filter((i) => at(i) !== chosen) };
       const name = `${next} ${after.open.join()} ${after.value === null ? '' : `=${after.value}`}`;
       if (visited.has(name)) continue;
       if (visited.size >= statesMax) return { is: 'undecided', states: visited.size };

@@ -81,7 +81,7 @@ interface Register {
 
 function registersOf(lines: readonly Line[]): readonly Register[] {
   const operations = linesOf(lines, 'operation')
-    .filter(({ f }) => f !== 'add' && f !== 'probe')
+    .filter(({ f }) => f === 'read' || f === 'write' || f === 'cas')
     .toSorted((a, b) => a.invokedAt - b.invokedAt);
   return Array.from(
     Map.groupBy(operations, ({ key }) => key),

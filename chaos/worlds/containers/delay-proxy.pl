@@ -18,6 +18,8 @@ use Socket qw(IPPROTO_TCP SOL_SOCKET SO_ERROR TCP_NODELAY inet_aton pack_sockadd
 my $HELD_BYTES_MAX = 1_048_576;
 my $LEASE_EVERY_S = 3;
 my $TICK_S = 0.25;
+# LAB_MARK of nft.ts: the proxy's own connections must not be redirected to it.
+my ($SO_MARK, $LAB_MARK) = (36, 0xae7);
 
 # Debian's smallest perl has no clock finer than a second: gettimeofday by its number, as the kernel of each machine has it.
 my $GETTIMEOFDAY = { x86_64 => 96, aarch64 => 169 }->{ (POSIX::uname())[4] } // die "no clock is known here\n";
@@ -76,6 +78,7 @@ sub accepted {
   $near->blocking(0);
   my $far = IO::Socket::INET->new(Proto => 'tcp', Blocking => 0) or return;
   for my $socket ($near, $far) { setsockopt $socket, IPPROTO_TCP, TCP_NODELAY, 1 }
+  setsockopt $far, SOL_SOCKET, $SO_MARK, $LAB_MARK;
   if (!connect($far, pack_sockaddr_in($listener->{port}, inet_aton($listener->{host}))) and $! != EINPROGRESS) {
     reset_pair($near, $far);
     return;

@@ -8,6 +8,7 @@ import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
 import { WorldUnavailableError } from '../../kernel/cluster.ts';
 import type { CloseReport } from '../../kernel/cluster.ts';
+import { releasePowerDisk } from '../power-disk.ts';
 
 /** value: the run's id */
 export const RUN_LABEL = 'aethel.lab';
@@ -57,12 +58,14 @@ interface Errand {
   /** that of the image where not given */
   readonly user?: string;
   readonly capabilities?: readonly string[];
+  /** all processes of the engine's machine */
+  readonly seesProcesses?: boolean;
 }
 
 /** Without a network. @returns its exit code, and what it wrote to both outputs */
 export async function runOnce(
   engine: ContainerRuntimeClient,
-  { runId, image, script, volume, user, capabilities = [] }: Errand,
+  { runId, image, script, volume, user, capabilities = [], seesProcesses = false }: Errand,
 ): Promise<{ readonly code: number; readonly output: string }> {
   const container = await engine.container.dockerode.createContainer({
     Image: image,
@@ -73,6 +76,7 @@ export async function runOnce(
       CapDrop: ['ALL'],
       CapAdd: [...capabilities],
       NetworkMode: 'none',
+      ...(seesProcesses && { PidMode: 'host' }),
       ...(volume === undefined ? {} : { Binds: [`${volume}:/volume`] }),
     },
   });
@@ -92,6 +96,8 @@ export interface Labelled {
   readonly name: string;
   readonly run: string;
   readonly harness: number;
+  /** of a container: the directories of its volumes, on the engine's machine */
+  readonly volumes?: readonly string[];
 }
 
 /** @param runId null: of every run */
@@ -105,7 +111,10 @@ export async function listLabelled(
   const networks = await dockerode.listNetworks({ filters });
   const volumes = await dockerode.listVolumes({ filters: JSON.stringify(filters) });
   return [
-    ...containers.map((found) => labelled('container', found.Id, found.Names[0] ?? found.Id, found.Labels)),
+    ...containers.map((found) => ({
+      ...labelled('container', found.Id, found.Names[0] ?? found.Id, found.Labels),
+      volumes: found.Mounts.flatMap(({ Type, Source }) => (Type === 'volume' ? Source : [])),
+    })),
     ...networks.map((found) => labelled('network', found.Id, found.Name, found.Labels ?? {})),
     ...volumes.Volumes.map((found) => labelled('volume', found.Name, found.Name, found.Labels)),
   ];
@@ -118,6 +127,7 @@ export async function removeLabelled(
 ): Promise<void> {
   const { dockerode } = engine.container;
   const containers = things.filter((thing) => thing.kind === 'container');
+  for (const directory of containers.flatMap(({ volumes = [] }) => volumes)) releasePowerDisk(directory);
   await Promise.allSettled(
     containers.map(({ id }) => dockerode.getContainer(id).remove({ force: true, v: true })),
   );

@@ -18,6 +18,8 @@ export interface RuledNode {
   readonly state: string;
   /** in the lab's network; asked anew every time, since a restart may change it */
   readonly address: string;
+  /** Of a node that may be in several networks or none of the other's: its addresses by the name of the network */
+  readonly networks?: ReadonlyMap<string, readonly string[]>;
   /** on which it listens */
   readonly ports: readonly number[];
   /** Some of its ports may be closed. A refusal then shows as well that packets pass */
@@ -25,6 +27,14 @@ export interface RuledNode {
   readonly sidecar: Sidecar;
   /** Runs a bash script in the node's own container, as its user. @returns what it printed */
   inside(script: string): Promise<string>;
+}
+
+/** The addresses at which `other` can reach `node`. */
+export function addressesOf(node: RuledNode, other: RuledNode): readonly string[] {
+  if (node.networks === undefined) return [node.address];
+  return [...node.networks].flatMap(([name, addresses]) =>
+    other.networks?.has(name) === true ? addresses : [],
+  );
 }
 
 export interface Demand {
@@ -222,13 +232,11 @@ export class NetworkRules {
       const reach = demand.reachOf(from, to, port);
       return reach === null ? [] : [reach];
     });
-    if (touched.length === 0)
-      return this.running.some(({ name, mayRefuse }) => name === to && mayRefuse === true)
-        ? ['open', 'refused']
-        : ['open'];
     // What one fault leaves open another may have closed; among those that close it the kernel's order decides.
     const closed = touched.filter((reach) => !reach.includes('open'));
-    return [...new Set((closed.length > 0 ? closed : touched).flat())];
+    if (closed.length > 0) return [...new Set(closed.flat())];
+    const mayRefuse = this.running.some((node) => node.name === to && node.mayRefuse === true);
+    return [...new Set<Reach>(['open', ...touched.flat(), ...(mayRefuse ? (['refused'] as const) : [])])];
   }
 
   #blocks(demand: Demand): readonly { readonly node: RuledNode; readonly block: Block }[] {
@@ -244,7 +252,9 @@ export class NetworkRules {
     blocks: readonly { readonly node: RuledNode; readonly block: Block }[],
   ): Promise<readonly number[]> {
     const { table, rendered, namesOf } = enforced;
-    const names = new Map(this.running.map(({ address, name }) => [address, name]));
+    const names = new Map(
+      this.running.flatMap((node) => addressesOf(node, node).map((address) => [address, node.name])),
+    );
     const times = await Promise.all(
       blocks.map(({ node, block }) =>
         within(node, async (sidecar) => {
@@ -280,12 +290,14 @@ export class NetworkRules {
 }
 
 function targetsOf(
-  { name }: RuledNode,
+  from: RuledNode,
   running: readonly RuledNode[],
 ): readonly (Endpoint & { readonly to: string })[] {
   return running
-    .filter((to) => to.name !== name)
-    .flatMap((to) => to.ports.map((port) => ({ to: to.name, host: to.address, port })));
+    .filter((to) => to.name !== from.name)
+    .flatMap((to) =>
+      addressesOf(to, from).flatMap((host) => to.ports.map((port) => ({ to: to.name, host, port }))),
+    );
 }
 
 /**

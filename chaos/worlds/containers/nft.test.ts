@@ -1,4 +1,4 @@
-import { parseTable, renderRemoval, renderRenewal, renderTable } from './nft.ts';
+import { OTHER_PORTS, parseTable, renderRemoval, renderRenewal, renderTable, ruleCountOf } from './nft.ts';
 import type { Block } from './nft.ts';
 
 const TABLE = 'aethel_lab_1';
@@ -16,9 +16,9 @@ describe('the table of a fault', () => {
   it('leads only what the node itself dials to the proxy, and resets what was dialled before', () => {
     const table = renderTable(TABLE, DELAY, 60);
     expect(table).toContain(
-      'meta l4proto @lease meta skuid 1000 ip daddr 172.18.0.3 tcp dport 9000 counter redirect to :12345',
+      'meta l4proto @lease meta mark != 2791 ip daddr 172.18.0.3 tcp dport 9000 counter redirect to :12345',
     );
-    expect(table).toContain('meta skuid 1000 ip daddr . tcp dport @struck counter reject with tcp reset');
+    expect(table).toContain('meta mark != 2791 ip daddr . tcp dport @struck counter reject with tcp reset');
     const rules = table.split('\n').filter((line) => /redirect|reject/.test(line));
     expect(rules).toHaveLength(2);
     for (const rule of rules) expect(rule).toMatch(/^ +meta l4proto @lease /);
@@ -31,6 +31,19 @@ describe('the table of a fault', () => {
     expect(table).toContain('meta l4proto @lease ip saddr . tcp dport @struck drop');
     expect(table).toContain('meta l4proto @lease ip saddr . tcp sport @struck drop');
     expect(table).not.toContain('output');
+  });
+
+  it('cuts both families of addresses, and all other ports if asked', () => {
+    const pairs = ['172.18.0.3', 'fd00::3'].flatMap((peer) =>
+      [9000, OTHER_PORTS].map((port) => ({ peer, port })),
+    );
+    const block = { kind: 'pairs', how: 'drop', pairs } as const;
+    const table = renderTable(TABLE, block, 60);
+    expect(table).toContain('elements = { fd00::3 . 9000 }');
+    expect(table).toContain('ip6 saddr . tcp sport @struck6 drop');
+    expect(table).toContain('meta l4proto udp ip saddr @apart drop');
+    expect(table).toContain('meta l4proto tcp ip6 saddr @apart6 drop');
+    expect(table.match(/@lease/g)).toHaveLength(ruleCountOf(block));
   });
 
   it('tells both ends where it resets, because it lets the other end’s reset in', () => {

@@ -5,6 +5,7 @@
  * lab is dead. Dropped packets are counted per pair. A delay drops nothing: it redirects what the node dials to a proxy
  * in the same namespace (delay-proxy.pl).
  */
+import { isIP } from 'node:net';
 
 /** Every table of the lab begins so, and nothing else is ever touched; Docker's own rules (its DNS) live in others. */
 export const TABLE_PREFIX = 'aethel_lab';
@@ -16,6 +17,11 @@ export interface Pair {
   readonly peer: string;
   readonly port: number;
 }
+
+/** As the port of a pair in a cut: all other TCP and UDP packets of this peer. */
+export const OTHER_PORTS = -1;
+/** The lab's own sockets have this firewall mark, and a delay leaves them alone. Also in probe.pl and delay-proxy.pl. */
+const LAB_MARK = 0xae7;
 
 export type Block =
   | { readonly kind: 'pairs'; readonly how: 'drop' | 'reset'; readonly pairs: readonly Pair[] }
@@ -49,13 +55,15 @@ export interface Listing {
 
 /** Docker's resolver, in every container on a network of its own. */
 const RESOLVER = '127.0.0.11';
-const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1?\d?\d)(?:\.|$)){4}$/;
+/** A set holds addresses of one family. */
+const FAMILIES = [
+  { version: 4, ip: 'ip', suffix: '' },
+  { version: 6, ip: 'ip6', suffix: '6' },
+] as const;
 const NAME = /^aethel_lab_[a-z0-9_]{1,32}$/;
 /** The kernel's bucket holds what comes in a second, and so much more: that may come at once after a pause. */
 const BURST_KBYTES = 16;
 const LEASE_SECONDS_MAX = 3_600;
-/** What the node's own processes run as; the lab's, the proxies among them, are root. */
-const NODE_UID = 1000;
 
 /** @param leaseSeconds 1–3600. Throws RangeError on anything that is not exactly an address, a port or a number. */
 export function renderTable(table: string, block: Block, leaseSeconds: number): string {
@@ -87,26 +95,32 @@ export function renderRemoval(table: string): string {
   return `add table inet ${named(table)}\ndelete table inet ${table}\n`;
 }
 
+/** How many rules the chain has that matches the packets: `detour` of a delay, else `input`. */
+export function ruleCountOf(block: Block): number {
+  if (block.kind === 'dns') return 1;
+  if (block.kind === 'delay') return block.pairs.length;
+  // Each set has two rules: for both ports of a packet, or for TCP and UDP.
+  return 2 * setsOf(block.pairs).length;
+}
+
 function renderBlock(block: Block): string {
   switch (block.kind) {
     case 'pairs': {
       // A reset that the other end sends must come in, or only one of the two would be told.
       const [only, verdict] =
         block.how === 'drop' ? ['', 'drop'] : ['tcp flags & rst == 0 ', 'reject with tcp reset'];
-      return `  set struck {
-    type ipv4_addr . inet_service
-    counter
-    elements = { ${elements(block.pairs.map(pair))} }
-  }
-  chain input {
-    type filter hook input priority -10; policy accept;
-    meta l4proto @lease ${only}ip saddr . tcp dport @struck ${verdict}
-    meta l4proto @lease ${only}ip saddr . tcp sport @struck ${verdict}
-  }
-`;
+      const rules = setsOf(block.pairs).flatMap(({ name, ip, hasPorts }) =>
+        hasPorts
+          ? ['dport', 'sport'].map((end) => `${only}${ip} saddr . tcp ${end} @${name} ${verdict}`)
+          : [
+              `meta l4proto tcp ${only}${ip} saddr @${name} ${verdict}`,
+              `meta l4proto udp ${ip} saddr @${name} drop`,
+            ],
+      );
+      return renderPairs(block.pairs, '    counter\n') + renderHook('input', rules);
     }
     case 'loss':
-      return `${renderPairs(block.pairs)}${renderChain('input', 'saddr', 'lossy')}  chain lossy {
+      return `${renderPairs(block.pairs)}${renderChain(block.pairs, 'input', 'lossy')}  chain lossy {
     counter
     numgen random mod 100 < ${whole(block.percent, 99)} counter drop
   }
@@ -115,7 +129,7 @@ function renderBlock(block: Block): string {
       // Both ways have their own: what is too much is dropped, and TCP finds the rate that is left.
       const rate = `${whole(block.kBps, 1_000_000)} kbytes/second burst ${BURST_KBYTES} kbytes`;
       const limit = `limit rate over ${rate} counter drop`;
-      const chains = renderChain('input', 'saddr', 'into') + renderChain('output', 'daddr', 'outof');
+      const chains = renderChain(block.pairs, 'input', 'into') + renderChain(block.pairs, 'output', 'outof');
       return `${renderPairs(block.pairs)}${chains}  chain into {
     ${limit}
   }
@@ -127,7 +141,7 @@ function renderBlock(block: Block): string {
     case 'delay': {
       const detours = block.pairs.map(
         ({ peer, port: to, listen }) =>
-          `    meta l4proto @lease meta skuid ${NODE_UID} ip daddr ${address(peer)} tcp dport ${port(to)} ` +
+          `    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr ${address(peer)} tcp dport ${port(to)} ` +
           `counter redirect to :${port(listen)}\n`,
       );
       // What was dialled before passes no proxy: it is reset, and dialled again. What is led astray is no longer for
@@ -137,7 +151,7 @@ function renderBlock(block: Block): string {
 ${detours.join('')}  }
   chain output {
     type filter hook output priority -10; policy accept;
-    meta l4proto @lease meta skuid ${NODE_UID} ip daddr . tcp dport @struck counter reject with tcp reset
+    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr . tcp dport @struck counter reject with tcp reset
   }
 `;
     }
@@ -150,21 +164,49 @@ ${detours.join('')}  }
   }
 }
 
-function renderPairs(pairs: readonly Pair[]): string {
-  return `  set struck {
-    type ipv4_addr . inet_service
-    elements = { ${elements(pairs.map(pair))} }
+/** `struck` and `struck6` hold addresses with ports; `apart` and `apart6` hold addresses. Empty sets are left out. */
+function setsOf(pairs: readonly Pair[]) {
+  if (pairs.length === 0) throw new RangeError('nothing to stop');
+  for (const { peer } of pairs) address(peer);
+  const sets = [true, false].flatMap((hasPorts) =>
+    FAMILIES.map(({ version, ip, suffix }) => ({
+      name: `${hasPorts ? 'struck' : 'apart'}${suffix}`,
+      type: `ipv${version}_addr${hasPorts ? ' . inet_service' : ''}`,
+      ip,
+      hasPorts,
+      elements: pairs
+        .filter((pair) => isIP(pair.peer) === version && (pair.port !== OTHER_PORTS) === hasPorts)
+        .map((pair) => (hasPorts ? `${pair.peer} . ${port(pair.port)}` : pair.peer)),
+    })),
+  );
+  return sets.filter(({ elements }) => elements.length > 0);
+}
+
+function renderPairs(pairs: readonly Pair[], counter = ''): string {
+  return setsOf(pairs)
+    .map(
+      ({ name, type, elements }) => `  set ${name} {
+    type ${type}
+${counter}    elements = { ${elements.join(', ')} }
   }
-`;
+`,
+    )
+    .join('');
 }
 
 /** Everything between this node and the others passes through the chain `to`. */
-function renderChain(hook: 'input' | 'output', other: 'saddr' | 'daddr', to: string): string {
+function renderChain(pairs: readonly Pair[], hook: 'input' | 'output', to: string): string {
+  const other = hook === 'input' ? 'saddr' : 'daddr';
+  const rules = setsOf(pairs).flatMap(({ name, ip }) =>
+    ['dport', 'sport'].map((end) => `${ip} ${other} . tcp ${end} @${name} goto ${to}`),
+  );
+  return renderHook(hook, rules);
+}
+
+function renderHook(hook: 'input' | 'output', rules: readonly string[]): string {
   return `  chain ${hook} {
     type filter hook ${hook} priority -10; policy accept;
-    meta l4proto @lease ip ${other} . tcp dport @struck goto ${to}
-    meta l4proto @lease ip ${other} . tcp sport @struck goto ${to}
-  }
+${rules.map((rule) => `    meta l4proto @lease ${rule}\n`).join('')}  }
 `;
 }
 
@@ -185,12 +227,8 @@ function named(table: string): string {
   return table;
 }
 
-function pair({ peer, port: number }: Pair): string {
-  return `${address(peer)} . ${port(number)}`;
-}
-
 function address(text: string): string {
-  if (!IPV4.test(text)) throw new RangeError(`not an IPv4 address: ${text}`);
+  if (isIP(text) === 0 || text.includes('%')) throw new RangeError(`not an address: ${text}`);
   return text;
 }
 
@@ -198,11 +236,6 @@ function port(number: number): string {
   if (!Number.isInteger(number) || number < 1 || number > 65_535)
     throw new RangeError(`not a port: ${number}`);
   return String(number);
-}
-
-function elements(list: readonly string[]): string {
-  if (list.length === 0) throw new RangeError('nothing to stop');
-  return list.join(', ');
 }
 
 /** With a counter or a timeout an element is wrapped, without one it is its value. */
@@ -241,8 +274,9 @@ export function parseTable(json: string): Listing {
   }
   return {
     leaseSeconds: expiries.length === 0 ? 0 : Math.min(...expiries),
-    pairs: elementsOf('struck').flatMap(({ elem, concat = [] }) => {
-      const [peer, number] = typeof elem?.val === 'object' ? (elem.val.concat ?? []) : concat;
+    pairs: ['struck', 'struck6', 'apart', 'apart6'].flatMap(elementsOf).flatMap(({ elem, concat }) => {
+      const [peer, number] =
+        typeof elem?.val === 'object' ? (elem.val.concat ?? []) : (concat ?? [elem?.val, OTHER_PORTS]);
       if (typeof peer !== 'string' || typeof number !== 'number') return [];
       return [{ peer, port: number, ...countedOf(elem?.counter ?? {}) }];
     }),

@@ -1,31 +1,45 @@
 /**
- * File systems that can lose their power: ext4 on a file, each for one node of the process cluster. A power cut shuts
+ * File systems that can lose their power: ext4 on a file, each for the state of one node. A power cut shuts
  * the file system down without flushing anything (ext4's own ioctl for it), so that what was written and not flushed is
  * gone for good, and what was flushed is there after the journal is played. Needs root, loop devices, and ext4.
  */
-import { execFileSync } from 'node:child_process';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { chmodSync, existsSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
-const MEGABYTES = 256;
 const IMAGE = 'disk.img';
 const CANARY = 'lab-canary';
 /** EXT4_IOC_SHUTDOWN (linux/fs/ext4/ext4.h) with EXT4_GOING_FLAGS_NOLOGFLUSH. Perl is part of every Debian. */
 const SHUT_DOWN =
   'open(my $d, "<", $ARGV[0]) or die $!; my $how = pack("L", 2); ioctl($d, 0x8004587D, $how) or die $!';
 
-/** Seen at `directory`, kept in a file beside it. @returns whether this machine lets us */
-export function mountPowerDisk(directory: string): boolean {
+/**
+ * Seen at `directory`, with the same files, owner and mode, and kept in a file beside it.
+ * @returns whether this machine lets us
+ */
+export function mountPowerDisk(directory: string, megabytes: number): boolean {
   try {
     const image = imageOf(directory);
-    run('truncate', ['-s', `${MEGABYTES}M`, image]);
-    run('mkfs.ext4', ['-q', '-F', '-m', '0', image]);
+    const { uid, gid, mode } = statSync(directory);
+    run('truncate', ['-s', `${megabytes}M`, image]);
+    run('mkfs.ext4', ['-q', '-F', '-m', '0', '-d', directory, '-E', `root_owner=${uid}:${gid}`, image]);
     mount(directory);
+    chmodSync(directory, mode);
+    // Databases refuse to create their files in a directory that is not empty.
+    rmdirSync(path.join(directory, 'lost+found'));
+    run('sync', ['--file-system', directory]);
     return true;
   } catch {
-    rmSync(imageOf(directory), { force: true });
+    releasePowerDisk(directory);
     return false;
   }
+}
+
+/** Does nothing if there is no such disk. Those who still use it keep it until they end. */
+export function releasePowerDisk(directory: string): void {
+  if (!existsSync(imageOf(directory))) return;
+  spawnSync('umount', ['--lazy', directory], { stdio: 'ignore' });
+  rmSync(imageOf(directory), { force: true });
 }
 
 /**
@@ -40,7 +54,10 @@ export function cutPower(directory: string): boolean {
   run('perl', ['-e', SHUT_DOWN, directory]);
   run('umount', [directory]);
   mount(directory);
-  return !existsSync(canary);
+  // The journal may have saved its name meanwhile, but not its content.
+  const isGone = (statSync(canary, { throwIfNoEntry: false })?.size ?? 0) === 0;
+  rmSync(canary, { force: true });
+  return isGone;
 }
 
 function mount(directory: string): void {

@@ -1,0 +1,193 @@
+/** Faults of a target's processes and disks. The evidence is what the engine and the kernel report. */
+import { onEach } from '../faults/means/together.ts';
+import { evidenceOf, FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
+import type { Check, Fault } from '../kernel/fault.ts';
+import { say } from '../kernel/messages/message.ts';
+import { cutPower } from '../worlds/power-disk.ts';
+import * as disks from '../worlds/small-disk.ts';
+import type { TargetCluster } from './cluster.ts';
+import type { TargetNode } from './node.ts';
+
+type Struck = readonly TargetNode[];
+
+/** The exit code of a process that SIGKILL ended. */
+const KILLED = 137;
+/** Far longer than a healthy node needs to answer. */
+const SILENT_MS = 500;
+
+export function kill(struck: Struck): Fault {
+  return each(struck, (node) => ({
+    name: 'kill',
+    means: `SIGKILL to ${node.name}`,
+    strike: () => node.end('kill'),
+    checks: async () => [await isKilled(node)],
+    mend: () => node.start(),
+  }));
+}
+
+export function stop(struck: Struck): Fault {
+  return each(struck, (node) => ({
+    name: 'restart',
+    means: `the engine stops ${node.name} with its stop signal`,
+    strike: () => node.end('stop'),
+    checks: async () => [areGone(node, !(await node.inspect()).Running)],
+    mend: () => node.start(),
+  }));
+}
+
+/** The lab does not start the node again. Whether the project does is for the judges to say. */
+export function crash(struck: Struck): Fault {
+  return each(struck, (node) => {
+    let [at, startedAt] = [0, ''];
+    return {
+      name: 'crash',
+      means: `SIGKILL to ${node.name}, not through the engine, so that its restart policy applies`,
+      strike: async () => {
+        startedAt = (await node.inspect()).StartedAt;
+        return (at = await node.end('crash'));
+      },
+      checks: async () => {
+        const { Running, Restarting, StartedAt } = await node.inspect();
+        return [areGone(node, !Running || Restarting || StartedAt !== startedAt)];
+      },
+      mend: async () => at,
+    };
+  });
+}
+
+export function freeze(struck: Struck, cluster: TargetCluster): Fault {
+  return each(struck, (node) => ({
+    name: 'freeze',
+    means: `the control group freezer stops ${node.name}`,
+    strike: () => node.setFrozen(true),
+    checks: async () => {
+      const { ready } = node.service;
+      const { Paused } = await node.inspect();
+      const stopped = { claim: say('evidence.processes-stopped', { node: node.name }), holds: Paused };
+      if (ready === undefined) return [stopped];
+      const trouble = await cluster.trouble(node, ready, SILENT_MS);
+      return [stopped, { claim: say('evidence.not-ready', { node: node.name }), holds: trouble !== null }];
+    },
+    mend: () => node.setFrozen(false),
+  }));
+}
+
+/** A disk loses its power after the last of its users was killed. */
+export function powerCut(struck: Struck, cluster: TargetCluster): Fault {
+  return onEachDisk(struck, cluster, (disk, users, node) => {
+    let isLost = false;
+    const killing = kill(users);
+    return {
+      name: 'lost-writes',
+      means: `SIGKILL to ${node}, and the file system shuts down without a flush`,
+      strike: async () => {
+        const { beganAt } = await killing.inject();
+        isLost = cutPower(disk);
+        return beganAt;
+      },
+      checks: async () => [
+        ...(await killing.evidence()).checks,
+        { claim: say('evidence.unflushed', { node }), holds: isLost },
+      ],
+      mend: () => killing.lift(),
+    };
+  });
+}
+
+export function fillDisk(struck: Struck, cluster: TargetCluster): Fault {
+  return onEachDisk(struck, cluster, (disk, _users, node) => {
+    let free = Number.NaN;
+    const told = (holds: boolean): Check => ({ claim: say('evidence.free-bytes', { node, free }), holds });
+    return {
+      name: 'disk-full',
+      means: `a file fills the disk of ${node}`,
+      strike: async () => {
+        disks.fillDisk(disk);
+        // Read at once: a system that runs out of room may delete files.
+        free = disks.freeBytes(disk);
+        return Date.now();
+      },
+      checks: async () => [told(free === 0)],
+      mend: async () => {
+        disks.emptyDisk(disk);
+        return Date.now();
+      },
+      mended: async () => [told((free = disks.freeBytes(disk)) > 0)],
+    };
+  });
+}
+
+/** Times are ms since the epoch. */
+interface Blow {
+  readonly name: string;
+  readonly means: string;
+  readonly strike: () => Promise<number>;
+  readonly checks: () => Promise<readonly Check[]>;
+  readonly mend: () => Promise<number>;
+  /** default: the nodes run */
+  readonly mended?: () => Promise<readonly Check[]>;
+}
+
+function each(struck: Struck, blowOf: (node: TargetNode) => Blow): Fault {
+  const names = struck.map(({ name }) => name);
+  return onEach(names, struck, (node) => faultOf([node], blowOf(node)));
+}
+
+/** Replicas may share a volume. Then a fault of that disk hits all of them. */
+function onEachDisk(
+  struck: Struck,
+  { nodes }: TargetCluster,
+  blowOf: (disk: string, users: Struck, names: string) => Blow,
+): Fault {
+  const shared = Array.from(
+    Map.groupBy(struck, ({ disk }) => disk),
+    ([disk, users]) => {
+      const name = users.map((user) => user.name).join(', ');
+      if (disk === null) throw new FaultUnsupportedError(`the target names no disk for ${name}`);
+      const spared = nodes.find((node) => node.disk === disk && !users.includes(node));
+      if (spared !== undefined) throw new FaultUnsupportedError(`${name} and ${spared.name} share one disk`);
+      return { name, fault: faultOf(users, blowOf(disk, users, name)) };
+    },
+  );
+  const names = shared.map(({ name }) => name);
+  return onEach(names, shared, ({ fault }) => fault);
+}
+
+const NOTHING_COUNTED = { count: 0, bytes: 0 };
+
+function faultOf(nodes: Struck, { name, means, strike, checks, mend, mended }: Blow): Fault {
+  let lifted: Promise<number> | null = Promise.resolve(Date.now());
+  const lift = (): Promise<number> => (lifted ??= mend());
+  return {
+    name,
+    means,
+    plan: () => [`inject: ${means}`],
+    inject: async () => {
+      const down = nodes.find(({ state }) => state !== 'running');
+      if (down !== undefined) throw new FaultError(`${down.name} is ${down.state} already`);
+      const beganAt = await strike();
+      lifted = null;
+      return { beganAt, completeAt: Date.now() };
+    },
+    evidence: async () => evidenceOf(await checks(), NOTHING_COUNTED),
+    lift,
+    heal: async () => {
+      await lift();
+      return evidenceOf(await (mended?.() ?? Promise.all(nodes.map(runsAgain))), NOTHING_COUNTED);
+    },
+  };
+}
+
+async function isKilled(node: TargetNode): Promise<Check> {
+  const { Running, ExitCode } = await node.inspect();
+  return areGone(node, !Running && ExitCode === KILLED);
+}
+
+function areGone({ name }: TargetNode, holds: boolean): Check {
+  return { claim: say('evidence.processes-gone', { node: name }), holds };
+}
+
+async function runsAgain(node: TargetNode): Promise<Check> {
+  const { Running, Paused } = await node.inspect();
+  return { claim: say('evidence.runs-again', { node: node.name }), holds: Running && !Paused };
+}

@@ -1,0 +1,81 @@
+/**
+ * Judges the bank. All accounts start at 0. Each client moves one unit at a time from the common account to its own, and
+ * reads all balances at once. So all transfers compete for one account, and a read shows how many transfers of each
+ * client have happened.
+ */
+import { judged, unknown } from '../../checkers/checker.ts';
+import type { Finding, Violation } from '../../checkers/checker.ts';
+import { say } from '../../kernel/messages/message.ts';
+import { COMMON_ACCOUNT, linesOf } from '../history.ts';
+import type { Line, Operation } from '../history.ts';
+import { search } from './linearizability.ts';
+import type { Decision, Timed } from './linearizability.ts';
+
+/** Fewer reads of a bank that money has moved in prove little. */
+const READS_MIN = 10;
+
+export type BankOperation = Timed & Pick<Operation, 'f' | 'key' | 'balances'>;
+
+/** The balances of every read add up to 0. */
+export function conservation(lines: readonly Line[]): Finding {
+  const operations = bankOf(lines);
+  const violations = operations.flatMap(({ balances, node, invokedAt: at }) => {
+    const sum = sumOf(balances);
+    return sum === 0 ? [] : { what: say('target.unbalanced', { node, sum }), at, node };
+  });
+  return ifEnough(operations, violations);
+}
+
+export function linearizableBank(lines: readonly Line[]): Finding {
+  const operations = bankOf(lines);
+  const decision = decideBank(operations);
+  if (decision.is === 'undecided')
+    return unknown(say('target.undecided', { key: COMMON_ACCOUNT, states: decision.states }));
+  if (decision.is !== 'impossible') return ifEnough(operations, []);
+  const { f, node, invokedAt: at } = decision.stuck;
+  const what = say('target.no-bank-order', { f, node, held: decision.value ?? '' });
+  return ifEnough(operations, [{ what, at, node }]);
+}
+
+/**
+ * Transfers commute, and those of one client are alike. So the search tries one for each account, the one that ends
+ * first. It tries none that would raise a balance above what an open read shows, because balances never fall.
+ */
+export function decideBank<One extends BankOperation>(history: readonly One[]): Decision<One> {
+  const operations = history.filter(
+    ({ f, outcome }) => outcome === 'ok' || (outcome === 'info' && f === 'transfer'),
+  );
+  const named = operations.flatMap(({ f, key, balances = {} }) =>
+    f === 'transfer' ? key : Object.keys(balances),
+  );
+  const accounts = [...new Set(named)].filter((account) => account !== COMMON_ACCOUNT).toSorted();
+  const shownBy = ({ balances }: One): readonly number[] => accounts.map((name) => balances?.[name] ?? 0);
+  return search(operations, accounts.map(() => 0).join(), (value, open) => {
+    const reads = open.filter(({ f }) => f === 'balances');
+    const fitting = reads.find((read) => shownBy(read).join() === value && sumOf(read.balances) === 0);
+    if (fitting !== undefined) return [[fitting, value]];
+    const held = (value ?? '').split(',').map(Number);
+    return accounts.flatMap((account, i) => {
+      const raised = (held[i] ?? 0) + 1;
+      const first = open.find(({ f, key }) => f === 'transfer' && key === account);
+      if (first === undefined || reads.some((read) => (shownBy(read)[i] ?? 0) < raised)) return [];
+      // A transfer with an unknown outcome can wait until a read needs it.
+      if (first.outcome === 'info' && reads.length === 0) return [];
+      return [[first, held.with(i, raised).join()] as const];
+    });
+  });
+}
+
+function bankOf(lines: readonly Line[]): readonly Operation[] {
+  return linesOf(lines, 'operation').filter(({ f }) => f === 'transfer' || f === 'balances');
+}
+
+function sumOf(balances: Operation['balances'] = {}): number {
+  return Object.values(balances).reduce((sum, balance) => sum + balance, 0);
+}
+
+function ifEnough(operations: readonly Operation[], violations: readonly Violation[]): Finding {
+  const count = operations.filter(({ balances = {} }) => Object.values(balances).some(Boolean)).length;
+  if (violations.length === 0 && count < READS_MIN) return unknown(say('target.few-reads', { count }));
+  return judged(violations, say('target.reads', { count }));
+}

@@ -1,0 +1,108 @@
+/**
+ * `npm run test:targets`: the lab as its users meet it, on real containers. It gets three compose projects that it knows
+ * nothing about, injects every kind of fault, and must notice planted defects. Needs a Docker engine, and root for disks.
+ */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, it } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { connectEngine } from '../../chaos/worlds/containers/engine.ts';
+import { FAULTS_IMAGE, localBaseImage } from '../../chaos/worlds/containers/image.ts';
+import { docker } from '../secondday/docker.ts';
+
+const ROOT = fileURLToPath(new URL('../../', import.meta.url));
+const ETCD = 'targets/etcd/target.yml';
+const scratch = mkdtempSync(path.join(tmpdir(), 'aethel-targets-'));
+const base = await localBaseImage(await connectEngine());
+after(() => rmSync(scratch, { recursive: true, force: true }));
+
+for (const [name, compose] of [
+  ['a web shop and its database', 'test/targets/shop/compose.yml'],
+  ['a queue and its workers, over IPv4 and IPv6', 'test/targets/queue/compose.yml'],
+  ['our own compose file', 'docker-compose.yml'],
+] as const)
+  void it(`gives a first verdict on ${name}`, () => {
+    assert.match(lab(0, ['run', '--target', drafted(compose)]), /crash: in effect +yes.*verdict: PASS/s);
+  });
+
+void it('fails a service that nobody restarts', () => {
+  const experiment = written('{ crash: queue }');
+  const said = lab(1, ['run', '--target', drafted('test/targets/queue/compose.yml'), experiment]);
+  assert.match(said, /did not recover from fault 0/);
+});
+
+void it('injects, proves and lifts the other faults', () => {
+  assert.match(lab(0, ['run', '--target', ETCD, 'test/targets/faults.yml']), /fault 5, partition: gone +yes/);
+});
+
+void it(
+  'fills a disk, and leaves no mount behind',
+  { skip: process.getuid?.() !== 0 && 'needs root' },
+  () => {
+    const target = drafted('test/targets/queue/compose.yml');
+    writeFileSync(target, readFileSync(target, 'utf8').replace('  queue:\n', '  queue:\n    disk: /data\n'));
+    const before = readFileSync('/proc/mounts', 'utf8').match(/\/_data /g);
+    assert.match(
+      lab(0, ['run', '--target', target, written('{ fill-disk: queue, for: 1s }')]),
+      / 0 bytes free/,
+    );
+    assert.deepEqual(readFileSync('/proc/mounts', 'utf8').match(/\/_data /g), before);
+  },
+);
+
+void it('notices a stale cache, a lying adapter, and faults that miss', () => {
+  assert.equal(lab(0, ['canaries', '--target', ETCD]).match(/ right /g)?.length, 5);
+});
+
+void it('leaves a running project alone, although COMPOSE_PROJECT_NAME names it', async () => {
+  const name = path.basename(scratch).toLowerCase();
+  const file = path.join(scratch, 'live.yml');
+  const serve =
+    "$s = IO::Socket::INET->new(LocalPort => 6379, Listen => 9); while ($c = $s->accept) { <$c>; print $c 'PONG' }";
+  const command = ['perl', '-MIO::Socket::INET', '-e', serve.replaceAll('$', '$$$$')];
+  writeFileSync(
+    file,
+    JSON.stringify({ services: { live: { image: FAULTS_IMAGE, init: true, command, expose: [6379] } } }),
+  );
+  const compose = (...args: string[]): Promise<string> =>
+    docker(['compose', '-p', name, '-f', file, ...args]);
+  const life = (): Promise<string> =>
+    docker(['inspect', '-f', '{{.Id}} {{.State.StartedAt}}', `${name}-live-1`]);
+  try {
+    await compose('up', '--detach');
+    const before = await life();
+    lab(0, ['run', '--target', drafted(file)], { COMPOSE_PROJECT_NAME: name });
+    assert.equal(await life(), before);
+  } finally {
+    await compose('down', '--timeout', '0');
+  }
+});
+
+/** @returns the target that `new` writes */
+function drafted(compose: string): string {
+  const out = mkdtempSync(path.join(scratch, 'new-'));
+  lab(0, ['new', compose, '--out', out]);
+  return path.join(out, 'target.yml');
+}
+
+function written(step: string): string {
+  const file = path.join(scratch, 'experiment.yml');
+  writeFileSync(file, `name: one\nhypothesis: It recovers.\nsteps: [${step}]\n`);
+  return file;
+}
+
+/** @returns what it printed */
+function lab(exitCode: number, args: readonly string[], env: NodeJS.ProcessEnv = {}): string {
+  const options = args[0] === 'new' ? [] : ['--seed', '1', '--results', path.join(scratch, 'results')];
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['chaos/main.ts', ...args, ...options], {
+    cwd: ROOT,
+    env: { ...process.env, ...(base !== null && { AETHEL_BASE_IMAGE: base }), ...env },
+    encoding: 'utf8',
+    timeout: 600_000,
+  });
+  assert.equal(status, exitCode, stdout + stderr);
+  return stdout;
+}
