@@ -54,6 +54,26 @@ describe('the client', () => {
     await expect(new LatticeClient({ endpoints, token: 'wrong' }).get('once')).rejects.toThrow(LatticeError);
   });
 
+  it(
+    'writes a value that expires, and watches it go',
+    async () => {
+      const seen: Change[] = [];
+      for await (const change of lattice.watch({ prefix: 'brief' })) {
+        if (change.type === 'live') await lattice.batch([{ key: 'brief', value: 1, ttl_ms: 1_000 }]);
+        if (change.type === 'put' || change.type === 'delete') seen.push(change);
+        if (change.type === 'delete') break;
+      }
+      expect(seen).toMatchObject([
+        { type: 'put', value: 1, expires_at: expect.any(Number) },
+        { type: 'delete', key: 'brief', expired: true },
+      ]);
+      expect(await lattice.get('brief')).toBeNull();
+      await lattice.put('brief', 2, { ttlMs: 3_600_000 });
+      expect(await lattice.get('brief')).toMatchObject({ value: 2, expires_at: expect.any(Number) });
+    },
+    BUDGET_MS,
+  );
+
   it('lists and counts ranges of any size', async () => {
     const keys = Array.from({ length: 250 }, (_, n) => `list/${String(n).padStart(3, '0')}`);
     await lattice.batch(keys.map((key) => ({ key, value: key })));

@@ -1,7 +1,7 @@
 /** The calls of the HTTP API, as methods. */
 import { LatticeError } from './errors.ts';
 import { Nodes } from './nodes.ts';
-import type { ClientOptions, Range, WriteOptions } from './options.ts';
+import type { ClientOptions, PutOptions, Range, WriteOptions } from './options.ts';
 import { queryOf } from './query.ts';
 import type { BatchEntry, Change, Entry, Json, Sibling, Written, WrittenBatch } from './types.ts';
 import { watch } from './watch.ts';
@@ -34,8 +34,9 @@ export class LatticeClient {
   }
 
   /** Resolves when the write is durable. */
-  async put(key: string, value: Json, options: WriteOptions = {}): Promise<Written> {
-    const { body } = await this.#write('PUT', pathOf(key), JSON.stringify({ value }), options);
+  async put(key: string, value: Json, options: PutOptions = {}): Promise<Written> {
+    const text = JSON.stringify({ value, ttl_ms: options.ttlMs });
+    const { body } = await this.#write('PUT', pathOf(key), text, options);
     return body as unknown as Written;
   }
 

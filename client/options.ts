@@ -25,6 +25,11 @@ export interface WriteOptions {
   readonly ifNoneMatch?: string;
 }
 
+export interface PutOptions extends WriteOptions {
+  /** the value expires after so many ms; default: never, even if the value that it replaces had a time */
+  readonly ttlMs?: number;
+}
+
 /** Keys by the order of their UTF-8 bytes. */
 export interface Range {
   readonly prefix?: string;

@@ -10,6 +10,8 @@ export interface Entry<T = Json> {
   readonly author: string;
   /** ms since the epoch */
   readonly timestamp: number;
+  /** when the value expires, ms since the epoch; absent: never */
+  readonly expires_at?: number;
   /** whether concurrent writes lost against this value */
   readonly conflict: boolean;
 }
@@ -32,7 +34,7 @@ export interface Written {
 }
 
 export type BatchEntry =
-  | { readonly key: string; readonly value: Json }
+  | { readonly key: string; readonly value: Json; readonly ttl_ms?: number }
   | { readonly key: string; readonly delete: true };
 
 export interface WrittenBatch {
@@ -44,7 +46,8 @@ export interface WrittenBatch {
 /** `cursor`: where another `watch` of the same prefix would go on. */
 export type Change<T = Json> = { readonly cursor: string } & (
   | ({ readonly type: 'put' } & Entry<T>)
-  | { readonly type: 'delete'; readonly key: string }
+  /** `expired`: nobody deleted the value; its time has come */
+  | { readonly type: 'delete'; readonly key: string; readonly expired?: true }
   /** forget what you have: every key with a value follows as a `put` */
   | { readonly type: 'snapshot' }
   /** the snapshot is complete */

@@ -349,6 +349,8 @@ export interface ReadEntry {
   readonly author: NodeId;
   /** ms since the epoch, from the record's stamp */
   readonly timestamp: number;
+  /** when the value expires, ms since the epoch; absent: never */
+  readonly expiresAt?: number;
   /** concurrent records that lost; value null is a concurrent delete */
   readonly siblings: readonly {
     readonly value: string | null;
@@ -370,7 +372,7 @@ export interface KeyPage {
 /** What a watcher is told. `cursor`: where another watcher would go on after it. */
 export type Watched = { readonly cursor: string } & (
   | { readonly type: 'put'; readonly entry: ReadEntry }
-  | { readonly type: 'delete'; readonly key: string }
+  | { readonly type: 'delete'; readonly key: string; readonly isExpired?: true }
   /** what was told before no longer counts: all entries follow, in the order of their keys */
   | { readonly type: 'snapshot' }
   /** the snapshot is complete */

@@ -6,6 +6,8 @@ import { createReadStream } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { isNodeId, nodeIdOf } from '../node/protocol/ids.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
+import { expiryOf, isExpiry, withoutExpiry } from '../node/protocol/state/expiry.ts';
+import { contenders } from '../node/protocol/state/key-view.ts';
 import { verifyDocument } from '../node/protocol/state/proof-document.ts';
 import { judgeStories } from './stories.ts';
 import { UsageError } from '../sim/usage-error.ts';
@@ -162,11 +164,13 @@ function documentIn(json: unknown): unknown {
 }
 
 function describe(verdict: ValidDocument, isExpected: boolean): string {
-  const { key, state, winner, siblings, signed } = verdict;
+  const { key, state, winner, signed } = verdict;
+  const siblings = contenders(verdict.siblings);
   const name = printable(JSON.stringify(key));
+  const expiresAt = expiryOf(winner?.value ?? null);
   const facts = {
-    value: `the key ${name} has the value ${printable(winner?.value ?? '')}`,
-    tombstone: `the key ${name} was deleted`,
+    value: `the key ${name} has the value ${printable(withoutExpiry(winner?.value ?? null) ?? '')}`,
+    tombstone: `the key ${name} ${winner !== null && isExpiry(winner) ? 'has expired' : 'was deleted'}`,
     absent: `nothing is known of the key ${name}`,
   };
   return [
@@ -174,6 +178,7 @@ function describe(verdict: ValidDocument, isExpected: boolean): string {
     ...(winner === null
       ? []
       : [`author: ${winner.dot.author}`, `written: ${dateOf(winner.stamp.wallMs)}`, `version: ${winner.id}`]),
+    ...(expiresAt === null ? [] : [`expires: ${dateOf(expiresAt)}`]),
     siblings.length === 0 ? 'conflict: no' : `conflict: yes, ${siblings.map(siblingLine).join('; ')}`,
     `root: ${signed.root}`,
     `signed: ${dateOf(signed.timestamp)} by ${signed.peerId}${isExpected ? '' : UNEXPECTED}`,
@@ -181,7 +186,7 @@ function describe(verdict: ValidDocument, isExpected: boolean): string {
 }
 
 function siblingLine({ value, dot }: ValidDocument['siblings'][number]): string {
-  return `${printable(value ?? 'deleted')} by ${dot.author}`;
+  return `${printable(withoutExpiry(value) ?? 'deleted')} by ${dot.author}`;
 }
 
 /** JSON text on one line. Control and bidirectional characters, which occur in strings only, are escaped. */

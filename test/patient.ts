@@ -17,6 +17,7 @@ export const PATIENT = [
   'scripts/release.test.ts',
   'scripts/twin.test.ts',
   'scripts/verify-proof.test.ts',
+  'sim/expiry.test.ts',
   'sim/liars.test.ts',
   'sim/neighbours.test.ts',
   'sim/scale.test.ts',

@@ -1,12 +1,14 @@
 /**
  * Takes a running cluster back to a backup. What was overwritten or deleted since comes back as new writes with the old
  * values, because members remember what was replaced and would refuse the old records. Keys that the backup does not
- * have are deleted only when that is asked for.
+ * have are deleted only when that is asked for. A value keeps the time at which it expires; if that is past, the
+ * backup counts as not having it.
  *
  * Takes about 200 bytes of memory for a key. Clients should not write meanwhile: what they write to a key after it was
  * compared stays, and what they wrote before is replaced.
  */
 import { hash } from 'node:crypto';
+import { expiryOf } from '../protocol/state/expiry.ts';
 import { compareRecords } from '../protocol/state/merge.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import type { StateNote } from '../protocol/state/state-note.ts';
@@ -15,7 +17,7 @@ import { partsOf, verifyBackup } from './file.ts';
 
 export interface Entry {
   readonly key: string;
-  /** JSON text; null: deleted */
+  /** JSON text, with its expiry as in a record; null: deleted */
   readonly value: string | null;
 }
 
@@ -52,7 +54,7 @@ export async function restoreCluster(
   const batch = new Batch(cluster);
   let unchanged = 0;
   const bringBack = async ({ key, value }: SignedRecord): Promise<void> => {
-    if (value === null) return;
+    if (value === null || (expiryOf(value) ?? Infinity) <= Date.now()) return;
     if (now.get(key) === printOf(value)) unchanged += 1;
     else await batch.add({ key, value });
     now.delete(key);

@@ -19,6 +19,7 @@ const FORMS = ['text', 'json', 'base64'] as const;
 type Form = (typeof FORMS)[number];
 const STATE = '/api/lattice/state';
 const STATUS_NOT_FOUND = 404;
+const UNITS_MS = new Map(Object.entries({ ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }));
 
 const W: readonly [string, string] = [
   '-w, --w <members>',
@@ -44,11 +45,13 @@ export const ENTRY_COMMANDS: readonly Command[] = [
     options: [
       ['--as <form>', 'what the value is: text (default), json, or base64 (any bytes, stored in base64)'],
       ['--file <file>', 'read the value from this file, "-" for standard input'],
+      ['--ttl <time>', 'the value expires after this time: a number and ms, s, m, h or d'],
       W,
     ],
     examples: [
       'aethel put hello world',
       'aethel put limits \'{"most": 5}\' --as json -w majority',
+      'aethel put session/ada open --ttl 15m',
       'aethel put logo --file logo.png --as base64',
     ],
     run: put,
@@ -104,7 +107,7 @@ async function put({ args, value, node, say }: Call): Promise<undefined> {
   const file = value('file');
   if ((given === undefined) === (file === undefined)) throw new CommandError('put needs a value or --file');
   const bytes = given === undefined ? readInput(file ?? '-') : Buffer.from(unbroken(given));
-  const body = `{"value":${jsonOf(bytes, formOf(value('as')))}}`;
+  const body = `{"value":${jsonOf(bytes, formOf(value('as')))}${ttlOf(value('ttl'))}}`;
   const { text } = await node().ask(`${pathOf(key)}${demand(value('w'))}`, { method: 'PUT', body });
   tellWrite(say, text);
 }
@@ -146,6 +149,16 @@ async function list({ value, has, isJson, node, write }: Call): Promise<undefine
 function tellWrite(say: Call['say'], text: string): void {
   const { acks, version } = JSON.parse(text) as { readonly acks: number; readonly version: string };
   say(`on disk at ${acks === 1 ? '1 member' : `${acks} members`}, version ${version}`, JSON.parse(text));
+}
+
+/** @returns a member of the body, with its comma */
+function ttlOf(given: string | undefined): string {
+  if (given === undefined) return '';
+  const [, count, unit = ''] = /^([1-9]\d{0,11})([a-z]+)$/.exec(given) ?? [];
+  const unitMs = UNITS_MS.get(unit);
+  if (unitMs === undefined)
+    throw new CommandError(`--ttl ${given} is no time like 500ms, 30s, 15m, 12h or 7d`);
+  return `,"ttl_ms":${Number(count) * unitMs}`;
 }
 
 function formOf(given = 'text'): Form {

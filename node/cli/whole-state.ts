@@ -1,5 +1,6 @@
 /** Reads and writes all entries of a lattice through one of its nodes. */
 import type { Entry } from '../backup/into-cluster.ts';
+import { expiryOf, withExpiry, withoutExpiry } from '../protocol/state/expiry.ts';
 import type { NodeClient } from './node-client.ts';
 import { itemsOf, membersOf } from './raw-json.ts';
 
@@ -38,17 +39,20 @@ export async function* entriesOf(node: NodeClient): AsyncGenerator<Entry, void, 
   for await (const page of pagesOf(node))
     for (const text of page) {
       const entry = membersOf(text);
-      yield { key: JSON.parse(entry.get('key') ?? '""') as string, value: entry.get('value') ?? null };
+      const key = JSON.parse(entry.get('key') ?? '""') as string;
+      const [value = 'null', expiresAt] = [entry.get('value'), entry.get('expires_at')];
+      yield { key, value: expiresAt === undefined ? value : withExpiry(value, Number(expiresAt)) };
     }
 }
 
 /** Writes all entries or none. One that is to be deleted may be gone already. */
 export async function writeEntries(node: NodeClient, entries: readonly Entry[]): Promise<void> {
-  const items = entries.map(({ key, value }) =>
-    value === null
-      ? `{"key":${JSON.stringify(key)},"delete":true}`
-      : `{"key":${JSON.stringify(key)},"value":${value}}`,
-  );
+  const items = entries.map(({ key, value }) => {
+    if (value === null) return `{"key":${JSON.stringify(key)},"delete":true}`;
+    const expiresAt = expiryOf(value);
+    const expiry = expiresAt === null ? '' : `,"expires_at":${expiresAt}`;
+    return `{"key":${JSON.stringify(key)},"value":${withoutExpiry(value)}${expiry}}`;
+  });
   const body = `{"entries":[${items.join(',')}]}`;
   const { status } = await node.ask(STATE, { method: 'POST', body, expected: [STATUS_NOT_FOUND] });
   if (status !== STATUS_NOT_FOUND) return;

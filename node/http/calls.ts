@@ -239,7 +239,8 @@ export const CALLS: readonly Call[] = [
     summary: 'Follow the changes of keys as server-sent events',
     description:
       'Every change of a value, in the order in which this node stored them. The stream has four kinds of events. ' +
-      '`put` has `key`, `value`, `version`, `author`, `timestamp` and `conflict`. `delete` has `key`. `snapshot` ' +
+      '`put` has `key`, `value`, `version`, `author`, `timestamp`, `conflict` and, if the value expires, ' +
+      '`expires_at`. `delete` has `key`, and `"expired":true` if the value’s time has come. `snapshot` ' +
       'means: forget all that you have, because every key with a value follows as a `put`. `live` ends the ' +
       'snapshot.\n\nThe stream begins with a snapshot. To go on after a lost connection, send the `id` of the last ' +
       'event as `from`, or as `Last-Event-ID`, as browsers do. If this node no longer knows what has changed since ' +

@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ProofDocument, ReadEntry } from '../ports.ts';
 import type { AckDemand, Precondition, WriteEntry, Written } from '../protocol/border.ts';
+import { EXPIRY_BYTES, withExpiry } from '../protocol/state/expiry.ts';
 import {
   prepareJson,
   sendJson,
@@ -70,8 +71,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       const json = await readJson(request, limits.bodyBytesMax);
       const body = PutRequest.safeParse(json.value);
       if (!body.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(body.error.issues)}`);
-      const value = valueText(json, body.data.value);
-      await writeOne(request, response, { key, value }, precondition, acks);
+      await writeOne(request, response, entryOf(key, json, body.data), precondition, acks);
     },
 
     async remove(request, response, key) {
@@ -117,7 +117,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
   ): Promise<void> {
     const reply = await replays.once(
       request,
-      () => entry.value ?? '',
+      () => JSON.stringify(entry),
       async () => {
         const outcome = writtenOf(request, await write(context, [entry], precondition, acks));
         const [one] = outcome.written;
@@ -142,13 +142,17 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
     }
   }
 
-  /** The value as it is stored: compact JSON text. */
-  function valueText(json: ExactJson, value: unknown): string {
-    const text = json.textOf(value);
-    if (Buffer.byteLength(text) > limits.valueBytesMax) {
-      throw new HttpProblem('too-large', `The value is larger than ${limits.valueBytesMax} bytes of JSON.`);
-    }
-    return text;
+  /** The value is stored as compact JSON text. @param given a part of `json` */
+  function entryOf(key: string, json: ExactJson, given: PutRequest): WriteEntry {
+    const { ttl_ms: ttlMs, expires_at: expiresAt } = given;
+    if (ttlMs !== undefined && expiresAt !== undefined)
+      throw new HttpProblem('bad-request', 'Body: a value has either ttl_ms or expires_at.');
+    const value = json.textOf(given.value);
+    const bytesMax = limits.valueBytesMax - ((ttlMs ?? expiresAt) === undefined ? 0 : EXPIRY_BYTES);
+    if (Buffer.byteLength(value) > bytesMax)
+      throw new HttpProblem('too-large', `The value is larger than ${bytesMax} bytes of JSON.`);
+    if (ttlMs !== undefined) return { key, value, ttlMs };
+    return { key, value: expiresAt === undefined ? value : withExpiry(value, expiresAt) };
   }
 
   function readBatch(json: ExactJson): readonly WriteEntry[] {
@@ -163,7 +167,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       keys.add(key);
       if ('delete' in entry) return { key, value: null };
       assertNoDots(key);
-      return { key, value: valueText(json, entry.value) };
+      return entryOf(key, json, entry);
     });
   }
 }

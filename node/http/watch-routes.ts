@@ -109,14 +109,14 @@ function eventText(told: Watched): string {
 function dataText(told: Watched): string {
   switch (told.type) {
     case 'put': {
-      const { key, value, version, author, timestamp, siblings } = told.entry;
+      const { key, value, version, author, timestamp, expiresAt, siblings } = told.entry;
       const text = value?.replaceAll(/[\r\n]/g, ' ') ?? 'null';
       const conflict = siblings.length > 0;
-      const facts = JSON.stringify({ version, author, timestamp, conflict });
+      const facts = JSON.stringify({ version, author, timestamp, expires_at: expiresAt, conflict });
       return `{"key":${JSON.stringify(key)},"value":${text},${facts.slice(1)}`;
     }
     case 'delete':
-      return JSON.stringify({ key: told.key });
+      return JSON.stringify({ key: told.key, expired: told.isExpired });
     case 'snapshot':
     case 'live':
       return '{}';

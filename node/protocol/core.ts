@@ -5,7 +5,7 @@
  * This file only routes: it says which room hears of an input, and in which order. Each room keeps its own state of
  * every member and its own knobs, and answers the others' questions through the few functions that they name.
  */
-import type { Effect, Input, Now, TimerName, WriteOutcome, WriteRequest } from './border.ts';
+import type { Effect, Input, Now, TimerName, WriteEntry, WriteOutcome, WriteRequest } from './border.ts';
 import { orInvalid } from './codec.ts';
 import type { CoreModules, CoreOptions, Kept } from './defaults.ts';
 import type { Cause, LungName } from './events.ts';
@@ -38,6 +38,7 @@ export class Core implements ReadView {
   readonly #clock: Rooms['clock'];
   readonly #twin: Rooms['twin'];
   readonly #tombstones: Rooms['tombstones'];
+  readonly #expiries: Rooms['expiries'];
   readonly #repair: Rooms['repair'];
   readonly #exchanges: Rooms['exchanges'];
   readonly #questions: Rooms['questions'];
@@ -59,6 +60,7 @@ export class Core implements ReadView {
     this.#clock = rooms.clock;
     this.#twin = rooms.twin;
     this.#tombstones = rooms.tombstones;
+    this.#expiries = rooms.expiries;
     this.#repair = rooms.repair;
     this.#exchanges = rooms.exchanges;
     this.#questions = rooms.questions;
@@ -191,8 +193,8 @@ export class Core implements ReadView {
       if (this.#contact.lookAt(id)) this.#reconciler.consider(id);
       this.#gossip.askForAcks(id);
     }
-    const { crowds } = this.#admission;
-    this.#spread([...this.#roster.sweep(), ...this.#clock.judge(), ...crowds.settle()], 'write', null);
+    const own = [...this.#roster.sweep(), ...this.#clock.judge(), ...this.#admission.crowds.settle()];
+    this.#spread([...own, ...this.#expiries.end()], 'write', null);
     if (this.#admission.mayTakeMore()) this.#reconciler.retryAll();
     this.#tombstones.collect();
     this.#repair.ask();
@@ -254,10 +256,8 @@ export class Core implements ReadView {
       'write',
       null,
     );
-    for (const { request, need, result } of accepted) {
-      if (need > 1) continue;
-      this.#reply(request, { ok: true, written: result.written, acks: 1 });
-    }
+    for (const { request, need, result } of accepted)
+      if (need <= 1) this.#reply(request, { ok: true, written: result.written, acks: 1 });
   }
 
   /** @returns null when it is refused, which the writer is told */
@@ -265,9 +265,10 @@ export class Core implements ReadView {
     const { request, precondition, acks } = write;
     const need = acks === null ? 1 : needOf(acks.need, this.#roster.count);
     const { zones = 0, timeoutMs = 0 } = acks ?? {};
+    const entries = (): readonly WriteEntry[] => this.#expiries.dated(this.#roster.entriesOf(write));
     const result =
       this.#refusal(need, zones) ??
-      orInvalid(() => this.#replica.write(this.#roster.entriesOf(write), precondition, this.#step.wallMs));
+      orInvalid(() => this.#replica.write(entries(), precondition, this.#step.wallMs));
     if (result.ok) return { request, need: result.written.length > 0 ? need : 1, zones, timeoutMs, result };
     this.#reply(request, result);
     return null;

@@ -19,6 +19,7 @@ import { Questions } from './sync/questions.ts';
 import { Reconciler } from './sync/reconciler.ts';
 import { Admission } from './upkeep/admission.ts';
 import { Crowds } from './upkeep/crowds.ts';
+import { Expiries } from './upkeep/expiries.ts';
 import { OwnClock } from './upkeep/own-clock.ts';
 import { Repair } from './upkeep/repair.ts';
 import { Refusals } from './upkeep/refusals.ts';
@@ -44,6 +45,7 @@ export interface Rooms {
   readonly clock: OwnClock;
   readonly twin: Twin;
   readonly tombstones: Tombstones;
+  readonly expiries: Expiries;
   readonly repair: Repair;
   readonly exchanges: Exchanges;
   readonly questions: Questions;
@@ -172,6 +174,14 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     { step, replica, members, equalSlotOf: (id) => reconciler.equalSlotOf(id) },
     policy,
   );
+  const expiries = new Expiries({
+    step,
+    self,
+    replica,
+    agreedMs: () => clock.agreedMs() ?? (members.counting === 0 ? step.wallMs : null),
+    heard: () => [...contact.ids()].filter((id) => reach.isHeard(id)),
+    mayWrite: () => mayWrite() && !reconciler.isHealing && roster.isMember,
+  });
   const repair = new Repair({ step, bodies, exchanges, reach, ids: () => contact.ids() });
   return {
     step,
@@ -184,6 +194,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     clock,
     twin,
     tombstones,
+    expiries,
     repair,
     exchanges,
     questions,

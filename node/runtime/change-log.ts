@@ -8,6 +8,7 @@
 import { randomBytes } from 'node:crypto';
 import { NodeHealingError } from '../errors.ts';
 import type { Clock, ReadEntry } from '../ports.ts';
+import { isExpiry } from '../protocol/state/expiry.ts';
 import { versionOf } from '../protocol/state/key-view.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import type { CommitGroup } from './commit-group.ts';
@@ -34,6 +35,8 @@ export interface Change {
   readonly key: string;
   /** null: the key has no value any more */
   readonly entry: ReadEntry | null;
+  /** because its time has come */
+  readonly isExpired: boolean;
 }
 
 export interface ChangeLogModules {
@@ -116,7 +119,8 @@ export class ChangeLog {
   #compare(key: string, before: Parameters<typeof versionOf>[0]): void {
     const seen = this.#modules.durable(key);
     if (seen.version === versionOf(before)) return;
-    const change: Change = { key, entry: seen.version === null ? null : entryOf(seen) };
+    const isExpired = seen.view !== null && isExpiry(seen.view.winner);
+    const change: Change = { key, entry: seen.version === null ? null : entryOf(seen), isExpired };
     this.#changes.push(change);
     this.#bytes += sizeOf(change);
     while (this.#bytes > this.#options.bytesMax) this.#dropOldest();

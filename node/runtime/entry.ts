@@ -1,6 +1,8 @@
 /** What readers see of a key: its value with version, author and siblings. */
 import { NodeHealingError } from '../errors.ts';
 import type { ReadEntry } from '../ports.ts';
+import { expiryOf, withoutExpiry } from '../protocol/state/expiry.ts';
+import { contenders } from '../protocol/state/key-view.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { seenOf, type Seen } from './durable-view.ts';
@@ -16,7 +18,8 @@ export function entryIn(key: string, live: readonly SignedRecord[]): ReadEntry |
 
 export function entryOf({ view, version }: Seen): ReadEntry | null {
   if (view === null) return null;
-  const { winner, siblings } = view;
+  const { winner } = view;
+  const siblings = contenders(view.siblings);
   assertWhole(winner);
   siblings.forEach(assertWhole);
   if (siblings.length === 0) {
@@ -26,13 +29,15 @@ export function entryOf({ view, version }: Seen): ReadEntry | null {
     if (known !== undefined) return known;
   }
   const { key, value, id, dot, stamp } = winner;
+  const expiresAt = expiryOf(value);
   const entry: ReadEntry = {
     key,
-    value,
+    value: withoutExpiry(value),
     version: version ?? id,
     author: dot.author,
     timestamp: stamp.wallMs,
     siblings: siblings.map(sibling),
+    ...(expiresAt !== null && { expiresAt }),
   };
   if (siblings.length === 0) entries.set(winner, entry);
   return entry;
@@ -51,5 +56,5 @@ export function assertWhole(record: SignedRecord): void {
 const KEY_CHARS_MAX = 80;
 
 function sibling({ value, id, dot, stamp }: SignedRecord): ReadEntry['siblings'][number] {
-  return { value, version: id, author: dot.author, timestamp: stamp.wallMs };
+  return { value: withoutExpiry(value), version: id, author: dot.author, timestamp: stamp.wallMs };
 }

@@ -85,11 +85,12 @@ export class Watcher implements Watch {
       const change = changes.at(this.#position);
       this.#position += 1;
       if (change === null || !change.key.startsWith(this.#prefix)) continue;
-      const { key, entry } = change;
+      const { key, entry, isExpired } = change;
       if (this.#last !== null && compareBytes(key, this.#last) > 0) continue;
       left -= entry === null ? key.length : bytesOf(entry);
       const { cursor } = this;
-      told.push(entry === null ? { type: 'delete', key, cursor } : { type: 'put', entry, cursor });
+      if (entry !== null) told.push({ type: 'put', entry, cursor });
+      else told.push({ type: 'delete', key, cursor, ...(isExpired && { isExpired }) });
     }
     return Math.max(left, 0);
   }

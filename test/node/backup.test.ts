@@ -88,6 +88,16 @@ it('takes a running cluster back: old values return, and other keys go only when
   expect(await valueOf('later')).toBeUndefined();
 }, 120_000);
 
+it('takes a value back with the time at which it expires', async () => {
+  const expiresAt = Date.now() + 3_600_000;
+  await talk(keyUrl(url, 'lease'), 'PUT', { value: 'held', expires_at: expiresAt });
+  expect(aethel(['backup', file, '--at', url]).status).toBe(0);
+  expect(aethel(['restore', file, '--cluster', '--at', url]).stdout).toContain('0 keys written');
+  await talk(keyUrl(url, 'lease'), 'PUT', { value: 'held' });
+  expect(aethel(['restore', file, '--cluster', '--at', url]).stdout).toContain('1 keys written');
+  expect((await talk(keyUrl(url, 'lease'))).body).toMatchObject({ value: 'held', expires_at: expiresAt });
+}, 120_000);
+
 async function valueOf(key: string): Promise<unknown> {
   return (await talk(keyUrl(url, key))).body['value'];
 }

@@ -47,6 +47,14 @@ it('lists keys on one line each, and deletes them', () => {
   expect(textOf(['list', '--after', 'list', '--keys'])).toBe('');
 }, 120_000);
 
+it('writes a value that expires after the time that it is given', () => {
+  expect(aethel(['put', 'brief', 'x', '--ttl', '2h']).status).toBe(0);
+  const entry = JSON.parse(textOf(['get', 'brief', '--json'])) as { timestamp: number; expires_at: number };
+  expect(Math.round((entry.expires_at - entry.timestamp) / 60_000)).toBe(120);
+  expect(textOf(['get', 'brief', '--as', 'json'])).toBe('"x"');
+  expect(aethel(['put', 'brief', 'x', '--ttl', '2']).status).toBe(2);
+}, 120_000);
+
 it('watches keys until it is told to stop', async () => {
   aethel(['put', 'seen/before', '1']);
   const env = { AETHEL_API_TOKEN: TOKEN };

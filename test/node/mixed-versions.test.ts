@@ -3,6 +3,7 @@
  * by node. ADR 40 says what the older one cannot do over HTTP.
  */
 import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
+import { verifyDocument } from '../../node/protocol/state/proof-document.ts';
 import { environment, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { previousNode } from '../versions/previous.ts';
@@ -47,6 +48,46 @@ it('upgrades a cluster node by node: all stay connected, and nothing is lost', a
   for (const place of places)
     for (const key of written)
       expect([key, (await talk(keyUrl(urlOf(place), key))).status]).toEqual([key, 200]);
+}, 240_000);
+
+it('ends a value on time on old and new nodes alike, although its author was killed', async () => {
+  const places = await placesOf(3);
+  const [older, newer, author] = places;
+  for (const place of places) begin(newNode(place === older ? previous : undefined), place, places, 'true');
+  await whole(places, 'P2P');
+  const write = async (key: string, ttlMs: number): Promise<true | null> => {
+    const { status } = await talk(`${keyUrl(urlOf(author), key)}?w=all`, 'PUT', {
+      value: key,
+      ttl_ms: ttlMs,
+    });
+    return status < 300 ? true : null;
+  };
+  await until(async () => write('lasting', 3_600_000), nodes, BUDGET_MS);
+  const writtenAt = Date.now();
+  await until(async () => write('brief', 2_000), nodes, BUDGET_MS);
+  await nodes[2]?.halt();
+
+  const stateOf = async (place: Place | undefined): Promise<Record<string, unknown>> =>
+    (await talk(`${urlOf(place)}/api/lattice/state?entries=1`)).body;
+  const [old, now] = await until(
+    async () => {
+      const both = [await stateOf(older), await stateOf(newer)] as const;
+      const isOver = both[1]['count'] === 1 && both[0]['merkle_root'] === both[1]['merkle_root'];
+      return isOver ? both : null;
+    },
+    nodes,
+    BUDGET_MS,
+  );
+  expect(Date.now() - writtenAt).toBeGreaterThanOrEqual(2_000);
+  expect(old['entries']).toMatchObject([{ key: 'lasting', value: 'lasting' }]);
+  expect(now['entries']).toMatchObject([
+    { key: 'lasting', value: 'lasting', expires_at: expect.any(Number) },
+  ]);
+  const { body } = await talk(`${keyUrl(urlOf(newer), 'brief')}?proof=1`);
+  expect(verifyDocument(body['proof'], null)).toMatchObject({
+    ok: true,
+    state: expect.not.stringMatching('value'),
+  });
 }, 240_000);
 
 it('exchanges writes with an older node over HTTP alone, because that one asks', async () => {

@@ -14,11 +14,35 @@ export const PAGE_ENTRIES_DEFAULT = 100;
 /** Keys that one answer counts: some 20 ms of the node's time. */
 export const COUNTED_MAX = 10_000;
 
-export const PutRequest = z.strictObject({ value: JsonValue });
+/** Ten years. */
+const TTL_MS_MAX = 315_576_000_000;
+/** A record has 48 bits for it. */
+const EXPIRES_AT_MAX = 2 ** 48 - 1;
+
+const valueFields = {
+  value: JsonValue,
+  ttl_ms: z
+    .int()
+    .min(1)
+    .max(TTL_MS_MAX)
+    .optional()
+    .describe(
+      'The value expires after so many milliseconds, ten years at most. Default: never, even if the value that it ' +
+        'replaces had a time.',
+    ),
+  expires_at: z
+    .int()
+    .min(0)
+    .max(EXPIRES_AT_MAX)
+    .optional()
+    .describe('Instead of `ttl_ms`: when the value expires, in milliseconds since the Unix epoch.'),
+};
+
+export const PutRequest = z.strictObject(valueFields);
 export type PutRequest = z.infer<typeof PutRequest>;
 
 const BatchEntry = z.union([
-  z.strictObject({ key: Key, value: JsonValue }),
+  z.strictObject({ key: Key, ...valueFields }),
   z.strictObject({ key: Key, delete: z.literal(true) }),
 ]);
 

@@ -49,6 +49,10 @@ const entryFields = {
   version: Version,
   author: Author,
   timestamp: WrittenAt,
+  expires_at: EpochMs.optional().describe(
+    'When the value expires, in milliseconds since the Unix epoch. Present if it was written with `ttl_ms` or ' +
+      '`expires_at`. The cluster deletes it soon after this time.',
+  ),
   conflict: z
     .boolean()
     .describe('Whether concurrent writes lost against this value and are kept in `siblings`.'),

@@ -4,7 +4,7 @@ import type { Stamp } from './clock.ts';
 import { contextOf } from './merge.ts';
 import { draftRecord, type Dot, type DraftRecord, type SignedRecord } from './record.ts';
 
-interface Fields {
+export interface Fields {
   readonly key: string;
   readonly value: string | null;
   readonly stamp: Stamp;

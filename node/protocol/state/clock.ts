@@ -14,7 +14,8 @@ export interface Stamp {
   readonly counter: number;
 }
 
-export const COUNTER_MAX = 0xffff;
+/** The greatest counter that a clock gives out. The one above it marks an expiry (expiry.ts). */
+export const COUNTER_MAX = 0xfffe;
 export const STAMP_ZERO: Stamp = { wallMs: 0, counter: 0 };
 
 export function compareStamps(a: Stamp, b: Stamp): number {

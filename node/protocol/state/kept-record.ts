@@ -13,6 +13,7 @@
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES, type NodeId, type RecordId } from '../ids.ts';
 import type { Stamp } from './clock.ts';
+import { expiryIn } from './expiry.ts';
 import { areEqual } from './memory/hash-words.ts';
 import { writePath } from './merkle.ts';
 import { bodyBytesOf, decodeRecord, idOf, type Dot, type SignedRecord } from './record.ts';
@@ -102,10 +103,19 @@ export class KeptRecord {
     return decodeRecord(bytes);
   }
 
+  /** See `expiryOf`. */
+  get expiresAt(): number | null {
+    return expiryIn(this.bytes, this.from + bodyBytesOf(this.bytes, this.from));
+  }
+
+  get key(): string {
+    return keyIn(this.bytes.subarray(this.from));
+  }
+
   /** Null for the usual keys, which a start need not read. */
   get reservedKey(): string | null {
     if (this.bytes[this.from + KEY_AT] !== 0) return null;
-    const key = keyIn(this.bytes.subarray(this.from));
+    const { key } = this;
     return isReserved(key) ? key : null;
   }
 

@@ -1,5 +1,6 @@
 /** What readers and writers see of a key: its winner, the siblings that lost, and a version. */
 import { hash } from 'node:crypto';
+import { isExpiry, withoutExpiry } from './expiry.ts';
 import type { SignedRecord } from './record.ts';
 import type { Standing } from './write.ts';
 
@@ -20,6 +21,11 @@ export function viewOf(key: string, live: readonly SignedRecord[]): KeyView | nu
   return { key, winner, siblings: live.length === 1 ? NO_RECORDS : live.slice(1) };
 }
 
+/** The records that are in conflict. The tombstone of an expiry is nobody's write, so it is none of them. */
+export function contenders(live: readonly SignedRecord[]): readonly SignedRecord[] {
+  return live.some(isExpiry) ? live.filter((record) => !isExpiry(record)) : live;
+}
+
 /**
  * The version of a key: the id of its one live record. In a conflict it is a hash over all of them, so that a reader's
  * version becomes stale when a sibling arrives. Null when the key has no value.
@@ -29,8 +35,9 @@ export function viewOf(key: string, live: readonly SignedRecord[]): KeyView | nu
 export function versionOf(live: readonly SignedRecord[]): string | null {
   const [winner] = live;
   if (winner === undefined || winner.value === null) return null;
-  if (live.length === 1) return winner.id;
-  const ids = live.map((record) => record.id).sort();
+  const all = contenders(live);
+  if (all.length === 1) return winner.id;
+  const ids = all.map((record) => record.id).sort();
   return hash('sha256', `aethel/version/v1\0${ids.join('')}`, 'hex');
 }
 
@@ -40,5 +47,13 @@ export function hasValue([winner]: readonly SignedRecord[]): boolean {
 }
 
 export function standingOf({ id, dot, stamp, value }: SignedRecord): Standing {
-  return { version: id, author: dot.author, timestamp: stamp.wallMs, value };
+  return { version: id, author: dot.author, timestamp: stamp.wallMs, value: withoutExpiry(value) };
+}
+
+const NO_STANDING: readonly Standing[] = [];
+
+/** What a write is told of the records that it replaces: all of a conflict, else none. */
+export function conflictOf(live: readonly SignedRecord[]): readonly Standing[] {
+  const all = contenders(live);
+  return all.length > 1 ? all.map(standingOf) : NO_STANDING;
 }

@@ -1,9 +1,12 @@
 /**
  * The live records of a replica and everything that follows from them: the Merkle trie, the sketch, the number of keys,
- * the tombstones, and what the store must be told. The replica decides what lives; all indexes are kept equal here.
+ * the tombstones, the deadlines, and what the store must be told. The replica decides what lives; all indexes are kept
+ * equal here.
  */
 import type { Pieces } from '../pieces.ts';
-import type { RecordId } from '../ids.ts';
+import type { NodeId, RecordId } from '../ids.ts';
+import { Deadlines } from './deadlines.ts';
+import { expiryOf, isExpiry } from './expiry.ts';
 import { Graves } from './graves.ts';
 import { buried, DIGEST_BYTES, DIGESTS_AT, KeptRecord } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
@@ -34,6 +37,7 @@ export interface LoadedRecord {
 }
 
 export interface LiveRecordsModules {
+  readonly self: NodeId;
   /** known to nobody else; see `Fingerprinter` */
   readonly secret: Uint8Array;
   /** the cluster's own, at least 16 bytes; see `Sketch` */
@@ -69,6 +73,7 @@ type Records = Pick<
 >;
 
 export class LiveRecords {
+  readonly #self: NodeId;
   readonly #bodies: Bodies;
   readonly #store: RecordStore;
   readonly #sketch: Sketch;
@@ -77,11 +82,14 @@ export class LiveRecords {
   readonly #changes = new PendingChanges();
   readonly graves: Graves;
   readonly reserved = new ReservedKeys();
+  /** of the records that this node wrote, and of all others */
+  readonly deadlines = { own: new Deadlines(), others: new Deadlines() } as const;
   #keyCount = 0;
   #lastSlot = 0;
 
   constructor(modules: LiveRecordsModules, sketch: SketchOptions) {
     const { secret, sketchSalt, atHand, bodies, hot, gravesMax } = modules;
+    this.#self = modules.self;
     this.#bodies = bodies;
     this.#sketch = new Sketch(sketchSalt, sketch);
     this.#store = new RecordStore(secret, (id) => this.#sketch.shortOf(id), atHand, bodies, hot);
@@ -144,6 +152,7 @@ export class LiveRecords {
     this.#store.putFirst(slot, record, short);
     this.#trie.setIn(kept, DIGESTS_AT);
     if (value === null) this.#tombstones.add(slot, record);
+    else this.#noteDeadline(record, expiryOf(value));
     this.#count(isReserved(key) ? key : null, false, value !== null);
     this.#changes.put({ slot, record });
   }
@@ -205,9 +214,11 @@ export class LiveRecords {
       const live = record === null ? [] : this.#store.live(record.key);
       const isStable = ({ id: other }: SignedRecord): boolean =>
         (this.#store.slotOf(other) ?? Infinity) <= limits.stableSlot;
-      if (!live.every((one) => one.value === null && isStable(one))) return 0;
-      for (const one of live) this.bury(one);
-      return live.length;
+      const isOver = live.every((one) => one.value === null && isStable(one));
+      // The tombstone of an expiry hides no sibling, so it need not stay beside them.
+      const gone = isOver ? live : live.filter((one) => isExpiry(one) && isStable(one));
+      for (const one of gone) this.bury(one);
+      return gone.length;
     });
   }
 
@@ -241,6 +252,7 @@ export class LiveRecords {
     yield* trie.finishing();
     for (const { slot, record } of left) {
       this.#tombstones.removed(slot);
+      this.#dropDeadline(record.id);
       this.#sketch.remove(record.id);
       this.#keyCount -= Number(record.value !== null);
     }
@@ -270,6 +282,7 @@ export class LiveRecords {
   #load(slot: number, kept: KeptRecord, trie: TrieLoad): void {
     this.#lastSlot = Math.max(this.#lastSlot, slot);
     if (kept.isTombstone) this.#tombstones.add(slot, kept);
+    else this.#noteDeadline(kept, kept.expiresAt);
     this.#count(kept.reservedKey, false, !kept.isTombstone);
     trie.add(kept.digests, kept.digestsAt);
     const short = this.#sketch.shortIn(kept.digests, kept.digestsAt + DIGEST_BYTES);
@@ -293,6 +306,7 @@ export class LiveRecords {
     if (draft === null) this.#store.put(slot, record);
     else this.#store.putDraft(draft);
     if (record.value === null) this.#tombstones.add(slot, record);
+    else this.#noteDeadline(record, expiryOf(record.value));
     // seam: remove-replaced
     for (const gone of removed) this.#forget(gone.id);
     this.#dropGraves(record);
@@ -305,7 +319,25 @@ export class LiveRecords {
     // seam: remove-symbols
     this.#sketch.remove(id);
     this.#tombstones.removed(slot);
+    this.#dropDeadline(id);
     this.#changes.remove(slot);
+  }
+
+  /**
+   * Reserved keys never expire: only their owner may write the tombstone. No record expires before its stamp, so the
+   * stamp of the tombstone is never ahead.
+   */
+  #noteDeadline(record: Pick<SignedRecord, 'id' | 'key' | 'dot' | 'stamp'>, expiresAt: number | null): void {
+    if (expiresAt === null) return;
+    const { id, key, dot, stamp } = record;
+    if (isReserved(key)) return;
+    const deadlines = dot.author === this.#self ? this.deadlines.own : this.deadlines.others;
+    deadlines.add({ id, key, atMs: Math.max(expiresAt, stamp.wallMs + 1) });
+  }
+
+  #dropDeadline(id: RecordId): void {
+    this.deadlines.own.remove(id);
+    this.deadlines.others.remove(id);
   }
 
   /** Updates the trie and the number of keys. @param before what lived of the key */

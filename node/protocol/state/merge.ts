@@ -13,6 +13,7 @@
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../ids.ts';
 import { compareStamps } from './clock.ts';
+import { isExpiry } from './expiry.ts';
 import { RECORD_LIMITS, type Dot, type SignedRecord } from './record.ts';
 
 /**
@@ -132,9 +133,13 @@ export function contextOf(
   return [...greatest.values()].sort((a, b) => compareTexts(a.author, b.author));
 }
 
+/** The tombstone of an expiry is less than every other record, so it hides no write that it does not replace. */
 export function compareRecords(a: SignedRecord, b: SignedRecord): number {
   return (
-    compareStamps(a.stamp, b.stamp) || compareTexts(a.dot.author, b.dot.author) || compareTexts(a.id, b.id)
+    Number(isExpiry(b)) - Number(isExpiry(a)) ||
+    compareStamps(a.stamp, b.stamp) ||
+    compareTexts(a.dot.author, b.dot.author) ||
+    compareTexts(a.id, b.id)
   );
 }
 

@@ -13,12 +13,14 @@
 import type { Digest, NodeId, RecordId } from '../ids.ts';
 import type { Pieces } from '../pieces.ts';
 import { AuthorLog } from './author-log.ts';
-import { Author } from './author.ts';
+import { Author, type Fields } from './author.ts';
 import { isTooFarAhead, observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
+import type { Deadline } from './deadlines.ts';
+import { expiryStampAfter, isExpiry } from './expiry.ts';
 import { forgetHoles } from './holes.ts';
 import { Incidents, surplusOf, type Incident } from './incidents.ts';
 import { Evidence } from './evidence.ts';
-import { hasValue, standingOf, versionOf, viewOf, type KeyView } from './key-view.ts';
+import { conflictOf, hasValue, versionOf, viewOf, type KeyView } from './key-view.ts';
 import { ALL_KEYS, inBoth, keysBehind, type KeyRange, type Walk } from './key-range.ts';
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { Bodies } from './memory/bodies.ts';
@@ -30,7 +32,7 @@ import { OwnSequence } from './own-sequence.ts';
 import { mismatchOf } from './precondition.ts';
 import type { ReceivedRecord } from './received-record.ts';
 import type { Dot, DraftRecord, SignedRecord, VerifiedRecord } from './record.ts';
-import { leastStamps } from './restamp.ts';
+import { toRestamp } from './restamp.ts';
 import type { Changes, MergeOutcome, WriteResult } from './outcomes.ts';
 import { Quotas } from './quotas.ts';
 import { rememberedOf } from './remembered-authors.ts';
@@ -39,14 +41,7 @@ import { isReserved, RESERVED, type ReservedKeys } from './reserved.ts';
 import type { ShortId } from './sketch/short-id.ts';
 import type { SketchView } from './sketch/sketch.ts';
 import { VersionVector } from './version-vector.ts';
-import {
-  lastOfEach,
-  type Precondition,
-  type Standing,
-  type StoredRecord,
-  type WriteEntry,
-  type Written,
-} from './write.ts';
+import { lastOfEach, type Precondition, type StoredRecord, type WriteEntry, type Written } from './write.ts';
 
 export { REPLICA_DEFAULTS, type ReplicaOptions } from './replica-options.ts';
 
@@ -58,7 +53,6 @@ interface LoadedClock {
 }
 
 const FINGERPRINT_DOMAIN = Buffer.from('aethel/fingerprints/v1\0', 'latin1');
-const NO_STANDING: readonly Standing[] = [];
 
 export class Replica {
   readonly #self: NodeId;
@@ -89,7 +83,7 @@ export class Replica {
     const secret = modules.sign(FINGERPRINT_DOMAIN);
     const hot = new HotKeys(options.hotKeysMax);
     const kept = gravesMax === undefined ? {} : { gravesMax };
-    this.#live = new LiveRecords({ secret, sketchSalt, atHand, bodies, hot, ...kept }, options.sketch);
+    this.#live = new LiveRecords({ self, secret, sketchSalt, atHand, bodies, hot, ...kept }, options.sketch);
     this.evidence = new Evidence(this.#live, this.#vector);
     this.quotas = new Quotas(this.#live.records, options);
   }
@@ -162,8 +156,7 @@ export class Replica {
         sequence,
       );
       records.push(record);
-      const replaced = live.length > 1 ? live.map(standingOf) : NO_STANDING;
-      written.push({ key, version: record.id, created: !hasValue(live), replaced });
+      written.push({ key, version: record.id, created: !hasValue(live), replaced: conflictOf(live) });
     }
     const full = this.quotas.refusal(records, this.#liveOf);
     if (full !== null) return { ok: false, reason: 'full', ...full };
@@ -198,7 +191,7 @@ export class Replica {
   }
 
   /**
-   * Collects tombstones that every member has: those of keys under which nothing else lives.
+   * Collects tombstones that every member has: those of expiries, and those of keys under which nothing else lives.
    *
    * @param stableSlot every member has what was stored at or before it
    * @param beforeMs younger tombstones stay, so that members collect at about the same time
@@ -218,13 +211,20 @@ export class Replica {
     const live = this.live(key);
     const [winner] = live;
     if (winner === undefined || live.length <= SIBLINGS_MAX) return null;
-    this.#clock = tick(this.#clock, wallMs);
-    const fields = { key, value: winner.value, stamp: this.#clock };
-    const record = this.#author.write(fields, live, this.#sequence.last + 1);
-    this.#sequence.set(record.dot.sequence);
-    this.#addOwn(record, wallMs);
+    const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : tick(this.#clock, wallMs);
     this.#incidents.note({ type: 'crowded', key, siblings: live.length - 1 });
-    return record;
+    return this.#replace(live, { key, value: winner.value, stamp }, wallMs);
+  }
+
+  /** Writes the tombstone that replaces this record and no other one of its key. @returns null when it is gone */
+  expire({ key, id }: Deadline, wallMs: number): SignedRecord | null {
+    const record = this.live(key).find((one) => one.id === id);
+    if (record === undefined) return null;
+    return this.#replace([record], { key, value: null, stamp: expiryStampAfter(record.stamp) }, wallMs);
+  }
+
+  get deadlines(): LiveRecords['deadlines'] {
+    return this.#live.deadlines;
   }
 
   /**
@@ -251,22 +251,13 @@ export class Replica {
    * @returns the new records, at most `max`
    */
   restamp(wallMs: number, max: number): readonly SignedRecord[] {
-    const ahead: StoredRecord[] = [];
-    for (const { slot, dot, stamp, read } of this.#live.records.heads())
-      if (dot.author === this.#self && this.#isAhead(stamp, wallMs)) ahead.push({ slot, record: read() });
-    const first = ahead.sort((a, b) => a.slot - b.slot).slice(0, max);
-    const before = first.at(-1)?.slot ?? 0;
-    const credible: { readonly slot: number; readonly stamp: Stamp }[] = [];
-    for (const head of this.#live.records.heads())
-      if (head.slot < before && !this.#isAhead(head.stamp, wallMs)) credible.push(head);
-    const stamps = leastStamps(first, credible, wallMs);
+    const isAhead = (stamp: Stamp): boolean => this.#isAhead(stamp, wallMs);
     const written: SignedRecord[] = [];
-    for (const [i, { record }] of first.entries()) {
+    for (const { record, stamp } of toRestamp(this.#live.records, this.#self, isAhead, { wallMs, max })) {
       const { key, value } = record;
       // What it replaced stays replaced, also for a peer that never accepted it.
       const context = contextOf([...this.live(key).filter(({ id }) => id !== record.id), record]);
-      const fields = { key, value, stamp: stamps[i] ?? STAMP_ZERO };
-      const again = this.#author.rewrite(fields, context, this.#sequence.last + 1);
+      const again = this.#author.rewrite({ key, value, stamp }, context, this.#sequence.last + 1);
       this.#sequence.set(again.dot.sequence);
       this.#live.remove(record);
       this.#addOwn(again, wallMs);
@@ -464,6 +455,15 @@ export class Replica {
         removed = [...removed, one];
     if (!isOwn) this.#incidents.lookAtRemoved(record, removed);
     return removed === merged.removed ? merged : { ...merged, removed };
+  }
+
+  /** An own write that no client asked for. */
+  #replace(replaced: readonly SignedRecord[], fields: Fields, wallMs: number): SignedRecord {
+    const record = this.#author.write(fields, replaced, this.#sequence.last + 1);
+    this.#sequence.set(record.dot.sequence);
+    this.#clock = observe(this.#clock, record.stamp, 0);
+    this.#addOwn(record, wallMs);
+    return record;
   }
 
   #addOwn(record: DraftRecord, wallMs: number): void {

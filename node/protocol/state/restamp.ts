@@ -3,8 +3,29 @@
  * written, but not before what was stored earlier. Their new stamp says no more than that, so that a write of now that
  * did not know them wins.
  */
+import type { NodeId } from '../ids.ts';
 import { observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
+import type { RecordStore } from './memory/record-store.ts';
+import type { SignedRecord } from './record.ts';
 import type { StoredRecord } from './write.ts';
+
+/** The oldest own records whose stamps are ahead, at most `max`, each with its new stamp. */
+export function toRestamp(
+  records: Pick<RecordStore, 'heads'>,
+  self: NodeId,
+  isAhead: (stamp: Stamp) => boolean,
+  { wallMs, max }: { readonly wallMs: number; readonly max: number },
+): readonly { readonly record: SignedRecord; readonly stamp: Stamp }[] {
+  const ahead: StoredRecord[] = [];
+  for (const { slot, dot, stamp, read } of records.heads())
+    if (dot.author === self && isAhead(stamp)) ahead.push({ slot, record: read() });
+  const first = ahead.sort((a, b) => a.slot - b.slot).slice(0, max);
+  const before = first.at(-1)?.slot ?? 0;
+  const credible: { readonly slot: number; readonly stamp: Stamp }[] = [];
+  for (const head of records.heads()) if (head.slot < before && !isAhead(head.stamp)) credible.push(head);
+  const stamps = leastStamps(first, credible, wallMs);
+  return first.map(({ record }, i) => ({ record, stamp: stamps[i] ?? STAMP_ZERO }));
+}
 
 /**
  * For each record the least stamp that it can have had: above the stamps that were stored before it, and above the
@@ -14,7 +35,7 @@ import type { StoredRecord } from './write.ts';
  * @param credible slots and stamps of other records that are not ahead, in any order
  * @param wallMs ms since the epoch
  */
-export function leastStamps(
+function leastStamps(
   written: readonly StoredRecord[],
   credible: readonly { readonly slot: number; readonly stamp: Stamp }[],
   wallMs: number,

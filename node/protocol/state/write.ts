@@ -8,6 +8,8 @@ export interface WriteEntry {
   readonly key: string;
   /** JSON text; null deletes */
   readonly value: string | null;
+  /** the value expires after so many ms; absent: never */
+  readonly ttlMs?: number;
 }
 
 /** HTTP's conditional requests (RFC 9110 section 13) on one key: `*` or a list of versions. */

@@ -5,6 +5,7 @@
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { evidenceOf } from '../state/contradiction.ts';
+import { contenders } from '../state/key-view.ts';
 import type { SignedRecord, VerifiedRecord } from '../state/record.ts';
 import { isInPlace } from '../state/reserved.ts';
 import type { Replica } from '../state/replica.ts';
@@ -119,11 +120,12 @@ export class Admission {
 
   /** A conflict is told when it begins, and each time that it has doubled. */
   #noteSiblings(key: string): void {
-    const live = this.#replica.live(key).length;
-    if (live < 2) return;
-    if (live <= 4 || Number.isInteger(Math.log2(live)))
-      this.#step.emit({ type: 'conflict', key, siblings: live - 1 });
-    this.crowds.note(key, live);
+    const live = this.#replica.live(key);
+    if (live.length < 2) return;
+    const count = contenders(live).length;
+    if (count >= 2 && (count <= 4 || Number.isInteger(Math.log2(count))))
+      this.#step.emit({ type: 'conflict', key, siblings: count - 1 });
+    this.crowds.note(key, live.length);
   }
 
   #tell(peer: NodeId, lung: LungName, reason: string): void {

@@ -37,6 +37,8 @@ export class OwnClock {
    */
   readonly #peers = new Map<NodeId, { readonly leadMs: number; readonly at: number }>();
   #verdict: ClockVerdict = { isSane: true, offsetMs: 0 };
+  /** the last median of the clocks minus our monotonic one; null: there was none since the start */
+  #agreedLeadMs: number | null = null;
   /** since when stamps have been ahead of a clock that no peer confirms, ms monotonic */
   #leadSince: number | null = null;
   /** when own records with stamps from the future are written anew, ms monotonic; null: there are none */
@@ -91,7 +93,18 @@ export class OwnClock {
     const verdict = judgeClock(offsets, this.#aheadMaxMs);
     if (verdict.isSane !== this.#verdict.isSane) step.emit({ type: 'clock', ...verdict });
     this.#verdict = verdict;
+    this.#agreedLeadMs = step.wallMs - verdict.offsetMs - step.now;
     return this.#follow(true);
+  }
+
+  /**
+   * The median of all clocks, ms since the epoch. While nobody tells the time, it goes on from the last median by the
+   * monotonic clock, so that a wall clock that jumps then does not count.
+   *
+   * @returns null: there are members, but none has told the time since the start
+   */
+  agreedMs(): number | null {
+    return this.#agreedLeadMs === null ? null : this.#agreedLeadMs + this.#modules.step.now;
   }
 
   /** Judges again if our clock was set since the last tick, so that stamps are ahead of it. */

@@ -1,0 +1,67 @@
+/**
+ * The live records that expire, earliest first. A binary heap that knows where each record is, so a record that is
+ * replaced leaves it at once: a key that is renewed all the time has one entry.
+ */
+import type { RecordId } from '../ids.ts';
+
+export interface Deadline {
+  readonly id: RecordId;
+  readonly key: string;
+  /** ms since the epoch */
+  readonly atMs: number;
+}
+
+export class Deadlines {
+  readonly #heap: Deadline[] = [];
+  readonly #places = new Map<RecordId, number>();
+
+  get count(): number {
+    return this.#heap.length;
+  }
+
+  add(deadline: Deadline): void {
+    if (!this.#places.has(deadline.id)) this.#settle(deadline, this.#heap.length);
+  }
+
+  /** Does nothing for a record that is not here. */
+  remove(id: RecordId): void {
+    const place = this.#places.get(id);
+    if (place === undefined) return;
+    this.#places.delete(id);
+    const last = this.#heap.pop();
+    if (last !== undefined && last.id !== id) this.#settle(last, place);
+  }
+
+  /** Removes and returns the earliest one, if it is not later than `untilMs`. */
+  takeDue(untilMs: number): Deadline | null {
+    const [first] = this.#heap;
+    if (first === undefined || first.atMs > untilMs) return null;
+    this.remove(first.id);
+    return first;
+  }
+
+  /** Fills the free place, and moves the deadline up or down to where it belongs. */
+  #settle(deadline: Deadline, free: number): void {
+    let place = free;
+    for (;;) {
+      const parent = (place - 1) >> 1;
+      const left = 2 * place + 1;
+      const child = this.#atMs(left + 1) < this.#atMs(left) ? left + 1 : left;
+      const rises = place > 0 && this.#atMs(parent) > deadline.atMs;
+      const next = rises ? parent : child;
+      const other = this.#heap[next];
+      if (other === undefined || (!rises && other.atMs >= deadline.atMs)) return this.#set(place, deadline);
+      this.#set(place, other);
+      place = next;
+    }
+  }
+
+  #atMs(place: number): number {
+    return this.#heap[place]?.atMs ?? Infinity;
+  }
+
+  #set(place: number, deadline: Deadline): void {
+    this.#heap[place] = deadline;
+    this.#places.set(deadline.id, place);
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Ends records whose time has come (ADR 59). One node writes a tombstone that replaces exactly that record, and it
+ * spreads like any other. So no root depends on a clock.
+ *
+ * The author does it on time. The other members wait one turn each, in the order of their names, and mostly find that
+ * it is done.
+ */
+import type { NodeId } from '../ids.ts';
+import { withExpiry } from '../state/expiry.ts';
+import type { SignedRecord } from '../state/record.ts';
+import type { Replica } from '../state/replica.ts';
+import type { WriteEntry } from '../state/write.ts';
+import type { Step } from '../step.ts';
+
+/** Default 1000 ms: two ticks of a resting node. Raising it keeps the keys of a dead author for longer. */
+const TURN_MS = 1_000;
+/** Nobody waits for more turns, however many members a liar invents. A guess. */
+const TURNS_MAX = 16;
+/** Ended in one tick: about 20 ms. */
+const ENDED_MAX = 500;
+
+export interface ExpiriesModules {
+  readonly step: Step;
+  readonly self: NodeId;
+  readonly replica: Pick<Replica, 'deadlines' | 'expire'>;
+  /** the median of the members' clocks, ms since the epoch; null: members count, but none has told the time */
+  readonly agreedMs: () => number | null;
+  /** the members that this node hears */
+  readonly heard: () => readonly NodeId[];
+  /** this node takes writes, and the others take its records */
+  readonly mayWrite: () => boolean;
+}
+
+export class Expiries {
+  readonly #modules: ExpiriesModules;
+  /** since when this node can end records, ms monotonic; null: it cannot, or has none */
+  #ableSince: number | null = null;
+
+  constructor(modules: ExpiriesModules) {
+    this.#modules = modules;
+  }
+
+  /** The same entries, each with its time in its value. A clock that is behind does not shorten a life. */
+  dated(entries: readonly WriteEntry[]): readonly WriteEntry[] {
+    if (entries.every(({ ttlMs }) => ttlMs === undefined)) return entries;
+    const { step, agreedMs } = this.#modules;
+    const nowMs = Math.ceil(Math.max(step.wallMs, agreedMs() ?? 0));
+    return entries.map(({ key, value, ttlMs }) => ({
+      key,
+      value: value === null || ttlMs === undefined ? value : withExpiry(value, nowMs + ttlMs),
+    }));
+  }
+
+  /** @returns own tombstones, to be spread as writes */
+  end(): readonly SignedRecord[] {
+    const { step, replica, agreedMs, mayWrite } = this.#modules;
+    const { own, others } = replica.deadlines;
+    const agreed = own.count + others.count > 0 && mayWrite() ? agreedMs() : null;
+    this.#ableSince = agreed === null ? null : (this.#ableSince ?? step.now);
+    if (agreed === null) return [];
+    // A clock that is ahead ends nothing early.
+    const nowMs = Math.min(step.wallMs, agreed);
+    const waitMs = this.#turn() * TURN_MS;
+    // After a start much may be overdue, and all members would end all of it at once.
+    const othersMs = step.now - (this.#ableSince ?? 0) < waitMs ? -Infinity : nowMs - waitMs;
+    const tombstones: SignedRecord[] = [];
+    for (let left = ENDED_MAX; left > 0; left--) {
+      const due = own.takeDue(nowMs) ?? others.takeDue(othersMs);
+      if (due === null) break;
+      const tombstone = replica.expire(due, step.wallMs);
+      if (tombstone !== null) tombstones.push(tombstone);
+    }
+    return tombstones;
+  }
+
+  /** From 1. */
+  #turn(): number {
+    const { self, heard } = this.#modules;
+    return Math.min(TURNS_MAX, 1 + heard().filter((id) => id < self).length);
+  }
+}
