@@ -14,6 +14,8 @@ const QUORUM_WAIT_MS = 2_000;
 export class Writer {
   /** what the cluster wants from clients; '': nothing */
   token = '';
+  /** why writes were not acknowledged */
+  readonly failures: string[] = [];
   readonly #urls: readonly string[];
   readonly #quorum: Quorum;
   readonly #acknowledged = new Map<string, string>();
@@ -53,26 +55,28 @@ export class Writer {
       this.#next += 1;
       const key = `${this.#quorum}/${this.#next}`;
       const value = `${key} at ${Date.now()}`;
-      if (await this.#write(key, value)) this.#acknowledged.set(key, value);
+      const failure = await this.#write(key, value);
+      if (failure === null) this.#acknowledged.set(key, value);
+      else this.failures.push(failure);
       await sleep(BETWEEN_MS);
     }
   }
 
-  /** To the first replica that can be reached, from any place in the range on. */
-  async #write(key: string, value: string): Promise<boolean> {
+  /** To the first replica that can be reached, from any place in the range on. @returns null: acknowledged */
+  async #write(key: string, value: string): Promise<string | null> {
     const from = Math.floor(Math.random() * this.#urls.length);
     const query = `?w=${this.#quorum}&timeout_ms=${QUORUM_WAIT_MS}`;
     for (let i = 0; i < this.#urls.length; i += 1) {
       const url = this.#urls[(from + i) % this.#urls.length] ?? '';
       try {
-        const { status } = await talk(`${keyUrl(url, key)}${query}`, 'PUT', { value }, this.headers);
-        return status === 200 || status === 201;
+        const { status, body } = await talk(`${keyUrl(url, key)}${query}`, 'PUT', { value }, this.headers);
+        return status === 200 || status === 201 ? null : `${status} ${String(body['detail'])}`;
       } catch (error) {
         // Only who certainly did not get it is passed over: a second replica may write it again.
-        if (!isRefused(error)) return false;
+        if (!isRefused(error)) return String((error instanceof Error && error.cause) || error);
       }
     }
-    return false;
+    return 'connection refused';
   }
 }
 

@@ -1,0 +1,246 @@
+/**
+ * What an operator does with the chart, on a real kubelet, while a client writes through the Service. sandbox.ts starts
+ * this program with the directory that holds the images.
+ */
+import { randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { StatusResponse } from '../../node/http/schemas.ts';
+import { audit } from '../secondday/audit.ts';
+import { Tally } from '../secondday/tally.ts';
+import { Writer } from '../secondday/writer.ts';
+import { talk } from '../support/talk.ts';
+import { NAMESPACE } from './api-server.ts';
+import { CHART, helm, MANIFESTS, unlessRefused } from './chart.ts';
+import { Daemons } from './daemons.ts';
+import { startMachine, ZONE } from './machine.ts';
+import { Pods, type Pod } from './pods.ts';
+
+/** Opens a connection for each write, so that the Service chooses a pod each time. */
+class ServiceWriter extends Writer {
+  override get headers(): Readonly<Record<string, string>> {
+    return { ...super.headers, Connection: 'close' };
+  }
+}
+
+const WRITES_PER_STEP = 20;
+
+const [directory = ''] = process.argv.slice(2);
+// Nothing is aborted here: on Ctrl-C, the whole sandbox is killed.
+const { signal } = new AbortController();
+const daemons = new Daemons(directory, signal);
+const tally = new Tally((line) => console.log(line));
+tally.step('a cluster of one machine starts');
+const { kubectl, kubeconfig, ctr } = await startMachine(daemons);
+const pods = new Pods(kubeconfig, daemons.at('cache'));
+const urls: string[] = [];
+const writer = new ServiceWriter(urls, 'majority');
+
+try {
+  await install();
+  const identities = await identitiesNow();
+  await scaling();
+  await rollingUpdate();
+  await eviction();
+  await killAll();
+  await newToken();
+  await backup();
+  await plainManifests();
+  claimEqual('each pod still has its first identity', await identitiesNow(), identities);
+} catch (error) {
+  tally.claim('the story goes on', String(error));
+  for (const args of [
+    ['get', 'pods,events'],
+    ['logs', '--selector=app.kubernetes.io/name=aethel', '--prefix'],
+  ])
+    console.log(await kubectl(args).catch(String));
+}
+console.log(`\n${tally.summary}`);
+process.exit(tally.failed === 0 ? 0 : 1);
+
+async function install(): Promise<void> {
+  tally.step('helm install');
+  writer.token = randomBytes(32).toString('hex');
+  const stringData = { 'cluster.key': randomBytes(32).toString('hex'), 'api.token': writer.token };
+  await kubectl(['create'], [{ apiVersion: 'v1', kind: 'Secret', metadata: { name: 'aethel' }, stringData }]);
+  await helm('install', 'aethel', CHART, `--kubeconfig=${kubeconfig}`);
+  await settle(3);
+  const script = `id -u; touch /app/x 2>&1 | grep -o Read-only; grep ^CapBnd /proc/1/status | cut -f2
+    stat -Lc '%a %u:%g' /run/aethel/cluster.key; echo "$AETHEL_ZONE"`;
+  const [user, root, capabilities, key, zone] = (await inPod(script)).split('\n');
+  claimEqual(
+    'the node runs as 1000, read-only, without capabilities',
+    [user, root, Number(capabilities)],
+    ['1000', 'Read-only', 0],
+  );
+  claimEqual('only its group reads the cluster key', key, '440 0:1000');
+  claimEqual('it gets the zone of its machine', zone, ZONE);
+  claimEqual('reads need the token', (await talk(`${pods.now[0]?.url}/api/lattice/state`)).status, 401);
+  const checked = JSON.parse(await inPod('aethel config check --json')) as { readonly warnings: unknown };
+  claimEqual('its settings cause no warning', checked.warnings, []);
+}
+
+async function scaling(): Promise<void> {
+  for (const replicas of [5, 3]) {
+    tally.step(`helm upgrade to ${replicas} replicas`);
+    await during(async () => {
+      await helm('upgrade', 'aethel', CHART, `--kubeconfig=${kubeconfig}`, `--set=replicas=${replicas}`);
+      await settle(replicas);
+    }, 'no write fails');
+  }
+}
+
+async function rollingUpdate(): Promise<void> {
+  tally.step('a rolling update, which also lets Kubernetes inject the variables of Services');
+  const [from, old] = [pods.history.length, pods.now];
+  await during(async () => {
+    await kubectl([
+      'patch',
+      'statefulset/aethel',
+      '--patch={"spec":{"template":{"spec":{"enableServiceLinks":true}}}}',
+    ]);
+    await settle(3, old);
+  }, 'no write fails');
+  const history = pods.history.slice(from);
+  const ended = new Map(
+    history.flat().flatMap(({ name, exitCode }) => (exitCode === null ? [] : [[name, exitCode] as const])),
+  );
+  claimEqual(
+    'the pods stop from the last to the first',
+    [...ended.keys()],
+    ['aethel-2', 'aethel-1', 'aethel-0'],
+  );
+  claimEqual('each ends on SIGTERM with exit code 0', [...ended.values()], [0, 0, 0]);
+  const serving = history.map((all) => all.filter(({ isServing }) => isServing).length);
+  claimEqual('two pods serve at all times', Math.min(...serving), 2);
+  const injected = await inPod('echo "$AETHEL_SERVICE_HOST $AETHEL_PORT"');
+  const { hostname, host } = new URL(urls[0] ?? '');
+  claimEqual('the nodes run with AETHEL_SERVICE_HOST and AETHEL_PORT', injected, `${hostname} tcp://${host}`);
+  claimEqual(
+    'the kubelet leaves identity.key closed',
+    await inPod('stat -c %a $AETHEL_STATE_DIR/identity.key'),
+    '600',
+  );
+}
+
+async function eviction(): Promise<void> {
+  tally.step('two evictions, as by kubectl drain');
+  const evict = (name: string): Promise<string> => {
+    const body = daemons.write('eviction.json', {
+      apiVersion: 'policy/v1',
+      kind: 'Eviction',
+      metadata: { name },
+    });
+    return kubectl(['create', `--raw=/api/v1/namespaces/${NAMESPACE}/pods/${name}/eviction`, '-f', body]);
+  };
+  const old = pods.now.slice(0, 1);
+  await during(async () => {
+    await evict('aethel-0');
+    tally.claim('the second is refused', await unlessRefused(evict('aethel-1'), /disruption budget/));
+    await settle(3, old);
+  }, 'no write fails');
+}
+
+async function killAll(): Promise<void> {
+  tally.step('kill -9 of all nodes');
+  claimEqual(
+    'no probe has restarted a node so far',
+    pods.history.flat().filter(({ restarts }) => restarts > 0),
+    [],
+  );
+  await during(async () => {
+    const ids = await kubectl(['get', 'pods', '--output=jsonpath={..containerStatuses[0].containerID}']);
+    const kill = (id: string): Promise<string> =>
+      ctr('tasks', 'kill', '--signal=9', id.replace('containerd://', ''));
+    await Promise.all(ids.split(' ').map(kill));
+    await daemons.until('all nodes are restarted', () => pods.now.every(({ restarts }) => restarts === 1));
+    await settle(3);
+  });
+}
+
+async function newToken(): Promise<void> {
+  tally.step('a new token in the Secret');
+  const before = pods.now;
+  writer.token = randomBytes(32).toString('hex');
+  await kubectl([
+    'patch',
+    'secret/aethel',
+    `--patch=${JSON.stringify({ stringData: { 'api.token': writer.token } })}`,
+  ]);
+  await settle(3);
+  claimEqual('the nodes accept it without a restart', pods.now, before);
+}
+
+async function backup(): Promise<void> {
+  tally.step('backup, delete, restore');
+  const script = `set -e; { aethel put greeting hello; aethel backup - >/tmp/backup; aethel del greeting
+    aethel restore - --cluster </tmp/backup; } >&2; aethel get greeting`;
+  claimEqual('the deleted key is back', await inPod(script), 'hello');
+}
+
+async function plainManifests(): Promise<void> {
+  tally.step('helm uninstall, then the plain manifests');
+  await during(async () => {
+    await helm('uninstall', 'aethel', `--kubeconfig=${kubeconfig}`);
+    await daemons.until('all pods are gone', () => pods.now.length === 0);
+    await kubectl(['apply', '-f', MANIFESTS]);
+    await settle(3);
+  });
+}
+
+/** Waits until so many pods serve, none of them an old one, and each counts the others and reaches them over P2P. */
+async function settle(replicas: number, old: readonly Pod[] = []): Promise<void> {
+  const isNew = ({ uid }: Pod): boolean => old.every((pod) => pod.uid !== uid);
+  await daemons.until(
+    `${replicas} pods serve`,
+    () => pods.now.length === replicas && pods.now.every((pod) => pod.isServing && isNew(pod)),
+  );
+  await daemons.until(`${replicas} nodes are linked`, async () =>
+    (await statuses()).every((one) => one.peer_count === replicas - 1 && one.members?.counted === replicas),
+  );
+  urls[0] = `http://${await kubectl(['get', 'service/aethel', '--output=jsonpath={.spec.clusterIP}'])}:8000`;
+  await daemons.until('the Service answers', async () => (await talk(`${urls[0]}/ready`)).status === 200);
+  tally.claim(`${replicas} nodes are ready and have found each other`, null);
+}
+
+/** The client writes before, during and after the action. Then every pod must have all that was ever acknowledged. */
+async function during(action: () => Promise<void>, promise?: 'no write fails'): Promise<void> {
+  const someWrites = (): Promise<void> => {
+    const goal = writer.acknowledged.size + WRITES_PER_STEP;
+    return daemons.until('writes succeed', () => writer.acknowledged.size >= goal);
+  };
+  const failuresBefore = writer.failures.length;
+  writer.start();
+  await someWrites();
+  await action();
+  await someWrites();
+  await writer.pause();
+  if (promise !== undefined)
+    claimEqual('no write with w=majority fails', writer.failures.slice(failuresBefore), []);
+  const wrong = await audit(
+    pods.now.map(({ url }) => url),
+    writer.acknowledged,
+    signal,
+    writer.headers,
+  );
+  tally.claim(`every pod has the ${writer.acknowledged.size} acknowledged writes`, wrong);
+}
+
+function statuses(): Promise<readonly StatusResponse[]> {
+  const statusOf = async ({ url }: Pod): Promise<StatusResponse> =>
+    StatusResponse.parse(
+      (await talk(`${url}/api/lattice/p2p/status`, 'GET', undefined, writer.headers)).body,
+    );
+  return Promise.all(pods.now.map(statusOf));
+}
+
+async function identitiesNow(): Promise<readonly string[]> {
+  return (await statuses()).map(({ peer_id }) => peer_id);
+}
+
+function inPod(script: string): Promise<string> {
+  return kubectl(['exec', 'aethel-0', '--', 'bash', '-c', script]);
+}
+
+function claimEqual(what: string, seen: unknown, expected: unknown): void {
+  tally.claim(what, isDeepStrictEqual(seen, expected) ? null : `saw ${JSON.stringify(seen)}`);
+}

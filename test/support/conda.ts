@@ -1,0 +1,35 @@
+/** Programs that Debian lacks come from conda-forge, where micromamba is installed. They stay in the user's cache. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import path from 'node:path';
+
+const INSTALL_BUDGET_MS = 300_000;
+
+export function hasMicromamba(): boolean {
+  return spawnSync('micromamba', ['--version']).status === 0;
+}
+
+/**
+ * @param spec a package with its version: `etcd=3.4.16`
+ * @returns the path of a file of this package, which is installed at the first call
+ */
+export function condaFile(spec: string, file: string): string {
+  const prefix = path.join(homedir(), '.cache', 'aethel', spec.replace('=', '-'));
+  const installed = path.join(prefix, '.installed');
+  if (!existsSync(installed)) {
+    const args = [
+      'create',
+      '--quiet',
+      '--yes',
+      '--prefix',
+      prefix,
+      '--override-channels',
+      '-c',
+      'conda-forge',
+    ];
+    execFileSync('micromamba', [...args, spec], { stdio: 'pipe', timeout: INSTALL_BUDGET_MS });
+    writeFileSync(installed, '');
+  }
+  return path.join(prefix, file);
+}
