@@ -12,6 +12,7 @@ export const HELP = `Usage: npm run sim -- [run] [--seed S] [options]        pla
        npm run sim -- heal [options]                     measure what it takes when a member comes back; see
                                                          heal --help
        npm run sim -- liars [options]                    members that lie in every message; see liars --help
+       npm run sim -- zones [options]                    measure the traffic between sites; see zones --help
 
 A cluster of real protocol cores in virtual time. The seed draws the cluster, its links, disks and clocks, and a
 schedule of writes and faults. Then some of the hosts are healed and must converge, then all. The promises P1 to P6

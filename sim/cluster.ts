@@ -16,6 +16,8 @@ export interface ClusterPlan {
   readonly topology: Topology;
   readonly wire: boolean;
   readonly core: CoreOptions;
+  /** of the first hosts; the others have none */
+  readonly zones?: readonly string[];
   readonly sabotage: Sabotage;
   readonly watch: HostWatch | null;
   readonly keepsEvents: boolean;
@@ -42,10 +44,11 @@ export function makeHosts(world: World, plan: ClusterPlan): readonly Host[] {
     watch,
   };
   plan.hosts.forEach(({ flushMs, driftPpm, offsetMs }, number) => {
+    const zone = plan.zones?.[number];
     const options: HostOptions = {
       number,
       seed,
-      core,
+      core: zone === undefined ? core : { ...core, policy: { ...core.policy, zone } },
       flushMs,
       sabotage,
       redialMs: REDIAL_MS,

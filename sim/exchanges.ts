@@ -65,13 +65,13 @@ export class Exchanges {
     const { world, wire } = this.#modules;
     const self = this.#self;
     const parcel = wire.request(message);
-    world.traffic.count('ask', parcel.bytes);
+    world.traffic.sent('ask', parcel.bytes, self.number, peer.number);
     const timeout = self.later(this.#options.timeoutMs, () => this.#fail(exchange, 'timeout'));
     this.#asked.set(exchange, { peer: peer.id, lung, timeout });
     const { life } = self;
     const answer = (reply: SyncReply): void => {
       const back = wire.reply(reply);
-      world.traffic.count('answer', back.bytes);
+      world.traffic.sent('answer', back.bytes, peer.number, self.number);
       const arrive = (): void => {
         if (self.life === life) this.#answered(exchange, back.open());
       };

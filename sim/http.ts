@@ -55,7 +55,7 @@ export class HttpLung {
     const { world } = this.#modules;
     const self = this.#self;
     const sentAt = world.now;
-    world.traffic.count('poll', POLL_BYTES);
+    world.traffic.sent('poll', POLL_BYTES, self.number, peer.number);
     let isOver = false;
     const silent = (reason: string): void => {
       if (isOver) return;

@@ -8,6 +8,7 @@ import { run, type RunReport, type Verdict } from './run.ts';
 import { describeStep, type Schedule } from './schedule.ts';
 import { heal } from './heal.ts';
 import { liars } from './liars.ts';
+import { zones } from './zones.ts';
 import { readSchedule, writeSchedule } from './schedule-file.ts';
 import { scale } from './scale.ts';
 import { shrink } from './shrink.ts';
@@ -23,6 +24,7 @@ async function main(): Promise<number> {
   if (name === 'scale') return scale(rest);
   if (name === 'heal') return heal(rest);
   if (name === 'liars') return liars(rest);
+  if (name === 'zones') return zones(rest);
   const command = parseCommand(process.argv.slice(2));
   if (typeof command === 'string') return usage(command);
   switch (command.do) {

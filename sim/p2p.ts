@@ -79,7 +79,12 @@ export class P2pLung {
   }
 
   beat(peer: P2pMachine, beacon: Beacon): void {
-    this.#modules.world.traffic.count('beat', BEAT_BYTES + vectorBytes(beacon));
+    this.#modules.world.traffic.sent(
+      'beat',
+      BEAT_BYTES + vectorBytes(beacon),
+      this.#self.number,
+      peer.number,
+    );
     this.send(peer, () => peer.step({ type: 'heard', peer: this.#self.id, lung: 'p2p', rttMs: 1, beacon }));
   }
 
@@ -89,7 +94,12 @@ export class P2pLung {
   }
 
   acknowledge(peer: P2pMachine, { number, signature }: BatchAcknowledgement): void {
-    this.#modules.world.traffic.count('ack', FRAME_BYTES + ACKNOWLEDGEMENT_BYTES_MAX);
+    this.#modules.world.traffic.sent(
+      'ack',
+      FRAME_BYTES + ACKNOWLEDGEMENT_BYTES_MAX,
+      this.#self.number,
+      peer.number,
+    );
     this.send(peer, () => peer.step({ type: 'acknowledged', peer: this.#self.id, number, signature }));
   }
 
@@ -121,7 +131,9 @@ export class P2pLung {
     const size = batch.bytes.length + FRAME_BYTES;
     for (const number of this.#links) {
       if (number === source) continue;
-      world.traffic.count('batch', size);
+      // Real nodes that are all linked forward nothing (ADR 32).
+      if (source === null) world.traffic.sent('batch', size, this.#self.number, number);
+      else world.traffic.count('batch', size);
       batch.spread.carried += 1;
       const peer = this.#modules.machine(number);
       // Its filter would drop it: it costs bytes and has no effect.

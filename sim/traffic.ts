@@ -41,6 +41,13 @@ export class Traffic {
   };
   readonly spreads: Spread[] = [];
   batches = 0;
+  /** is told of each message that real nodes would send too, with the numbers of its two hosts */
+  tap: ((kind: MessageKind, bytes: number, from: number, to: number) => void) | null = null;
+
+  sent(kind: MessageKind, bytes: number, from: number, to: number): void {
+    this.count(kind, bytes);
+    this.tap?.(kind, bytes, from, to);
+  }
 
   count(kind: MessageKind, bytes: number): void {
     const count = this.counts[kind];

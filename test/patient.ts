@@ -21,6 +21,7 @@ export const PATIENT = [
   'sim/liars.test.ts',
   'sim/neighbours.test.ts',
   'sim/scale.test.ts',
+  'sim/zones.test.ts',
   'test/contract/storage.test.ts',
   'test/node/backup.test.ts',
   'test/node/client-package.test.ts',

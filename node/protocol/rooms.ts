@@ -5,6 +5,7 @@ import { needOf } from './gossip/acks.ts';
 import { Gossip } from './gossip/gossip.ts';
 import type { NodeId } from './ids.ts';
 import { Roster } from './members/roster.ts';
+import { Zones } from './members/zones.ts';
 import { CurrentMode } from './mode/current-mode.ts';
 import { acknowledgerOf } from './state/acknowledgement.ts';
 import { Bodies } from './state/memory/bodies.ts';
@@ -84,6 +85,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
   const current = new CurrentMode(step, options.mode);
   const mode = (): CurrentMode['state'] => current.state;
 
+  const zones: Zones = new Zones({ self, replica, changed: () => contact.zoneChanged() }, policy.zone);
   const contact = new Contact(
     {
       step,
@@ -91,6 +93,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       rng,
       mode,
       root: () => replica.root(),
+      zoneOf: (id) => zones.of(id),
       tell: (id) => reconciler.tell(id),
       followers: followersIn(() => ({ contact, exchanges, questions, reconciler, gossip, clock })),
     },
@@ -117,6 +120,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       self,
       replica,
       presence: members,
+      zones,
       contact,
       stir,
       isKnown: (id) => contact.knows(id),
@@ -160,7 +164,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       rng,
       ids: () => contact.ids(),
       isMember: (id) => members.counts(id),
-      zonesOf: (ids) => roster.zones.tally(ids).size,
+      zonesOf: (ids) => zones.tally(ids).size,
       reach,
       exchanges,
       acknowledge,

@@ -39,6 +39,7 @@ export interface ContactModules {
   readonly rng: () => number;
   readonly mode: ReachModules['mode'];
   readonly root: () => Digest;
+  readonly zoneOf: (id: NodeId) => string | null;
   /** what a heartbeat says of our state */
   readonly tell: (id: NodeId) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'vector'>;
   readonly followers: Followers;
@@ -58,10 +59,10 @@ export class Contact {
   readonly #polls: Polls;
 
   constructor(modules: ContactModules, knobs: ContactKnobs & MembersOptions, detection: DetectorOptions) {
-    const { step, self, rng, mode, root } = modules;
+    const { step, self, rng, mode, root, zoneOf } = modules;
     const links = this.#links;
     const detector = new Detector(detection);
-    const watch = new Watch({ self, step, links, detector }, knobs);
+    const watch = new Watch({ self, step, links, detector, zoneOf, root }, knobs);
     const reach = new Reach({ step, links, detector, mode }, knobs);
     this.#modules = modules;
     this.#knobs = knobs;
@@ -167,16 +168,22 @@ export class Contact {
     if (lung === 'http') this.#polls.heard(id);
   }
 
-  /** What a heartbeat or the answer to a poll says of its sender's pace. */
-  hearPace(id: NodeId, lung: LungName, { isWatching, isResting }: Beacon): void {
+  /** What a heartbeat or the answer to a poll says of its sender's pace, and whether it is worth watching. */
+  hearPace(id: NodeId, lung: LungName, { isWatching, isResting, root }: Beacon): void {
+    this.#watch.hear(id, root);
     if (isWatching) this.#watch.answerTo(id);
     if (lung === 'p2p') this.#detector.setResting(id, isResting);
     else this.#polls.ended(id);
   }
 
+  /** A member has signed another zone. */
+  zoneChanged(): void {
+    this.#watch.noteChange();
+  }
+
   /** It left a question unanswered. */
   doubt(id: NodeId, lung: LungName): void {
-    if (lung === 'p2p') this.#watch.doubt(id);
+    if (lung === 'p2p' || this.#watch.isFar(id)) this.#watch.doubt(id);
   }
 
   /** The timer of this member's next poll rang. */
@@ -287,6 +294,8 @@ export class Contact {
     this.#watch.noteChange();
     this.cadence.stir();
     if (lung === 'p2p' && to === 'dead' && this.#links.isUp(id, 'p2p')) this.#reset(id);
+    // Its HTTP was last polled minutes ago, and `w=zones` must know whether its zone can still be reached.
+    if (lung === 'p2p' && to === 'dead' && this.#watch.isFar(id)) this.#watch.doubt(id);
     followers.changed(transition);
     if (lung === 'p2p') this.#serve(id);
     else followers.consider(id);

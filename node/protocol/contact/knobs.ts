@@ -87,6 +87,11 @@ export interface ContactKnobs {
    * its silence.
    */
   readonly doubtBeats: number;
+  /**
+   * A node with a zone watches one more member of another zone at most this often, for `doubtBeats`, if their roots
+   * differ. Default 30000 ms, a guess: a tenth of a link. Raising it delays the repair where no bridge carries.
+   */
+  readonly visitEveryMs: number;
   /** A member silent on both lungs for this long is forgotten until it is met again. Default 600000 ms (10 min). */
   readonly forgetMs: number;
   /**
@@ -127,6 +132,7 @@ export const CONTACT_DEFAULTS: ContactKnobs = {
   strayTurns: 2.5,
   watchingBeats: 3,
   doubtBeats: 12,
+  visitEveryMs: 30_000,
   forgetMs: 600_000,
   graceMs: 7 * 86_400_000,
   absenceMs: 7 * 86_400_000,

@@ -22,26 +22,34 @@ export const NEIGHBOURS_MAX = 2 * RINGS;
 /** Where a member stands on each ring, from 0 to below 2^32. */
 export type Places = readonly number[];
 
-export interface Placed {
-  readonly id: NodeId;
+/** A member, or a zone (bridges.ts). */
+export interface Placed<Id extends string = NodeId> {
+  readonly id: Id;
   readonly places: Places;
 }
 
-export function placesOf(id: NodeId): Places {
+export function placesOf(id: string): Places {
   return Array.from({ length: RINGS }, (_, ring) => hashOf(id, ring));
 }
 
 /** @param others without this node itself */
-export function neighboursOf(self: Places, others: readonly Placed[]): ReadonlySet<NodeId> {
+export function neighboursOf<Id extends string>(
+  self: Places,
+  others: readonly Placed<Id>[],
+): ReadonlySet<Id> {
   if (others.length <= EVERYBODY_MAX) return new Set(others.map(({ id }) => id));
-  const chosen = new Set<NodeId>();
+  const chosen = new Set<Id>();
   self.forEach((own, ring) => {
     for (const direction of [1, -1]) chosen.add(nearest(others, (place) => direction * (place - own), ring));
   });
   return chosen;
 }
 
-function nearest(others: readonly Placed[], ahead: (place: number) => number, ring: number): NodeId {
+function nearest<Id extends string>(
+  others: readonly Placed<Id>[],
+  ahead: (place: number) => number,
+  ring: number,
+): Id {
   const [first] = others;
   if (first === undefined) throw new RangeError('nobody is on the ring');
   let best = first.id;
@@ -61,7 +69,7 @@ const CIRCUMFERENCE = 2 ** 32;
  * FNV-1a over the ring's number and the name, then murmur3's finalizer, which spreads the last characters over all
  * bits.
  */
-function hashOf(id: NodeId, ring: number): number {
+function hashOf(id: string, ring: number): number {
   let hash = Math.imul(0x811c_9dc5 ^ ring, 0x0100_0193);
   for (let i = 0; i < id.length; i += 1) hash = Math.imul(hash ^ id.charCodeAt(i), 0x0100_0193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);

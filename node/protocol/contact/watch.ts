@@ -5,13 +5,17 @@
  * those that are not dead, so that the rest stays connected. Two kinds of members are neighbours for a while: one that
  * watches us, since views differ for a moment, and one that owes us an answer. The detector keeps the outcome
  * (`isWatched`), for it judges neighbours by another measure.
+ *
+ * A node with a zone prefers neighbours in it (bridges.ts). Now and then it also watches a member of another zone whose
+ * root differs, so that the zones stay one lattice even if no bridge carries.
  */
-import type { NodeId } from '../ids.ts';
+import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
+import { zonedNeighboursOf } from './bridges.ts';
 import type { Detector } from './detector.ts';
 import type { ContactKnobs } from './knobs.ts';
 import type { Links } from './links.ts';
-import { EVERYBODY_MAX, neighboursOf, placesOf, type Placed, type Places } from './neighbours.ts';
+import { EVERYBODY_MAX, placesOf, type Placed, type Places } from './neighbours.ts';
 
 interface Watched extends Placed {
   /** chosen by the rings */
@@ -19,6 +23,10 @@ interface Watched extends Placed {
   /** a neighbour until then whatever the rings say: it owes us an answer, or it watches us; ms monotonic */
   doubtedUntil: number;
   watchesUntil: number;
+  /** it is in another zone, and the root that it last told was not ours */
+  isFarAndUnlike: boolean;
+  /** when it was last watched for that; ms monotonic */
+  visitedAt: number;
 }
 
 export interface WatchModules {
@@ -26,6 +34,8 @@ export interface WatchModules {
   readonly step: Step;
   readonly links: Links;
   readonly detector: Detector;
+  readonly zoneOf: (id: NodeId) => string | null;
+  readonly root: () => Digest;
 }
 
 export class Watch {
@@ -36,6 +46,7 @@ export class Watch {
   #isStale = true;
   #strays: readonly NodeId[] = [];
   #turn = 0;
+  #visitedAt = -Infinity;
 
   constructor(modules: WatchModules, knobs: ContactKnobs) {
     this.#modules = modules;
@@ -46,7 +57,15 @@ export class Watch {
   meet(id: NodeId): void {
     const { now } = this.#modules.step;
     const places = placesOf(id);
-    this.#members.set(id, { id, places, isChosen: true, doubtedUntil: now, watchesUntil: now });
+    this.#members.set(id, {
+      id,
+      places,
+      isChosen: true,
+      doubtedUntil: now,
+      watchesUntil: now,
+      isFarAndUnlike: false,
+      visitedAt: -Infinity,
+    });
     this.#isStale = true;
   }
 
@@ -55,12 +74,12 @@ export class Watch {
     this.#isStale = true;
   }
 
-  /** A link or the health of a member changed: neighbours are chosen anew at the next look. */
+  /** A link, or the health or zone of a member, changed: neighbours are chosen anew at the next look. */
   noteChange(): void {
     this.#isStale = true;
   }
 
-  /** It left a question over P2P unanswered. */
+  /** Its health is in question: it is a neighbour for a while. */
   doubt(id: NodeId): void {
     const member = this.#members.get(id);
     const { doubtBeats, beatMs } = this.#knobs;
@@ -74,6 +93,19 @@ export class Watch {
     if (member !== undefined) member.watchesUntil = this.#modules.step.now + watchingBeats * restBeatMs;
   }
 
+  /** It told its root. */
+  hear(id: NodeId, theirs: Digest): void {
+    const member = this.#members.get(id);
+    if (member !== undefined) member.isFarAndUnlike = this.isFar(id) && theirs !== this.#modules.root();
+  }
+
+  /** This node has a zone, and that member is not in it. */
+  isFar(id: NodeId): boolean {
+    const { self, zoneOf } = this.#modules;
+    const own = zoneOf(self);
+    return own !== null && zoneOf(id) !== own;
+  }
+
   /** Whether we want to hear from this member as often as it hears from us. */
   isWatching(id: NodeId): boolean {
     const member = this.#members.get(id);
@@ -85,6 +117,7 @@ export class Watch {
     const { detector, step } = this.#modules;
     if (this.#isStale) this.#choose([...this.#members.values()]);
     else if (this.#members.size <= EVERYBODY_MAX) return [];
+    this.#visit();
     const changed: NodeId[] = [];
     for (const { id, isChosen, watchesUntil, doubtedUntil } of this.#members.values()) {
       const isNeighbour = isChosen || step.now < watchesUntil || step.now < doubtedUntil;
@@ -113,11 +146,34 @@ export class Watch {
     return null;
   }
 
+  /** The one that was visited longest ago goes first, so a liar cannot take all visits. */
+  #visit(): void {
+    const { self, zoneOf, step } = this.#modules;
+    if (zoneOf(self) === null || step.now - this.#visitedAt < this.#knobs.visitEveryMs) return;
+    let next: Watched | null = null;
+    for (const member of this.#members.values()) {
+      const isDue = member.isFarAndUnlike && !member.isChosen && this.#isPresent(member.id);
+      if (isDue && (next === null || member.visitedAt < next.visitedAt)) next = member;
+    }
+    if (next === null) return;
+    this.#visitedAt = step.now;
+    next.visitedAt = step.now;
+    next.isFarAndUnlike = false;
+    this.doubt(next.id);
+  }
+
   #choose(members: readonly Watched[]): void {
-    const chosen = neighboursOf(this.#places, members);
-    const present = neighboursOf(
-      this.#places,
-      members.filter(({ id }) => this.#isPresent(id)),
+    const { self: id, zoneOf } = this.#modules;
+    const self = { id, places: this.#places, zone: zoneOf(id) };
+    const others = members.map((member) => ({
+      id: member.id,
+      places: member.places,
+      zone: zoneOf(member.id),
+    }));
+    const chosen = zonedNeighboursOf(self, others);
+    const present = zonedNeighboursOf(
+      self,
+      others.filter((other) => this.#isPresent(other.id)),
     );
     for (const member of members) member.isChosen = chosen.has(member.id) || present.has(member.id);
   }

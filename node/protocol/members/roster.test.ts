@@ -10,6 +10,7 @@ import { Step } from '../step.ts';
 import { signCertificate, type Word } from './certificate.ts';
 import type { MembersKnobs } from './knobs.ts';
 import { Roster } from './roster.ts';
+import { Zones } from './zones.ts';
 
 const operator = testIdentity(50);
 const knobs = { ...POLICY_DEFAULTS, admission: 'key', foundingMs: 0 } as const;
@@ -205,6 +206,7 @@ class Node {
         self: id,
         replica: this.replica,
         presence: this.presence,
+        zones: new Zones({ self: id, replica: this.replica, changed: () => undefined }, null),
         contact: {
           ids: () => this.linked,
           expel: (id) => {

@@ -18,7 +18,7 @@ import type { MembersKnobs } from './knobs.ts';
 import { Outsiders, type OutsidersModules } from './outsiders.ts';
 import { Register, type Admitter } from './register.ts';
 import { restEntry } from './rest.ts';
-import { Zones } from './zones.ts';
+import type { Zones } from './zones.ts';
 
 type Refusal = Extract<WriteOutcome, { readonly reason: 'members' | 'zones' | 'invalid' }>;
 
@@ -42,6 +42,7 @@ export interface RosterModules extends OutsidersModules {
   readonly self: NodeId;
   readonly replica: Pick<Replica, 'live' | 'reserved' | 'write'>;
   readonly presence: Presence;
+  readonly zones: Zones;
   /** it was heard before, member or not */
   readonly isKnown: (id: NodeId) => boolean;
   /** anything was heard of it lately */
@@ -85,7 +86,7 @@ export class Roster {
     this.#outsiders = new Outsiders(modules);
     this.#admissions = new Admissions(knobs);
     this.#register = new Register(modules, knobs);
-    this.zones = new Zones(modules, knobs.zone);
+    this.zones = modules.zones;
   }
 
   /** Members that count now, this node included. */

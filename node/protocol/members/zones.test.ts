@@ -38,7 +38,7 @@ it('believes nothing that a member writes about the zone of another', () => {
 });
 
 function zonesWith(own: string | null, key: string, value: string | null): Zones {
-  const zones = new Zones({ self: SELF, replica: { live: () => [{ value }] } }, own);
+  const zones = new Zones({ self: SELF, replica: { live: () => [{ value }] }, changed: () => {} }, own);
   zones.read(key);
   return zones;
 }

@@ -17,6 +17,8 @@ export const ZONE_NAME = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/;
 export interface ZonesModules {
   readonly self: NodeId;
   readonly replica: { live(key: string): readonly Pick<SignedRecord, 'value'>[] };
+  /** a member has signed another zone */
+  readonly changed: () => void;
 }
 
 export class Zones {
@@ -36,8 +38,10 @@ export class Zones {
     if (kind !== 'zone' || more.length > 0 || !isNodeId(member)) return;
     const [newest] = this.#modules.replica.live(key);
     const zone = zoneIn(newest?.value ?? '');
+    if (zone === (this.#signed.get(member) ?? null)) return;
     if (zone === null) this.#signed.delete(member);
     else this.#signed.set(member, zone);
+    this.#modules.changed();
   }
 
   /** null: it has none, or its word has not arrived */

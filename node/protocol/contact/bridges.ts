@@ -1,0 +1,49 @@
+/**
+ * Chooses the neighbours of a node that has a zone: those of its own zone, and few beyond it (ADR 58).
+ *
+ * Within a zone, the rings of neighbours.ts choose. The same rings choose among the zones' names which zones are
+ * neighbours. Between two such zones, two pairs of members watch each other: the bridges. So every zone is connected,
+ * the zones are connected, and all who know the same members choose the same pairs. Members without a zone are one
+ * more zone here.
+ */
+import type { NodeId } from '../ids.ts';
+import { EVERYBODY_MAX, neighboursOf, placesOf, type Placed } from './neighbours.ts';
+
+/** Pairs between two zones. With two, one failure or one liar leaves a bridge. Each costs up to 8 beats a second. */
+export const BRIDGES = 2;
+
+export interface Zoned extends Placed {
+  readonly zone: string | null;
+}
+
+/** No zone has this name. */
+const NO_ZONE = '';
+
+/** @param others without this node itself */
+export function zonedNeighboursOf(self: Zoned, others: readonly Zoned[]): ReadonlySet<NodeId> {
+  const own = self.zone;
+  if (own === null || others.length <= EVERYBODY_MAX) return neighboursOf(self.places, others);
+  const byZone = Map.groupBy(others, ({ zone }) => zone ?? NO_ZONE);
+  const near = byZone.get(own) ?? [];
+  byZone.delete(own);
+  const chosen = new Set(neighboursOf(self.places, near));
+  const zones = Array.from(byZone.keys(), (id) => ({ id, places: placesOf(id) }));
+  for (const zone of neighboursOf(placesOf(own), zones)) {
+    const [place = 0] = placesOf([own, zone].sort().join(' '));
+    const theirs = endsOf(byZone.get(zone) ?? [], place);
+    for (const [bridge, end] of endsOf([self, ...near], place).entries())
+      if (end === self.id && theirs[bridge] !== undefined) chosen.add(theirs[bridge]);
+  }
+  return chosen;
+}
+
+/**
+ * The end of each bridge in one zone. A zone with too few members uses one twice.
+ *
+ * @param place of the two zones together, so that other members carry the bridges to other zones
+ */
+function endsOf(members: readonly Placed[], place: number): readonly (NodeId | undefined)[] {
+  const distance = ({ places: [first = 0] }: Placed): number => (first ^ place) >>> 0;
+  const nearest = members.toSorted((a, b) => distance(a) - distance(b) || (a.id < b.id ? -1 : 1));
+  return Array.from({ length: BRIDGES }, (_, bridge) => nearest[bridge % nearest.length]?.id);
+}
