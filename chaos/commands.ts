@@ -27,9 +27,8 @@ import { renderPlan } from './reports/plan.ts';
 import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
-import { renderGate, renderHunt, renderOutcome, renderResult, renderVerified } from './reports/text.ts';
+import { renderGate, renderHunt, renderOutcome, renderVerified, told } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
-import type { Run } from './runner/leave.ts';
 import { findRun, newRunId, readOrder, readPackable, readResults } from './runner/run-directory.ts';
 import { run } from './runner/run.ts';
 import type { RunOptions } from './runner/run.ts';
@@ -143,7 +142,7 @@ async function performReplay(command: ReplayCommand, signal: AbortSignal): Promi
     if (command.plan) throw new UsageError(`the plan of an experiment is in ${directory}/schedule.json`);
     return targets.replayExperiment(directory, optionsOf(command.results, signal));
   }
-  const order = orderOf(command.run, command.results);
+  const order = orderOf(directory);
   if (command.plan) {
     print(renderPlan(order));
     return 0;
@@ -163,7 +162,7 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
       ...optionsOf(command.results, signal),
       runsMax: command.runs,
     });
-  const { schedule, ...order } = orderOf(command.run, command.results);
+  const { schedule, ...order } = orderOf(directory);
   if (schedule === null)
     throw new UsageError(
       `${order.scenario.name} plays by hand and has no schedule: try fewer --rounds or --nodes`,
@@ -261,8 +260,8 @@ function list(): string {
 }
 
 /** The options of an earlier run. */
-function orderOf(name: string, results: string) {
-  const { scenario, world, ...rest } = readOrder(findRun(name, results));
+function orderOf(directory: string) {
+  const { scenario, world, ...rest } = readOrder(directory);
   return { ...rest, world, scenario: scenarioNamed(scenario) };
 }
 
@@ -277,11 +276,6 @@ function optionsOf(
     progress: (line) =>
       print(`${((performance.now() - startedAt) / 1000).toFixed(1).padStart(6)} s  ${line}`),
   };
-}
-
-function told(ended: Run): number {
-  process.stdout.write(renderResult(ended));
-  return EXIT_CODES[ended.results.verdict];
 }
 
 function scenarioNamed(name: string): Scenario {

@@ -3,7 +3,7 @@ import path from 'node:path';
 import fc from 'fast-check';
 import { History } from './history.ts';
 import { HistoryLine } from './line.ts';
-import { HistoryUnreadableError, parseLine, readHistory } from './read.ts';
+import { HistoryUnreadableError, readHistory } from './read.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 
 const directory = newDirectory();
@@ -66,34 +66,24 @@ describe('a history', () => {
 });
 
 describe('a line', () => {
-  it('of any bytes is read or refused, and nothing else', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
-        try {
-          parseLine(bytes, 1);
-        } catch (error) {
-          expect(error).toBeInstanceOf(HistoryUnreadableError);
-        }
-      }),
-    );
+  async function expectReadOrRefused(line: Uint8Array): Promise<void> {
+    await linesOf(fileOf('any', Buffer.concat([line, Buffer.from('\n')]))).catch((error: unknown) => {
+      expect(error).toBeInstanceOf(HistoryUnreadableError);
+    });
+  }
+
+  it('of any bytes is read or refused, and nothing else', async () => {
+    await fc.assert(fc.asyncProperty(fc.uint8Array({ maxLength: 400 }), expectReadOrRefused));
   });
 
-  it('of any JSON is read or refused, and nothing else', () => {
+  it('of any JSON is read or refused, and nothing else', async () => {
     const anything = fc.oneof(
       fc.json(),
       fc
         .record({ type: fc.constantFrom('ok', 'invoke', 'fault', 'entries'), f: fc.json(), at: fc.double() })
         .map((one) => JSON.stringify(one)),
     );
-    fc.assert(
-      fc.property(anything, (text) => {
-        try {
-          parseLine(Buffer.from(text), 1);
-        } catch (error) {
-          expect(error).toBeInstanceOf(HistoryUnreadableError);
-        }
-      }),
-    );
+    await fc.assert(fc.asyncProperty(anything, (text) => expectReadOrRefused(Buffer.from(text))));
   });
 
   it('with one field changed is the same line, or refused', () => {

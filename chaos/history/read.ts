@@ -42,11 +42,6 @@ export async function* readLines<Line>(
   }
 }
 
-/** @param number of the line, for the error */
-export function parseLine(bytes: Uint8Array, number: number): HistoryLine {
-  return parseAs(HistoryLine, bytes, number);
-}
-
 function parseAs<Line>(schema: ZodType<Line>, bytes: Uint8Array, number: number): Line {
   let found: unknown;
   try {

@@ -9,7 +9,7 @@ import type { GateResults, Results } from '../reports/results.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { readProof, writeCheck } from '../reports/stored.ts';
 import { sampleProofs, sampleResults } from '../reports/testing/sample.ts';
-import { judgeAgain } from '../runner/judge-again.ts';
+import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../runner/verdict.ts';
 import { attest, attestersOf, envelopeFileOf } from './attestation.ts';
 import { loadKey } from './key.ts';

@@ -1,11 +1,18 @@
 /** Results as plain text, for a terminal or a CI log. */
 import type { Hunt, Outcome } from '../canaries/hunt.ts';
+import { EXIT_CODES } from '../kernel/verdict.ts';
 import type { Verified } from '../pack/verify.ts';
 import type { Gate } from '../runner/gate.ts';
 import type { Run } from '../runner/leave.ts';
 import type { Results } from './results.ts';
 
-export function renderResult({ results: result, proofs, directory }: Run): string {
+/** Prints the result of a run. @returns its exit code */
+export function told(run: Run): number {
+  process.stdout.write(renderResult(run));
+  return EXIT_CODES[run.results.verdict];
+}
+
+function renderResult({ results: result, proofs, directory }: Run): string {
   const lines = [
     '',
     [

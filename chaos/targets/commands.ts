@@ -7,8 +7,7 @@ import { UsageError } from '../../sim/usage-error.ts';
 import { PROGRAM } from '../kernel/program.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
 import { shrinkSchedule } from '../player/shrink.ts';
-import { renderResult, table } from '../reports/text.ts';
-import type { Run } from '../runner/leave.ts';
+import { table, told } from '../reports/text.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
@@ -160,9 +159,4 @@ async function exposedBy({ image, build }: ComposeService): Promise<readonly num
   const lines = existsSync(file) ? readFileSync(file, 'utf8').matchAll(/^EXPOSE +(.*)$/gim) : [];
   const words = Array.from(lines, ([, ports = '']) => ports.trim().split(/ +/)).flat();
   return words.map((word) => Number(word.replace('/tcp', ''))).filter(Number.isInteger);
-}
-
-function told(run: Run): number {
-  process.stdout.write(renderResult(run));
-  return EXIT_CODES[run.results.verdict];
 }

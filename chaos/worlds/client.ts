@@ -6,6 +6,7 @@ import http from 'node:http';
 import { text } from 'node:stream/consumers';
 import axios from 'axios';
 import type { AxiosInstance, AxiosResponse } from 'axios';
+import { jsonOrText } from '../kernel/json.ts';
 import { decodeRecord } from '../../node/protocol/state/record.ts';
 import {
   BatchResponse,
@@ -280,14 +281,6 @@ interface Answer {
   readonly path: string;
   readonly status: number;
   readonly data: unknown;
-}
-
-function jsonOrText(body: string): unknown {
-  try {
-    return JSON.parse(body);
-  } catch {
-    return body;
-  }
 }
 
 function parsed<T>(schema: Schema<T>, response: Answer): T {

@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { z } from 'zod';
+import { jsonOrText } from '../../kernel/json.ts';
 import { RUN_LABEL } from './engine.ts';
 
 const ContainerEvent = z.object({
@@ -23,16 +24,8 @@ export async function watchContainers(
   // Broken off: by ourselves, or the engine has gone, and then nothing else works either.
   readable.on('error', () => undefined);
   createInterface({ input: readable }).on('line', (line) => {
-    const event = ContainerEvent.safeParse(jsonOf(line));
+    const event = ContainerEvent.safeParse(jsonOrText(line));
     if (event.success) tell(event.data.Actor.Attributes.name, event.data.Action);
   });
   return () => readable.destroy();
-}
-
-function jsonOf(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return null;
-  }
 }

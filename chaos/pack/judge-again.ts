@@ -23,9 +23,9 @@ import type { Results } from '../reports/results.ts';
 import { readCheck, readProof } from '../reports/stored.ts';
 import { Line, linesOf } from '../targets/history.ts';
 import { brokenEarly, judgeHistory } from '../targets/judges/jury.ts';
-import { FILES, readEvidence, readResults, RunUnreadableError } from './run-directory.ts';
-import { contradictionsOfWorld } from './its-world.ts';
-import { readTrouble, verdictOf } from './verdict.ts';
+import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/run-directory.ts';
+import { contradictionsOfWorld } from '../runner/its-world.ts';
+import { readTrouble, verdictOf } from '../runner/verdict.ts';
 
 export interface Judgement {
   /** as written down */
