@@ -1,15 +1,18 @@
-/** Writes the files of a run: its results, its evidence, and the reports made of them. */
+/** Writes the files of a run: its results, its evidence, and the reports made of them. Sends its trace. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { CloseReport } from '../kernel/cluster.ts';
 import type { CheckResult } from '../checkers/checker.ts';
+import { courseOf } from '../reports/activities.ts';
+import { journalOf } from '../reports/journal.ts';
 import { renderJunit } from '../reports/junit.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { VERSION } from '../reports/results.ts';
 import type { Environment, EvidenceFile, Order, Proof, Results } from '../reports/results.ts';
 import { writeCheck, writeMeasurement, writeProof } from '../reports/stored.ts';
 import type { Proven } from '../reports/stored.ts';
-import type { Timeline } from '../reports/timeline.ts';
+import type { Band, Timeline } from '../reports/timeline.ts';
+import { sendTrace, traceOf } from '../reports/trace.ts';
 import type { Schedule } from '../player/schedule.ts';
 import type { Measurement } from '../player/stage.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
@@ -48,11 +51,12 @@ interface Happened extends Omit<Ending, 'schedule' | 'timeline'> {
   readonly startedAt: string;
   readonly tookMs: number;
   readonly environment: Environment;
+  readonly faults: readonly Band[];
   /** @returns report.html */
   readonly report: (results: Results, evidence: EvidenceFile) => string;
 }
 
-export function leaveReports(directory: string, happened: Happened): Run {
+export async function leaveReports(directory: string, happened: Happened): Promise<Run> {
   const results = resultsOf(happened);
   const evidence = evidenceOf(happened.proofs);
   const { proofs } = evidence;
@@ -60,6 +64,13 @@ export function leaveReports(directory: string, happened: Happened): Run {
   writeJson(directory, FILES.evidence, evidence);
   writeFileSync(path.join(directory, FILES.junit), renderJunit([{ results, proofs }]));
   writeFileSync(path.join(directory, FILES.report), happened.report(results, evidence));
+  const course = courseOf(results, proofs, happened.faults);
+  const trace = traceOf(course);
+  writeJson(directory, FILES.journal, journalOf(course));
+  // The collector's file receiver reads one message per line.
+  writeFileSync(path.join(directory, FILES.trace), `${JSON.stringify(trace)}\n`);
+  const failure = await sendTrace(trace, process.env);
+  if (failure !== null) console.error(`the trace of ${results.runId} was not sent: ${failure}`);
   return { results, proofs, directory };
 }
 

@@ -77,6 +77,7 @@ export async function run(options: RunOptions): Promise<Run> {
     startedAt: startedAt.toISOString(),
     tookMs: Math.round(performance.now() - clock),
     environment: await describeEnvironment(options.world === 'containers'),
+    faults: ending.timeline.bands,
     report: (results, evidence) => renderReport({ results, evidence, timeline: ending.timeline }),
   });
 }

@@ -8,7 +8,7 @@ import { renderRunPage } from '../reports/html/run-report.ts';
 import { round } from '../reports/html/scale.ts';
 import type { Scale } from '../reports/html/scale.ts';
 import type { EvidenceFile, Results } from '../reports/results.ts';
-import type { Timeline } from '../reports/timeline.ts';
+import type { Band, Timeline } from '../reports/timeline.ts';
 import { isRead, linesOf } from './history.ts';
 import type { Line, LineOf, Operation } from './history.ts';
 
@@ -59,6 +59,16 @@ export function renderTargetReport(results: Results, evidence: EvidenceFile, lin
     </p>
   </section>`;
   return renderRunPage({ results, evidence, timeline }, picture);
+}
+
+/** The faults of a history, for the journal and the trace. */
+export function bandsOf(lines: readonly Line[]): readonly Band[] {
+  return linesOf(lines, 'fault').map(({ kind, nodes, begunAt, liftedAt }) => ({
+    label: kind,
+    nodes,
+    from: begunAt,
+    to: liftedAt,
+  }));
 }
 
 function band({ kind, begunAt, liftedAt }: LineOf<'fault'>, scale: Scale, top: number): Markup {

@@ -20,7 +20,7 @@ import type { Line } from './history.ts';
 import { brokenEarly, judgeHistory } from './judges/jury.ts';
 import { NotSteadyError, Play } from './play.ts';
 import type { PlayModules } from './play.ts';
-import { renderTargetReport } from './report.ts';
+import { bandsOf, renderTargetReport } from './report.ts';
 import { scaled } from './target.ts';
 import type { Target } from './target.ts';
 
@@ -132,6 +132,7 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     startedAt: new Date(epoch).toISOString(),
     tookMs: Math.round(now()),
     environment: await describeEnvironment(true, cluster.images),
+    faults: bandsOf(lines),
     report: (results, evidence) => renderTargetReport(results, evidence, lines),
   });
 }
