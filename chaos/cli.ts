@@ -60,6 +60,15 @@ export interface PackCommand {
   readonly key: string;
   /** null: beside the run's directory */
   readonly out: string | null;
+  /** the authority that stamps its time; null: none */
+  readonly tsa: { readonly url: string; readonly certificate: string } | null;
+}
+
+export interface VerifyCommand {
+  readonly command: 'verify';
+  readonly pack: string;
+  readonly trust: string | null;
+  readonly tsaCertificate: string | null;
 }
 
 export interface CountersignCommand {
@@ -95,7 +104,7 @@ export type Command =
   | { readonly command: 'target-schema'; readonly of: 'target' | 'experiment' }
   | { readonly command: 'new'; readonly compose: string | null; readonly out: string }
   | { readonly command: 'peers'; readonly out: string; readonly seed: number; readonly results: string }
-  | { readonly command: 'verify'; readonly pack: string; readonly trust: string | null }
+  | VerifyCommand
   | { readonly command: 'list' | 'doctor' }
   | { readonly command: 'clean' | 'heal'; readonly force: boolean }
   | { readonly command: 'help'; readonly topic: CommandName | null };
@@ -133,6 +142,11 @@ const OPTIONS = {
   trust: {
     type: 'string',
     says: 'FINGERPRINT: refuse packs that this key has neither packed nor countersigned',
+  },
+  tsa: { type: 'string', says: 'URL: get an RFC 3161 time stamp from this authority; needs --tsa-cert' },
+  'tsa-cert': {
+    type: 'string',
+    says: 'FILE: the certificate of the time stamp authority, or of its issuer; demands a stamp',
   },
   force: { type: 'boolean', says: 'also remove resources of running runs' },
 } as const;
@@ -218,14 +232,14 @@ const COMMANDS = {
     takes: '<run>',
     argumentsMin: 1,
     argumentsMax: 1,
-    options: ['results', 'key', 'out'],
+    options: ['results', 'key', 'out', 'tsa', 'tsa-cert'],
   },
   verify: {
     says: 'check a pack offline: signature and hashes, then every checker again on its history',
     takes: '<pack>',
     argumentsMin: 1,
     argumentsMax: 1,
-    options: ['trust'],
+    options: ['trust', 'tsa-cert'],
   },
   countersign: {
     says: 'verify a pack, and add your signature to its in-toto statement',
@@ -357,10 +371,12 @@ export function parseCommand(
       };
     case 'compare':
       return { command, runs: rest, results };
-    case 'pack':
-      return { command, run: first, results, key: values.key ?? KEY_FILE, out: values.out ?? null };
+    case 'pack': {
+      const tsa = tsaOf(values.tsa, values['tsa-cert']);
+      return { command, run: first, results, key: values.key ?? KEY_FILE, out: values.out ?? null, tsa };
+    }
     case 'verify':
-      return { command, pack: first, trust };
+      return { command, pack: first, trust, tsaCertificate: values['tsa-cert'] ?? null };
     case 'countersign':
       if (trust === null)
         throw new UsageError('countersign needs --trust: anybody can pack a history that fits its verdict');
@@ -425,6 +441,14 @@ function fingerprintOf(text: string): string {
   if (!/^[0-9a-f]{64}$/.test(fingerprint))
     throw new UsageError('--trust must be a fingerprint of 64 hexadecimal digits');
   return fingerprint;
+}
+
+function tsaOf(url: string | undefined, certificate: string | undefined): PackCommand['tsa'] {
+  if (url === undefined && certificate === undefined) return null;
+  if (url === undefined || certificate === undefined)
+    throw new UsageError('a time stamp needs both --tsa and --tsa-cert');
+  if (!/^https?:\/\//.test(url)) throw new UsageError('--tsa must be an http or https URL');
+  return { url, certificate };
 }
 
 function worldOf(text: string | undefined): LabWorld {

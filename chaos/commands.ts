@@ -1,5 +1,5 @@
 /** Performs each command and returns its exit code. */
-import { appendFileSync, existsSync, rmSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import path from 'node:path';
 import { CANARIES } from './canaries/canaries.ts';
 import { hunt } from './canaries/hunt.ts';
@@ -9,27 +9,20 @@ import type {
   CanariesCommand,
   Command,
   GateCommand,
-  CountersignCommand,
-  PackCommand,
   ReplayCommand,
   RunCommand,
   ShrinkCommand,
 } from './cli.ts';
 import { diagnose } from './doctor.ts';
 import { clean } from './clean.ts';
-import { attest, attestersOf, envelopeFileOf } from './pack/attestation.ts';
-import { loadKey } from './pack/key.ts';
-import { PackRefusedError } from './pack/open.ts';
-import { verifyPack } from './pack/verify.ts';
-import { writePack } from './pack/write.ts';
 import { renderComparison } from './reports/compare.ts';
 import { renderPlan } from './reports/plan.ts';
 import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
-import { renderGate, renderHunt, renderOutcome, renderVerified, told } from './reports/text.ts';
+import { renderGate, renderHunt, renderOutcome, told } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
-import { findRun, newRunId, readOrder, readPackable, readResults } from './runner/run-directory.ts';
+import { findRun, newRunId, readOrder, readResults } from './runner/run-directory.ts';
 import { run } from './runner/run.ts';
 import type { RunOptions } from './runner/run.ts';
 import { shrinkRun } from './runner/shrink.ts';
@@ -84,11 +77,11 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       print(renderComparison(command.runs.map((one) => readResults(findRun(one, command.results)))));
       return 0;
     case 'pack':
-      return unlessRefused(performPack(command));
+      return (await packCommands()).performPack(command, signal);
     case 'countersign':
-      return unlessRefused(performCountersign(command));
+      return (await packCommands()).performCountersign(command);
     case 'verify':
-      return unlessRefused(performVerify(command.pack, command.trust));
+      return (await packCommands()).performVerify(command);
     case 'list':
       print(list());
       return 0;
@@ -200,56 +193,9 @@ async function performCanaries(command: CanariesCommand, signal: AbortSignal): P
   return found.outcomes.every(({ isRight }) => isRight) ? EXIT_CODES.pass : EXIT_CODES.fail;
 }
 
-async function performPack({ run: name, results, key: keyFile, out }: PackCommand): Promise<number> {
-  const directory = findRun(name, results);
-  const key = loadKey(keyFile);
-  const file = out ?? `${directory}.evidence.tar.gz`;
-  const files = await writePack(directory, readPackable(directory), key, file);
-  rmSync(envelopeFileOf(file), { force: true });
-  await attest(file, await verifyPack(file, key.fingerprint), key);
-  if (key.isNew) print(`created a new key: ${keyFile}`);
-  print(`${envelopeFileOf(file)}: its in-toto statement`);
-  print(`${file}: ${files.length} files, signed by\n${key.fingerprint}`);
-  return 0;
-}
-
-/** Judges the pack again first. */
-async function performCountersign({ pack, trust, key: keyFile }: CountersignCommand): Promise<number> {
-  const { verified } = await verifySigned(pack, trust);
-  const key = loadKey(keyFile);
-  await attest(pack, verified, key);
-  if (key.isNew) print(`created a new key: ${keyFile}`);
-  print(
-    `${envelopeFileOf(pack)}: the verdict ${verified.manifest.verdict} is now also signed by\n${key.fingerprint}`,
-  );
-  return 0;
-}
-
-async function performVerify(pack: string, trust: string | null): Promise<number> {
-  const { verified, attesters } = await verifySigned(pack, trust);
-  process.stdout.write(renderVerified(verified, trust, attesters));
-  return trust === null ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
-}
-
-/** @param trust must have packed it, or have signed its statement. Throws PackRefusedError. */
-async function verifySigned(pack: string, trust: string | null) {
-  if (!existsSync(pack)) throw new UsageError(`there is no file ${pack}`);
-  const verified = await verifyPack(pack, existsSync(envelopeFileOf(pack)) ? null : trust);
-  const attesters = await attestersOf(pack, verified);
-  const signers = [...new Set([verified.manifest.fingerprint, ...attesters])];
-  if (trust !== null && !signers.includes(trust))
-    throw new PackRefusedError(`signed by ${signers.join(' and ')}, not by the trusted ${trust}`);
-  return { verified, attesters };
-}
-
-async function unlessRefused(performed: Promise<number>): Promise<number> {
-  try {
-    return await performed;
-  } catch (error) {
-    if (!(error instanceof PackRefusedError)) throw error;
-    print(`REFUSED: ${error.message}`);
-    return EXIT_CODES.fail;
-  }
+/** Loaded only when needed: their ASN.1 library would add 0.3 s to the start of every command. */
+function packCommands() {
+  return import('./pack/commands.ts');
 }
 
 function list(): string {

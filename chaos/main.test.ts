@@ -1,10 +1,13 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcessByStdio } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { extract } from 'tar';
 import { newDirectory } from '../test/support/directory.ts';
+import { hasOpenssl } from '../test/support/throw-away-ca.ts';
+import { startTimeStampAuthority } from '../test/support/time-stamp-authority.ts';
 
 const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
 const LIMIT_MS = 120_000;
@@ -44,6 +47,45 @@ describe('npm run chaos', () => {
     LIMIT_MS,
   );
 
+  (hasOpenssl() ? it : it.skip)(
+    'stamps a pack, and tells whose time it shows; a tester countersigns it',
+    async () => {
+      const tsa = await startTimeStampAuthority();
+      const authority = ['--tsa-cert', path.join(tsa.directory, 'ca.pem')];
+      const packed = await chaos('pack', 'latest', '--out', 'stamped', '--tsa', tsa.url, ...authority);
+      tsa.close();
+      const trustOf = ({ output }: Ended) => ['--trust', /[0-9a-f]{64}/.exec(output)?.[0] ?? ''];
+      const trust = trustOf(await chaos('countersign', 'stamped', ...trustOf(packed), '--key', 'tester.pem'));
+      expect(trust).not.toEqual(trustOf(packed));
+      expect(await chaos('verify', 'stamped', ...trust, ...authority)).toMatchObject({
+        code: 0,
+        output: expect.stringContaining('(time: RFC 3161 stamp of CN=test-tsa)'),
+      });
+      expect((await chaos('verify', 'stamped', ...trust)).output).toContain("(time: the packer's clock)");
+      rmSync(path.join(place, 'stamped.tsr'));
+      expect(await chaos('verify', 'stamped', ...trust, ...authority)).toMatchObject({
+        code: 1,
+        output: expect.stringContaining('it has no time stamp'),
+      });
+    },
+    2 * LIMIT_MS,
+  );
+
+  it(
+    'replays and packs a run of an older lab',
+    async () => {
+      const cwd = newDirectory();
+      await extract({
+        file: fileURLToPath(new URL('pack/testing/before-messages.tar.gz', import.meta.url)),
+        cwd,
+      });
+      expect(await chaos('replay', cwd, '--plan')).toMatchObject({ code: 0, errors: '' });
+      expect(await chaos('pack', cwd, '--out', 'old')).toMatchObject({ code: 0, errors: '' });
+      expect((await chaos('verify', 'old')).output).toContain('INTACT');
+    },
+    LIMIT_MS,
+  );
+
   it(
     'replays a run to the last line of its history, and sets the two side by side',
     async () => {
@@ -60,6 +102,8 @@ describe('npm run chaos', () => {
         'once',
       );
       await chaos('replay', 'once/latest', '--results', 'again');
+      for (const name of ['journal.json', 'trace.otlp.json'])
+        expect(readFileSync(path.join(place, 'once', 'latest', name), 'utf8')).toContain('P2P cut');
       expect(historyOf('again')).toEqual(historyOf('once'));
       const { code, output } = await chaos('compare', 'once/latest', 'again/latest');
       expect(code).toBe(0);

@@ -7,6 +7,8 @@ export const PATIENT = [
   'chaos/clean.test.ts',
   'chaos/demo/room/room.test.ts',
   'chaos/main.test.ts',
+  'chaos/pack/cosign.test.ts',
+  'chaos/pack/time-stamp.test.ts',
   'chaos/worlds/processes/cluster.test.ts',
   'chaos/worlds/simulated/cluster.test.ts',
   'client/client.test.ts',

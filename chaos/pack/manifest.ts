@@ -7,7 +7,7 @@ import { Verdict } from '../kernel/verdict.ts';
 
 export const MANIFEST = { text: 'manifest.json', signature: 'manifest.sig', signer: 'signer.pem' } as const;
 
-const FORMAT = 'aethel-evidence-pack';
+export const MANIFEST_FORM = { format: 'aethel-evidence-pack', version: 1 } as const;
 export const FILES_MAX = 2_000;
 const FILE_BYTES_MAX = 2 ** 30;
 export const PACK_BYTES_MAX = 2 ** 32;
@@ -31,8 +31,8 @@ const PackedFile = z.strictObject({
 export type PackedFile = z.infer<typeof PackedFile>;
 
 export const Manifest = z.strictObject({
-  format: z.literal(FORMAT),
-  version: z.literal(1),
+  format: z.literal(MANIFEST_FORM.format),
+  version: z.literal(MANIFEST_FORM.version, 'is that of a newer lab; this one reads version 1'),
   /** of the run, or of the gate */
   run: z.string().max(120),
   verdict: Verdict,
@@ -56,6 +56,5 @@ export const Manifest = z.strictObject({
 export type Manifest = z.infer<typeof Manifest>;
 
 export function renderManifest(manifest: Omit<Manifest, 'format' | 'version'>): Buffer {
-  const whole: Manifest = { format: FORMAT, version: 1, ...manifest };
-  return Buffer.from(`${JSON.stringify(whole, null, 2)}\n`);
+  return Buffer.from(`${JSON.stringify({ ...MANIFEST_FORM, ...manifest }, null, 2)}\n`);
 }

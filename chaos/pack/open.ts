@@ -24,7 +24,6 @@ import { fingerprintOf } from './key.ts';
 import { Manifest, MANIFEST, MANIFEST_BYTES_MAX, PACK_BYTES_MAX } from './manifest.ts';
 import type { PackedFile } from './manifest.ts';
 import { isSealedBy, readSeal, SEAL_BYTES } from './seal.ts';
-import type { Seal } from './seal.ts';
 
 /** The message says in one line what is wrong with the pack. */
 export class PackRefusedError extends Error {
@@ -34,32 +33,37 @@ export class PackRefusedError extends Error {
 /** headers, names and padding of tar, on top of the files themselves */
 const OVERHEAD_BYTES_MAX = 2 ** 26;
 
-/**
- * @param trusted fingerprint of the only accepted key; null: any key, and the reader compares the fingerprint
- * @param directory an empty directory for the files. Throws PackRefusedError.
- */
-export async function openPack(file: string, trusted: string | null, directory: string): Promise<Manifest> {
-  const { seal, end } = await checkSeal(file);
-  const fingerprint = fingerprintOf(seal.publicKey);
-  if (trusted !== null && fingerprint !== trusted)
-    throw new PackRefusedError(`signed by ${fingerprint}, not by the trusted ${trusted}`);
-  return new Unpacking(directory, seal.publicKey, fingerprint).read(file, end);
+/** An archive whose seal is valid. Nothing of it is unpacked yet. */
+export interface Sealed {
+  readonly file: string;
+  /** where the seal begins */
+  readonly end: number;
+  readonly publicKey: KeyObject;
+  /** of the whole file */
+  readonly sha256: string;
 }
 
-async function checkSeal(file: string): Promise<{ readonly seal: Seal; readonly end: number }> {
+/** Throws PackRefusedError. */
+export async function checkSeal(file: string): Promise<Sealed> {
   const { size } = statSync(file);
   const end = size - SEAL_BYTES;
   if (end <= 0) throw new PackRefusedError('too short for an evidence pack');
   if (size > PACK_BYTES_MAX) throw new PackRefusedError(`larger than ${PACK_BYTES_MAX} bytes`);
-  const seal = readSeal(readAt(file, end, SEAL_BYTES));
+  const sealBytes = readAt(file, end, SEAL_BYTES);
+  const seal = readSeal(sealBytes);
   if (seal === null)
     throw new PackRefusedError('its end is not a seal: cut short, added to, or no evidence pack');
   const hash = createHash('sha256');
   for await (const chunk of createReadStream(file, { end: end - 1 })) hash.update(chunk);
-  if (hash.digest('hex') !== seal.sha256)
+  if (hash.copy().digest('hex') !== seal.sha256)
     throw new PackRefusedError('its bytes are not those that were sealed');
   if (!isSealedBy(seal)) throw new PackRefusedError('the signature of its seal is wrong');
-  return { seal, end };
+  return { file, end, publicKey: seal.publicKey, sha256: hash.update(sealBytes).digest('hex') };
+}
+
+/** @param directory an empty directory for the files. Throws PackRefusedError. */
+export function openPack({ file, end, publicKey }: Sealed, directory: string): Promise<Manifest> {
+  return new Unpacking(directory, publicKey).read(file, end);
 }
 
 class Unpacking {
@@ -71,10 +75,10 @@ class Unpacking {
   #manifest: Manifest | null = null;
   #files: ReadonlyMap<string, PackedFile> = new Map();
 
-  constructor(directory: string, publicKey: KeyObject, fingerprint: string) {
+  constructor(directory: string, publicKey: KeyObject) {
     this.#directory = directory;
     this.#publicKey = publicKey;
-    this.#fingerprint = fingerprint;
+    this.#fingerprint = fingerprintOf(publicKey);
   }
 
   async read(file: string, end: number): Promise<Manifest> {

@@ -8,7 +8,7 @@ import { Header } from 'tar';
 import { loadKey } from './key.ts';
 import type { SigningKey } from './key.ts';
 import { renderManifest } from './manifest.ts';
-import { openPack, PackRefusedError } from './open.ts';
+import { checkSeal, openPack, PackRefusedError } from './open.ts';
 import { makeSeal, SEAL_BYTES } from './seal.ts';
 import { writePack } from './write.ts';
 import { sign } from 'node:crypto';
@@ -42,7 +42,7 @@ beforeAll(async () => {
 describe('an evidence pack', () => {
   it('gives back what was packed, and nothing else', async () => {
     const directory = fresh();
-    const manifest = await openPack(packFile, key.fingerprint, directory);
+    const manifest = await openPack(await checkSeal(packFile), directory);
     expect(manifest.files.map((file) => file.path)).toEqual([
       'below/results.json',
       'history.jsonl',
@@ -105,10 +105,6 @@ describe('an evidence pack', () => {
       }),
       { numRuns: 150 },
     );
-  });
-
-  it('is refused when another key has signed it than the one that is trusted', async () => {
-    expect(await refusal(bytes, 'f'.repeat(64))).toContain('not by the trusted');
   });
 });
 
@@ -184,11 +180,11 @@ function fresh(): string {
 }
 
 /** @returns why it is refused; null where it is not */
-async function refusal(changed: Uint8Array, trusted: string | null = null): Promise<string | null> {
+async function refusal(changed: Uint8Array): Promise<string | null> {
   const file = path.join(place, 'changed.tar.gz');
   writeFileSync(file, changed);
   try {
-    await openPack(file, trusted, fresh());
+    await openPack(await checkSeal(file), fresh());
     return null;
   } catch (error) {
     if (!(error instanceof PackRefusedError)) throw error;

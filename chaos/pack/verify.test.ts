@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { hash, sign } from 'node:crypto';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { dsse } from '@sigstore/core';
@@ -11,8 +11,9 @@ import { readProof, writeCheck } from '../reports/stored.ts';
 import { sampleProofs, sampleResults } from '../reports/testing/sample.ts';
 import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../runner/verdict.ts';
-import { attest, attestersOf, envelopeFileOf } from './attestation.ts';
+import { attest, envelopeFileOf, readAttestation } from './attestation.ts';
 import { loadKey } from './key.ts';
+import { statementOf } from './statement.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
@@ -35,7 +36,7 @@ describe('the in-toto statement of a pack', () => {
     const pack = await packed(files);
     const verified = await verifyPack(pack, null);
     const keys = signers.map((name) => loadKey(path.join(place, `${name}.pem`)));
-    for (const key of keys) await attest(pack, verified, key);
+    for (const key of keys) attest(pack, verified, readAttestation(pack, verified.sha256), key);
     const envelope = JSON.parse(readFileSync(envelopeFileOf(pack), 'utf8')) as {
       payload: string;
       signatures: { keyid: string; sig: string }[];
@@ -44,14 +45,43 @@ describe('the in-toto statement of a pack', () => {
   }
 
   it('names the archive by its digest, and keeps each signature once', async () => {
-    const { pack, verified, keys, statement } = await attested('tester', 'key', 'tester');
-    expect(await attestersOf(pack, verified)).toEqual(keys.slice(1).map(({ fingerprint }) => fingerprint));
+    const { pack, keys, statement } = await attested('tester', 'key', 'tester');
+    expect((await verifyPack(pack, null)).attestation?.signers).toEqual(
+      keys.slice(1).map(({ fingerprint }) => fingerprint),
+    );
     const { subject, ...rest } = JSON.parse(statement) as { subject: { digest: object }[] };
     expect(subject[0]?.digest).toEqual({ sha256: hash('sha256', readFileSync(pack)) });
     expect(rest).toMatchObject({
       _type: 'https://in-toto.io/Statement/v1',
       predicate: { result: 'FAILED', failedTests: ['node-kill'], passedTests: [] },
     });
+  });
+
+  it('keeps a run that proves nothing apart from one that failed', async () => {
+    const { verified } = await attested('key');
+    const verdict = 'inconclusive' as const;
+    const runs = verified.runs.map(({ results }) => ({ results: { ...results, verdict } }));
+    expect(statementOf({ ...verified, manifest: { ...verified.manifest, verdict }, runs })).toMatchObject({
+      predicate: { result: 'WARNED', warnedTests: ['node-kill'], failedTests: [], aethel: { verdict } },
+    });
+  });
+
+  it('lets a reader trust the tester alone', async () => {
+    const { pack, keys } = await attested('tester');
+    await expect(verifyPack(pack, keys[0]?.fingerprint ?? '')).resolves.toBeDefined();
+  });
+
+  it('lets nothing be unpacked that the trusted key has not signed', async () => {
+    const { pack, verified, keys } = await attested('tester');
+    const trusted = keys[0]?.fingerprint ?? '';
+    // Unpacking and judging would refuse this pack for another reason.
+    const broken = await packed({ ...files, 'history.jsonl': 'nonsense\n' });
+    await expect(verifyPack(broken, trusted)).rejects.toThrow('not by the trusted');
+    copyFileSync(envelopeFileOf(pack), envelopeFileOf(broken));
+    await expect(verifyPack(broken, trusted)).rejects.toThrow('about another archive');
+    const sha256 = hash('sha256', readFileSync(broken));
+    attest(broken, { ...verified, sha256 }, null, loadKey(path.join(place, 'key.pem')));
+    await expect(verifyPack(broken, trusted)).rejects.toThrow('not by the trusted');
   });
 
   (hasOpenssl() ? it : it.skip)('is verified by openssl, as the specification of DSSE says', async () => {
@@ -69,18 +99,18 @@ describe('the in-toto statement of a pack', () => {
   });
 
   it('is refused with a better result, whether or not that is signed anew', async () => {
-    const { pack, verified, keys, envelope, statement } = await attested('key');
+    const { pack, keys, envelope, statement } = await attested('key');
     const better = Buffer.from(statement.replace('"FAILED"', '"PASSED"'));
     const forged = { ...envelope, payload: better.toString('base64') };
     writeFileSync(envelopeFileOf(pack), JSON.stringify(forged));
-    await expect(attestersOf(pack, verified)).rejects.toThrow('is wrong');
+    await expect(verifyPack(pack, null)).rejects.toThrow('is wrong');
     const signed = dsse.preAuthEncoding('application/vnd.in-toto+json', better);
     const signatures = keys.map(({ privateKey }, i) => ({
       ...envelope.signatures[i],
       sig: sign(null, signed, privateKey).toString('base64'),
     }));
     writeFileSync(envelopeFileOf(pack), JSON.stringify({ ...forged, signatures }));
-    await expect(attestersOf(pack, verified)).rejects.toThrow('not that of this pack');
+    await expect(verifyPack(pack, null)).rejects.toThrow('not that of this pack');
   });
 });
 
@@ -164,6 +194,12 @@ describe('a pack that is judged again', () => {
     await expect(verifyPack(await packed(more), null)).rejects.toThrow('below is no part of a run');
   });
 
+  it('in a form that this lab cannot read names the source that it was packed from', async () => {
+    const later = (files['results.json'] ?? '').replace('"version": 1', '"version": 1, "new": true');
+    const refused = verifyPack(await packed({ ...files, 'results.json': later }), null);
+    await expect(refused).rejects.toThrow(/another version of the lab.* from 0123456789abcdef/);
+  });
+
   it('without its evidence is refused', async () => {
     const { 'evidence.json': _gone, ...rest } = files;
     await expect(verifyPack(await packed(rest), null)).rejects.toThrow('evidence.json');
@@ -173,8 +209,9 @@ describe('a pack that is judged again', () => {
 describe('the pack of an older lab, whose results have texts only', () => {
   const old = fileURLToPath(new URL('testing/before-messages.tar.gz', import.meta.url));
 
-  it('still comes out as it was packed', async () => {
-    const { manifest, runs } = await verifyPack(old, null);
+  it('still comes out as it was packed, and as the first form of the statement says', async () => {
+    const { manifest, runs, attestation } = await verifyPack(old, null);
+    expect(attestation?.signers).toHaveLength(1);
     expect(manifest.verdict).toBe('pass');
     expect(runs.map(({ results, differences }) => [results.scenario, differences])).toEqual([
       ['p2p-cut', []],
@@ -216,7 +253,8 @@ describe('the pack of a gate', () => {
   });
 
   it('tells of its runs what they are', async () => {
-    for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { acknowledged: 200 }])
+    const known = { breaks: ['lost-writes'], verdict: 'pass' } as const;
+    for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { acknowledged: 200 }, { known }])
       await expect(verifyPack(await packed(gateOf(change)), null)).rejects.toThrow('tells otherwise of one');
   });
 

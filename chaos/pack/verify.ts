@@ -1,50 +1,75 @@
-/** `chaos verify`: unpacks a pack into a temporary directory and judges every run in it again. */
+/**
+ * `chaos verify`: checks who signed a pack, and only then unpacks it into a temporary directory and judges every run in
+ * it again.
+ */
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { makeScratchDirectory } from '../worlds/processes/run-file.ts';
 import { toldByGate } from '../reports/results.ts';
 import type { Verdict } from '../kernel/verdict.ts';
-import type { Results } from '../reports/results.ts';
+import type { GateResults, Known, Results } from '../reports/results.ts';
+import { FILES, readEvidence, readGate, RunUnreadableError } from '../runner/run-directory.ts';
+import { worstOf } from '../runner/verdict.ts';
+import { comparedWith } from '../targets/gate.ts';
+import { envelopeFileOf, readAttestation } from './attestation.ts';
+import type { Attestation } from './attestation.ts';
 import { judgeAgain } from './judge-again.ts';
 import type { Judgement } from './judge-again.ts';
-import { FILES, readGate, RunUnreadableError } from '../runner/run-directory.ts';
-import { worstOf } from '../runner/verdict.ts';
+import { fingerprintOf } from './key.ts';
 import type { Manifest } from './manifest.ts';
-import { openPack, PackRefusedError } from './open.ts';
+import { checkSeal, openPack, PackRefusedError } from './open.ts';
+import type { Sealed } from './open.ts';
+import { statementOf } from './statement.ts';
+import type { Contents, PackedRun } from './statement.ts';
 
-export interface Verified {
-  readonly manifest: Manifest;
-  /** one run, or the runs of a gate in their order */
-  readonly runs: readonly Judgement[];
+type Judged = Judgement & PackedRun;
+
+export interface Verified extends Contents {
+  readonly runs: readonly Judged[];
+  /** null: no envelope lies beside the archive */
+  readonly attestation: Attestation | null;
 }
 
-/** @param trusted fingerprint of the only accepted key; null: any. Throws PackRefusedError. */
+/** @param trusted this key must have packed it, or have signed its statement; null: any. Throws PackRefusedError. */
 export async function verifyPack(file: string, trusted: string | null): Promise<Verified> {
+  const sealed = await checkSeal(file);
+  const { sha256, publicKey } = sealed;
+  const attestation = readAttestation(file, sha256);
+  const signers = [...new Set([fingerprintOf(publicKey), ...(attestation?.signers ?? [])])];
+  if (trusted !== null && !signers.includes(trusted))
+    throw new PackRefusedError(`signed by ${signers.join(' and ')}, not by the trusted ${trusted}`);
+  const verified = { ...(await unpackAndJudge(sealed)), sha256, attestation };
+  if (attestation !== null && !isDeepStrictEqual(attestation.statement, statementOf(verified)))
+    throw new PackRefusedError(`${envelopeFileOf(file)}: its statement is not that of this pack`);
+  return verified;
+}
+
+async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest' | 'runs'>> {
   const scratch = makeScratchDirectory('pack');
   const directory = path.join(scratch, 'pack');
   try {
     mkdirSync(directory);
-    const manifest = await openPack(file, trusted, directory);
-    const runs = await judgeAll(directory, manifest);
-    const differing = runs.find(({ differences }) => differences.length > 0);
-    if (differing !== undefined) {
-      const { results, differences } = differing;
-      throw new PackRefusedError(
-        `judged again, ${results.scenario} comes out otherwise: ${differences.join('; ')}`,
+    const manifest = await openPack(sealed, directory);
+    // Files and judges change from one lab to the next, so an honest pack can end here too.
+    const refusal = (why: string): PackRefusedError =>
+      new PackRefusedError(
+        `${why.replaceAll(`${directory}/`, '')}. If another version of the lab made it, verify it with that one ` +
+          `(packed ${manifest.packedAt} from ${manifest.commit ?? 'no commit'})`,
       );
-    }
-    return { manifest, runs };
-  } catch (error) {
-    if (error instanceof RunUnreadableError)
-      throw new PackRefusedError(error.message.replaceAll(`${directory}/`, ''));
-    throw error;
+    const runs = await judgeAll(directory, manifest).catch((error: unknown) => {
+      throw error instanceof RunUnreadableError ? refusal(error.message) : error;
+    });
+    const differing = runs.find(({ differences }) => differences.length > 0);
+    if (differing === undefined) return { manifest, runs };
+    const { results, differences } = differing;
+    throw refusal(`judged again, ${results.scenario} comes out otherwise: ${differences.join('; ')}`);
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
 }
 
-async function judgeAll(directory: string, manifest: Manifest): Promise<readonly Judgement[]> {
+async function judgeAll(directory: string, manifest: Manifest): Promise<readonly Judged[]> {
   const below = readdirSync(directory, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
@@ -71,7 +96,7 @@ async function judgeGate(
   directory: string,
   manifest: Manifest,
   below: readonly string[],
-): Promise<readonly Judgement[]> {
+): Promise<readonly Judged[]> {
   const gate = readGate(directory);
   if (gate.gateId !== manifest.run)
     throw new PackRefusedError(`its manifest names another gate, ${manifest.run}`);
@@ -83,22 +108,38 @@ async function judgeGate(
   if (missing !== undefined) throw new PackRefusedError(`the run ${missing} is not in it`);
   const twice = wanted.find((name, i) => wanted.indexOf(name) !== i);
   if (twice !== undefined) throw new PackRefusedError(`it counts the run ${twice} twice`);
-  const judgements: Judgement[] = [];
-  for (const one of gate.runs) {
-    const judgement = same(await judgeAgain(path.join(directory, one.directory)), one.verdict);
-    const { world, seed } = judgement.results;
-    const isAsTold = isDeepStrictEqual(toldByGate(judgement.results, one.directory), one);
-    if (!isAsTold || world !== gate.world || seed !== gate.seed)
+  const judgements: Judged[] = [];
+  for (const { known, ...one } of gate.runs) {
+    const place = path.join(directory, one.directory);
+    const judgement = same(await judgeAgain(place), one.verdict);
+    const { results } = judgement;
+    if (
+      !isDeepStrictEqual(toldByGate(results, one.directory), one) ||
+      !belongsTo(gate, results, known, place)
+    )
       throw new PackRefusedError(`the gate tells otherwise of ${one.directory} than the run itself`);
-    judgements.push(judgement);
+    judgements.push({ ...judgement, known });
   }
   const worst =
     gate.verdict === 'interrupted'
       ? 'interrupted'
-      : worstOf(judgements.map(({ results }) => results.verdict));
+      : worstOf(judgements.map(({ results, known }) => (known ?? results).verdict));
   if (gate.verdict !== worst || manifest.verdict !== worst)
     throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
   return judgements;
+}
+
+/** An experiment of a target may have a seed of its own, and counts by whether it broke what it is known to break. */
+function belongsTo(
+  gate: GateResults,
+  results: Results,
+  known: Known | undefined,
+  directory: string,
+): boolean {
+  if (results.world !== gate.world || results.target !== gate.target) return false;
+  if (gate.target === undefined) return known === undefined && results.seed === gate.seed;
+  const { proofs } = readEvidence(directory);
+  return known !== undefined && comparedWith(known.breaks, { results, proofs }).verdict === known.verdict;
 }
 
 function checkSource({ commit, dirty }: Manifest, environment: Results['environment']): void {

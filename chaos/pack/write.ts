@@ -7,26 +7,27 @@ import { Header, Pack, ReadEntry } from 'tar';
 import type { Verdict } from '../kernel/verdict.ts';
 import type { Environment } from '../reports/results.ts';
 import type { SigningKey } from './key.ts';
-import { FILES_MAX, isPackable, MANIFEST, renderManifest } from './manifest.ts';
-import type { PackedFile } from './manifest.ts';
+import { FILES_MAX, isPackable, MANIFEST, MANIFEST_FORM, renderManifest } from './manifest.ts';
+import type { Manifest, PackedFile } from './manifest.ts';
 import { makeSeal } from './seal.ts';
 
-export interface Packed {
+interface Packed {
   /** of the run, or of the gate */
   readonly run: string;
   readonly verdict: Verdict;
   readonly environment: Pick<Environment, 'commit' | 'dirty'>;
 }
 
-/** @returns what was packed */
+/** @returns its manifest, and the hash of the archive with its seal */
 export async function writePack(
   directory: string,
   { run, verdict, environment: { commit, dirty } }: Packed,
   key: SigningKey,
   out: string,
-): Promise<readonly PackedFile[]> {
+): Promise<{ readonly manifest: Manifest; readonly sha256: string }> {
   const files = await Promise.all(filesOf(directory).map(async (name) => describe(directory, name)));
-  const manifest = renderManifest({
+  const manifest: Manifest = {
+    ...MANIFEST_FORM,
     run,
     verdict,
     packedAt: new Date().toISOString(),
@@ -34,18 +35,22 @@ export async function writePack(
     dirty,
     fingerprint: key.fingerprint,
     files,
-  });
+  };
+  const text = renderManifest(manifest);
   const pack = new Pack({ portable: true, gzip: { level: 6 } });
   const file = createWriteStream(out, { mode: 0o644 });
+  const hash = createHash('sha256');
   pack.pipe(file);
-  await add(pack, MANIFEST.text, manifest);
-  await add(pack, MANIFEST.signature, sign(null, manifest, key.privateKey));
+  pack.on('data', (chunk) => hash.update(chunk));
+  await add(pack, MANIFEST.text, text);
+  await add(pack, MANIFEST.signature, sign(null, text, key.privateKey));
   await add(pack, MANIFEST.signer, Buffer.from(key.publicKey.export({ type: 'spki', format: 'pem' })));
   for (const { path: name, bytes } of files) await addFile(pack, directory, name, bytes);
   pack.end();
   await finished(file);
-  appendFileSync(out, makeSeal(await sha256OfFile(out), key.privateKey, key.publicKey));
-  return files;
+  const seal = makeSeal(hash.copy().digest('hex'), key.privateKey, key.publicKey);
+  appendFileSync(out, seal);
+  return { manifest, sha256: hash.update(seal).digest('hex') };
 }
 
 /** The regular files of a run or a gate, by name. Links, and names that a pack may not contain, are left out. */
@@ -65,7 +70,7 @@ async function describe(directory: string, name: string): Promise<PackedFile> {
   return { path: name, bytes: lstatSync(file).size, sha256: await sha256OfFile(file) };
 }
 
-export async function sha256OfFile(file: string): Promise<string> {
+async function sha256OfFile(file: string): Promise<string> {
   const hash = createHash('sha256');
   await pipeline(createReadStream(file), hash);
   return hash.digest('hex');

@@ -120,7 +120,7 @@ describe('the trace', () => {
     const receiver = createServer((request, response) => {
       void json(request).then((body) => {
         heard.push({ url: request.url, headers: request.headers, body });
-        response.writeHead(request.url === '/v1/traces' ? 200 : 404).end('{}');
+        response.writeHead(request.url === '/v1/traces' ? 200 : 404, { connection: 'close' }).end('{}');
       });
     });
     await new Promise<void>((resolve) => receiver.listen(0, '127.0.0.1', resolve));

@@ -140,10 +140,16 @@ export type Order = z.infer<typeof Order>;
 
 export const GATE_VERSION = 1;
 
+/** In the gate of a target: the claims that an experiment is known to break. It passes if exactly these broke. */
+const Known = z.strictObject({ breaks: z.array(z.string().max(100)).max(100).readonly(), verdict: Verdict });
+export type Known = z.infer<typeof Known>;
+
 /** results.json of a gate; its runs are in directories beside it. */
 export const GateResults = z.strictObject({
   version: z.literal(GATE_VERSION),
   gateId: z.string().max(100),
+  /** the name of the target; missing for the gate of our scenarios */
+  target: z.string().max(100).optional(),
   world: World,
   nodes: Count,
   seed: Count,
@@ -159,6 +165,7 @@ export const GateResults = z.strictObject({
         reasons: Texts,
         tookMs: Milliseconds,
         acknowledged: Count,
+        known: Known.optional(),
       }),
     )
     .max(1_000)

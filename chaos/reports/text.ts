@@ -1,7 +1,6 @@
 /** Results as plain text, for a terminal or a CI log. */
 import type { Hunt, Outcome } from '../canaries/hunt.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import type { Verified } from '../pack/verify.ts';
 import type { Gate } from '../runner/gate.ts';
 import type { Run } from '../runner/leave.ts';
 import type { Results } from './results.ts';
@@ -106,45 +105,6 @@ export function renderGate({ results, directory }: Gate): string {
 
 function count({ runs }: Gate['results'], verdict: Results['verdict']): number {
   return runs.filter((run) => run.verdict === verdict).length;
-}
-
-/**
- * @param trusted the fingerprint that the reader has named
- * @param attesters who signed its in-toto statement
- */
-export function renderVerified(
-  { manifest, runs }: Verified,
-  trusted: string | null,
-  attesters: readonly string[],
-): string {
-  const isTrusted = trusted !== null;
-  const named = (key: string): string => `${key}${key === trusted ? ', the trusted key' : ''}`;
-  const { run, verdict, commit, dirty, packedAt, fingerprint, files } = manifest;
-  const lines = [
-    `${run}: the seal, the signature and the hashes of ${files.length} files are valid`,
-    `packed ${packedAt} (time: the packer's clock)`,
-    `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
-    `signed by ${named(fingerprint)}`,
-    ...attesters.map((key) => `in-toto statement signed by ${named(key)}`),
-    '',
-    ...table(
-      ['judged again', 'verdict', 'claims', 'acknowledged'],
-      runs.map(({ results, checks }) => [
-        `${results.scenario} on ${results.nodes.length} ${results.world}`,
-        results.verdict.toUpperCase(),
-        `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
-        String(results.writes.ok),
-      ]),
-    ),
-    `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before`,
-    ...(isTrusted
-      ? []
-      : [
-          'NOT VERIFIED: signed by an unknown key, and anybody can make one.',
-          'Get the fingerprint from a source that you trust, and repeat with --trust FINGERPRINT.',
-        ]),
-  ];
-  return `${lines.join('\n')}\n`;
 }
 
 /** The outcome of one canary, or of a control run without sabotage. */

@@ -7,7 +7,6 @@ import path from 'node:path';
 import { randomInt } from 'node:crypto';
 import { z } from 'zod';
 import type { ZodType } from 'zod';
-import type { Packed } from '../pack/write.ts';
 import { EvidenceFile, GateResults, Order, Results } from '../reports/results.ts';
 
 export const FILES = {
@@ -90,11 +89,9 @@ export function readGate(directory: string): GateResults {
   return readAs(GateResults, directory, FILES.results);
 }
 
-/** A run, or a gate. Throws RunUnreadableError. */
-export function readPackable(directory: string): Packed {
-  const found = readAs(z.union([Results, GateResults]), directory, FILES.results);
-  const { verdict, environment } = found;
-  return { run: 'gateId' in found ? found.gateId : found.runId, verdict, environment };
+/** Throws RunUnreadableError. */
+export function readRunOrGate(directory: string): Results | GateResults {
+  return readAs(z.union([Results, GateResults]), directory, FILES.results);
 }
 
 function readAs<T>(schema: ZodType<T>, directory: string, name: string): T {

@@ -6,9 +6,12 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Verdict } from '../kernel/verdict.ts';
 import { renderJunit } from '../reports/junit.ts';
+import { GATE_VERSION, toldByGate } from '../reports/results.ts';
+import type { GateResults } from '../reports/results.ts';
 import { table } from '../reports/text.ts';
+import { describeEnvironment } from '../runner/environment.ts';
 import type { Run } from '../runner/leave.ts';
-import { FILES, makeRunDirectory, newRunId } from '../runner/run-directory.ts';
+import { FILES, makeRunDirectory, newRunId, writeJson } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { runExperiment } from './run.ts';
 import type { ExperimentOptions } from './run.ts';
@@ -30,6 +33,7 @@ export interface TargetGate {
 
 export async function runTargetGate(options: Omit<ExperimentOptions, 'experiment'>): Promise<TargetGate> {
   const { target, signal, progress } = options;
+  const startedAt = new Date().toISOString();
   const directory = makeRunDirectory(options.resultsIn, `${target.name}-${newRunId()}`);
   const tried: Tried[] = [];
   for (const { experiment, nodes, breaks } of target.gate) {
@@ -46,7 +50,34 @@ export async function runTargetGate(options: Omit<ExperimentOptions, 'experiment
   }
   writeFileSync(path.join(directory, FILES.junit), renderJunit(tried.map(asKnown)));
   const verdict = signal.aborted ? 'interrupted' : worstOf(tried.map((one) => one.verdict));
-  return { tried, verdict, directory };
+  const gate = { tried, verdict, directory };
+  const about = { target: target.name, seed: options.seed, startedAt };
+  writeJson(
+    directory,
+    FILES.results,
+    resultsOf(gate, { ...about, environment: await describeEnvironment(true, []) }),
+  );
+  return gate;
+}
+
+/** results.json of the gate, with which `pack` and `verify` take it as a whole. */
+export function resultsOf(
+  { tried, verdict, directory }: TargetGate,
+  about: Pick<GateResults, 'target' | 'seed' | 'startedAt' | 'environment'>,
+): GateResults {
+  return {
+    version: GATE_VERSION,
+    gateId: path.basename(directory),
+    ...about,
+    world: 'containers',
+    nodes: Math.max(0, ...tried.map(({ run }) => run.results.nodes.length)),
+    tookMs: tried.reduce((sum, { run }) => sum + run.results.tookMs, 0),
+    verdict,
+    runs: tried.map(({ run, ...one }) => ({
+      ...toldByGate(run.results, path.basename(run.directory)),
+      known: { breaks: one.breaks, verdict: one.verdict },
+    })),
+  };
 }
 
 /** @param breaks the claims that are known to break */

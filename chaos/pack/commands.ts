@@ -1,0 +1,109 @@
+/** The commands of the lab that concern evidence packs. Each returns its exit code. */
+import { X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { UsageError } from '../../sim/usage-error.ts';
+import type { CountersignCommand, PackCommand, VerifyCommand } from '../cli.ts';
+import { EXIT_CODES } from '../kernel/verdict.ts';
+import { findRun, readResults, readRunOrGate } from '../runner/run-directory.ts';
+import { attest, envelopeFileOf } from './attestation.ts';
+import { describeImages } from './images.ts';
+import { loadKey } from './key.ts';
+import { PackRefusedError } from './open.ts';
+import { renderStamp, renderVerified } from './text.ts';
+import { checkStamp, requestStamp, STAMP_BYTES_MAX, stampFileOf, TimeStampError } from './time-stamp.ts';
+import type { TimeStamp } from './time-stamp.ts';
+import { verifyPack } from './verify.ts';
+import { writePack } from './write.ts';
+
+/** Signs what the directory holds, and judges nothing. */
+export async function performPack(command: PackCommand, signal: AbortSignal): Promise<number> {
+  const directory = findRun(command.run, command.results);
+  const tsa = command.tsa && { url: command.tsa.url, authority: readAuthority(command.tsa.certificate) };
+  const key = loadKey(command.key);
+  if (key.isNew) console.log(`created a new key: ${command.key}`);
+  const file = command.out ?? `${directory}.evidence.tar.gz`;
+  const { runs, ...packed } = readPackable(directory);
+  for (const trouble of await describeImages(directory, runs)) console.log(trouble);
+  for (const stale of [envelopeFileOf(file), stampFileOf(file)]) rmSync(stale, { force: true });
+  const { manifest, sha256 } = await writePack(directory, packed, key, file);
+  attest(file, { manifest, sha256, runs }, null, key);
+  console.log(`${envelopeFileOf(file)}: its in-toto statement`);
+  console.log(`${file}: ${manifest.files.length} files, signed by\n${key.fingerprint}`);
+  if (tsa === null) return EXIT_CODES.pass;
+  try {
+    const { answer, stamp } = await requestStamp(tsa.url, sha256, tsa.authority, signal);
+    writeFileSync(stampFileOf(file), answer);
+    console.log(`${stampFileOf(file)}: ${renderStamp(stamp)}`);
+    return EXIT_CODES.pass;
+  } catch (error) {
+    if (!(error instanceof TimeStampError)) throw error;
+    console.error(`chaos: the pack is written, but has no time stamp: ${error.message}`);
+    return signal.aborted ? EXIT_CODES.interrupted : EXIT_CODES.error;
+  }
+}
+
+export function performVerify({ pack, trust, tsaCertificate }: VerifyCommand): Promise<number> {
+  return unlessRefused(pack, async () => {
+    const authority = tsaCertificate === null ? null : readAuthority(tsaCertificate);
+    const verified = await verifyPack(pack, trust);
+    const unchecked = existsSync(stampFileOf(pack)) ? 'unchecked' : 'none';
+    const stamp = authority === null ? unchecked : readStamp(stampFileOf(pack), verified.sha256, authority);
+    process.stdout.write(renderVerified(verified, trust, stamp));
+    return trust === null ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
+  });
+}
+
+/** Judges the pack again first. */
+export function performCountersign({ pack, trust, key: keyFile }: CountersignCommand): Promise<number> {
+  return unlessRefused(pack, async () => {
+    const verified = await verifyPack(pack, trust);
+    const key = loadKey(keyFile);
+    if (key.isNew) console.log(`created a new key: ${keyFile}`);
+    attest(pack, verified, verified.attestation, key);
+    const { verdict } = verified.manifest;
+    console.log(`${envelopeFileOf(pack)}: the verdict ${verdict} is now also signed by\n${key.fingerprint}`);
+    return EXIT_CODES.pass;
+  });
+}
+
+function readPackable(directory: string) {
+  const found = readRunOrGate(directory);
+  const { verdict, environment } = found;
+  if (!('gateId' in found)) return { run: found.runId, verdict, environment, runs: [{ results: found }] };
+  const runs = found.runs.map((one) => ({
+    results: readResults(path.join(directory, one.directory)),
+    known: one.known,
+  }));
+  return { run: found.gateId, verdict, environment, runs };
+}
+
+function readAuthority(file: string): X509Certificate {
+  try {
+    return new X509Certificate(readFileSync(file));
+  } catch (cause) {
+    throw new UsageError(`--tsa-cert: ${file} is not the file of a certificate`, { cause });
+  }
+}
+
+/** A reader who names an authority demands a stamp. Otherwise, removing the file would be enough to pass. */
+function readStamp(file: string, sha256: string, authority: X509Certificate): TimeStamp {
+  if (!existsSync(file)) throw new PackRefusedError(`it has no time stamp: there is no file ${file}`);
+  if (statSync(file).size > STAMP_BYTES_MAX) throw new PackRefusedError(`${file}: it is too large`);
+  try {
+    return checkStamp(readFileSync(file), sha256, authority);
+  } catch (error) {
+    throw error instanceof TimeStampError ? new PackRefusedError(`${file}: ${error.message}`) : error;
+  }
+}
+
+async function unlessRefused(pack: string, perform: () => Promise<number>): Promise<number> {
+  if (!existsSync(pack)) throw new UsageError(`there is no file ${pack}`);
+  try {
+    return await perform();
+  } catch (error) {
+    if (!(error instanceof PackRefusedError)) throw error;
+    console.log(`REFUSED: ${error.message}`);
+    return EXIT_CODES.fail;
+  }
+}

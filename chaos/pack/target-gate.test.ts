@@ -1,0 +1,108 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import type { GateResults } from '../reports/results.ts';
+import { sampleResults } from '../reports/testing/sample.ts';
+import { leaveReports } from '../runner/leave.ts';
+import { FILES, writeJson } from '../runner/run-directory.ts';
+import { worstOf } from '../runner/verdict.ts';
+import { comparedWith, resultsOf } from '../targets/gate.ts';
+import type { Tried } from '../targets/gate.ts';
+import type { Line } from '../targets/history.ts';
+import { judgeHistory } from '../targets/judges/jury.ts';
+import { loadKey } from './key.ts';
+import { statementOf } from './statement.ts';
+import { renderVerified } from './text.ts';
+import { verifyPack } from './verify.ts';
+import { writePack } from './write.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+
+const { startedAt, environment: machine } = sampleResults();
+const environment = { ...machine, engine: 'Docker' };
+
+describe('the pack of the gate of a target', () => {
+  it('passes with a claim that breaks as known, and says so', async () => {
+    const verified = await verifiedGate(['stays-up']);
+    expect(statementOf(verified)).toMatchObject({
+      predicate: {
+        result: 'PASSED',
+        passedTests: ['db/calm'],
+        warnedTests: ['db/crash'],
+        aethel: { knownToBreak: [{ test: 'db/crash', claim: 'stays-up' }] },
+      },
+    });
+    expect(renderVerified(verified, null, 'none')).toMatch(/db\/crash .* FAIL .* known to break stays-up/);
+  });
+
+  it('fails with a claim that is not known to break', async () => {
+    expect(statementOf(await verifiedGate([]))).toMatchObject({
+      predicate: { result: 'FAILED', failedTests: ['db/crash'] },
+    });
+  });
+
+  it.each([
+    ['a better verdict', () => ({ verdict: 'pass' }), 'the verdict of its runs is fail'],
+    ['another target', () => ({ target: 'etcd' }), 'tells otherwise of calm'],
+    [
+      'a failed run counted as passed',
+      ({ runs }: GateResults) => ({
+        verdict: 'pass',
+        runs: runs.map((run) => ({ ...run, known: { breaks: [], verdict: 'pass' } })),
+      }),
+      'tells otherwise of crash',
+    ],
+  ])('with %s is refused, though it is signed', async (_what, forge, refusal) => {
+    await expect(verifiedGate([], forge)).rejects.toThrow(refusal);
+  });
+});
+
+/** Two experiments with seeds of their own. In the second one, a node crashes. */
+async function verifiedGate(breaks: readonly string[], forge = (_honest: GateResults): object => ({})) {
+  const directory = newDirectory();
+  const tried = [
+    await experiment(path.join(directory, 'calm'), [], []),
+    await experiment(path.join(directory, 'crash'), [{ type: 'death', node: 'db-1', at: 5 }], breaks),
+  ];
+  const verdict = worstOf(tried.map((one) => one.verdict));
+  const honest = resultsOf({ tried, verdict, directory }, { target: 'db', seed: 1, startedAt, environment });
+  const gate = { ...honest, ...forge(honest) };
+  writeJson(directory, FILES.results, gate);
+  const pack = path.join(newDirectory(), 'pack');
+  await writePack(directory, { ...gate, run: gate.gateId }, loadKey(`${pack}.pem`), pack);
+  return verifyPack(pack, null);
+}
+
+async function experiment(
+  directory: string,
+  more: readonly Line[],
+  breaks: readonly string[],
+): Promise<Tried> {
+  const runId = path.basename(directory);
+  const [name, seed, nodes] = [`db/${runId}`, runId.length, ['db-1']];
+  const lines: readonly Line[] = [
+    { type: 'experiment', runId, scenario: name, seed, nodes, claims: {} },
+    ...more,
+  ];
+  mkdirSync(directory);
+  writeFileSync(
+    path.join(directory, FILES.history),
+    lines.map((line) => `${JSON.stringify(line)}\n`).join(''),
+  );
+  const run = await leaveReports(directory, {
+    ...judgeHistory(lines),
+    runId,
+    nodes,
+    scenario: { name, says: 'it stays up' },
+    target: 'db',
+    order: { world: 'containers', rounds: 1, seed },
+    proofs: [],
+    faults: [],
+    troubles: [],
+    cleanUp: { leftovers: [], removed: 0 },
+    ended: 'played',
+    startedAt,
+    tookMs: 10,
+    environment,
+    report: () => '',
+  });
+  return { run, breaks, ...comparedWith(breaks, run) };
+}

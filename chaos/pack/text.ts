@@ -1,0 +1,54 @@
+/** What `verify` prints about a pack that it has not refused. */
+import { table } from '../reports/text.ts';
+import { papersOf, testedImagesOf } from './images.ts';
+import type { TimeStamp } from './time-stamp.ts';
+import type { Verified } from './verify.ts';
+
+/**
+ * @param trusted the fingerprint that the reader has named
+ * @param stamp `unchecked`: there is one, but the reader has named no authority
+ */
+export function renderVerified(
+  { manifest, runs, attestation }: Verified,
+  trusted: string | null,
+  stamp: TimeStamp | 'unchecked' | 'none',
+): string {
+  const isTrusted = trusted !== null;
+  const named = (key: string): string => `${key}${key === trusted ? ', the trusted key' : ''}`;
+  const { run, verdict, commit, dirty, packedAt, fingerprint, files } = manifest;
+  const lines = [
+    `${run}: the seal, the signature and the hashes of ${files.length} files are valid`,
+    typeof stamp === 'object' ? renderStamp(stamp) : `packed ${packedAt} (time: the packer's clock)`,
+    ...(stamp === 'unchecked' ? ['its time stamp was not checked; name the authority with --tsa-cert'] : []),
+    `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
+    ...testedImagesOf(runs).map((image) => {
+      const papers = Object.values(papersOf(image)).filter((name) => files.some(({ path }) => path === name));
+      return `image ${image.name}: ${papers.join(', ') || 'no SBOM and no provenance'}`;
+    }),
+    `signed by ${named(fingerprint)}`,
+    ...(attestation?.signers ?? []).map((key) => `in-toto statement signed by ${named(key)}`),
+    '',
+    ...table(
+      ['judged again', 'verdict', 'claims', 'acknowledged', ''],
+      runs.map(({ results, checks, known }) => [
+        `${results.scenario} on ${results.nodes.length} ${results.world}`,
+        results.verdict.toUpperCase(),
+        `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
+        String(results.writes.ok),
+        known === undefined || known.breaks.length === 0 ? '' : `known to break ${known.breaks.join(', ')}`,
+      ]),
+    ),
+    `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before`,
+    ...(isTrusted
+      ? []
+      : [
+          'NOT VERIFIED: signed by an unknown key, and anybody can make one.',
+          'Get the fingerprint from a source that you trust, and repeat with --trust FINGERPRINT.',
+        ]),
+  ];
+  return `${lines.join('\n')}\n`;
+}
+
+export function renderStamp({ time, by }: TimeStamp): string {
+  return `packed by ${time.toISOString()} at the latest (time: RFC 3161 stamp of ${by})`;
+}
