@@ -22,7 +22,7 @@ export interface Adapter {
   cas?(call: Call, from: string, value: string): Promise<boolean>;
   /** keys that have a value; the lab reads those that it misses one by one */
   list?(call: Call): Promise<readonly string[]>;
-  /** In one transaction, takes 1 from the account `from` and adds 1 to `to`. Accounts start at 0, and may be negative */
+  /** atomically takes 1 from the account `from` and adds 1 to `to`; accounts start at 0, and may be negative */
   transfer?(call: Call, from: string, to: string): Promise<boolean>;
   /** @returns all accounts at one moment; those at 0 may be left out */
   balances?(call: Call): Promise<Readonly<Record<string, number>>>;

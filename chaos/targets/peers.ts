@@ -81,7 +81,8 @@ function sectionOf(name: string, tried: readonly Tried[]): readonly string[] {
   return [
     `## ${name}`,
     '',
-    `\`npm run chaos -- --target targets/${name}/target.yml --seed ${tried[0]?.run.results.seed}\` repeats this, with a report.`,
+    `\`npm run chaos -- --target targets/${name}/target.yml --seed ${tried[0]?.run.results.seed}\``,
+    'repeats these runs, and writes a report for each.',
     '',
     ...tableOf(['experiment', 'schedule', 'writes', 'recovery', 'held', 'broken'], rows),
     ...(examples.length === 0 ? [] : ['| broken | example |', '|---|---|', ...examples, '']),

@@ -116,8 +116,8 @@ const TARGET_HEAD = `# A first guess. Check two things:
 #   ports    the lab proves a cut by probing these, so list all on which the services talk to each other
 #   steady   should fail when your users would notice; a page that needs the database is better than /health
 `;
-const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, lose, delay or no-dns, of a service or a node. To limit outages, add:
-# claims: { availability: 5s }
+const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, lose, delay or no-dns.
+# To limit outages, add: claims: { availability: 5s }
 `;
 
 /** Services that others wait for until they have ended, such as migrations. */

@@ -1,12 +1,15 @@
 /**
- * `npm run test:targets`: the lab as its users meet it, on real containers. It gets three compose projects that it knows
- * nothing about, injects every kind of fault, and must notice planted defects. Needs a Docker engine, and root for disks.
+ * `npm run test:targets`: the lab as its users meet it, on real containers. It gets three compose projects that it
+ * knows nothing about, injects every kind of fault, and must notice planted defects. Needs a Docker engine, and root
+ * for disks.
  */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { text } from 'node:stream/consumers';
 import { after, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../chaos/worlds/containers/engine.ts';
@@ -24,37 +27,43 @@ for (const [name, compose] of [
   ['a queue and its workers, over IPv4 and IPv6', 'test/targets/queue/compose.yml'],
   ['our own compose file', 'docker-compose.yml'],
 ] as const)
-  void it(`gives a first verdict on ${name}`, () => {
-    assert.match(lab(0, ['run', '--target', drafted(compose)]), /crash: in effect +yes.*verdict: PASS/s);
+  void it(`gives a first verdict on ${name}`, async () => {
+    assert.match(
+      await lab(0, ['run', '--target', await drafted(compose)]),
+      /crash: in effect +yes.*verdict: PASS/s,
+    );
   });
 
-void it('fails a service that nobody restarts', () => {
+void it('fails a service that nobody restarts', async () => {
   const experiment = written('{ crash: queue }');
-  const said = lab(1, ['run', '--target', drafted('test/targets/queue/compose.yml'), experiment]);
+  const said = await lab(1, ['run', '--target', await drafted('test/targets/queue/compose.yml'), experiment]);
   assert.match(said, /did not recover from fault 0/);
 });
 
-void it('injects, proves and lifts the other faults', () => {
-  assert.match(lab(0, ['run', '--target', ETCD, 'test/targets/faults.yml']), /fault 5, partition: gone +yes/);
+void it('injects, proves and lifts the other faults', async () => {
+  assert.match(
+    await lab(0, ['run', '--target', ETCD, 'test/targets/faults.yml']),
+    /fault 5, partition: gone +yes/,
+  );
 });
 
 void it(
   'fills a disk, and leaves no mount behind',
   { skip: process.getuid?.() !== 0 && 'needs root' },
-  () => {
-    const target = drafted('test/targets/queue/compose.yml');
+  async () => {
+    const target = await drafted('test/targets/queue/compose.yml');
     writeFileSync(target, readFileSync(target, 'utf8').replace('  queue:\n', '  queue:\n    disk: /data\n'));
     const before = readFileSync('/proc/mounts', 'utf8').match(/\/_data /g);
     assert.match(
-      lab(0, ['run', '--target', target, written('{ fill-disk: queue, for: 1s }')]),
+      await lab(0, ['run', '--target', target, written('{ fill-disk: queue, for: 1s }')]),
       / 0 bytes free/,
     );
     assert.deepEqual(readFileSync('/proc/mounts', 'utf8').match(/\/_data /g), before);
   },
 );
 
-void it('notices a stale cache, a lying adapter, and faults that miss', () => {
-  assert.equal(lab(0, ['canaries', '--target', ETCD]).match(/ right /g)?.length, 5);
+void it('notices a stale cache, a lying adapter, and faults that miss', async () => {
+  assert.equal((await lab(0, ['canaries', '--target', ETCD])).match(/ right /g)?.length, 5);
 });
 
 void it('leaves a running project alone, although COMPOSE_PROJECT_NAME names it', async () => {
@@ -74,7 +83,7 @@ void it('leaves a running project alone, although COMPOSE_PROJECT_NAME names it'
   try {
     await compose('up', '--detach');
     const before = await life();
-    lab(0, ['run', '--target', drafted(file)], { COMPOSE_PROJECT_NAME: name });
+    await lab(0, ['run', '--target', await drafted(file)], { COMPOSE_PROJECT_NAME: name });
     assert.equal(await life(), before);
   } finally {
     await compose('down', '--timeout', '0');
@@ -82,9 +91,9 @@ void it('leaves a running project alone, although COMPOSE_PROJECT_NAME names it'
 });
 
 /** @returns the target that `new` writes */
-function drafted(compose: string): string {
+async function drafted(compose: string): Promise<string> {
   const out = mkdtempSync(path.join(scratch, 'new-'));
-  lab(0, ['new', compose, '--out', out]);
+  await lab(0, ['new', compose, '--out', out]);
   return path.join(out, 'target.yml');
 }
 
@@ -95,14 +104,18 @@ function written(step: string): string {
 }
 
 /** @returns what it printed */
-function lab(exitCode: number, args: readonly string[], env: NodeJS.ProcessEnv = {}): string {
+async function lab(exitCode: number, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
   const options = args[0] === 'new' ? [] : ['--seed', '1', '--results', path.join(scratch, 'results')];
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['chaos/main.ts', ...args, ...options], {
+  const child = spawn(process.execPath, ['chaos/main.ts', ...args, ...options], {
     cwd: ROOT,
     env: { ...process.env, ...(base !== null && { AETHEL_BASE_IMAGE: base }), ...env },
-    encoding: 'utf8',
     timeout: 600_000,
   });
+  const [stdout, stderr, [status]] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, 'close'),
+  ]);
   assert.equal(status, exitCode, stdout + stderr);
   return stdout;
 }

@@ -1,6 +1,6 @@
 /**
- * Judges the bank. All accounts start at 0. Each client moves one unit at a time from the common account to its own, and
- * reads all balances at once. So all transfers compete for one account, and a read shows how many transfers of each
+ * Judges the bank. All accounts start at 0. Each client moves one unit at a time from the common account to its own,
+ * and reads all balances at once. So all transfers compete for one account, and a read shows how many transfers of each
  * client have happened.
  */
 import { judged, unknown } from '../../checkers/checker.ts';

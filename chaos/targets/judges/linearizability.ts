@@ -1,6 +1,7 @@
 /**
  * Decides whether a history is linearizable: whether its operations can be put into one order that keeps real time, and
- * in which every read returns the latest value. The search is that of Wing and Gong, with Lowe's cache of visited states.
+ * in which every read returns the latest value. The search is that of Wing and Gong, with Lowe's cache of visited
+ * states.
  *
  * @see Herlihy, Wing: Linearizability, TOPLAS 1990. Lowe: Testing for linearizability, CCPE 2017
  */

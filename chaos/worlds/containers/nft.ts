@@ -20,7 +20,7 @@ export interface Pair {
 
 /** As the port of a pair in a cut: all other TCP and UDP packets of this peer. */
 export const OTHER_PORTS = -1;
-/** The lab's own sockets have this firewall mark, and a delay leaves them alone. Also in probe.pl and delay-proxy.pl. */
+/** A delay leaves sockets with this firewall mark alone: the lab's own. Also in probe.pl and delay-proxy.pl. */
 const LAB_MARK = 0xae7;
 
 export type Block =
