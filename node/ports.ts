@@ -2,6 +2,7 @@
  * What the runtime needs of the world, and what the world may ask of the runtime. Adapters (lungs, storage, signing,
  * http, observe) implement or use these types and do not know one another; compose.ts connects them.
  */
+import type { Held } from './protocol/backup/format.ts';
 import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/border.ts';
 import type { DatedEvent, LinkState, LungName, SyncMode } from './protocol/events.ts';
 import type { Digest, NodeId } from './protocol/ids.ts';
@@ -466,7 +467,7 @@ export interface LatticeApi {
    * The whole state of one moment as a file, piece by piece (protocol/backup/format.ts). Whoever stops reading must
    * call `return`, as a loop over it does.
    */
-  backup(): AsyncGenerator<Uint8Array, void, undefined>;
+  backup(held: Held): AsyncGenerator<Uint8Array, void, undefined>;
   /** what an operator should look at although the node serves */
   warnings(): readonly string[];
   /** reasons why the node is not ready; empty when it is */

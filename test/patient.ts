@@ -25,6 +25,7 @@ export const PATIENT = [
   'sim/scale.test.ts',
   'sim/zones.test.ts',
   'test/contract/storage.test.ts',
+  'test/node/backup-resume.test.ts',
   'test/node/backup.test.ts',
   'test/node/client-package.test.ts',
   'test/node/cluster-key.test.ts',

@@ -1,6 +1,5 @@
 /** `backup`, `verify`, `restore`: the whole state of a cluster as one file (ADR 46). */
-import { once } from 'node:events';
-import { createWriteStream, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { createWriteStream, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -9,9 +8,9 @@ import { DRAFT, restoreInto } from '../backup/into-directory.ts';
 import { verifyBackup } from '../backup/file.ts';
 import { EXIT } from '../errors.ts';
 import { CodecError } from '../protocol/codec.ts';
-import { BackupReader } from '../protocol/backup/format.ts';
-import { CommandError, messageOf } from './command-error.ts';
+import { CommandError } from './command-error.ts';
 import type { Call, Command } from './command.ts';
+import { printBackup, saveBackup } from './download.ts';
 import { entriesOf, writeEntries } from './whole-state.ts';
 import { dateOf } from './node-commands.ts';
 import { settingOf } from './settings.ts';
@@ -24,7 +23,8 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     asksNode: true,
     help:
       'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
-      'file is replaced when the new one is complete.',
+      'file is replaced when the new one is complete. Until then, <file>.part has what was received: the command ' +
+      'goes on with it after a broken connection, and so does the same command after an interruption.',
     examples: ['aethel backup monday.aethel', 'docker compose exec -T node aethel backup - > monday.aethel'],
     run: backup,
   },
@@ -57,35 +57,12 @@ export const BACKUP_COMMANDS: readonly Command[] = [
   },
 ];
 
-async function backup({ args: [file = '-'], node, write, warn, say }: Call): Promise<undefined> {
-  const response = await node().open('/api/lattice/backup');
-  const reader = new BackupReader();
-  let bytes = 0;
-  const draft = `${file}.part`;
-  const output = file === '-' ? null : createWriteStream(draft, { mode: 0o600, flush: true });
-  try {
-    for await (const chunk of response) {
-      const piece = chunk as Buffer;
-      bytes += piece.length;
-      // Only for its form: `verify` checks the signatures.
-      for (const part of reader.push(piece)) void part;
-      if (output === null) await write(piece);
-      else if (!output.write(piece)) await once(output, 'drain');
-    }
-    reader.end();
-    if (output === null) {
-      warn(`${bytes} bytes written`);
-      return;
-    }
-    output.end();
-    await once(output, 'close');
-    renameSync(draft, file);
-    say(`${file}: ${bytes} bytes`, { file, bytes });
-  } catch (error) {
-    output?.destroy();
-    if (output !== null) rmSync(draft, { force: true });
-    throw new CommandError(`the backup is not complete: ${messageOf(error)}`, EXIT.refused, { cause: error });
-  }
+async function backup(call: Call): Promise<undefined> {
+  const { args, warn, say } = call;
+  const [file = '-'] = args;
+  const bytes = await (file === '-' ? printBackup(call) : saveBackup(call, file));
+  if (file === '-') warn(`${bytes} bytes written`);
+  else say(`${file}: ${bytes} bytes`, { file, bytes });
 }
 
 async function verify({ args: [file = ''], say }: Call): Promise<number> {

@@ -26,6 +26,16 @@ export interface Question {
 /** A write may wait for up to 60 s for other members. */
 const SILENCE_MAX_MS = 65_000;
 
+/** The node has answered, with a status that is no success. */
+export class RefusedError extends CommandError {
+  readonly status: number;
+
+  constructor(message: string, status: number) {
+    super(message, EXIT.refused);
+    this.status = status;
+  }
+}
+
 export class NodeClient {
   /** without a slash at the end */
   readonly url: string;
@@ -92,7 +102,7 @@ export class NodeClient {
   }
 
   #refused(status: number, text: string): CommandError {
-    return new CommandError(`${this.url} refused (${status}): ${reasonIn(text)}`, EXIT.refused);
+    return new RefusedError(`${this.url} refused (${status}): ${reasonIn(text)}`, status);
   }
 
   #unreachable(error: unknown): CommandError {

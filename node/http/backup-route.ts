@@ -6,12 +6,14 @@ import { once } from 'node:events';
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../errors.ts';
 import type { Logger } from '../ports.ts';
+import type { Held } from '../protocol/backup/format.ts';
+import type { NodeId } from '../protocol/ids.ts';
 import { readJson } from './body.ts';
 import { describeIssues } from './problems.ts';
 import { parseQuery } from './query.ts';
 import { onlyMethods } from './route-context.ts';
 import type { RouteContext } from './route-context.ts';
-import { NoQuery, RestoreRequest } from './schemas.ts';
+import { BackupQuery, NoQuery, RestoreRequest } from './schemas.ts';
 import type { RestoreResponse } from './schemas.ts';
 
 export function backupRoutes(
@@ -25,7 +27,7 @@ export function backupRoutes(
     .route('/api/lattice/backup')
     .get(async (request, response) => {
       const by = assertOperator(request);
-      parseQuery(request, NoQuery);
+      const held = heldIn(parseQuery(request, BackupQuery).held);
       if (closing.aborted) throw new HttpProblem('stopping', 'The node is stopping. Use another node.');
       if (isTaken) {
         throw new HttpProblem('unavailable', 'Another backup of this node is under way.', {
@@ -35,7 +37,7 @@ export function backupRoutes(
       isTaken = true;
       audit(request, by, 'backup');
       try {
-        await send(response);
+        await send(response, held);
       } finally {
         isTaken = false;
       }
@@ -59,8 +61,8 @@ export function backupRoutes(
     })
     .all(onlyMethods('POST'));
 
-  async function send(response: Response): Promise<void> {
-    const pieces = api.backup();
+  async function send(response: Response, held: Held): Promise<void> {
+    const pieces = api.backup(held);
     response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
     if (response.req.method === 'HEAD') {
       response.end();
@@ -81,4 +83,10 @@ export function backupRoutes(
       response.destroy();
     }
   }
+}
+
+/** A name that is no author's matches no record. */
+function heldIn(text: string | undefined): Held {
+  const pairs = text?.split(',').map((pair) => pair.split(':')) ?? [];
+  return new Map(pairs.map(([author, sequence]) => [author as NodeId, Number(sequence)]));
 }

@@ -261,7 +261,7 @@ export const CALLS: readonly Call[] = [
       'signed root of one moment; clients may write meanwhile. A file that is cut off is no backup. The commands ' +
       '`backup`, `verify` and `restore` of `aethel` write and read it; docs/PROTOCOL.md describes it. One backup at ' +
       'a time.',
-    query: NoQuery,
+    query: schemas.BackupQuery,
     answers: { 200: 'The file, as `application/vnd.aethel.backup`.' },
     problems: [...GUARDED, 'internal', 'healing', 'stopping'],
   },

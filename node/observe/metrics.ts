@@ -388,7 +388,7 @@ export function meteredApi(
     certify: (certificates) => api.certify(certificates),
     judge: (verdict) => api.judge(verdict),
     leave: () => api.leave(),
-    backup: () => api.backup(),
+    backup: (held) => api.backup(held),
     notReady: () => api.notReady(),
     warnings: () => api.warnings(),
     subscribe: (listener) => api.subscribe(listener),

@@ -25,6 +25,7 @@ import type {
   StateSummary,
   WriteAnswer,
 } from '../ports.ts';
+import type { Held } from '../protocol/backup/format.ts';
 import type { AckDemand, Precondition, WriteEntry } from '../protocol/border.ts';
 import { readCertificate, type Verdict } from '../protocol/members/certificate.ts';
 import { describeClock } from '../protocol/upkeep/own-clock.ts';
@@ -196,10 +197,10 @@ export class Api implements LatticeApi {
     return this.#modules.leaving.leave();
   }
 
-  backup(): AsyncGenerator<Uint8Array, void, undefined> {
+  backup(held: Held): AsyncGenerator<Uint8Array, void, undefined> {
     const { driver, core, identity, healing, clock } = this.#modules;
     healing.assertOver();
-    return writeBackup({ driver, state: core.state, identity, clock });
+    return writeBackup({ driver, state: core.state, identity, clock }, held);
   }
 
   warnings(): readonly string[] {

@@ -7,7 +7,7 @@
  */
 import { NodeHealingError } from '../errors.ts';
 import type { Clock, Identity } from '../ports.ts';
-import { BackupWriter } from '../protocol/backup/format.ts';
+import { BackupWriter, type Held } from '../protocol/backup/format.ts';
 import type { StateView } from '../protocol/read-view.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
 import { pathOf } from '../protocol/state/merkle.ts';
@@ -34,13 +34,16 @@ const KNOBS = {
   waitingKeys: 100_000,
 } as const;
 
-/** Returning early, as `break` does in a loop over it, ends the backup. @throws when the node cannot go on with it */
-export async function* writeBackup({
-  driver,
-  state,
-  identity,
-  clock,
-}: BackupModules): AsyncGenerator<Uint8Array, void, undefined> {
+/**
+ * Returning early, as `break` does in a loop over it, ends the backup.
+ *
+ * @param held of these records, the walk tells only the ids
+ * @throws when the node cannot go on with it
+ */
+export async function* writeBackup(
+  { driver, state, identity, clock }: BackupModules,
+  held: Held,
+): AsyncGenerator<Uint8Array, void, undefined> {
   const writer = new BackupWriter();
   const changed = new Set<string>();
   const unsubscribe = driver.onChange((keys) => {
@@ -56,7 +59,7 @@ export async function* writeBackup({
       const startedAt = performance.now();
       const page = pageAfter(state, state.liveDots(seen, after));
       after = page.next;
-      const bytes = writer.records(page.records);
+      const bytes = tellPage(writer, page.records, held);
       const workedMs = performance.now() - startedAt;
       yield bytes;
       const factor = changed.size > changedBefore ? KNOBS.pauseBusy : KNOBS.pauseQuiet;
@@ -97,6 +100,13 @@ function pageAfter(
     if (bytes >= KNOBS.pageBytes) return { records, next: dot };
   }
   return { records, next: null };
+}
+
+function tellPage(writer: BackupWriter, records: readonly SignedRecord[], held: Held): Uint8Array {
+  const isHeld = ({ dot }: SignedRecord): boolean => dot.sequence <= (held.get(dot.author) ?? 0);
+  const ids = records.filter(isHeld).map(({ id }) => id);
+  if (ids.length === 0) return writer.records(records);
+  return Buffer.concat([writer.held(ids), writer.records(records.filter((record) => !isHeld(record)))]);
 }
 
 /** Takes keys from the set, and tells what lives of them now. */

@@ -187,6 +187,17 @@ export const WatchQuery = z.strictObject({
 });
 export type WatchQuery = z.infer<typeof WatchQuery>;
 
+export const BackupQuery = z.strictObject({
+  held: z
+    .string()
+    .regex(/^\w{52}:[0-9]{1,16}(,\w{52}:[0-9]{1,16}){0,63}$/, 'must be up to 64 of peer id:sequence')
+    .describe(
+      'To go on with an interrupted backup: up to 64 authors, each as `<peer id>:<sequence>`, with commas between. ' +
+        'Of their records up to this sequence, the answer has only the ids.',
+    )
+    .optional(),
+});
+
 export const SwitchQuery = z.strictObject({
   mode: z
     .enum(['p2p', 'http', 'auto'], 'must be p2p, http or auto')

@@ -25,6 +25,8 @@ export class BackupContent {
       case 'records':
         for (const record of part.records) this.#add(record);
         return;
+      case 'held':
+        throw new CodecError('this is only the rest of an interrupted backup');
       case 'end': {
         this.#note = part.note;
         const root = this.#trie.root();

@@ -6,29 +6,36 @@
  *       1 anew      32-byte paths of keys: what was said of these keys before no longer counts
  *       2 records   a list as in a message (record-list.ts)
  *       3 end       the node's signed note (state-note.ts) with the root of all that counts; the last part
+ *       4 held      32-byte ids, in place of records that the reader has; only in a stream that goes on with another
  *     32        SHA-256 of everything before
  */
 import { createHash, type Hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
+import type { NodeId, RecordId } from '../ids.ts';
 import { readRecords, writeRecords } from '../record-list.ts';
 import { readStateNote, type StateNote } from '../state/state-note.ts';
 import type { SignedRecord } from '../state/record.ts';
 
 const BACKUP_MAGIC = Buffer.from('aethel/backup/v1\n', 'latin1');
-const KIND = { anew: 1, records: 2, end: 3 } as const;
+const KIND = { anew: 1, records: 2, end: 3, held: 4 } as const;
 const HEAD_BYTES = 1 + 4;
-const PATH_BYTES = 32;
 const DIGEST_BYTES = 32;
 /** Of one part. Writers stay far below; a reader holds one part in memory. */
 const PART_BYTES_MAX = 8_388_608;
+
+/** For each author, the sequence up to which a reader has the records from an interrupted backup. */
+export type Held = ReadonlyMap<NodeId, number>;
+/** They stand in a URL, 70 bytes each. */
+export const HELD_AUTHORS_MAX = 64;
 
 export type BackupPart =
   /** paths in hex */
   | { readonly type: 'anew'; readonly paths: readonly string[] }
   /** nobody has checked their signatures */
   | { readonly type: 'records'; readonly records: readonly SignedRecord[] }
-  /** its signature is checked */
-  | { readonly type: 'end'; readonly note: StateNote };
+  | { readonly type: 'held'; readonly ids: readonly RecordId[] }
+  /** its signature is checked; `text` is the note as it was signed */
+  | { readonly type: 'end'; readonly note: StateNote; readonly text: string };
 
 /** Each call returns the next bytes of the file. */
 export class BackupWriter {
@@ -48,6 +55,10 @@ export class BackupWriter {
     const writer = new ByteWriter(PART_BYTES_MAX);
     writeRecords(writer, records);
     return this.#part(KIND.records, writer.finish());
+  }
+
+  held(ids: readonly RecordId[]): Uint8Array {
+    return this.#part(KIND.held, Buffer.from(ids.join(''), 'hex'));
   }
 
   /** @param note as `writeStateNote` makes it */
@@ -106,24 +117,32 @@ export class BackupReader {
 
   #read(kind: number, body: Buffer): BackupPart {
     switch (kind) {
-      case KIND.anew: {
-        if (body.length % PATH_BYTES !== 0) throw new CodecError(`paths of ${body.length} bytes`);
-        const paths: string[] = [];
-        for (let at = 0; at < body.length; at += PATH_BYTES)
-          paths.push(body.toString('hex', at, at + PATH_BYTES));
-        return { type: 'anew', paths };
-      }
+      case KIND.anew:
+        return { type: 'anew', paths: digestsIn(body) };
+      case KIND.held:
+        return { type: 'held', ids: digestsIn(body) as RecordId[] };
       case KIND.records: {
         const reader = new ByteReader(body);
         const records = readRecords(reader, PART_BYTES_MAX);
         reader.end();
         return { type: 'records', records };
       }
-      case KIND.end:
+      case KIND.end: {
         this.#hasEnd = true;
-        return { type: 'end', note: readStateNote(body.toString('utf8')) };
+        const text = body.toString('utf8');
+        return { type: 'end', note: readStateNote(text), text };
+      }
       default:
         throw new CodecError(`part of kind ${kind}`);
     }
   }
+}
+
+/** In hex. */
+function digestsIn(body: Buffer): string[] {
+  if (body.length % DIGEST_BYTES !== 0) throw new CodecError(`digests of ${body.length} bytes`);
+  const digests: string[] = [];
+  for (let at = 0; at < body.length; at += DIGEST_BYTES)
+    digests.push(body.toString('hex', at, at + DIGEST_BYTES));
+  return digests;
 }

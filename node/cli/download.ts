@@ -1,0 +1,78 @@
+/** Fetches a backup from a node: to standard output in one try, or into a file in as many tries as it takes. */
+import { statSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { pipeline } from 'node:stream/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { BackupDraft } from '../backup/draft.ts';
+import { EXIT } from '../errors.ts';
+import { BackupReader } from '../protocol/backup/format.ts';
+import { CommandError, messageOf } from './command-error.ts';
+import type { Call } from './command.ts';
+import { RefusedError } from './node-client.ts';
+
+const BACKUP = '/api/lattice/backup';
+/** The pauses between them are 1, 2, … 7 s. Together that is long enough for a node to start again. */
+const TRIES_MAX = 8;
+const PAUSE_MS = 1_000;
+const STATUS_BAD_REQUEST = 400;
+const STATUS_SERVER_ERROR = 500;
+
+/** @returns how many bytes it has */
+export async function printBackup({ node, write }: Call): Promise<number> {
+  const response = await node().open(BACKUP);
+  let bytes = 0;
+  try {
+    for await (const piece of checked(response)) {
+      bytes += piece.length;
+      await write(piece);
+    }
+  } catch (error) {
+    throw incomplete(error, '');
+  }
+  return bytes;
+}
+
+/** Goes on with what an earlier command left. @returns how many bytes it has */
+export async function saveBackup({ node, warn }: Call, file: string): Promise<number> {
+  const draft = new BackupDraft(file);
+  for (let tries = 1; ; tries++) {
+    const held = Array.from(await draft.held(), ([author, sequence]) => `${author}:${sequence}`).join();
+    try {
+      const response = await node().open(held === '' ? BACKUP : `${BACKUP}?held=${held}`);
+      await pipeline(checked(response), draft.next());
+      if (await draft.finish()) return statSync(file).size;
+      throw new Error('what was received before does not fit the state of the node');
+    } catch (error) {
+      const status = error instanceof RefusedError ? error.status : null;
+      // A node of the version before cannot go on.
+      if (status === STATUS_BAD_REQUEST && held !== '') draft.clear();
+      else if (status !== null && status < STATUS_SERVER_ERROR) throw error;
+      else if (error instanceof CommandError && tries === 1 && draft.isEmpty) throw error;
+      if (tries === TRIES_MAX || isOfFile(error))
+        throw incomplete(error, draft.isEmpty ? '' : `; the same command goes on with ${draft.directory}`);
+      warn(`${messageOf(error)}; ${draft.isEmpty ? 'beginning again' : 'going on'} in ${tries} s`);
+      await sleep(tries * PAUSE_MS);
+    }
+  }
+}
+
+/** Checks only the form: `verify` checks the signatures. @throws when the backup is cut off */
+async function* checked(response: IncomingMessage): AsyncGenerator<Buffer, void, undefined> {
+  const reader = new BackupReader();
+  for await (const chunk of response) {
+    for (const part of reader.push(chunk as Buffer)) void part;
+    yield chunk as Buffer;
+  }
+  reader.end();
+}
+
+/** Another try would not help. */
+function isOfFile(error: unknown): boolean {
+  return error instanceof Error && ('path' in error || ('code' in error && error.code === 'ENOSPC'));
+}
+
+function incomplete(cause: unknown, advice: string): CommandError {
+  return new CommandError(`the backup is not complete: ${messageOf(cause)}${advice}`, EXIT.refused, {
+    cause,
+  });
+}
