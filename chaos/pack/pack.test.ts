@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { Header } from 'tar';
 import { loadKey } from './key.ts';
 import type { SigningKey } from './key.ts';
-import { renderManifest } from './manifest.ts';
+import { Manifest, MANIFEST_FORM, renderManifest } from './manifest.ts';
 import { checkSeal, openPack, PackRefusedError } from './open.ts';
 import { makeSeal, SEAL_BYTES } from './seal.ts';
 import { writePack } from './write.ts';
@@ -149,6 +149,11 @@ describe('a pack that a stranger has sealed himself', () => {
     const huge = Buffer.concat([header('manifest.json', 2 ** 33)]);
     expect(await refusal(sealed(gzipSync(huge)))).toMatch(/larger than|archive/);
   });
+});
+
+it('says of a manifest in a later form that a newer lab wrote it', () => {
+  const [issue] = Manifest.safeParse({ ...MANIFEST_FORM, version: 2, more: true }).error?.issues ?? [];
+  expect(issue?.message).toBe('is that of a newer lab; this one reads version 1');
 });
 
 describe('the key', () => {

@@ -65,6 +65,21 @@ const NEVER = new AbortController().signal;
       expect(() => checkStamp(signedAnew('tsa', new Date(year)), SHA256, authority)).toThrow('not valid at');
   });
 
+  it('is refused from a certificate that only names the authority as its issuer', () => {
+    const newKey = '-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes';
+    tsa.openssl(`req -x509 ${newKey} -keyout fake.key -out fake.pem -subj /CN=test-ca`);
+    tsa.openssl(`req ${newKey} -keyout liar.key -out liar.csr -subj /CN=test-tsa`);
+    writeFileSync(
+      path.join(tsa.directory, 'lie'),
+      'extendedKeyUsage=timeStamping\nauthorityKeyIdentifier=none\n',
+    );
+    tsa.openssl('x509 -req -in liar.csr -CA fake.pem -CAkey fake.key -extfile lie -out liar.pem');
+    expect(certificate('liar').checkIssued(certificate('ca'))).toBe(true);
+    expect(() => checkStamp(signedAnew('liar'), SHA256, certificate('ca'))).toThrow(
+      'not signed by the given',
+    );
+  });
+
   it.each([
     ['again', 'it answers another query'],
     ['endless', 'too large'],
