@@ -38,6 +38,7 @@ export const PATIENT = [
   'test/node/double-damage.test.ts',
   'test/node/durability.test.ts',
   'test/node/eavesdropper.test.ts',
+  'test/node/generated-client.test.ts',
   'test/node/gone-directory.test.ts',
   'test/node/hostile.test.ts',
   'test/node/invented-members.test.ts',
