@@ -17,6 +17,7 @@ RUN --mount=type=cache,target=/root/.npm,sharing=locked \
     npm ci --no-audit --no-fund
 COPY scripts/build.ts scripts/licences.ts scripts/
 COPY scripts/licences scripts/licences
+COPY client/server-sent-events.ts client/
 COPY node node
 RUN node scripts/build.ts
 

@@ -1,5 +1,6 @@
 /** `watch`: prints changes of keys as they come, and goes on after a lost connection. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { eventsOf, type ServerSentEvent } from '../../client/server-sent-events.ts';
 import { CommandError } from './command-error.ts';
 import type { Call, Command } from './command.ts';
 import { shown, visible } from './entries.ts';
@@ -14,8 +15,9 @@ export const WATCH_COMMAND: Command = {
     ['--all', 'first print what is there already'],
   ],
   help:
-    'Prints put or delete, a tab, the key, and for put another tab and the value as JSON. `snapshot` means that ' +
-    'everything is printed anew, because some changes were missed. With --json, each line is the JSON of one event.',
+    'Prints put or delete, a tab and the key. After another tab, put has the value as JSON, and delete has ' +
+    '`expired` if its time had come. `snapshot` means that everything is printed anew, because some changes were ' +
+    'missed. With --json, each line is the JSON of one event.',
   examples: ['aethel watch --prefix orders/', 'aethel watch --all --json | jq .key'],
   run: watch,
 };
@@ -36,7 +38,8 @@ async function watch(call: Call): Promise<undefined> {
       if (isFirst) await node().ask(`/api/lattice/watch?${(under + from).slice(1)}`, { method: 'HEAD' });
       const question = { silenceMaxMs: SILENCE_MAX_MS };
       const response = await node().open(`/api/lattice/watch?${(under + from).slice(1)}`, question);
-      for await (const event of eventsIn(response)) {
+      // The connection has its own limit on silence.
+      for await (const event of eventsOf(ReadableStream.from(response), (arrival) => arrival)) {
         cursor = event.id;
         await tell(event, call);
       }
@@ -48,14 +51,7 @@ async function watch(call: Call): Promise<undefined> {
   }
 }
 
-interface Event {
-  readonly id: string;
-  readonly type: string;
-  /** JSON; '' for an event that only moves the id on */
-  readonly data: string;
-}
-
-async function tell({ type, data }: Event, { isJson, write }: Call): Promise<void> {
+async function tell({ event: type, data }: ServerSentEvent, { isJson, write }: Call): Promise<void> {
   if (data === '') return;
   if (isJson) return write(`{"type":"${type}"${data === '{}' ? '}' : `,${data.slice(1)}`}\n`);
   if (type === 'live') return;
@@ -63,21 +59,6 @@ async function tell({ type, data }: Event, { isJson, write }: Call): Promise<voi
   const parts = [type];
   if (members.has('key')) parts.push(shown(JSON.parse(members.get('key') ?? '') as string));
   if (members.has('value')) parts.push(visible(members.get('value') ?? ''));
+  if (members.has('expired')) parts.push('expired');
   await write(`${parts.join('\t')}\n`);
-}
-
-/** @see https://html.spec.whatwg.org/multipage/server-sent-events.html */
-async function* eventsIn(chunks: AsyncIterable<unknown>): AsyncGenerator<Event, void, undefined> {
-  const decoder = new TextDecoder();
-  let text = '';
-  for await (const chunk of chunks) {
-    const parts = (text + decoder.decode(chunk as Buffer, { stream: true })).split('\n\n');
-    text = parts.pop() ?? '';
-    for (const part of parts) {
-      const fields = new Map(
-        part.split('\n').map((line) => line.split(/: ?(.*)/s, 2) as [string, string | undefined]),
-      );
-      yield { id: fields.get('id') ?? '', type: fields.get('event') ?? '', data: fields.get('data') ?? '' };
-    }
-  }
 }

@@ -5,16 +5,17 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { CLUSTER_KEY } from '../support/cluster-keys.ts';
-import { freePort, startedNode, type NodeProcess } from '../support/node-process.ts';
+import { freePort, startedNode, type NodeProcess, type StartedNode } from '../support/node-process.ts';
 
 const MAIN = process.env['BUILT_NODE'] ?? '';
 const TOKEN = 'a3f09c1d7e5b4486';
 const nodes: NodeProcess[] = [];
+let started: StartedNode;
 let url = '';
 let directory = '';
 
 beforeAll(async () => {
-  const started = await startedNode(nodes, { AETHEL_API_TOKEN: TOKEN });
+  started = await startedNode(nodes, { AETHEL_API_TOKEN: TOKEN });
   url = started.url;
   directory = started.node.directory;
 });
@@ -55,7 +56,7 @@ it('writes a value that expires after the time that it is given', () => {
   expect(aethel(['put', 'brief', 'x', '--ttl', '2']).status).toBe(2);
 }, 120_000);
 
-it('watches keys until it is told to stop', async () => {
+it('watches keys, also over a restart of the node, until it is told to stop', async () => {
   aethel(['put', 'seen/before', '1']);
   const env = { AETHEL_API_TOKEN: TOKEN };
   const watch = spawn(process.execPath, [MAIN, 'watch', '--prefix', 'seen/', '--all', '--at', url], { env });
@@ -68,7 +69,13 @@ it('watches keys until it is told to stop', async () => {
   aethel(['put', 'unseen', '1']);
   aethel(['put', 'seen/later', '{"a":-0}', '--as', 'json']);
   aethel(['del', 'seen/before']);
-  expect(await reads(`${before}put\tseen/later\t{"a":-0}\ndelete\tseen/before\n`)).toBe(true);
+  aethel(['put', 'seen/brief', '1', '--ttl', '2s']);
+  const later = 'put\tseen/later\t{"a":-0}\n';
+  const changes = `${later}delete\tseen/before\nput\tseen/brief\t"1"\ndelete\tseen/brief\texpired\n`;
+  expect(await reads(before + changes)).toBe(true);
+  await started.node.halt();
+  started.node.start(started.env);
+  expect(await reads(`${before}${changes}snapshot\n${later}`)).toBe(true);
   watch.kill('SIGINT');
   await once(watch, 'exit');
 }, 200_000);

@@ -32,7 +32,7 @@ const commit = execFileSync('git', ['rev-parse', `${wanted}^{commit}`], {
 }).trim();
 const directory = mkdtempSync(path.join(tmpdir(), 'aethel-version-'));
 try {
-  const sources = execFileSync('git', ['archive', commit, 'node', 'package.json'], {
+  const sources = execFileSync('git', ['archive', commit], {
     cwd: ROOT,
     maxBuffer: 2 ** 28,
   });

@@ -28,6 +28,7 @@ const INGREDIENTS = [
   'scripts/build.ts',
   'scripts/licences.ts',
   'scripts/licences',
+  'client/server-sent-events.ts',
   'node',
 ];
 const OUTPUT_LINES_KEPT = 30;
