@@ -184,6 +184,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     logger,
     // A node that cannot write now tells it with the next action.
     ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
+    noted: (action) => metrics.observeAudit(action),
   });
   const app = mount(state, lungs, {
     api: meteredApi(api, metrics, traces),

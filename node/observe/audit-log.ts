@@ -21,6 +21,8 @@ export interface AuditLogModules {
   readonly logger: Pick<Logger, 'error'>;
   /** tells members where the log ends now */
   readonly ends: (last: string) => void;
+  /** hears of each action */
+  readonly noted?: (action: OperatorAction) => void;
 }
 
 /** A guess: some ten thousand actions. The file before is kept as well. */
@@ -41,8 +43,10 @@ export class AuditLog {
     this.#last = hashOf(linesOf(file).at(-1));
   }
 
-  note({ action, by, from, detail }: OperatorAction): void {
-    const { identity } = this.#modules;
+  note(done: OperatorAction): void {
+    const { action, by, from, detail } = done;
+    const { identity, noted } = this.#modules;
+    noted?.(done);
     const { id: node } = identity;
     const text = JSON.stringify({
       at: new Date().toISOString(),

@@ -3,7 +3,7 @@
  * status at each scrape, and durations are passed in. Labels have few fixed values: never a peer, a key or a reason.
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
-import type { CountBytes, LatticeApi, NodeStatus, TrafficKind } from '../ports.ts';
+import type { CountBytes, LatticeApi, NodeStatus, OperatorAction, TrafficKind } from '../ports.ts';
 import type { DroppedLines } from './logger.ts';
 import { Durations } from './durations.ts';
 import type { WriteOutcome } from '../protocol/border.ts';
@@ -120,6 +120,7 @@ export class NodeMetrics {
     'sink',
     'reason',
   ]);
+  readonly #audited = this.#counter('aethel_audit_events_total', 'Lines that the audit log got', ['action']);
   readonly #writes = this.#counter('aethel_writes_total', 'Entries that clients asked this node to write', [
     'outcome',
   ]);
@@ -255,6 +256,10 @@ export class NodeMetrics {
       case 'twin':
         return;
     }
+  }
+
+  observeAudit({ action }: OperatorAction): void {
+    this.#audited.inc({ action });
   }
 
   observeStep(seconds: number): void {

@@ -27,6 +27,9 @@ it(
         status: 200,
       });
     }
+    expect(await (await fetch(`${url}/metrics`)).text()).toContain(
+      'aethel_audit_events_total{action="switch"} 2',
+    );
     const file = join(state, 'audit.jsonl');
     const command = new NodeProcess();
     nodes.push(command);
