@@ -59,7 +59,7 @@ describe('the client', () => {
     async () => {
       const seen: Change[] = [];
       for await (const change of lattice.watch({ prefix: 'brief' })) {
-        if (change.type === 'live') await lattice.batch([{ key: 'brief', value: 1, ttl_ms: 1_000 }]);
+        if (change.type === 'live') await lattice.batch([{ key: 'brief', value: 1, ttl_ms: 3_000 }]);
         if (change.type === 'put' || change.type === 'delete') seen.push(change);
         if (change.type === 'delete') break;
       }

@@ -146,6 +146,16 @@ describe('a liar', () => {
     expect(hosts.map(({ core }) => core.state.live(key).map(isExpiry))).toEqual([[false], [false], [false]]);
   });
 
+  it('gets no delete with a fresh stamp out of a crowd of expiries', () => {
+    const { world, hosts, a } = cluster();
+    const stamp = { wallMs: a.wallMs(), counter: 65_535 };
+    const authors = Array.from({ length: 18 }, (_, n) => testIdentity(100 + n));
+    a.plant(authors.map((author) => testRecord({ author, key: KEY, value: null, stamp })));
+    expect(world.runUntil(() => a.core.state.live(KEY).length < authors.length, world.now + BUDGET_MS)).toBe(true);
+    settle(world, hosts);
+    expect(new Set(a.core.state.live(KEY).map(isExpiry))).toEqual(new Set([true]));
+  });
+
   it('takes no other value along with its own, whatever its stamp', () => {
     const { world, hosts, a } = cluster();
     put(a, '1');
