@@ -16,8 +16,8 @@ import type { Step } from '../step.ts';
 const TURN_MS = 1_000;
 /** Nobody waits for more turns, however many members a liar invents. A guess. */
 const TURNS_MAX = 16;
-/** Ended in one tick: about 20 ms. */
-const ENDED_MAX = 500;
+/** Ended in one tick: 25 ms, measured on a busy machine. Raising it delays heartbeats. */
+const ENDED_MAX = 200;
 
 export interface ExpiriesModules {
   readonly step: Step;
