@@ -151,7 +151,9 @@ describe('a liar', () => {
     const stamp = { wallMs: a.wallMs(), counter: 65_535 };
     const authors = Array.from({ length: 18 }, (_, n) => testIdentity(100 + n));
     a.plant(authors.map((author) => testRecord({ author, key: KEY, value: null, stamp })));
-    expect(world.runUntil(() => a.core.state.live(KEY).length < authors.length, world.now + BUDGET_MS)).toBe(true);
+    expect(world.runUntil(() => a.core.state.live(KEY).length < authors.length, world.now + BUDGET_MS)).toBe(
+      true,
+    );
     settle(world, hosts);
     expect(new Set(a.core.state.live(KEY).map(isExpiry))).toEqual(new Set([true]));
   });
