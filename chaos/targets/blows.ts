@@ -3,7 +3,7 @@ import { onEach } from '../faults/means/together.ts';
 import { evidenceOf, FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
 import type { Check, Fault } from '../kernel/fault.ts';
 import { say } from '../kernel/messages/message.ts';
-import { cutPower } from '../worlds/power-disk.ts';
+import { cutPower, writeUnflushed } from '../worlds/power-disk.ts';
 import * as disks from '../worlds/small-disk.ts';
 import type { TargetCluster } from './cluster.ts';
 import type { TargetNode } from './node.ts';
@@ -81,6 +81,10 @@ export function powerCut(struck: Struck, cluster: TargetCluster): Fault {
       name: 'lost-writes',
       means: `SIGKILL to ${node}, and the file system shuts down without a flush`,
       strike: async () => {
+        const others = (await cluster.usersOf(disk)) - users.length;
+        if (others > 0) throw new FaultUnsupportedError(`${others} other containers use the disk of ${node}`);
+        // Written before the kill, so that a flush between the kill and the cut shows.
+        writeUnflushed(disk);
         const { beganAt } = await killing.inject();
         isLost = cutPower(disk);
         return beganAt;

@@ -1,23 +1,20 @@
 /** A copy of a target's compose project, started and removed by the lab. */
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { promisify } from 'node:util';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import type { CloseReport } from '../kernel/cluster.ts';
-import { FaultUnsupportedError } from '../kernel/fault.ts';
-import { labelsOf, removeRun } from '../worlds/containers/engine.ts';
+import { labelsOf, listLabelled, removeRun } from '../worlds/containers/engine.ts';
 import { watchContainers } from '../worlds/containers/events.ts';
 import { localBaseImage } from '../worlds/containers/image.ts';
 import { NetworkRules } from '../worlds/containers/network-rules.ts';
 import { Guardian } from '../worlds/guardian.ts';
-import { mountPowerDisk } from '../worlds/power-disk.ts';
+import { diskOf, flushDisk, mountDisk, withDisks } from './disks.ts';
 import { BadFileError } from './files.ts';
 import { TargetNode } from './node.ts';
 import { ask, isOk } from './probe.ts';
 import type { Probe } from './probe.ts';
-import { compose, copyOf, readProject, withDisks } from './project.ts';
+import { compose, copyOf, readProject } from './project.ts';
 import { nodeNameOf, servesClients } from './target.ts';
-import type { Service, Target } from './target.ts';
+import type { Target } from './target.ts';
 import { fill } from './template.ts';
 import type { Variables } from './template.ts';
 
@@ -33,8 +30,6 @@ export interface TargetClusterOptions {
 
 /** Of the lab's own questions, such as readiness. A guess: a busy machine takes a second to run a command. */
 const PROBE_TIMEOUT_MS = 3_000;
-/** Room for the logs that etcd and PostgreSQL allocate ahead. The file is sparse. */
-const DISK_MEGABYTES = 1_024;
 
 export class TargetCluster {
   readonly target: Target;
@@ -85,11 +80,7 @@ export class TargetCluster {
     // The engine completes what an interrupted compose has asked for, and the clean-up would come too early for that.
     await compose([...copy, 'up', '--no-start', '--no-build', '--quiet-pull'], { input });
     await this.#find(name);
-    for (const disk of this.#disks)
-      if (!mountPowerDisk(disk, DISK_MEGABYTES))
-        throw new FaultUnsupportedError(
-          'faults of disks need root, loop devices, and an engine on this machine',
-        );
+    for (const disk of this.#disks.keys()) mountDisk(disk);
     await compose([...copy, 'up', '--detach', '--no-build', '--no-recreate'], { input, signal });
     this.#unwatch = await watchContainers(this.#engine, runId, (container) => {
       if (!container.endsWith('-faults'))
@@ -123,9 +114,17 @@ export class TargetCluster {
     return ports.length === 0 || reaches.includes('open') ? null : `nobody listens on ${ports.join(', ')}`;
   }
 
-  /** What the project wrote while it was set up must survive a power cut, as after a day of service. */
+  /** @throws FaultError */
   async flushDisks(): Promise<void> {
-    await Promise.all(this.#disks.map((disk) => promisify(execFile)('sync', ['--file-system', disk])));
+    await Promise.all(Array.from(this.#disks, ([disk, node]) => flushDisk(disk, node)));
+  }
+
+  /** How many running containers of the project use this disk, nodes or not. */
+  async usersOf(disk: string): Promise<number> {
+    const things = await listLabelled(this.#engine, this.#options.runId);
+    const users = things.filter(({ volumes = [] }) => volumes.includes(disk));
+    const infos = await Promise.all(users.map(({ id }) => this.#engine.container.getById(id).inspect()));
+    return infos.filter(({ State }) => State.Running).length;
   }
 
   /** Never throws. */
@@ -136,8 +135,9 @@ export class TargetCluster {
     return removeRun(this.#engine, this.#options.runId, this.#guardian);
   }
 
-  get #disks(): readonly string[] {
-    return [...new Set(this.#nodes.flatMap(({ disk }) => disk ?? []))];
+  /** By directory, the name of a node that uses it. */
+  get #disks(): ReadonlyMap<string, string> {
+    return new Map(this.#nodes.flatMap(({ disk, name }) => (disk === null ? [] : [[disk, name] as const])));
   }
 
   async #environment(): Promise<Readonly<Record<string, string>>> {
@@ -183,18 +183,4 @@ export class TargetCluster {
         }),
     );
   }
-}
-
-interface Mount {
-  readonly Type: string;
-  readonly Source: string;
-  readonly Destination: string;
-}
-
-/** @returns where the engine keeps the volume. @throws FaultUnsupportedError for a directory of the user's */
-function diskOf(mounts: readonly Mount[], { disk }: Service): string | null {
-  if (disk === undefined) return null;
-  const mount = mounts.find(({ Destination }) => Destination === disk);
-  if (mount?.Type !== 'volume') throw new FaultUnsupportedError(`${disk} is no volume`);
-  return mount.Source;
 }

@@ -53,9 +53,9 @@ export async function performCanaries(file: string, options: Chosen): Promise<nu
   const target = scaled(await readTarget(file), options.nodes);
   const resultsIn = path.join(options.resultsIn, `canaries-${target.name}-${newRunId()}`);
   const rows: string[][] = [];
-  for (const { name, proofIn, options: planted } of canariesOf(target)) {
+  for (const { name, proofIn, options: changed } of canariesOf(target)) {
     const progress = (line: string): void => options.progress(`${name}: ${line}`);
-    const run = await runExperiment({ ...options, ...planted, resultsIn, progress });
+    const run = await runExperiment({ ...options, ...changed, planted: name, resultsIn, progress });
     const { verdict, reasons } = run.results;
     if (verdict === 'interrupted' || verdict === 'error') return told(run);
     const proof = proofIn(run);

@@ -10,6 +10,7 @@ import { FaultUnsupportedError } from '../kernel/fault.ts';
 import type { Check, Fault } from '../kernel/fault.ts';
 import { say } from '../kernel/messages/message.ts';
 import { addressesOf } from '../worlds/containers/network-rules.ts';
+import type { Standing } from '../worlds/containers/network-rules.ts';
 import { OTHER_PORTS } from '../worlds/containers/nft.ts';
 import type { TargetCluster } from './cluster.ts';
 import type { Step } from './experiment.ts';
@@ -41,15 +42,12 @@ export function isolate(struck: Struck, { nodes, rules }: TargetCluster, step: S
   const cutOn = (ports: readonly number[]): Ruling =>
     cutRuling(Object.fromEntries(grudges), step.how ?? 'drop', ports);
   if (step.ports === undefined) return new RuleFault(cutOn([...portsOf(nodes, step), OTHER_PORTS]), rules);
-  // The target may talk on other ports than its file says. Then only the lab's probes would be stopped.
-  const measured: Ruling['measured'] = async (_rules, standings) => [
-    ownTraffic(standings.map(({ stopped }) => stopped.packets)),
-  ];
-  return new RuleFault({ ...cutOn(portsOf(nodes, step)), measured }, rules);
+  return new RuleFault({ ...cutOn(portsOf(nodes, step)), measured: ownPackets }, rules);
 }
 
 export function lose(struck: Struck, { nodes, rules }: TargetCluster, step: Step): Fault {
-  return new RuleFault(lossRuling(namesOf(struck), step.percent ?? PERCENT, portsOf(nodes, step)), rules);
+  const ruling = lossRuling(namesOf(struck), step.percent ?? PERCENT, portsOf(nodes, step));
+  return new RuleFault({ ...ruling, measured: ownPackets }, rules);
 }
 
 export function delay(struck: Struck, { nodes, rules }: TargetCluster, step: Step): Fault {
@@ -81,6 +79,11 @@ export function noDns(struck: Struck, { rules }: TargetCluster): Fault {
   const [service = '', ...others] = new Set(struck.map(({ serviceName }) => serviceName));
   if (others.length > 0) throw new FaultUnsupportedError('no-dns strikes one service at a time');
   return new RuleFault(dnsRuling(namesOf(struck), service), rules);
+}
+
+/** The target may talk on other ports than its file says. Then only the lab's probes would be stopped. */
+async function ownPackets(_rules: unknown, standings: readonly Standing[]): Promise<readonly Check[]> {
+  return [ownTraffic(standings.map(({ stopped }) => stopped.packets))];
 }
 
 function ownTraffic(counts: readonly number[]): Check {

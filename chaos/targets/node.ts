@@ -195,7 +195,9 @@ export class TargetNode implements RuledNode, Asked {
   async #crash(): Promise<void> {
     const { Pid, StartedAt } = await this.inspect();
     if (Pid < 2) throw new FaultError(`${this.name} does not run`);
-    const errand = { runId: this.#options.runId, image: FAULTS_IMAGE, script: `kill -KILL ${Pid}` };
+    // If the process ends first, another one may get its number.
+    const script = `grep -q ${this.#options.id} /proc/${Pid}/cgroup && kill -KILL ${Pid}`;
+    const errand = { runId: this.#options.runId, image: FAULTS_IMAGE, script };
     const { code, output } = await runOnce(this.#engine, {
       ...errand,
       capabilities: ['KILL'],

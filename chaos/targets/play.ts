@@ -77,12 +77,14 @@ export class Play {
     try {
       await this.#require(START_LIMIT_MS, 'no request succeeds', this.#whyNotServing(now()));
       await this.#mark('steady');
+      const limitMs = Math.max(RECOVERY_LIMIT_MS, recovery === false ? 0 : recovery);
+      let isBack = true;
       for (const [id, step] of steps.entries()) {
         await delay(step.after, null, { signal });
-        if (!(await this.#strike(step, id, Math.max(RECOVERY_LIMIT_MS, recovery === false ? 0 : recovery))))
-          break;
+        if (!(isBack = await this.#strike(step, id, limitMs))) break;
       }
       await delay(AFTERMATH_MS, null, { signal });
+      if (isBack) await this.#awaitRestarts(limitMs);
       await this.#mark('end');
     } finally {
       await this.#clients.stop();
@@ -102,6 +104,15 @@ export class Play {
         return trouble;
       });
     await cluster.flushDisks();
+  }
+
+  /** A node that may restart is excused only if it does. */
+  async #awaitRestarts(limitMs: number): Promise<void> {
+    const { cluster, now, record } = this.#modules;
+    const missing = (): readonly TargetNode[] =>
+      cluster.nodes.filter(({ state, service }) => state === 'stopped' && service['may-restart'] === true);
+    await this.#until(limitMs, async () => (missing().length === 0 ? null : 'not restarted'));
+    for (const { name } of missing()) record({ type: 'death', node: name, at: now() });
   }
 
   async #mark(mark: 'steady' | 'end'): Promise<void> {

@@ -1,3 +1,4 @@
+import { diskOf, withDisks } from './disks.ts';
 import { Experiment } from './experiment.ts';
 import { parseText } from './files.ts';
 import { copyOf, Project } from './project.ts';
@@ -82,6 +83,35 @@ describe('the copy of a project', () => {
     ['the volume v stores its data outside', {}, { volumes: { v: { driver_opts: { device: '/srv' } } } }],
   ])('is refused if it %s', (why, services, more) => {
     expect(() => copyOf(projectOf(services, more), TARGET, LABELS)).toThrow(why);
+  });
+});
+
+describe('the disk of a service', () => {
+  const target = { services: { web: { ...TARGET.services.web, disk: '/data' } } };
+  const mounted = (type: string): object => ({ web: { volumes: [{ type, source: 'v', target: '/data' }] } });
+
+  it('gets a volume if it has none', () => {
+    const { web } = withDisks(projectOf({}), target).services;
+    expect(web?.volumes).toEqual([{ type: 'volume', target: '/data' }]);
+  });
+
+  it.each([
+    ['a directory of the machine', projectOf(mounted('bind'))],
+    [
+      'a volume on a device',
+      projectOf(mounted('volume'), { volumes: { v: { driver_opts: { device: '/srv' } } } }),
+    ],
+  ])('is never %s', (_name, project) => {
+    expect(() => withDisks(project, target)).toThrow('not a plain volume');
+  });
+
+  it('is refused if the image keeps its data in a volume below it', () => {
+    const mounts = ['/data', '/data/db'].map((Destination) => ({
+      Type: 'volume',
+      Source: '/v',
+      Destination,
+    }));
+    expect(() => diskOf(mounts, { disk: '/data' })).toThrow('/data/db is not on the disk');
   });
 });
 

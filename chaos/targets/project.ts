@@ -144,16 +144,6 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
   return { ...project, services, networks: renamed(project.networks), volumes: renamed(project.volumes) };
 }
 
-/** Gives each disk a volume, unless something is mounted there. Each replica gets its own. */
-export function withDisks(project: Project, target: Pick<Target, 'services'>): Project {
-  const services = mapValues(project.services, (service, name) => {
-    const [disk, { volumes = [] }] = [target.services[name]?.disk, service];
-    if (disk === undefined || volumes.some((mount) => mount.target === disk)) return service;
-    return { ...service, volumes: [...volumes, { type: 'volume', target: disk }] };
-  });
-  return { ...project, services };
-}
-
 /** Other services may know a container by its fixed name. */
 function aliased(networks: unknown, name: string): object {
   if (networks === undefined) return {};

@@ -30,6 +30,8 @@ export interface ExperimentOptions extends Pick<PlayModules, 'tamper'> {
   /** replicas of the services that clients use; null: as the target says */
   readonly nodes: number | null;
   readonly seed: number;
+  /** the name of a canary */
+  readonly planted?: string | undefined;
   readonly resultsIn: string;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
@@ -42,19 +44,20 @@ const ExperimentOrder = z.strictObject({
   nodes: z.int().min(1).max(20).nullable(),
   seed: z.int(),
   experiment: Experiment,
+  planted: z.string().optional(),
 });
 type ExperimentOrder = z.infer<typeof ExperimentOrder>;
 
 /** @throws WorldUnavailableError, ResultsUnwritableError */
 export async function runExperiment(options: ExperimentOptions): Promise<Run> {
-  const { experiment, nodes, seed, signal, progress } = options;
+  const { experiment, nodes, seed, planted, signal, progress } = options;
   const target = scaled(options.target, nodes);
   const engine = await connectEngine();
   await ensureFaultsImage(engine, progress, signal);
   const [epoch, clock, runId] = [Date.now(), performance.now(), newRunId()];
   const now = (): number => Math.round(10 * (performance.now() - clock)) / 10;
   const directory = makeRunDirectory(options.resultsIn, runId);
-  const order: ExperimentOrder = { version: 1, target: target.file, nodes, seed, experiment };
+  const order: ExperimentOrder = { version: 1, target: target.file, nodes, seed, experiment, planted };
   writeJson(directory, FILES.schedule, order);
 
   const file = createWriteStream(path.join(directory, FILES.history));
@@ -140,7 +143,10 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
 /** @throws BadFileError */
 export function readExperimentOrder(directory: string): ExperimentOrder {
   const file = path.join(directory, FILES.schedule);
-  return parseText(readFileSync(file, 'utf8'), ExperimentOrder, file);
+  const order = parseText(readFileSync(file, 'utf8'), ExperimentOrder, file);
+  if (order.planted !== undefined)
+    throw new BadFileError(`${file}: this run had a planted defect; repeat it with canaries --target`);
+  return order;
 }
 
 function troubleOf(error: unknown): Trouble {

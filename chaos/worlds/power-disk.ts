@@ -3,8 +3,9 @@
  * the file system down without flushing anything (ext4's own ioctl for it), so that what was written and not flushed is
  * gone for good, and what was flushed is there after the journal is played. Needs root, loop devices, and ext4.
  */
+import assert from 'node:assert';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, existsSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, lstatSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 const IMAGE = 'disk.img';
@@ -37,25 +38,33 @@ export function mountPowerDisk(directory: string, megabytes: number): boolean {
 
 /** Does nothing if there is no such disk. Those who still use it keep it until they end. */
 export function releasePowerDisk(directory: string): void {
-  if (!existsSync(imageOf(directory))) return;
+  if (!path.isAbsolute(directory) || !existsSync(imageOf(directory))) return;
   spawnSync('umount', ['--lazy', directory], { stdio: 'ignore' });
   rmSync(imageOf(directory), { force: true });
 }
 
+/** Writes a file and does not flush it. Its loss shows that a power cut takes what is not flushed. */
+export function writeUnflushed(directory: string): void {
+  // `wx` follows no link that a container may have put there.
+  writeFileSync(path.join(directory, CANARY), 'written, not flushed', { flag: 'wx' });
+}
+
 /**
  * Takes the power away and gives it back. Nobody may have a file open there.
- *
- * A file is written just before and not flushed: that it is gone afterwards shows that what is not flushed is lost.
- * @returns whether it is gone. Throws where the file system does not come back.
+ * @returns whether the file of `writeUnflushed` is gone. Throws where the file system does not come back.
  */
 export function cutPower(directory: string): boolean {
   const canary = path.join(directory, CANARY);
-  writeFileSync(canary, 'written, not flushed');
+  // Shutting down the machine's own file system would be a disaster.
+  assert(
+    statSync(directory).dev !== statSync(imageOf(directory)).dev,
+    `${directory} is not on a disk of the lab`,
+  );
   run('perl', ['-e', SHUT_DOWN, directory]);
   run('umount', [directory]);
   mount(directory);
   // The journal may have saved its name meanwhile, but not its content.
-  const isGone = (statSync(canary, { throwIfNoEntry: false })?.size ?? 0) === 0;
+  const isGone = (lstatSync(canary, { throwIfNoEntry: false })?.size ?? 0) === 0;
   rmSync(canary, { force: true });
   return isGone;
 }

@@ -45,9 +45,12 @@ export function unmountDisks(directory: string): number {
 
 /** Most of it at once where the file system can, then block by block, then byte by byte, until there is no room. */
 export function fillDisk(directory: string): void {
-  const filler = path.join(directory, FILLER);
-  spawnSync('fallocate', ['--length', String(freeBytes(directory)), filler], { stdio: 'ignore' });
-  const file = openSync(filler, 'a');
+  emptyDisk(directory);
+  // `x` follows no link that a container may have put there.
+  const file = openSync(path.join(directory, FILLER), 'ax');
+  spawnSync('fallocate', ['--length', String(freeBytes(directory)), '/dev/stdin'], {
+    stdio: [file, 'ignore', 'ignore'],
+  });
   try {
     for (const block of [BLOCK, BLOCK.subarray(0, 1)]) while (isWritten(file, block));
   } finally {

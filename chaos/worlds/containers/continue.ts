@@ -1,4 +1,5 @@
-/** Lifts every fault of a run whose lab is dead: resumes frozen processes and deletes rules. Removes nothing else. */
+/** Lifts every fault of a run whose lab is dead: resumes frozen processes, deletes rules, and releases disks. */
+import { releasePowerDisk } from '../power-disk.ts';
 import { TABLE_PREFIX } from './nft.ts';
 import { connectEngine, executeIn, listLabelled } from './engine.ts';
 
@@ -13,6 +14,8 @@ true`;
 export async function continueContainers(runId: string): Promise<void> {
   const engine = await connectEngine();
   const found = await listLabelled(engine, runId);
+  // Whoever removes the containers later may not know of these mounts.
+  for (const directory of found.flatMap(({ volumes = [] }) => volumes)) releasePowerDisk(directory);
   await Promise.allSettled(
     found
       .filter(({ kind }) => kind === 'container')

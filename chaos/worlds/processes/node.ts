@@ -14,7 +14,7 @@ import { isCrash } from '../crash.ts';
 import { poll } from '../../kernel/poll.ts';
 import { endOfLog, NodeStartError } from '../../kernel/cluster.ts';
 import type { Death, NodeState, StartReport, StopReport } from '../../kernel/cluster.ts';
-import { cutPower } from '../power-disk.ts';
+import { cutPower, writeUnflushed } from '../power-disk.ts';
 import { emptyDisk, fillDisk, freeBytes } from '../small-disk.ts';
 import { watchStart } from '../watch-start.ts';
 
@@ -204,6 +204,7 @@ export class ProcessNode implements LabNode {
   }
 
   async cutPower(): Promise<boolean> {
+    writeUnflushed(this.stateDirectory);
     return cutPower(this.stateDirectory);
   }
 

@@ -16,7 +16,7 @@ x-image: &image
 services:
   queue:
     <<: *image
-    command: [redis-server, --protected-mode, 'no', --save, '']
+    command: [redis-server, --protected-mode, 'no', --appendonly, 'yes']
     expose: ['6379']
 
   worker:
