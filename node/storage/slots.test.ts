@@ -1,7 +1,7 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { takeSlot, type Slot } from './slots.ts';
 import { newDirectory } from '../../test/support/directory.ts';
@@ -78,6 +78,20 @@ describe('slots', () => {
     leave(0, 1);
     expect(await take(6)).toMatchObject({ number: 0, isNew: false });
   });
+
+  it.each(['journal', 'data.mdb'])(
+    'go to a replica without a number by their last write to %s',
+    async (name) => {
+      leave(0, 1, 2);
+      for (const [number, seconds] of [100, 300, 200].entries()) {
+        const file = join(dir, `slot-${number}`, 'store', name);
+        mkdirSync(dirname(file));
+        writeFileSync(file, 'x');
+        utimesSync(file, seconds, seconds);
+      }
+      expect([await take(), await take(), await take()].map(({ number }) => number)).toEqual([1, 2, 0]);
+    },
+  );
 
   it('with state are left to their previous owners by a replica that starts earlier', async () => {
     leave(0, 1);

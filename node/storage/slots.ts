@@ -4,11 +4,12 @@
  *
  *   1. the slot of our own number (replicas of compose have one), if it is free and either holds state or no free slot
  *      does
- *   2. else the lowest free slot that holds state
+ *   2. else a free slot that holds state: the lowest or, without a number, the one that was written last
  *   3. else the lowest free slot
  *
  * Why a number: after `--scale node=1` the first replica continues alone. Without a number its next start could take
- * the slot of a replica that had left earlier, and everything written since would be missing.
+ * the slot of a replica that had left earlier, and everything written since would be missing. Tasks of Swarm have no
+ * number that stays on one machine, so the time of the last write protects them from the same mistake.
  */
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -66,12 +67,24 @@ function choose(locks: SlotLocks, dir: string, place: number | null, isPatient: 
   const withState = slotsWithState(dir);
   const isOurs = place !== null && place < SLOTS_MAX && locks.take(place);
   if (isOurs && withState.includes(place)) return place;
-  const left = withState.find((slot) => slot !== place && locks.take(slot));
+  const candidates = place === null ? lastWrittenFirst(dir, withState) : withState;
+  const left = candidates.find((slot) => slot !== place && locks.take(slot));
   if (left === undefined) return isOurs ? place : lowestFree(locks, dir);
   if (isOurs) locks.give(place);
   if (!isOurs || !isPatient) return left;
   locks.give(left);
   return 'wait';
+}
+
+function lastWrittenFirst(dir: string, slots: readonly number[]): readonly number[] {
+  const writtenAt = (slot: number): number =>
+    Math.max(
+      ...['journal', 'data.mdb'].map((name) => modifiedAt(join(slotDirectory(dir, slot), 'store', name))),
+    );
+  return slots
+    .map((slot) => ({ slot, at: writtenAt(slot) }))
+    .toSorted((a, b) => b.at - a.at)
+    .map(({ slot }) => slot);
 }
 
 function lowestFree(locks: SlotLocks, dir: string): number {
@@ -122,9 +135,12 @@ function slotDirectory(parent: string, slot: number): string {
 /** When the slot's identity was created, or another of its files if that is lost; 0 when the slot holds no state. */
 function sinceOf(dir: string): number {
   const files = [join(dir, 'identity.key'), join(dir, 'store.made'), join(dir, 'store', 'data.mdb')];
-  return (
-    files.map((file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0).find((at) => at > 0) ?? 0
-  );
+  return files.map(modifiedAt).find((at) => at > 0) ?? 0;
+}
+
+/** @returns ms since the epoch; 0 when there is no such file */
+function modifiedAt(file: string): number {
+  return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 }
 
 /** Only the node's user may enter. An existing directory keeps its mode. */
