@@ -8,7 +8,8 @@ import { isNodeId, type Digest, type NodeId } from '../../protocol/ids.ts';
 import type { SizeDoubt } from '../../protocol/sync/loads.ts';
 import { parseJson, type Answer, type Call } from './member-client.ts';
 import { STATE_BYTES_MAX } from './options.ts';
-import type { Site } from './sites.ts';
+import { isLoopbackHost } from './proxies.ts';
+import { isLoopbackUrl, type Site } from './sites.ts';
 
 export type Believed = Extract<Answer, { kind: 'believed' }>;
 
@@ -62,12 +63,17 @@ function beaconOf(root: Digest, records: number, { wallMs, isHealing }: Believed
   return { root, records, wallMs, isWatching: false, isResting: false, isHealing, vector: null };
 }
 
-/** The P2P addresses in an answer of the identity route. */
-export function addressesIn(identity: unknown): readonly string[] | null {
+/** The P2P addresses in an answer of the identity route, which the member at this URL gave. */
+export function addressesIn(identity: unknown, url: string): readonly string[] | null {
   if (typeof identity !== 'object' || identity === null || !('listen_addrs' in identity)) return null;
   const { listen_addrs: addresses } = identity;
   if (!Array.isArray(addresses)) return null;
-  return addresses.filter((address) => typeof address === 'string').slice(0, P2P_ADDRESSES_MAX);
+  // Dialled from here, the loopback address of another machine leads to this node itself.
+  const isNear = isLoopbackUrl(url);
+  return addresses
+    .filter((address) => typeof address === 'string')
+    .filter((address) => isNear || !isLoopbackHost(address.split('/')[2] ?? ''))
+    .slice(0, P2P_ADDRESSES_MAX);
 }
 
 /** The members in an answer of the status route that have a URL. */

@@ -170,7 +170,8 @@ export class HttpLung implements Lung {
    * @returns at most 16 multiaddrs, perhaps none yet; null when it did not answer
    */
   async p2pAddressesOf(peer: NodeId): Promise<readonly string[] | null> {
-    return addressesIn(await this.#askFor(peer, IDENTITY_PATH));
+    const site = this.#directory.siteOf(peer);
+    return site === undefined ? null : addressesIn(await this.#askFor(peer, IDENTITY_PATH), site.url);
   }
 
   /**
