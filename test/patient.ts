@@ -39,6 +39,7 @@ export const PATIENT = [
   'test/node/durability.test.ts',
   'test/node/eavesdropper.test.ts',
   'test/node/generated-client.test.ts',
+  'test/node/firewalled.test.ts',
   'test/node/gone-directory.test.ts',
   'test/node/hostile.test.ts',
   'test/node/invented-members.test.ts',
