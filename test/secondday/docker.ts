@@ -8,6 +8,8 @@ interface RunOptions {
   readonly cwd?: string;
   readonly env?: NodeJS.ProcessEnv;
   readonly signal?: AbortSignal;
+  /** ms after which the command is ended; default 120000 */
+  readonly timeout?: number;
 }
 
 /** @returns standard output, trimmed. Rejects with what the command said where it failed. */
@@ -18,7 +20,7 @@ export function docker(args: readonly string[], options: RunOptions = {}): Promi
 export function run(command: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
   return new Promise((resolve, reject) => {
     const limits = { maxBuffer: OUTPUT_MAX, timeout: BUDGET_MS };
-    execFile(command, [...args], { ...options, ...limits }, (error, stdout, stderr) => {
+    execFile(command, [...args], { ...limits, ...options }, (error, stdout, stderr) => {
       if (error === null) resolve(stdout.trim());
       else
         reject(

@@ -8,8 +8,8 @@ import { audit } from './audit.ts';
 import type { Checkout, Replica } from './checkout.ts';
 import { docker, linesOf, run } from './docker.ts';
 import { eavesdrop } from './eavesdropper.ts';
-import type { Tally } from './tally.ts';
-import { Writer } from './writer.ts';
+import { unlike, type Tally } from './tally.ts';
+import { FRESH_WRITES, freshWrites, Writer, WRITES_BUDGET_MS } from './writer.ts';
 
 export interface Story {
   readonly first: Checkout;
@@ -28,8 +28,6 @@ export interface Story {
 }
 
 const REPLICAS = 5;
-const WRITES_BUDGET_MS = 60_000;
-const FRESH_WRITES = 10;
 
 export async function play(story: Story): Promise<void> {
   const { first, second, tally, signal, otherTag } = story;
@@ -220,21 +218,6 @@ async function refusal([replica]: readonly Replica[], token: string): Promise<st
   return token !== '' && status === 401 ? null : `${status}, token of ${token.length} characters`;
 }
 
-async function freshWrites(writers: readonly Writer[], signal: AbortSignal): Promise<string | null> {
-  const before = writers.map(({ acknowledged }) => acknowledged.size);
-  const come = await poll(
-    async () => {
-      const isEach = writers.every(
-        ({ acknowledged }, i) => acknowledged.size >= (before[i] ?? 0) + FRESH_WRITES,
-      );
-      return isEach ? true : null;
-    },
-    { everyMs: 50, budgetMs: WRITES_BUDGET_MS, signal },
-  );
-  const told = writers.map(({ acknowledged }, i) => acknowledged.size - (before[i] ?? 0));
-  return come === null ? `${told.join(' and ')} in ${WRITES_BUDGET_MS / 1000} s` : null;
-}
-
 async function moreThan(
   count: number,
   acknowledged: () => ReadonlyMap<string, string>,
@@ -260,8 +243,4 @@ function idsOf(replicas: readonly Replica[]): readonly string[] {
 function notSlots(replicas: readonly Replica[], count: number): string | null {
   const slots = replicas.map(({ status }) => status.slot ?? -1).toSorted((a, b) => a - b);
   return unlike(slots, [...Array(count).keys()]);
-}
-
-function unlike(got: readonly unknown[], wanted: readonly unknown[]): string | null {
-  return got.join() === wanted.join() ? null : `${got.join(', ')} instead of ${wanted.join(', ')}`;
 }

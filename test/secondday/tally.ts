@@ -29,3 +29,8 @@ export class Tally {
     return `${this.passed} passed, ${this.failed} failed  [${Math.round((Date.now() - this.#startedAt) / 1000)} s]`;
   }
 }
+
+/** @returns what is wrong with a list, for `claim` */
+export function unlike(got: readonly unknown[], wanted: readonly unknown[]): string | null {
+  return got.join() === wanted.join() ? null : `${got.join(', ')} instead of ${wanted.join(', ') || 'none'}`;
+}

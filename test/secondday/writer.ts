@@ -4,29 +4,60 @@
  * nothing.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { poll } from '../../chaos/kernel/poll.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
-export type Quorum = '1' | 'majority';
+export type Quorum = '1' | 'majority' | 'zones:2';
 
-const BETWEEN_MS = 25;
-const QUORUM_WAIT_MS = 2_000;
+interface WriterOptions {
+  /** begins its keys, so it must differ from that of other writers; default: the quorum */
+  readonly name?: string;
+  /** pause between two writes; default 25 */
+  readonly betweenMs?: number;
+  /** how long a node waits for the quorum; default 2000, and below the 5000 after which `talk` gives up */
+  readonly quorumWaitMs?: number;
+}
+
+export interface Attempt {
+  /** when it ended, by `performance.now()` */
+  readonly atMs: number;
+  /** why it was not acknowledged; null: it was */
+  readonly failure: string | null;
+}
+
+export const WRITES_BUDGET_MS = 60_000;
+export const FRESH_WRITES = 10;
 
 export class Writer {
   /** what the cluster wants from clients; '': nothing */
   token = '';
-  /** why writes were not acknowledged */
-  readonly failures: string[] = [];
-  readonly #urls: readonly string[];
+  readonly #urls: () => readonly string[];
   readonly #quorum: Quorum;
+  readonly #options: Required<WriterOptions>;
+  readonly #attempts: Attempt[] = [];
   readonly #acknowledged = new Map<string, string>();
   #isRunning = false;
   #done: Promise<void> = Promise.resolve();
   #next = 0;
 
-  /** @param urls where replicas may be; most may refuse the connection */
-  constructor(urls: readonly string[], quorum: Quorum) {
-    this.#urls = urls;
+  /** @param urls where replicas may be, or a function if that changes; most may refuse the connection */
+  constructor(
+    urls: readonly string[] | (() => readonly string[]),
+    quorum: Quorum,
+    options: WriterOptions = {},
+  ) {
+    this.#urls = typeof urls === 'function' ? urls : () => urls;
     this.#quorum = quorum;
+    this.#options = { name: quorum, betweenMs: 25, quorumWaitMs: 2_000, ...options };
+  }
+
+  /** why writes were not acknowledged */
+  get failures(): readonly string[] {
+    return this.#attempts.flatMap(({ failure }) => failure ?? []);
+  }
+
+  get attempts(): readonly Attempt[] {
+    return this.#attempts;
   }
 
   get acknowledged(): ReadonlyMap<string, string> {
@@ -53,21 +84,22 @@ export class Writer {
   async #run(): Promise<void> {
     while (this.#isRunning) {
       this.#next += 1;
-      const key = `${this.#quorum}/${this.#next}`;
+      const key = `${this.#options.name}/${this.#next}`;
       const value = `${key} at ${Date.now()}`;
       const failure = await this.#write(key, value);
       if (failure === null) this.#acknowledged.set(key, value);
-      else this.failures.push(failure);
-      await sleep(BETWEEN_MS);
+      this.#attempts.push({ atMs: performance.now(), failure });
+      await sleep(this.#options.betweenMs);
     }
   }
 
-  /** To the first replica that can be reached, from any place in the range on. @returns null: acknowledged */
-  async #write(key: string, value: string): Promise<string | null> {
-    const from = Math.floor(Math.random() * this.#urls.length);
-    const query = `?w=${this.#quorum}&timeout_ms=${QUORUM_WAIT_MS}`;
-    for (let i = 0; i < this.#urls.length; i += 1) {
-      const url = this.#urls[(from + i) % this.#urls.length] ?? '';
+  /** To the first replica that can be reached, from any place in the range on. */
+  async #write(key: string, value: string): Promise<Attempt['failure']> {
+    const urls = this.#urls();
+    const from = Math.floor(Math.random() * urls.length);
+    const query = `?w=${this.#quorum}&timeout_ms=${this.#options.quorumWaitMs}`;
+    for (let i = 0; i < urls.length; i += 1) {
+      const url = urls[(from + i) % urls.length] ?? '';
       try {
         const { status, body } = await talk(`${keyUrl(url, key)}${query}`, 'PUT', { value }, this.headers);
         return status === 200 || status === 201 ? null : `${status} ${String(body['detail'])}`;
@@ -78,6 +110,22 @@ export class Writer {
     }
     return 'connection refused';
   }
+}
+
+/** @returns null once each writer has had some more writes acknowledged, else how many there were */
+export async function freshWrites(writers: readonly Writer[], signal: AbortSignal): Promise<string | null> {
+  const before = writers.map(({ acknowledged }) => acknowledged.size);
+  const come = await poll(
+    async () => {
+      const isEach = writers.every(
+        ({ acknowledged }, i) => acknowledged.size >= (before[i] ?? 0) + FRESH_WRITES,
+      );
+      return isEach ? true : null;
+    },
+    { everyMs: 50, budgetMs: WRITES_BUDGET_MS, signal },
+  );
+  const told = writers.map(({ acknowledged }, i) => acknowledged.size - (before[i] ?? 0));
+  return come === null ? `${told.join(' and ')} in ${WRITES_BUDGET_MS / 1000} s` : null;
 }
 
 function isRefused(error: unknown): boolean {
