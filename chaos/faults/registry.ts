@@ -87,5 +87,9 @@ export function trialsFor(names: readonly string[]): readonly Trial<FaultSpec>[]
 /** What a cluster must be opened with, for these faults to be possible on it. */
 export function preparationFor(specs: readonly FaultSpec[]): Preparation {
   const needs = new Set(specs.map((spec) => kindOf(spec).needs));
-  return { clocks: needs.has('clocks'), smallDisks: needs.has('smallDisks') || needs.has('powerCuts') };
+  return {
+    clocks: needs.has('clocks'),
+    smallDisks: needs.has('smallDisks') || needs.has('powerCuts'),
+    previousVersion: specs.some((spec) => spec.kind === 'upgrade' && spec.image === undefined),
+  };
 }

@@ -7,6 +7,7 @@ import { liar } from './liar.ts';
 import { forcedModes, freezeThaw, killAllButOne, killAlone, nodeKill, restartUnderCut } from './processes.ts';
 import { random } from './random.ts';
 import type { Scenario } from './scenario.ts';
+import { rollingUpgrade } from './versions.ts';
 
 /**
  * Those that decide whether the lattice may be trusted, in this order; `quick`: whether every change has to pass it.
@@ -29,6 +30,7 @@ export const GATE: readonly { readonly scenario: Scenario; readonly quick: boole
   { scenario: diskFull, quick: false },
   { scenario: intruder, quick: false },
   { scenario: newKey, quick: false },
+  { scenario: rollingUpgrade, quick: false },
 ];
 
 const MORE: readonly Scenario[] = [bridged, busyMachine, clockJump, crowd, dnsGone, liar, loss, random];

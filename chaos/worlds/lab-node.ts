@@ -2,13 +2,15 @@
  * What faults can do to a real node besides killing, stopping and freezing it. Processes and containers each have their
  * own way.
  */
-import type { ClusterNode } from '../kernel/cluster.ts';
+import type { ClusterNode, StartReport } from '../kernel/cluster.ts';
 
 export interface LabNode extends ClusterNode {
   /** when its process was made, ms since the epoch */
   readonly launchedAt: number;
   /** Kills it and starts it again at another address. @returns both addresses */
   startElsewhere(): Promise<{ readonly launchedAt: number; readonly from: string; readonly to: string }>;
+  /** Ends it, and starts the version under test on the same state. */
+  upgrade(): Promise<StartReport>;
   /** Starts this many busy processes where the node runs. */
   hog(count: number): Promise<Hogs>;
   /**
@@ -31,6 +33,12 @@ export interface LabNode extends ClusterNode {
   /** Gives the stopped node the copy back. */
   restoreStore(): Promise<void>;
 }
+
+/** The program that runs the recorded previous version, from the project's root, and what it prints at its start. */
+export const PREVIOUS_VERSION = {
+  program: 'test/versions/node.ts',
+  firstLine: 'This is the previous version.',
+} as const;
 
 export interface Hogs {
   /** how many of them live */

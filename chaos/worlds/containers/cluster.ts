@@ -12,6 +12,7 @@ import { ContainerNode } from './node.ts';
 import { lendClocks } from './lend-clocks.ts';
 import { watchContainers } from './events.ts';
 import { connectEngine, labelsOf, removeRun } from './engine.ts';
+import { PREVIOUS_VERSION } from '../lab-node.ts';
 import { Guardian } from '../guardian.ts';
 import { NODE_IMAGE, ensureFaultsImage, ensureNodeImage } from './image.ts';
 import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
@@ -154,7 +155,8 @@ class DockerCluster implements ContainerSite {
       runId: this.runId,
       image: NODE_IMAGE,
       env: { ...this.#env, ...guest?.env },
-      program: guest?.program ?? null,
+      program:
+        guest?.program ?? (this.#options.prepare?.previousVersion === true ? PREVIOUS_VERSION.program : null),
       adopted: null,
       reachedBy: 'port',
       apiToken: this.apiToken,

@@ -41,14 +41,19 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const SOURCE = '/source';
 
 /** What a program of this project needs that is not in the image. It is lent to the container, to be read only. */
-export const SOURCE_MOUNTS: readonly object[] = ['package.json', 'node_modules', 'node', 'sim', 'chaos'].map(
-  (name) => ({
-    Type: 'bind',
-    Source: path.join(ROOT, name),
-    Target: path.posix.join(SOURCE, name),
-    ReadOnly: true,
-  }),
-);
+export const SOURCE_MOUNTS: readonly object[] = [
+  'package.json',
+  'node_modules',
+  'node',
+  'sim',
+  'chaos',
+  'test/versions',
+].map((name) => ({
+  Type: 'bind',
+  Source: path.join(ROOT, name),
+  Target: path.posix.join(SOURCE, name),
+  ReadOnly: true,
+}));
 
 /** @param program a module, from the project's root */
 export function entryTo(program: string): string[] {

@@ -77,6 +77,7 @@ export class ContainerNode implements LabNode {
   readonly #serial = new Serial();
   readonly #volume: NodeVolume;
   #image: string;
+  #program: string | null;
   #id: string | null = null;
   #place: Place | null = null;
   #state: NodeState = 'stopped';
@@ -93,6 +94,7 @@ export class ContainerNode implements LabNode {
     this.#options = options;
     this.name = options.name;
     this.#image = options.image;
+    this.#program = options.program;
     this.#id = options.adopted;
     this.#volume = new NodeVolume(engine, options.name, options.network, options.runId);
   }
@@ -182,15 +184,20 @@ export class ContainerNode implements LabNode {
   }
 
   /** Ends it, and starts it on the same state from another image. */
-  changeImage(image: string): Promise<StartReport> {
+  changeImage(image: string, program = this.#program): Promise<StartReport> {
     return this.#serial.run(async () => {
       await this.#stop();
-      this.#oldLogs = await this.#logs();
+      this.#oldLogs += await this.#logs();
       if (this.#id !== null) await this.#container.remove({ force: true });
       this.#id = null;
       this.#image = image;
+      this.#program = program;
       return this.#start();
     });
+  }
+
+  upgrade(): Promise<StartReport> {
+    return this.changeImage(this.#image, null);
   }
 
   /** Ends it and removes its container and its state. */
@@ -409,9 +416,8 @@ export class ContainerNode implements LabNode {
   async #create(): Promise<string> {
     const labels = labelsOf(this.#options.runId);
     if (this.#options.hasSmallDisk) await this.#volume.keepDisk();
-    const { program } = this.#options;
     const container = new NodeContainer(this.#image, this.#options.network, this.#mounts());
-    if (program !== null) container.withEntrypoint(entryTo(program));
+    if (this.#program !== null) container.withEntrypoint(entryTo(this.#program));
     const started = await container
       .withName(`${this.#options.network}-${this.name}`)
       .withHostname(this.name)
@@ -425,7 +431,7 @@ export class ContainerNode implements LabNode {
   }
 
   #mounts(): readonly object[] {
-    const { clocks, key, program, runId } = this.#options;
+    const { clocks, key, runId } = this.#options;
     const state = {
       Type: 'volume',
       Source: this.volume,
@@ -436,7 +442,7 @@ export class ContainerNode implements LabNode {
       state,
       ...(clocks === null ? [] : [{ Type: 'volume', Source: clocks, Target: CLOCKS_DIRECTORY }]),
       ...(key === null ? [] : [{ Type: 'volume', Source: key, Target: KEY_DIRECTORY, ReadOnly: true }]),
-      ...(program === null ? [] : SOURCE_MOUNTS),
+      ...(this.#program === null ? [] : SOURCE_MOUNTS),
     ];
   }
 

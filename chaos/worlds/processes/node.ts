@@ -31,6 +31,8 @@ interface ProcessNodeOptions {
   readonly name: string;
   readonly directory: string;
   readonly main: string;
+  /** what runs instead until it is upgraded; null: nothing */
+  readonly previous: string | null;
   /** asked at every start: what it holds of addresses may have changed */
   readonly env: () => Readonly<Record<string, string>>;
   readonly url: () => string;
@@ -44,6 +46,7 @@ export class ProcessNode implements LabNode {
   readonly name: string;
   readonly #options: ProcessNodeOptions;
   readonly #logFile: string;
+  #main: string;
   #child: ChildProcess | null = null;
   #state: NodeState = 'stopped';
   /** since its start, and nobody has ended it */
@@ -53,6 +56,7 @@ export class ProcessNode implements LabNode {
   constructor(options: ProcessNodeOptions) {
     this.#options = options;
     this.name = options.name;
+    this.#main = options.previous ?? options.main;
     this.#logFile = path.join(options.directory, 'node.log');
     mkdirSync(this.stateDirectory, { recursive: true });
   }
@@ -78,7 +82,7 @@ export class ProcessNode implements LabNode {
     if (this.#child !== null) return this.#started;
     const launchedAt = Date.now();
     const log = openSync(this.#logFile, 'a');
-    const child = spawn(process.execPath, ['--import', REDIRECT, this.#options.main], {
+    const child = spawn(process.execPath, ['--import', REDIRECT, this.#main], {
       // Its own directory, where no .env lies that would override the lab's settings.
       cwd: this.#options.directory,
       env: { ...inherited(), ...this.#options.env() },
@@ -147,6 +151,12 @@ export class ProcessNode implements LabNode {
     await this.#options.move();
     const { launchedAt } = await this.start();
     return { launchedAt, from, to: this.url };
+  }
+
+  async upgrade(): Promise<StartReport> {
+    await this.stop();
+    this.#main = this.#options.main;
+    return this.start();
   }
 
   async hog(count: number): Promise<Hogs> {
