@@ -25,6 +25,18 @@ it('takes the token of the settings for everything, whatever it looks like', () 
   expect(rightsOf('', { apiToken: null })).toBeNull();
 });
 
+it('takes nothing else for a token that it has seen, and forgets it with the file', () => {
+  const text = `aethel_00000001_${SECRET}1`;
+  const ofFile = { apiToken: null, apiTokens: new Map([tokenOf('00000001', `${SECRET}1`, READER)]) };
+  for (const tokens of [ofFile, { apiToken: text }]) {
+    expect([rightsOf(text, tokens), rightsOf(text, tokens)]).not.toContain(null);
+    for (const wrong of [text.slice(0, -1), `${text.slice(0, -1)}2`, `A${text.slice(1)}`, text + text, ''])
+      expect(rightsOf(wrong, tokens)).toBeNull();
+  }
+  const replaced = new Map([tokenOf('00000001', `${SECRET}2`, READER)]);
+  expect(rightsOf(text, { apiToken: null, apiTokens: replaced })).toBeNull();
+});
+
 it('covers the keys that begin with a prefix', () => {
   expect(['a/', 'a/b', 'a', 'b', 'A/b'].filter((key) => covers(['a/'], key))).toEqual(['a/', 'a/b']);
   expect(covers([''], 'b')).toBe(true);

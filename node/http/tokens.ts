@@ -3,11 +3,11 @@
  *
  *   aethel_1f3a9c2e_<43 characters>    the token's id and 256 random bits in base64url
  *
- * The id leads to the token's salted hash, so a check costs one SHA-256, however many tokens there are. Random bits
+ * The id leads to the token's salted hash, so a check costs one SHA-256 at most, however many tokens there are. Random bits
  * cannot be guessed, so they need no slow hash as passwords do. The token that a setting holds as text
  * (`AETHEL_API_TOKEN`) allows everything.
  */
-import { hash, timingSafeEqual } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 /** Beginnings of the keys that a client may use. An empty one stands for all keys; without any, it may use none. */
 export type Prefixes = readonly string[];
@@ -43,7 +43,9 @@ export interface Tokens {
 const ALL: Prefixes = [''];
 export const EVERYTHING: Rights = { read: ALL, write: ALL, operate: true, holder: 'AETHEL_API_TOKEN' };
 
-const SHAPE = /^aethel_([0-9a-f]{8})_[A-Za-z0-9_-]{43}$/;
+const SHAPE = /^aethel_[0-9a-f]{8}_[A-Za-z0-9_-]{43}$/;
+const ID_FROM = 'aethel_'.length;
+const ID_TO = ID_FROM + 8;
 
 /** Whether clients need a token for something. */
 export function hasTokens({ apiToken, apiTokens }: Tokens): boolean {
@@ -52,11 +54,9 @@ export function hasTokens({ apiToken, apiTokens }: Tokens): boolean {
 
 /** @returns null for a token that is not ours */
 export function rightsOf(given: string, { apiToken, apiTokens }: Tokens): Rights | null {
-  const id = SHAPE.exec(given)?.[1];
-  const token = id === undefined ? undefined : apiTokens?.get(id);
-  if (token !== undefined && isSame(saltedHash(token.salt, given), token.hash)) return token.rights;
-  // Digests have one length, so the time taken reveals neither content nor length.
-  return apiToken !== null && isSame(hash('sha256', given), digestOf(apiToken)) ? EVERYTHING : null;
+  const token = apiTokens?.get(given.slice(ID_FROM, ID_TO));
+  if (token !== undefined && isTextOf(token, given)) return token.rights;
+  return apiToken !== null && isSame(given, apiToken) ? EVERYTHING : null;
 }
 
 /** No token has such an id, so none gets the rights of a certificate. */
@@ -73,13 +73,24 @@ export function covers(prefixes: Prefixes, key: string): boolean {
   return prefixes.some((prefix) => key.startsWith(prefix));
 }
 
-/** The token of the settings seldom changes, so its digest is kept. */
-let known = { token: '', digest: '' };
-function digestOf(token: string): string {
-  if (known.token !== token) known = { token, digest: hash('sha256', token) };
-  return known.digest;
+/** A hash costs a twentieth of a write, so a token that was right once is remembered, until the file is read again. */
+const proven = new WeakMap<ApiToken, string>();
+
+function isTextOf(token: ApiToken, given: string): boolean {
+  const text = proven.get(token);
+  if (text !== undefined) return isSame(given, text);
+  const isRight = SHAPE.test(given) && isSame(saltedHash(token.salt, given), token.hash);
+  if (isRight) proven.set(token, given);
+  return isRight;
 }
 
-function isSame(a: string, b: string): boolean {
-  return a.length === b.length && timingSafeEqual(Buffer.from(a, 'latin1'), Buffer.from(b, 'latin1'));
+/**
+ * The time depends on the length of `given` alone, so it tells nothing of the secret. `timingSafeEqual` needs two
+ * buffers, which take longer to make than this takes.
+ */
+function isSame(given: string, secret: string): boolean {
+  let difference = given.length ^ secret.length;
+  for (let i = 0; i < given.length; i += 1)
+    difference |= given.charCodeAt(i) ^ secret.charCodeAt(i % secret.length);
+  return difference === 0;
 }
