@@ -1,5 +1,6 @@
 /** The suites that `npm run bench -- <suite>` knows. */
 import { cluster } from './cluster.ts';
+import { doors } from './doors.ts';
 import { failover } from './failover.ts';
 import { hostile } from './hostile.ts';
 import { merkle } from './merkle.ts';
@@ -9,4 +10,14 @@ import type { Suite } from './suite.ts';
 import { sync } from './sync.ts';
 import { write } from './write.ts';
 
-export const SUITES: readonly Suite[] = [cluster, failover, hostile, merkle, startup, strangers, sync, write];
+export const SUITES: readonly Suite[] = [
+  cluster,
+  doors,
+  failover,
+  hostile,
+  merkle,
+  startup,
+  strangers,
+  sync,
+  write,
+];

@@ -12,41 +12,75 @@ import { Pool } from './pool.ts';
 const START_LIMIT_MS = 30_000;
 const STATE = '/api/lattice/state';
 
+type Settings = Readonly<Record<string, string>>;
+
+/** How clients use the nodes. */
+interface Way extends Pick<Contender, 'name' | 'about'> {
+  /** of writes */
+  readonly query?: string;
+  /** of writes */
+  readonly token?: string;
+  /** who signed the nodes' certificate; absent: plain HTTP */
+  readonly ca?: string;
+}
+
 /** @returns the same cluster twice: as clients use it by default, and with `w=majority` */
 export async function startAethel(
   ground: Ground,
-  settings: Readonly<Record<string, string>> = {},
+  settings: Settings = {},
 ): Promise<readonly [Contender, Contender]> {
+  const used = await startNodes(ground, SERVERS, settings);
+  return [
+    used({ name: 'ours', about: 'a write is acknowledged when it is synced to the disk of its node' }),
+    used({
+      name: 'ours, w=majority',
+      about: 'synced to the disks of three of five nodes',
+      query: '?w=majority',
+    }),
+  ];
+}
+
+/** @returns what makes a contender of these nodes, with connections of its own */
+export async function startNodes(
+  ground: Ground,
+  count: number,
+  settings: Settings,
+): Promise<(way: Way) => Contender> {
   bundleNode();
-  const places = await findPlaces(SERVERS);
-  const servers = places.map((place, i) => {
+  const places = await findPlaces(count);
+  const servers = places.map((place) => {
     const others = places.filter((other) => other !== place);
-    return ground.adopt(startBundledNode(place, others, join(ground.directory, `aethel-${i}`), settings));
+    return ground.adopt(
+      startBundledNode(place, others, join(ground.directory, `aethel-${place.http}`), settings),
+    );
   });
   if (!(await untilUnited(places, START_LIMIT_MS))) throw new Error('our nodes did not find each other');
-  const pools = places.map(({ http }) => new Pool(http, HTTP));
-  const rootOf = async (pool: (typeof pools)[number]): Promise<unknown> => {
-    const state = JSON.parse(bodyOf(await pool.ask({ method: 'GET', path: STATE }))) as object;
-    return 'merkle_root' in state ? state.merkle_root : null;
+  return ({ name, about, query = '', token, ca }) => {
+    const pools = places.map(({ http }) => new Pool(http, HTTP, ca));
+    const rootOf = async (pool: (typeof pools)[number]): Promise<unknown> => {
+      const state = JSON.parse(bodyOf(await pool.ask({ method: 'GET', path: STATE }))) as object;
+      return 'merkle_root' in state ? state.merkle_root : null;
+    };
+    return {
+      name,
+      about,
+      servers,
+      put: async (server, key) => {
+        const request = {
+          method: 'PUT',
+          path: `${STATE}/${key}${query}`,
+          body: `{"value":${VALUE}}`,
+          token,
+        } as const;
+        bodyOf(await memberOf(pools, server).ask(request));
+      },
+      has: async (server, key) => {
+        const answer = await memberOf(pools, server).ask({ method: 'GET', path: `${STATE}/${key}` });
+        return answer.status === 200;
+      },
+      isSettled: async () => new Set(await Promise.all(pools.map(rootOf))).size === 1,
+      leader: async () => 0,
+      close: () => pools.forEach((pool) => pool.close()),
+    };
   };
-  const contender = (name: string, about: string, query: string): Contender => ({
-    name,
-    about,
-    servers,
-    put: async (server, key) => {
-      const request = { method: 'PUT', path: `${STATE}/${key}${query}`, body: `{"value":${VALUE}}` } as const;
-      bodyOf(await memberOf(pools, server).ask(request));
-    },
-    has: async (server, key) => {
-      const answer = await memberOf(pools, server).ask({ method: 'GET', path: `${STATE}/${key}` });
-      return answer.status === 200;
-    },
-    isSettled: async () => new Set(await Promise.all(pools.map(rootOf))).size === 1,
-    leader: async () => 0,
-    close: () => pools.forEach((pool) => pool.close()),
-  });
-  return [
-    contender('ours', 'a write is acknowledged when it is synced to the disk of its node', ''),
-    contender('ours, w=majority', 'synced to the disks of three of five nodes', '?w=majority'),
-  ];
 }

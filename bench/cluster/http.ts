@@ -6,6 +6,7 @@ interface HttpRequest {
   readonly path: string;
   /** JSON in ASCII */
   readonly body?: string;
+  readonly token?: string | undefined;
 }
 
 interface HttpAnswer {
@@ -15,8 +16,9 @@ interface HttpAnswer {
 
 export const HTTP: Protocol<HttpRequest, HttpAnswer> = {
   greet: () => '',
-  write({ method, path, body }) {
-    const head = `${method} ${path} HTTP/1.1\r\nhost: localhost\r\n`;
+  write({ method, path, body, token }) {
+    const bearer = token === undefined ? '' : `authorization: Bearer ${token}\r\n`;
+    const head = `${method} ${path} HTTP/1.1\r\nhost: localhost\r\n${bearer}`;
     if (body === undefined) return `${head}\r\n`;
     return `${head}content-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
   },

@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events';
 import net from 'node:net';
+import tls from 'node:tls';
 
 /** How a protocol puts requests on the wire and finds the answers in what arrives. */
 export interface Protocol<Request, Answer> {
@@ -17,12 +18,17 @@ export interface Protocol<Request, Answer> {
 export class Pool<Request, Answer> {
   readonly #port: number;
   readonly #protocol: Protocol<Request, Answer>;
+  readonly #ca: string | undefined;
   readonly #idle: Connection<Request, Answer>[] = [];
   readonly #all = new Set<Connection<Request, Answer>>();
   #isClosed = false;
 
-  /** @param port on 127.0.0.1 */
-  constructor(port: number, protocol: Protocol<Request, Answer>) {
+  /**
+   * @param port on 127.0.0.1
+   * @param ca who signed the server's certificate; absent: no TLS
+   */
+  constructor(port: number, protocol: Protocol<Request, Answer>, ca?: string) {
+    this.#ca = ca;
     this.#port = port;
     this.#protocol = protocol;
   }
@@ -41,8 +47,9 @@ export class Pool<Request, Answer> {
   }
 
   async #open(): Promise<Connection<Request, Answer>> {
-    const socket = net.connect({ port: this.#port, host: '127.0.0.1', noDelay: true });
-    await once(socket, 'connect');
+    const to = { port: this.#port, host: '127.0.0.1' };
+    const socket = this.#ca === undefined ? net.connect(to) : tls.connect({ ...to, ca: this.#ca });
+    await once(socket.setNoDelay(), this.#ca === undefined ? 'connect' : 'secureConnect');
     const connection = new Connection(socket, this.#protocol);
     if (this.#isClosed) connection.close();
     else this.#all.add(connection);
