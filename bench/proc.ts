@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 
 /** USER_HZ is 100 on every Linux. */
 const MS_PER_TICK = 10;
+const PAGE_BYTES = 4_096;
 
 /** Of all its threads. NaN where there is no /proc. */
 export function cpuMsOf(pid: number | undefined): number {
@@ -33,6 +34,16 @@ export function anonymousBytesOf(pid: number | undefined): number {
 /** Anonymous memory and mapped files. NaN where there is no /proc. */
 export function residentBytesOf(pid: number | undefined): number {
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(procFile(pid, 'status'))?.[1]) * 1024;
+}
+
+/** How long its main thread has had work but no processor. NaN where there is no /proc. */
+export function starvedMsOf(pid: number | undefined): number {
+  return Number(procFile(pid, 'schedstat').split(' ')[1]) / 1e6;
+}
+
+/** What the kernel holds for all TCP sockets, which no process counts as its own. NaN where there is no /proc. */
+export function socketBytes(): number {
+  return Number(/^TCP:.* mem (\d+)/m.exec(procFile(process.pid, 'net/sockstat'))?.[1]) * PAGE_BYTES;
 }
 
 function procFile(pid: number | undefined, name: string): string {

@@ -1,10 +1,11 @@
 /**
  * What strangers can do to a node by holding its sockets: 1,000 idle ones, 1,000 half-open ones on the P2P port, 800
  * listings of 1 MiB that nobody reads and 200 event streams, all from one address. Probes, members and a newcomer come
- * from another one.
+ * from another one. The strangers have a process of their own (flooder.ts).
  */
-import type { ChildProcess } from 'node:child_process';
+import { fork, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import http from 'node:http';
 import { tmpdir } from 'node:os';
@@ -13,8 +14,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { quantile } from '../chaos/checkers/quantile.ts';
 import { LatticeClient } from '../chaos/worlds/client.ts';
 import { bundleNode, endNodes, findPlaces, startBundledNode, untilUnited } from './bundled-nodes.ts';
-import { Flood, halfOpen, idle, subscribed, unread } from './flood.ts';
-import { cpuMsOf, residentBytesOf } from './proc.ts';
+import { cpuMsOf, residentBytesOf, socketBytes, starvedMsOf } from './proc.ts';
 import type { Row, RunOptions, Suite } from './suite.ts';
 
 const MEMBERS = 3;
@@ -46,8 +46,9 @@ async function run({ n, say, note }: RunOptions): Promise<readonly Row[]> {
   bundleNode();
   const directory = mkdtempSync(join(tmpdir(), 'aethel-strangers-'));
   const nodes: ChildProcess[] = [];
-  const flood = new Flood();
+  const flooder = fork(new URL('flooder.ts', import.meta.url));
   try {
+    await once(flooder, 'message');
     const places = await findPlaces(MEMBERS + 1);
     const members = places.slice(0, MEMBERS);
     const [victim = { http: 0, p2p: 0 }] = places;
@@ -61,15 +62,17 @@ async function run({ n, say, note }: RunOptions): Promise<readonly Row[]> {
     say('calm');
     const pid = nodes[0]?.pid;
     const calm = await probe(victim.http, 3_000);
-    const before = { cpu: cpuMsOf(pid), at: performance.now() };
+    const before = { cpu: cpuMsOf(pid), starved: starvedMsOf(pid), at: performance.now() };
     const memory = residentBytesOf(pid);
+    const socketMemory = socketBytes();
     say('flood');
-    flood.open(victim.http, 1_000, idle);
-    flood.open(victim.p2p, 1_000, halfOpen);
-    flood.open(victim.http, 800, unread);
-    flood.open(victim.http, 200, subscribed);
+    flooder.send(victim);
     let peak = 0;
-    const watch = setInterval(() => (peak = Math.max(peak, residentBytesOf(pid))), 200);
+    let socketPeak = 0;
+    const watch = setInterval(() => {
+      peak = Math.max(peak, residentBytesOf(pid));
+      socketPeak = Math.max(socketPeak, socketBytes());
+    }, 200).unref();
     const [flooded, lost] = await Promise.all([
       probe(victim.http, n * 1_000),
       watchMembers(
@@ -78,13 +81,19 @@ async function run({ n, say, note }: RunOptions): Promise<readonly Row[]> {
       ),
     ]);
     const used = (100 * (cpuMsOf(pid) - before.cpu)) / (performance.now() - before.at);
+    const starved = (100 * (starvedMsOf(pid) - before.starved)) / (performance.now() - before.at);
     say('newcomer');
     const joinedMs = await joining(() => nodes.push(start(MEMBERS, [victim])), places[MEMBERS]?.http ?? 0);
     clearInterval(watch);
+    flooder.send('size');
+    const [held] = (await once(flooder, 'message')) as [number];
+    note(`ready, p99 before the flood: ${quantile(calm, 0.99).toFixed(1)} ms; ${held} sockets were held`);
     note(
-      `ready, p99 before the flood: ${quantile(calm, 0.99).toFixed(1)} ms; ${flood.size} sockets were held`,
+      `the node used ${used.toFixed(0)} % of a core, and waited for one ${starved.toFixed(0)} % of the time`,
     );
-    note(`the node used ${used.toFixed(0)} % of a core`);
+    note(
+      `the buffers of all sockets of this machine grew by ${((socketPeak - socketMemory) / MIB).toFixed(0)} MiB`,
+    );
     const row = (what: string, unit: string, ours: number): Row => ({
       what,
       unit,
@@ -99,8 +108,7 @@ async function run({ n, say, note }: RunOptions): Promise<readonly Row[]> {
       row('a newcomer joins', 'ms', joinedMs),
     ];
   } finally {
-    flood.end();
-    await endNodes(nodes);
+    await endNodes([flooder, ...nodes]);
     rmSync(directory, { recursive: true, force: true });
   }
 }

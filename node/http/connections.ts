@@ -69,6 +69,10 @@ export class Connections {
     this.#isMembers = asks.isMembers;
   }
 
+  get size(): number {
+    return this.#all.size;
+  }
+
   opened(socket: Socket): void {
     const address = addressGroup(socket.remoteAddress ?? '');
     const connection: Connection = { socket, address, response: null, usedAt: this.#nextUse() };

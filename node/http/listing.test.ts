@@ -208,6 +208,26 @@ describe('listings of large values', () => {
     await eventually(() => lattice.built === 12);
   });
 
+  it('count until their readers have them, also where the kernel takes a whole page (S11)', async () => {
+    const lattice = filled();
+    const { port } = await start(lattice, {
+      pages: { allBytesMax: 2_200_000, patienceMs: 60_000, turnMaxMs: 1_000 },
+    });
+    const slow = Array.from({ length: 20 }, () => asking(port));
+    // Every request has had its page or its 503.
+    await eventually(() => slow.every((socket) => socket.read(0) === null && socket.readableLength > 0));
+    // Eight connections are kept, and two pages fit the budget.
+    expect(lattice.built).toBeLessThanOrEqual(10);
+  });
+
+  it('reach any number of readers who keep their connections', async () => {
+    const lattice = filled();
+    const { port } = await start(lattice, { pages: { allBytesMax: 2_200_000, patienceMs: 60_000 } });
+    const readers = Array.from({ length: 12 }, () => asking(port).resume());
+    await eventually(() => readers.every(({ bytesRead }) => bytesRead > 1_000_000));
+    await eventually(() => readers.filter(({ closed }) => closed).length === 4);
+  });
+
   it('disconnect readers that stop reading once others wait', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {

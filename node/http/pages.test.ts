@@ -49,5 +49,6 @@ it('leaves the thread to others between two pages', async () => {
 });
 
 function responseTo(remoteAddress: string): EventEmitter {
-  return Object.assign(new EventEmitter(), { destroyed: false, socket: { remoteAddress } });
+  const socket = { remoteAddress };
+  return Object.assign(new EventEmitter(), { destroyed: false, socket, req: { socket } });
 }

@@ -1,15 +1,18 @@
 /**
  * Limits the memory of listings. A page of large values takes up to 1 MiB from the moment it is built until its reader
  * has received it, and there can be hundreds of slow readers. So each page waits for its turn, and its real size counts
- * against a budget until it is sent. While others wait, a reader that takes too long is disconnected. Whose address
- * holds least goes first, so one that asks for a thousand pages delays nobody else.
+ * against a budget until it is received (receipts.ts). While others wait, a reader that takes too long is disconnected.
+ * Whose address holds least goes first, so one that asks for a thousand pages delays nobody else.
  *
- * A full page keeps the thread for some milliseconds. After each page, everything else has the thread for as long. In
- * that time the system hands over new connections, one in each turn of the event loop.
+ * A full page keeps the thread for some milliseconds. After each page, everything else has the thread for as long,
+ * and new connections are accepted first (lobby.ts).
  */
 import type { ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { addressGroup } from './connections.ts';
+import { cutOff, Receipts } from './receipts.ts';
 import { HttpProblem } from '../errors.ts';
+import { afterArrivals } from '../lobby.ts';
 
 export interface PagesOptions {
   /** of one page, as the JSON text of its entries. A single entry may be larger */
@@ -39,7 +42,7 @@ interface Turn {
 }
 
 interface Held {
-  readonly response: ServerResponse;
+  readonly socket: Socket;
   readonly address: string;
   readonly since: number;
   bytes: number;
@@ -54,6 +57,7 @@ export class Pages {
   /** the same by address */
   readonly #bytesOf = new Map<string, number>();
   readonly #turns: Turn[] = [];
+  readonly #receipts = new Receipts();
   #isWatching = false;
   /** a page is being built, or the thread rests from it */
   #isBusy = false;
@@ -74,7 +78,7 @@ export class Pages {
    */
   async turn(response: ServerResponse): Promise<(bytes: number) => void> {
     const isFree = this.#turns.length === 0 && this.#hasRoom() && !this.#isBusy;
-    const address = addressGroup(response.socket?.remoteAddress ?? '');
+    const address = addressGroup(response.req.socket.remoteAddress ?? '');
     const held = isFree ? this.#take(response, address) : await this.#wait(response, address);
     const release = (): void => {
       this.#rest(held);
@@ -85,12 +89,21 @@ export class Pages {
     else response.once('close', release);
     return (bytes) => {
       this.#rest(held);
-      if (this.#held.has(held)) this.#weigh(held, bytes);
+      if (!this.#held.has(held)) return;
+      response.off('close', release);
+      this.#receipts.of(response, address, bytes).once('close', release);
+      this.#weigh(held, bytes);
     };
   }
 
   #take(response: ServerResponse, address: string): Held {
-    const held: Held = { response, address, since: performance.now(), bytes: 0, isBuilt: false };
+    const held: Held = {
+      socket: response.req.socket,
+      address,
+      since: performance.now(),
+      bytes: 0,
+      isBuilt: false,
+    };
     this.#isBusy = true;
     this.#held.add(held);
     this.#count(held, this.#options.pageBytesMax);
@@ -116,10 +129,11 @@ export class Pages {
     // Sending a page takes longer than building it. It follows in this turn of the event loop.
     setImmediate(() => {
       const tookMs = Math.min(REST_MAX_MS, performance.now() - held.since);
-      setTimeout(() => {
+      const goOn = (): void => {
         this.#isBusy = false;
         this.#callNext();
-      }, tookMs).unref();
+      };
+      setTimeout(afterArrivals, tookMs, goOn).unref();
     }).unref();
   }
 
@@ -178,7 +192,7 @@ export class Pages {
       if (this.#turns.length === 0) return;
       const oldest = this.#oldestOfLargest();
       if (oldest !== undefined && performance.now() - oldest.since >= this.#options.patienceMs)
-        oldest.response.destroy();
+        cutOff(oldest.socket);
       this.#watch();
     }, this.#options.patienceMs / 10).unref();
   }

@@ -10,8 +10,9 @@ import type { Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Express } from 'express';
-import { Connections, limitsFor, type ConnectionsOptions } from './connections.ts';
+import { addressGroup, Connections, limitsFor, type ConnectionsOptions } from './connections.ts';
 import { HttpProblem } from '../errors.ts';
+import { BACKLOG, withLobby } from '../lobby.ts';
 import { rawProblem, sendProblem } from './problems.ts';
 import type { ShortWay } from './short-way.ts';
 import { answerStarting } from './starting.ts';
@@ -107,6 +108,10 @@ export class HttpServer {
     });
     // Connections that are being replaced still exist for a moment.
     this.#server.maxConnections = Math.ceil(1.25 * (connections.max + connections.reserve));
+    withLobby(this.#server, {
+      groupOf: addressGroup,
+      hasRoomFor: (waiting) => waiting + this.#connections.size <= connections.max + connections.reserve,
+    });
     this.#server.on('connection', (socket) => this.#connections.opened(socket));
     answerHalfClosed(this.#server);
     this.#server.on('clientError', (error, socket) => this.#refuseBroken(error, socket));
@@ -184,7 +189,7 @@ export class HttpServer {
   async listen(): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     this.#server.once('error', reject);
-    this.#server.listen({ host: this.#options.host, port: this.#options.port }, resolve);
+    this.#server.listen({ host: this.#options.host, port: this.#options.port, backlog: BACKLOG }, resolve);
     await promise;
     this.#server.off('error', reject);
     // A failed accept (EMFILE) costs only that connection. Without this listener it would end the process.

@@ -3,8 +3,8 @@
  *
  *   aethel_1f3a9c2e_<43 characters>    the token's id and 256 random bits in base64url
  *
- * The id leads to the token's salted hash, so a check costs one SHA-256 at most, however many tokens there are. Random bits
- * cannot be guessed, so they need no slow hash as passwords do. The token that a setting holds as text
+ * The id leads to the token's salted hash, so a check costs one SHA-256 at most, however many tokens there are. Random
+ * bits cannot be guessed, so they need no slow hash as passwords do. The token that a setting holds as text
  * (`AETHEL_API_TOKEN`) allows everything.
  */
 import { hash } from 'node:crypto';

@@ -11,7 +11,7 @@ afterEach(async () => {
 });
 
 it(
-  'shows nothing without the token, and keeps in sync over HTTP',
+  'shows nothing without the token, and keeps in sync over HTTP (S10)',
   async () => {
     const [one, other] = [await freePort(), await freePort()];
     for (const [port, peer] of [
@@ -41,6 +41,7 @@ it(
     await until(read, nodes, BUDGET_MS);
     for (const path of ['state?entries=1', 'state/account', 'p2p/status', 'nodes', 'events'])
       expect((await talk(`${second}/api/lattice/${path}`)).status).toBe(401);
+    expect((await talk(`${second}/metrics`)).status).toBe(401);
     expect((await talk(`${second}/health`)).status).toBe(200);
   },
   3 * BUDGET_MS,

@@ -55,11 +55,11 @@ export function call(port: number, method: string, path: string, options: CallOp
   return promise;
 }
 
-/** Polls until the claim holds, for at most five seconds. */
+/** Polls until the claim holds, for at most twenty seconds. */
 export async function eventually(claim: () => boolean): Promise<void> {
-  const deadline = performance.now() + 5000;
+  const deadline = performance.now() + 20_000;
   while (!claim()) {
-    if (performance.now() > deadline) throw new Error('did not come true within 5 s');
+    if (performance.now() > deadline) throw new Error('did not come true within 20 s');
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
 }

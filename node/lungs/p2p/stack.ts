@@ -7,6 +7,9 @@
  * and idle timeouts and yamux's keep-alive (beats decide who is alive).
  */
 import { hash } from 'node:crypto';
+import type { Server } from 'node:net';
+import { connectionsFor } from '../../descriptors.ts';
+import { BACKLOG, withLobby } from '../../lobby.ts';
 import { MESSAGE_BYTES_MAX } from '../../ports.ts';
 import type { Clock, Identity } from '../../ports.ts';
 import { identityFromSeed } from '../../protocol/state/signature.ts';
@@ -18,7 +21,7 @@ import type { P2pOptions } from './options.ts';
 import { withQuickLengths } from './packet-lengths.ts';
 import { PrivateNetwork, type ProtectorMakers } from './private-network.ts';
 import { messageOf } from './recipients.ts';
-import type { Gater, MakeProtector, Stack } from './types.ts';
+import type { Gater, MakeProtector, MakeTransport, Stack } from './types.ts';
 
 /** Room for the protobuf around one message. Our RPCs never carry two. */
 const RPC_BYTES_MAX = MESSAGE_BYTES_MAX + 65_536;
@@ -37,6 +40,9 @@ const STRAINED_TIMES = 5;
 
 /** Twice our own longest timeout (pace.ts), for the answer and for the handshake, and a margin. */
 const DIAL_LIMIT_MS = 40_000;
+
+/** Inbound connections in the lobby, where the process may open enough files. A guess: a second of work. */
+const WAITING_MAX = 1024;
 
 /** Progress event of a dial: the other machine has accepted the connection, and its process may answer. */
 export const ACCEPTED = 'aethel:accepted';
@@ -94,7 +100,11 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     start: false,
     privateKey,
     addresses: { listen: [...options.listen] },
-    transports: [tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0 })],
+    transports: [
+      behindLobby(
+        tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: BACKLOG }),
+      ),
+    ],
     connectionProtector: watchedProtector(
       protectorOf({ preSharedKey, eitherKey }, modules, options),
       modules.arrivals,
@@ -166,6 +176,22 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     return TopicValidatorResult.Reject;
   });
   return stack;
+}
+
+/** libp2p spends a millisecond on each connection that it accepts. Its listener keeps the server in a private field. */
+function behindLobby(make: MakeTransport): MakeTransport {
+  const waitingMax = Math.min(WAITING_MAX, connectionsFor() / 4);
+  return (components) => {
+    const transport = make(components);
+    const createListener = transport.createListener.bind(transport);
+    transport.createListener = (options) => {
+      const listener = createListener(options);
+      const { server } = listener as unknown as { readonly server: Server };
+      withLobby(server, { groupOf: (address) => address, hasRoomFor: (waiting) => waiting <= waitingMax });
+      return listener;
+    };
+    return transport;
+  };
 }
 
 type Protector = ReturnType<MakeProtector>;

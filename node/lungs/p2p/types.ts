@@ -20,6 +20,7 @@ export type PeerId = Stack['peerId'];
 export type MakeProtector = NonNullable<Libp2pOptions['connectionProtector']>;
 /** makes what encrypts a connection between two nodes */
 export type MakeEncrypter = NonNullable<Libp2pOptions['connectionEncrypters']>[number];
+export type MakeTransport = NonNullable<Libp2pOptions['transports']>[number];
 export type Gater = NonNullable<Libp2pOptions['connectionGater']>;
 /** encrypts a socket with the private network's key */
 export type ConnectionProtector = ReturnType<MakeProtector>;

@@ -8,7 +8,7 @@ import { connect, type Socket } from 'node:net';
 /** Not the address of members and probes, as a node sees them. */
 const ADDRESS = '127.0.0.2';
 const AGAIN_MS = 5_000;
-/** Each opens at most so many at once, as the listen queue of a port holds. */
+/** Each manner opens so many sockets at once. */
 const WAVE = 100;
 const WAVE_MS = 50;
 const NONCE_BYTES = 24;
@@ -19,20 +19,20 @@ type Manner = (socket: Socket, n: number) => void;
 const request = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`;
 
 /** Says nothing. */
-export const idle: Manner = () => undefined;
+const idle: Manner = () => undefined;
 
 /** Every other one begins the handshake of the private network, and stops there. */
-export const halfOpen: Manner = (socket, n) => {
+const halfOpen: Manner = (socket, n) => {
   if (n % 2 === 0) socket.write(randomBytes(NONCE_BYTES));
 };
 
 /** Asks for a long listing and never reads it. */
-export const unread: Manner = (socket) => {
+const unread: Manner = (socket) => {
   socket.pause();
   socket.write(request('/api/lattice/state?entries=1&limit=1000'));
 };
 
-export const subscribed: Manner = (socket) => {
+const subscribed: Manner = (socket) => {
   socket.write(request('/api/lattice/events'));
   socket.resume();
 };
@@ -42,8 +42,15 @@ export class Flood {
   readonly #timers = new Set<NodeJS.Timeout>();
   #isOver = false;
 
-  /** Opens so many sockets, in waves. */
-  open(port: number, count: number, manner: Manner): void {
+  /** Opens 3,000 sockets to the two ports of a node, in half a second. */
+  begin({ http, p2p }: { readonly http: number; readonly p2p: number }): void {
+    this.#open(http, 1_000, idle);
+    this.#open(p2p, 1_000, halfOpen);
+    this.#open(http, 800, unread);
+    this.#open(http, 200, subscribed);
+  }
+
+  #open(port: number, count: number, manner: Manner): void {
     for (let from = 0; from < count; from += WAVE)
       this.#after((from / WAVE) * WAVE_MS, () => {
         for (let n = from; n < Math.min(count, from + WAVE); n += 1) this.#one(port, n, manner);
