@@ -1,5 +1,5 @@
 name: power-cut
 hypothesis: Nothing acknowledged is lost when all nodes lose their power at once.
 steps:
-  - { power-cut: all, for: 1s }
+  - { power-cut: all, after: 4s, for: 1s }
 claims: { availability: false }
