@@ -29,6 +29,21 @@ afterAll(async () => {
   await Promise.all(nodes.splice(0).map((node) => node.close()));
 });
 
+// First, before anything is deleted: a node's root changes when it collects tombstones.
+it('restores the same state into an empty directory, and into no other', async () => {
+  await talk(keyUrl(url, 'large'), 'PUT', { value: BIG });
+  expect(aethel(['backup', file, '--at', url]).status).toBe(0);
+  const stateDir = join(directory, 'state');
+  expect(aethel(['restore', file], { AETHEL_STATE_DIR: stateDir })).toMatchObject({ status: 0 });
+  expect(aethel(['restore', file], { AETHEL_STATE_DIR: stateDir }).stderr).toContain('is not empty');
+  const signed = JSON.parse(aethel(['verify', file, '--json']).stdout) as { readonly root: string };
+  const restored = await startedNode(nodes, { AETHEL_STATE_DIR: stateDir });
+  const after = await talk(`${restored.url}/api/lattice/state`);
+  expect(after.body['merkle_root']).toBe(signed.root);
+  const [old, now] = await Promise.all([url, restored.url].map((one) => talk(keyUrl(one, 'large'))));
+  expect(now?.body).toEqual(old?.body);
+}, 120_000);
+
 it('is whole although clients write, overwrite and delete meanwhile', async () => {
   const backup = spawn(process.execPath, [MAIN, 'backup', file, '--at', url], { env: {}, cwd: directory });
   const ended = once(backup, 'exit');
@@ -55,20 +70,6 @@ it('is found to be damaged when a byte of a record has changed', () => {
   });
   const env = { AETHEL_STATE_DIR: join(directory, 'nothing') };
   expect(aethel(['restore', damaged], env).status).toBe(3);
-}, 120_000);
-
-it('restores the same state into an empty directory, and into no other', async () => {
-  await talk(keyUrl(url, 'large'), 'PUT', { value: BIG });
-  expect(aethel(['backup', file, '--at', url]).status).toBe(0);
-  const stateDir = join(directory, 'state');
-  expect(aethel(['restore', file], { AETHEL_STATE_DIR: stateDir })).toMatchObject({ status: 0 });
-  expect(aethel(['restore', file], { AETHEL_STATE_DIR: stateDir }).stderr).toContain('is not empty');
-  const before = await talk(`${url}/api/lattice/state`);
-  const restored = await startedNode(nodes, { AETHEL_STATE_DIR: stateDir });
-  const after = await talk(`${restored.url}/api/lattice/state`);
-  expect(after.body['merkle_root']).toBe(before.body['merkle_root']);
-  const [old, now] = await Promise.all([url, restored.url].map((one) => talk(keyUrl(one, 'large'))));
-  expect(now?.body).toEqual(old?.body);
 }, 120_000);
 
 it('takes a running cluster back: old values return, and other keys go only when asked', async () => {
