@@ -9,6 +9,7 @@ import type { Cause, DatedEvent, LinkState, SyncMode } from '../node/protocol/ev
 /** The part of `GET /api/lattice/p2p/status` that a view shows; the whole reply fits. */
 export interface StatusSnapshot {
   readonly peer_id: string;
+  readonly zone?: string | undefined;
   readonly sync_mode: SyncMode;
   readonly forced_mode: 'P2P' | 'HTTP' | null;
   readonly merkle_root: string;
@@ -27,6 +28,8 @@ export interface NodeView {
   readonly name: string;
   readonly url: string;
   readonly reach: Reach;
+  /** as it last said; null: it has none */
+  readonly zone: string | null;
   /** null until the node first answered; then its last status, also while it is down */
   readonly said: NodeSaid | null;
   readonly lastSwitch: ModeSwitch | null;
@@ -134,6 +137,7 @@ export function reduce(view: ClusterView, event: ViewEvent): ClusterView {
       return withNode(dated, event.node, (node) => ({
         ...node,
         reach: 'up',
+        zone: event.status.zone ?? null,
         said: saidBy(event.status),
         roots: withRoot(node.roots, { root: event.status.merkle_root, at: event.at }),
       }));
@@ -178,6 +182,7 @@ function announced(name: string, url: string): NodeView {
     name,
     url,
     reach: 'unknown',
+    zone: null,
     said: null,
     lastSwitch: null,
     roots: [],

@@ -2,7 +2,15 @@ import { parseDemoArgs } from './args.ts';
 
 describe('the command line of the demo', () => {
   it('opens the page of five nodes on the usual port, unless told otherwise', () => {
-    const usual = { kind: 'run', show: 'page', cluster: 'processes', nodes: 5, port: null, language: 'en' };
+    const usual = {
+      kind: 'run',
+      show: 'page',
+      cluster: 'processes',
+      nodes: 5,
+      zones: [],
+      port: null,
+      language: 'en',
+    };
     expect(parseDemoArgs([], {})).toEqual(usual);
     expect(parseDemoArgs(['--terminal'], {})).toEqual({ ...usual, show: 'terminal' });
     expect(parseDemoArgs(['--port', '7100'], {})).toEqual({ ...usual, port: 7100 });
@@ -22,6 +30,10 @@ describe('the command line of the demo', () => {
     expect(parseDemoArgs(['--lang', 'en'], { LANG: 'pt_BR.UTF-8' })).toMatchObject({ language: 'en' });
   });
 
+  it('spreads the nodes over zones', () => {
+    expect(parseDemoArgs(['--zones', '3'], {})).toMatchObject({ zones: ['dc1', 'dc1', 'dc2', 'dc2', 'dc3'] });
+  });
+
   it('shows its help', () => {
     expect(parseDemoArgs(['--help'], {})).toEqual({ kind: 'help', language: 'en' });
     expect(parseDemoArgs(['-h'], {})).toMatchObject({ kind: 'help' });
@@ -33,6 +45,9 @@ describe('the command line of the demo', () => {
     [['--nodes', '3.5']],
     [['--nodes', '']],
     [['--nodes']],
+    [['--zones', '1']],
+    [['--zones', '6']],
+    [['--zones', '2', '--cluster', 'containers']],
     [['--lang', 'fr']],
     [['--cluster', 'cloud']],
     [['--port', '65536']],

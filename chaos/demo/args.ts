@@ -16,6 +16,8 @@ export type DemoArgs =
       /** where the nodes run: processes and containers are started here, those of docker compose already run */
       readonly cluster: DemoCluster;
       readonly nodes: number;
+      /** of each node, in their order; empty: they have none */
+      readonly zones: readonly string[];
       /** of the page; null: the usual one, or the next one that is free */
       readonly port: number | null;
       readonly language: Language;
@@ -43,6 +45,7 @@ export function parseDemoArgs(
     terminal?: boolean;
     help?: boolean;
     nodes?: string;
+    zones?: string;
     port?: string;
     cluster?: string;
     lang?: string;
@@ -64,8 +67,18 @@ export function parseDemoArgs(
   if (port !== null && !(port <= PORT_MAX)) return mistake(`--port ${values.port}: 0–${PORT_MAX}`, language);
   const cluster = CLUSTERS.find((name) => name === (values.cluster ?? 'processes'));
   if (cluster === undefined) return mistake(`--cluster ${values.cluster}: ${CLUSTERS.join(' | ')}`, language);
+  const zones = values.zones === undefined ? [] : zonesOf(values.zones, count);
+  if (zones === null) return mistake(`--zones ${values.zones}: 2–${count}`, language);
+  if (zones.length > 0 && cluster !== 'processes') return mistake('--zones: --cluster processes', language);
   const show = values.once === true ? 'once' : values.terminal === true ? 'terminal' : 'page';
-  return { kind: 'run', show, cluster, nodes: count, port, language };
+  return { kind: 'run', show, cluster, nodes: count, zones, port, language };
+}
+
+/** Spreads the nodes evenly over so many zones. @returns null when that is no number of zones for them */
+function zonesOf(text: string, nodes: number): readonly string[] | null {
+  const count = /^[0-9]{1,2}$/.test(text) ? Number(text) : 0;
+  if (count < 2 || count > nodes) return null;
+  return Array.from({ length: nodes }, (_, i) => `dc${1 + Math.floor((i * count) / nodes)}`);
 }
 
 const OPTIONS = {
@@ -73,6 +86,7 @@ const OPTIONS = {
   terminal: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
   nodes: { type: 'string' },
+  zones: { type: 'string' },
   port: { type: 'string' },
   cluster: { type: 'string' },
   lang: { type: 'string' },

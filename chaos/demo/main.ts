@@ -80,7 +80,7 @@ async function start(args: Run, progress: (line: string) => void): Promise<Clust
   switch (args.cluster) {
     case 'processes':
     case 'containers':
-      return openCluster(args.cluster, { nodes: args.nodes, runId, progress });
+      return openCluster(args.cluster, { nodes: args.nodes, zones: args.zones, runId, progress });
     case 'compose': {
       // Loaded only here, so that a start without Docker does not wait for it.
       const { adoptComposeCluster } = await import('../worlds/containers/adopted.ts');

@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks';
 import { faultsInForce } from '../room/reduce.ts';
 import type { CutLung, FaultView } from '../room/model.ts';
+import { zonesOf } from '../room/zones.ts';
 import { ConflictCard } from './conflict.tsx';
 import { usePage } from './page-context.ts';
 import { PartitionForm } from './partition-form.tsx';
@@ -78,6 +79,7 @@ export function Controls({ draw }: { readonly draw: () => void }) {
               {words.healAll}
             </button>
           </div>
+          <ZoneCuts />
           <span class="deeds-name" id="deeds-data">
             {words.data}
           </span>
@@ -142,6 +144,32 @@ function TargetChoice({ names }: { readonly names: readonly string[] }) {
         </button>
       ))}
     </div>
+  );
+}
+
+/** One button for each zone. It cuts both lungs between the zone and all other nodes. */
+function ZoneCuts() {
+  const { view, words, act } = usePage();
+  const zones = zonesOf(view.cluster.nodes).filter(({ others }) => others.length > 0);
+  if (zones.length === 0) return null;
+  return (
+    <>
+      <span class="deeds-name" id="deeds-zone">
+        {words.cutZone}
+      </span>
+      <div class="button-row" role="group" aria-labelledby="deeds-zone">
+        {zones.map(({ name, nodes, others }) => (
+          <button
+            key={name}
+            type="button"
+            class="button"
+            onClick={() => void act({ do: 'partition', groups: [[...nodes], [...others]], lung: 'both' })}
+          >
+            {name}
+          </button>
+        ))}
+      </div>
+    </>
   );
 }
 

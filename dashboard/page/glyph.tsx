@@ -61,6 +61,11 @@ export function Glyph(props: {
           {isOut ? '×' : letterOf(group)}
         </text>
       )}
+      {!isSmall && node.zone !== null && (
+        <text class="glyph-zone" x={x} y={y - radius - 5}>
+          {node.zone}
+        </text>
+      )}
       {!isSmall && (
         <g transform={`translate(${x} ${y + radius + 15})`}>
           {said !== null && <Badge mode={said.mode} />}

@@ -5,6 +5,7 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { linksOf } from '../room/links.ts';
 import type { PairLink } from '../room/links.ts';
+import { inZoneOrder, zonesOf } from '../room/zones.ts';
 import { Glyph } from './glyph.tsx';
 import { pathsOf, sidesOf, stageOf } from './layout.ts';
 import type { Point, Stage } from './layout.ts';
@@ -12,6 +13,7 @@ import { COLOURS, letterOf, looksOf } from './look.ts';
 import { usePage } from './page-context.ts';
 import { Sparks } from './sparks.tsx';
 import { useSize } from './use-size.ts';
+import { ZoneBands } from './zone-bands.tsx';
 
 /**
  * With more nodes, lungs are not animated and only active edges are drawn; anything more would be unreadable and slow.
@@ -38,11 +40,7 @@ export function Graph({
     return () => window.removeEventListener('keydown', leave);
   }, [isDrawing, endDrawing]);
 
-  const stage = stageOf(
-    view.cluster.nodes.map(({ name }) => name),
-    size.width,
-    size.height,
-  );
+  const stage = stageOf(inZoneOrder(view.cluster.nodes), size.width, size.height);
   const looks = looksOf(view);
   const present = new Set(looks.filter(({ isOut }) => !isOut).map(({ node }) => node.name));
   const links = linksOf(view.cluster).filter(({ a, b }) => present.has(a) && present.has(b));
@@ -70,6 +68,7 @@ export function Graph({
           void act({ do: 'partition', groups: [[...sides[0]], [...sides[1]]], lung: 'both' });
       }}
     >
+      <ZoneBands stage={stage} zones={zonesOf(view.cluster.nodes)} />
       <Edges stage={stage} links={links} />
       <svg
         class={`graph-picture${looks.length > CALM_ABOVE ? ' is-calm' : ''}`}
@@ -116,7 +115,7 @@ export function Graph({
             }}
             aria-pressed={selected === node.name}
             aria-label={words.nodeLabel({
-              name: node.name,
+              name: node.zone === null ? node.name : `${node.name}, ${words.zone} ${node.zone}`,
               mode: said?.mode ?? '',
               letter: letterOf(group),
               p2p: said?.aliveP2p ?? 0,

@@ -76,6 +76,8 @@ export const ENGLISH: PageWords = {
   freeze: 'Freeze',
   restart: 'Restart',
   network: 'Network',
+  zone: 'Zone',
+  cutZone: 'Cut off zone',
   partition: 'Partition …',
   healAll: 'Heal all',
   data: 'Data',

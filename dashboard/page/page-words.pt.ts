@@ -77,6 +77,8 @@ export const PORTUGUESE: PageWords = {
   freeze: 'Congelar',
   restart: 'Reiniciar',
   network: 'Rede',
+  zone: 'Zona',
+  cutZone: 'Isolar zona',
   partition: 'Particionar …',
   healAll: 'Desfazer tudo',
   data: 'Dados',

@@ -34,6 +34,8 @@ export interface PageWords {
   readonly freeze: string;
   readonly restart: string;
   readonly network: string;
+  readonly zone: string;
+  readonly cutZone: string;
   readonly partition: string;
   readonly healAll: string;
   readonly data: string;

@@ -5,8 +5,10 @@ import { usePage } from './page-context.ts';
 
 export function TableView() {
   const { view, words, figures, selected, select } = usePage();
+  const hasZones = view.cluster.nodes.some(({ zone }) => zone !== null);
   const headings = [
     words.node,
+    ...(hasZones ? [words.zone] : []),
     words.mode,
     words.state,
     words.root,
@@ -44,6 +46,7 @@ export function TableView() {
                     {node.name}
                   </button>
                 </th>
+                {hasZones && <td>{node.zone ?? '–'}</td>}
                 <td>
                   {said === null ? (
                     '–'

@@ -1,7 +1,7 @@
 /**
  * `npm run demo:screenshots`: the pictures of docs/DEMO.md and its Portuguese twin, taken of real nodes while they are
  * broken and healed: English and dark, Portuguese and light, of the same moments. With `-- --containers`, it takes only
- * the picture of nodes in containers, which needs Docker.
+ * the picture of nodes in containers, which needs Docker. With `-- --zones`, it takes only that of zones.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -15,13 +15,15 @@ const IMAGES = fileURLToPath(new URL('../../docs/img/', import.meta.url));
 const BUDGET = { timeout: 180_000 };
 const PROJECTOR = { width: 1280, height: 720 };
 const isOnContainers = process.argv.includes('--containers');
+const hasZones = process.argv.includes('--zones');
 
 if (NO_CHROMIUM !== false) {
   console.error(NO_CHROMIUM);
   process.exitCode = 1;
 } else {
   mkdirSync(IMAGES, { recursive: true });
-  const demo = await startDemo(isOnContainers ? ['--cluster', 'containers', '--nodes', '3'] : []);
+  const onProcesses = hasZones ? ['--nodes', '6', '--zones', '3'] : [];
+  const demo = await startDemo(isOnContainers ? ['--cluster', 'containers', '--nodes', '3'] : onProcesses);
   const browser = await launchChromium();
   try {
     const [en, pt, phone] = await Promise.all([
@@ -33,6 +35,7 @@ if (NO_CHROMIUM !== false) {
     await pt.goto(`${demo.url}?lang=pt&theme=light`);
     await phone.goto(`${demo.url}?lang=pt&theme=dark`);
     if (isOnContainers) await tellOfContainers(en, pt);
+    else if (hasZones) await tellOfZones(en, pt);
     else await tell(en, pt, phone);
   } finally {
     await browser.close();
@@ -50,6 +53,20 @@ async function tellOfContainers(en: Page, pt: Page): Promise<void> {
   await en.getByText('✓ verified').waitFor(BUDGET);
   await moreWrites(en, 60);
   await bothOf(en, pt, 'containers');
+}
+
+/** One of three zones is cut off, and joins the others again. */
+async function tellOfZones(en: Page, pt: Page): Promise<void> {
+  const areOne = (): Promise<void> => en.locator('[data-group="0"][data-mode="P2P"]').nth(5).waitFor(BUDGET);
+  await areOne();
+  await moreWrites(en, 60);
+  await pt.getByRole('group', { name: 'Isolar zona' }).getByRole('button', { name: 'dc3' }).click();
+  await en.getByText('✓ verified').waitFor(BUDGET);
+  await moreWrites(en, 60);
+  await en.locator('.glyph[data-node="node6"][data-group="1"]').waitFor(BUDGET);
+  await bothOf(en, pt, 'zones');
+  await en.getByRole('button', { name: 'Heal all' }).click();
+  await areOne();
 }
 
 async function bothOf(en: Page, pt: Page, name: string): Promise<void> {

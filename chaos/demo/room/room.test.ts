@@ -17,7 +17,11 @@ describe('the control room on real nodes', () => {
   const events: RoomEvent[] = [];
 
   beforeAll(async () => {
-    cluster = await openCluster('processes', { nodes: 3, runId: `room-${randomBytes(4).toString('hex')}` });
+    cluster = await openCluster('processes', {
+      nodes: 3,
+      zones: ['a', 'b'],
+      runId: `room-${randomBytes(4).toString('hex')}`,
+    });
     room = new Room(cluster, (event) => events.push(event), { pace: { readMs: 0, transfers: 10 } });
     running = room.run(ended.signal);
     await seen(() => room.view.cluster.nodes.every(({ said }) => said?.mode === 'P2P'));
@@ -27,6 +31,10 @@ describe('the control room on real nodes', () => {
     await running;
     expect((await cluster.close()).leftovers).toEqual([]);
   }, BUDGET_MS);
+
+  it('shows the zone that each node names', () => {
+    expect(room.view.cluster.nodes.map(({ zone }) => zone)).toEqual(['a', 'b', null]);
+  });
 
   it(
     'plays the tour to its end, each step judged, and leaves nothing broken',

@@ -288,6 +288,7 @@ const FACTUAL: ReadonlySet<RoomEvent['type']> = new Set([
 function slimStatus(status: StatusSnapshot): StatusSnapshot {
   return {
     peer_id: status.peer_id,
+    zone: status.zone,
     sync_mode: status.sync_mode,
     forced_mode: status.forced_mode,
     merkle_root: status.merkle_root,

@@ -1,0 +1,19 @@
+import { inZoneOrder, zonesOf } from './zones.ts';
+
+const NODES = [
+  { name: 'node1', zone: 'b' },
+  { name: 'node2', zone: null },
+  { name: 'node3', zone: 'a' },
+  { name: 'node4', zone: 'b' },
+];
+
+it('sets each zone against all other nodes, also those without a zone', () => {
+  expect(zonesOf(NODES)).toEqual([
+    { name: 'a', nodes: ['node3'], others: ['node1', 'node2', 'node4'] },
+    { name: 'b', nodes: ['node1', 'node4'], others: ['node2', 'node3'] },
+  ]);
+});
+
+it('puts the nodes of a zone side by side', () => {
+  expect(inZoneOrder(NODES)).toEqual(['node3', 'node1', 'node4', 'node2']);
+});
