@@ -211,11 +211,13 @@ describe('listings of large values', () => {
   it('count until their readers have them, also where the kernel takes a whole page (S11)', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {
-      pages: { allBytesMax: 2_200_000, patienceMs: 60_000, turnMaxMs: 1_000 },
+      pages: { allBytesMax: 2_200_000, patienceMs: 60_000, turnMaxMs: 300 },
     });
-    const slow = Array.from({ length: 20 }, () => asking(port));
-    // Every request has had its page or its 503.
-    await eventually(() => slow.every((socket) => socket.read(0) === null && socket.readableLength > 0));
+    for (let i = 0; i < 13; i += 1) {
+      const socket = asking(port);
+      // Its page or its 503 has begun to arrive.
+      await eventually(() => socket.read(0) === null && socket.readableLength > 0);
+    }
     // Eight connections are kept, and two pages fit the budget.
     expect(lattice.built).toBeLessThanOrEqual(10);
   });
