@@ -53,13 +53,14 @@ export class BackupDraft {
   /**
    * Makes the file, once the last try is complete. The draft is empty afterwards.
    *
+   * @param isRest the last try asked only for what others lacked. Another command may have removed those meanwhile
    * @returns false: the earlier tries lack records that the node named, or are damaged
    */
-  async finish(): Promise<boolean> {
+  async finish(isRest: boolean): Promise<boolean> {
     const earlier = this.#tries();
     let whole = earlier.pop() ?? '';
     try {
-      if (earlier.length > 0) {
+      if (isRest || earlier.length > 0) {
         const last = whole;
         whole = join(this.directory, 'joined');
         await pipeline(joined(earlier, last), createWriteStream(whole, PRIVATE));

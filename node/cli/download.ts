@@ -40,7 +40,7 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
     try {
       const response = await node().open(held === '' ? BACKUP : `${BACKUP}?held=${held}`);
       await pipeline(checked(response), draft.next());
-      if (await draft.finish()) return statSync(file).size;
+      if (await draft.finish(held !== '')) return statSync(file).size;
       throw new Error('what was received before does not fit the state of the node');
     } catch (error) {
       const status = error instanceof RefusedError ? error.status : null;

@@ -1,8 +1,8 @@
 /** Makes the records that this node writes: dot and context. They are sealed at the end of the step (author-log.ts). */
 import type { NodeId } from '../ids.ts';
 import type { Stamp } from './clock.ts';
-import { contextOf } from './merge.ts';
-import { draftRecord, type Dot, type DraftRecord, type SignedRecord } from './record.ts';
+import { contextOf, type Replaced } from './merge.ts';
+import { draftRecord, type Dot, type DraftRecord } from './record.ts';
 
 export interface Fields {
   readonly key: string;
@@ -24,7 +24,7 @@ export class Author {
    * @param sequence the write's own
    * @throws CodecError when the fields are no legal record
    */
-  write(fields: Fields, live: readonly SignedRecord[], sequence: number): DraftRecord {
+  write(fields: Fields, live: readonly Replaced[], sequence: number): DraftRecord {
     const self = this.#self;
     // A context that claims more of our own writes than there are is not believed.
     const context = contextOf(live)

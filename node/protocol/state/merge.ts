@@ -108,16 +108,16 @@ export function winnerOf(live: readonly SignedRecord[]): SignedRecord | null {
   return winner;
 }
 
+/** What a context takes from a record. */
+export type Replaced = Pick<SignedRecord, 'context' | 'dot' | 'stamp'>;
+
 /**
  * The context of a write that replaces these records: their contexts and dots joined, sorted by author. Where that is
  * too long, one entry says the same: everything up to the greatest stamp among them.
  *
  * @param authorsMax of a legal record
  */
-export function contextOf(
-  live: readonly SignedRecord[],
-  authorsMax = RECORD_LIMITS.contextMax,
-): readonly Dot[] {
+export function contextOf(live: readonly Replaced[], authorsMax = RECORD_LIMITS.contextMax): readonly Dot[] {
   const greatest = new Map<Dot['author'], Dot>();
   for (const { context, dot, stamp } of live) {
     for (const entry of [...context, dot]) {
@@ -131,6 +131,17 @@ export function contextOf(
   if (greatest.size > authorsMax)
     return [{ author: ANYBODY, sequence: Math.max(...live.map(({ stamp }) => stamp.wallMs)) }];
   return [...greatest.values()].sort((a, b) => compareTexts(a.author, b.author));
+}
+
+/**
+ * What the tombstone of an expiry replaces: its record, and all that the other known records of the key have replaced.
+ * Its dot also stands for its author's earlier writes of the key, so without the latter it would not be closed.
+ */
+export function replacedByExpiry(
+  { dot, stamp }: SignedRecord,
+  known: readonly SignedRecord[],
+): readonly Replaced[] {
+  return known.map(({ context }) => ({ context, dot, stamp }));
 }
 
 /** The tombstone of an expiry is less than every other record, so it hides no write that it does not replace. */

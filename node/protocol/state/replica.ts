@@ -25,14 +25,14 @@ import { ALL_KEYS, inBoth, keysBehind, type KeyRange, type Walk } from './key-ra
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { Bodies } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
-import { contextOf, knows, mergeKey, SIBLINGS_FULL, SIBLINGS_MAX } from './merge.ts';
+import { knows, mergeKey, SIBLINGS_FULL, SIBLINGS_MAX, replacedByExpiry, type Replaced } from './merge.ts';
 import type { Knowledge } from './knowledge.ts';
 import type { TrieView } from './merkle.ts';
 import { OwnSequence } from './own-sequence.ts';
 import { mismatchOf } from './precondition.ts';
 import type { ReceivedRecord } from './received-record.ts';
 import type { Dot, DraftRecord, SignedRecord, VerifiedRecord } from './record.ts';
-import { toRestamp } from './restamp.ts';
+import { contextAgain, toRestamp } from './restamp.ts';
 import type { Changes, MergeOutcome, WriteResult } from './outcomes.ts';
 import { Quotas } from './quotas.ts';
 import { rememberedOf } from './remembered-authors.ts';
@@ -220,7 +220,8 @@ export class Replica {
   expire({ key, id }: Deadline, wallMs: number): SignedRecord | null {
     const record = this.live(key).find((one) => one.id === id);
     if (record === undefined) return null;
-    return this.#replace([record], { key, value: null, stamp: expiryStampAfter(record.stamp) }, wallMs);
+    const replaced = replacedByExpiry(record, [...this.live(key), ...this.evidence.known(key)]);
+    return this.#replace(replaced, { key, value: null, stamp: expiryStampAfter(record.stamp) }, wallMs);
   }
 
   get deadlines(): LiveRecords['deadlines'] {
@@ -255,8 +256,7 @@ export class Replica {
     const written: SignedRecord[] = [];
     for (const { record, stamp } of toRestamp(this.#live.records, this.#self, isAhead, { wallMs, max })) {
       const { key, value } = record;
-      // What it replaced stays replaced, also for a peer that never accepted it.
-      const context = contextOf([...this.live(key).filter(({ id }) => id !== record.id), record]);
+      const context = contextAgain(record, this.live(key));
       const again = this.#author.rewrite({ key, value, stamp }, context, this.#sequence.last + 1);
       this.#sequence.set(again.dot.sequence);
       this.#live.remove(record);
@@ -458,7 +458,7 @@ export class Replica {
   }
 
   /** An own write that no client asked for. */
-  #replace(replaced: readonly SignedRecord[], fields: Fields, wallMs: number): SignedRecord {
+  #replace(replaced: readonly Replaced[], fields: Fields, wallMs: number): SignedRecord {
     const record = this.#author.write(fields, replaced, this.#sequence.last + 1);
     this.#sequence.set(record.dot.sequence);
     this.#clock = observe(this.#clock, record.stamp, 0);

@@ -5,8 +5,10 @@
  */
 import type { NodeId } from '../ids.ts';
 import { observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
+import { expiryStampAfter, isExpiry } from './expiry.ts';
 import type { RecordStore } from './memory/record-store.ts';
-import type { SignedRecord } from './record.ts';
+import { contextOf } from './merge.ts';
+import type { Dot, SignedRecord } from './record.ts';
 import type { StoredRecord } from './write.ts';
 
 /** The oldest own records whose stamps are ahead, at most `max`, each with its new stamp. */
@@ -24,7 +26,17 @@ export function toRestamp(
   const credible: { readonly slot: number; readonly stamp: Stamp }[] = [];
   for (const head of records.heads()) if (head.slot < before && !isAhead(head.stamp)) credible.push(head);
   const stamps = leastStamps(first, credible, wallMs);
-  return first.map(({ record }, i) => ({ record, stamp: stamps[i] ?? STAMP_ZERO }));
+  return first.map(({ record }, i) => {
+    const stamp = stamps[i] ?? STAMP_ZERO;
+    return { record, stamp: isExpiry(record) ? expiryStampAfter(stamp) : stamp };
+  });
+}
+
+/** What the record replaced stays replaced, also for a peer that never accepted it. An expiry replaces no more. */
+export function contextAgain(record: SignedRecord, live: readonly SignedRecord[]): readonly Dot[] {
+  return isExpiry(record)
+    ? record.context
+    : contextOf([...live.filter(({ id }) => id !== record.id), record]);
 }
 
 /**

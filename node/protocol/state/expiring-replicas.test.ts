@@ -1,0 +1,75 @@
+/** The tombstone of an expiry has a dot like any write, although it replaces only one record (ADR 59). */
+import { TEST_SALT, testIdentity } from '../../../test/support/records.ts';
+import { withExpiry, withoutExpiry } from './expiry.ts';
+import { trustStored, type SignedRecord } from './record.ts';
+import { Replica, REPLICA_DEFAULTS } from './replica.ts';
+
+const KEY = 'key';
+const HOUR_MS = 3_600_000;
+
+it('revives no overwritten value through a write that knows only the tombstone', () => {
+  const [a, b, c, d] = [replicaOf(1), replicaOf(2), replicaOf(3), replicaOf(4)];
+  send(put(d, '"old"', 1_000), [b], 1_000);
+  const overwriting = put(b, '"new"', 2_000);
+  const brief = put(a, withExpiry('"brief"', 3_500), 3_000);
+  send(brief, [b, c], 3_000);
+  send(expire(b, brief, 4_000), [c], 4_000);
+  const last = put(c, withExpiry('"last"', 5_500), 5_000);
+  send(last, [b, d], 5_000);
+  send(overwriting, [d], 5_000);
+  send(expire(c, last, 6_000), [b, d], 6_000);
+  expect([b, c, d].map(valuesOf)).toEqual([[null], [null], [null]]);
+});
+
+it.each([
+  ['another node', false],
+  ['the node itself', true],
+])('deletes no write of %s when it gets a new stamp, after clocks were ahead', (_who, isOwn) => {
+  const [a, b] = [replicaOf(1), replicaOf(2)];
+  const [ahead, right] = [2 * HOUR_MS, HOUR_MS];
+  const kept = put(isOwn ? b : a, '"keep"', ahead);
+  const brief = put(replicaOf(3), withExpiry('"brief"', ahead + 2), ahead + 1);
+  send(brief, [a, b], ahead + 1);
+  send(kept, [a, b], ahead + 1);
+  expire(b, brief, ahead + 2);
+  for (const [from, to] of [
+    [b, a],
+    [a, b],
+  ] as const) {
+    from.comeBack(right);
+    const again = from.restamp(right, 10);
+    from.seal();
+    for (const record of again) send(record, [to], right);
+  }
+  expect([a, b].map((replica) => valuesOf(replica)[0])).toEqual(['"keep"', '"keep"']);
+});
+
+function put(replica: Replica, value: string, wallMs: number): SignedRecord {
+  const result = replica.write([{ key: KEY, value }], null, wallMs);
+  replica.seal();
+  if (!result.ok || result.records[0] === undefined) throw new Error('refused');
+  return result.records[0];
+}
+
+function expire(replica: Replica, { id }: SignedRecord, wallMs: number): SignedRecord {
+  const tombstone = replica.expire({ id, key: KEY, atMs: wallMs }, wallMs);
+  replica.seal();
+  if (tombstone === null) throw new Error('it is gone already');
+  return tombstone;
+}
+
+function send(record: SignedRecord, replicas: readonly Replica[], wallMs: number): void {
+  for (const replica of replicas) replica.merge(trustStored(record), wallMs);
+}
+
+function valuesOf(replica: Replica): readonly (string | null)[] {
+  return replica.live(KEY).map(({ value }) => withoutExpiry(value));
+}
+
+function replicaOf(number: number): Replica {
+  const identity = testIdentity(number);
+  return new Replica(
+    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT },
+    REPLICA_DEFAULTS,
+  );
+}
