@@ -65,13 +65,17 @@ export class Stack {
       ...changes,
     };
     if (isDeepStrictEqual(variables, this.#variables)) return;
+    const isDeployed = 'AETHEL_IMAGE' in this.#variables;
+    const hadFixedPort = this.#hasFixedPort;
     this.#variables = variables;
+    // Swarm keeps a fixed port when a deploy asks for any free one.
+    if (isDeployed && hadFixedPort && !this.#hasFixedPort) await this.#remove();
     await this.manage(['stack', 'deploy', '--resolve-image=never', '-c', this.#file, 'aethel'], variables);
   }
 
   /** Where a client of this machine sends its requests: the fixed port, or those of the tasks that were last seen. */
   urlsOn(machine: Machine): readonly string[] {
-    if (this.#variables['AETHEL_PUBLISHED_PORT'] !== '0') return [`http://${machine.address}:8000`];
+    if (this.#hasFixedPort) return [`http://${machine.address}:8000`];
     return this.#nodes.filter((node) => node.machine === machine).map(({ url }) => url);
   }
 
@@ -118,6 +122,19 @@ export class Stack {
       parts.push(`-- ${status.name}\n${log}`);
     }
     return parts.join('\n\n');
+  }
+
+  get #hasFixedPort(): boolean {
+    return this.#variables['AETHEL_PUBLISHED_PORT'] !== '0';
+  }
+
+  /** Resolves when all nodes have stopped, so that their slots are free. */
+  async #remove(): Promise<void> {
+    await this.manage(['service', 'rm', SERVICE]);
+    await this.until('all nodes have stopped', async () => {
+      const running = await Promise.all(this.machines.map((machine) => machine.docker(['ps', '--quiet'])));
+      return running.join('') === '';
+    });
   }
 
   #present(): readonly Machine[] {
