@@ -64,11 +64,15 @@ RUN export NODE_COMPILE_CACHE=/tmp/compiled AETHEL_STATE_DIR=/tmp/state; \
     kill "$!" && wait "$!" && chmod -R a+rX /tmp/compiled && test -n "$(ls /tmp/compiled)"
 
 FROM bare AS node
-# The commit: docker build --build-arg AETHEL_REVISION=$(git rev-parse HEAD) …
+# docs/CONTRIBUTING.md, "Releases", shows how to set these.
 ARG AETHEL_REVISION=unknown
+ARG AETHEL_VERSION=dev
+ARG BASE_IMAGE
 LABEL org.opencontainers.image.title="Aethel Lattice node" \
       org.opencontainers.image.description="A replicated, Merkle-rooted state that is kept in sync by P2P and by HTTP" \
       org.opencontainers.image.licenses="see /app/NOTICE" \
+      org.opencontainers.image.base.name="${BASE_IMAGE}" \
+      org.opencontainers.image.version="${AETHEL_VERSION}" \
       org.opencontainers.image.revision="${AETHEL_REVISION}"
 COPY --from=started --chown=0:0 /tmp/compiled /app/compiled
 ENV NODE_COMPILE_CACHE=/app/compiled

@@ -2,7 +2,8 @@
 # At night it uses new seeds and adds a long random schedule and the sabotaged nodes that the lab must catch.
 #
 # EVIDENCE_KEY is a secret of the environment `evidence`, which must admit the branch main only. So no pull request can
-# read it, whatever it changes here.
+# read it, whatever it changes here. The step that uses it also asks for the event, in case somebody has made it a
+# secret of the whole repository.
 name: resilience
 
 on:
@@ -38,6 +39,8 @@ jobs:
     steps:
       - &checkout
         uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - &node
         uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
@@ -61,8 +64,9 @@ jobs:
         if: ${{ !cancelled() }}
         env:
           # A key of the project's own, where there is one; else one that lives as long as this job.
-          EVIDENCE_KEY: ${{ secrets.EVIDENCE_KEY }}
+          EVIDENCE_KEY: ${{ github.event_name != 'pull_request' && secrets.EVIDENCE_KEY || '' }}
         run: |
+          trap 'rm -f .aethel/evidence-key.pem' EXIT
           if [ -n "$EVIDENCE_KEY" ]; then
             umask 077
             mkdir -p .aethel
@@ -146,3 +150,24 @@ jobs:
         with:
           target: targets/${{ matrix.target }}/target.yml
           artifact: target-${{ matrix.target }}
+
+  image:
+    name: the image starts on arm64
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 20
+    steps:
+      - *checkout
+      # The build starts a node.
+      - run: docker build .
+
+  ci-steps:
+    name: the action and the template for GitLab
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - *checkout
+      - *node
+      - *install
+      - run: npm run --silent test:ci-steps

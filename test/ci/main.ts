@@ -1,0 +1,117 @@
+/** `npm run test:ci-steps`: the steps of action.yml and gitlab.yml work in a clean container. See `--help`. */
+import { readFileSync } from 'node:fs';
+import { Command } from 'commander';
+import { parse } from 'yaml';
+import { z } from 'zod';
+import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
+import { Tally } from '../secondday/tally.ts';
+import { REPOSITORY, withRunner, type Runner } from './runner.ts';
+
+const EXIT = { ok: 0, failed: 1, usage: 2, harness: 3 } as const;
+
+/** The whole gate, which holds, and one experiment that must fail. */
+const CASES = [
+  { inputs: { target: 'target.yml', experiment: '', seed: '' }, code: 0, verdict: 'pass' },
+  { inputs: { target: 'target.yml', experiment: 'all.yml', seed: '7' }, code: 1, verdict: 'fail' },
+] as const;
+
+const Step = z.object({
+  run: z.string(),
+  env: z.record(z.string(), z.string()).default({}),
+  'working-directory': z.string().default('.'),
+});
+const Action = z.object({ runs: z.object({ steps: z.tuple([Step, Step, z.object({ uses: z.string() })]) }) });
+const Template = z.object({
+  '.aethel-chaos': z.object({
+    before_script: z.array(z.string()),
+    script: z.array(z.string()),
+    artifacts: z.object({ reports: z.object({ junit: z.string() }) }),
+  }),
+});
+
+new Command('npm run test:ci-steps --')
+  .description(
+    'Runs the shell steps of action.yml and of gitlab.yml on a small project, each in a new container. They install ' +
+      'the lab from the last commit. Nothing is uploaded. Needs Docker on this machine, npm’s registry and Debian’s.',
+  )
+  .addHelpText(
+    'after',
+    '\nExit: 0 all claims held · 1 one did not · 2 wrong usage · 3 it could not be tried.',
+  )
+  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? EXIT.ok : EXIT.usage))
+  .parse();
+
+const interrupt = listenForInterrupts();
+const tally = new Tally((line) => console.log(line));
+try {
+  tally.step('action.yml');
+  await withRunner(github, interrupt.signal);
+  tally.step('gitlab.yml');
+  await withRunner(gitlab, interrupt.signal);
+} catch (error) {
+  if (interrupt.signal.aborted) process.exit(interrupt.exitCode());
+  console.error(error);
+  process.exit(EXIT.harness);
+}
+console.log(`\n${tally.summary}`);
+process.exit(tally.failed === 0 ? EXIT.ok : EXIT.failed);
+
+async function github(runner: Runner): Promise<void> {
+  const [install, lab] = Action.parse(yamlAt('action.yml')).runs.steps;
+  const [action, output] = ['/action', '/tmp/output'];
+  // A hosted runner has fetched the action, and has the docker command.
+  await runner.must(`git clone --quiet --shared ${REPOSITORY} ${action}; cd ${action}
+    git checkout --quiet ${runner.commit}; scripts/docker-engine.sh`);
+  await runner.must(
+    `cd ${filled(install['working-directory'], { 'github.action_path': action })}\n${install.run}`,
+  );
+  for (const { inputs, code, verdict } of CASES) {
+    const known = Object.fromEntries(
+      Object.entries(inputs).map(([name, value]) => [`inputs.${name}`, value]),
+    );
+    const env = Object.fromEntries(
+      Object.entries(lab.env).map(([name, text]) => [name, filled(text, known)]),
+    );
+    const context = { GITHUB_ACTION_PATH: action, GITHUB_OUTPUT: output, RUNNER_TEMP: '/tmp' };
+    tally.claim(
+      `${verdict}: the step ends with ${code}`,
+      await runner.unlessEnds(code, lab.run, { ...env, ...context }),
+    );
+    const check = `source ${output}; rm ${output}; test $verdict = ${verdict}; ${junitShows(verdict, '$report/junit.xml')}`;
+    tally.claim(`${verdict}: the outputs say so, and name the report`, await runner.unlessEnds(0, check));
+  }
+}
+
+async function gitlab(runner: Runner): Promise<void> {
+  const job = Template.parse(yamlAt('gitlab.yml'))['.aethel-chaos'];
+  // GitLab runs both lists in one shell. Here the lab is installed once for both cases, so its variables are saved.
+  await runner.must([...job.before_script, 'declare -p lab >/tmp/variables'].join('\n'), {
+    AETHEL_LAB_REPOSITORY: `file://${REPOSITORY}`,
+    AETHEL_LAB_COMMIT: runner.commit,
+  });
+  for (const { inputs, code, verdict } of CASES) {
+    const env = Object.fromEntries(
+      Object.entries(inputs).map(([name, value]) => [`AETHEL_LAB_${name.toUpperCase()}`, value]),
+    );
+    const script = ['source /tmp/variables', ...job.script].join('\n');
+    tally.claim(`${verdict}: the job ends with ${code}`, await runner.unlessEnds(code, script, env));
+    const check = junitShows(verdict, job.artifacts.reports.junit);
+    tally.claim(`${verdict}: the JUnit report says so`, await runner.unlessEnds(0, check));
+  }
+}
+
+function yamlAt(name: string): unknown {
+  return parse(readFileSync(new URL(`../../${name}`, import.meta.url), 'utf8'));
+}
+
+/** Replaces GitHub's expressions. Throws on one that is not known. */
+function filled(text: string, known: Readonly<Record<string, string>>): string {
+  return text.replaceAll(/\$\{\{ (.*?) \}\}/g, (_, name: string) =>
+    z.string(`unknown: ${name}`).parse(known[name]),
+  );
+}
+
+/** @returns a shell command that succeeds if the file has test cases, and failures exactly with this verdict */
+function junitShows(verdict: 'pass' | 'fail', file: string): string {
+  return `grep -q '<testcase' ${file}; test $(grep -c '<failure' ${file}) ${verdict === 'fail' ? '-gt' : '-eq'} 0`;
+}
