@@ -142,6 +142,8 @@ async function eviction(): Promise<void> {
 
 async function killAll(): Promise<void> {
   tally.step('kill -9 of all nodes');
+  const logs = await kubectl(['logs', '--selector=app.kubernetes.io/name=aethel', '--tail=-1']);
+  claimEqual('no node has taken anybody for a stranger', logs.match(/from a stranger.{0,80}/g), null);
   claimEqual(
     'no probe has restarted a node so far',
     pods.history.flat().filter(({ restarts }) => restarts > 0),
