@@ -23,6 +23,8 @@ class ServiceWriter extends Writer {
 }
 
 const WRITES_PER_STEP = 20;
+/** The claims are about errors, not about speed: on a busy machine, a write took more than 5 s. */
+const QUORUM_WAIT_MS = 30_000;
 
 const [directory = ''] = process.argv.slice(2);
 // Nothing is aborted here: on Ctrl-C, the whole sandbox is killed.
@@ -33,7 +35,7 @@ tally.step('a cluster of one machine starts');
 const { kubectl, kubeconfig, ctr } = await startMachine(daemons);
 const pods = new Pods(kubeconfig, daemons.at('cache'));
 const urls: string[] = [];
-const writer = new ServiceWriter(urls, 'majority');
+const writer = new ServiceWriter(urls, 'majority', { quorumWaitMs: QUORUM_WAIT_MS });
 
 try {
   await install();

@@ -14,7 +14,7 @@ interface WriterOptions {
   readonly name?: string;
   /** pause between two writes; default 25 */
   readonly betweenMs?: number;
-  /** how long a node waits for the quorum; default 2000, and below the 5000 after which `talk` gives up */
+  /** how long a node waits for the quorum; default 2000 */
   readonly quorumWaitMs?: number;
 }
 
@@ -27,6 +27,8 @@ export interface Attempt {
 
 export const WRITES_BUDGET_MS = 60_000;
 export const FRESH_WRITES = 10;
+/** how much longer the client waits than the node */
+const ANSWER_WAIT_MS = 3_000;
 
 export class Writer {
   /** what the cluster wants from clients; '': nothing */
@@ -98,10 +100,17 @@ export class Writer {
     const urls = this.#urls();
     const from = Math.floor(Math.random() * urls.length);
     const query = `?w=${this.#quorum}&timeout_ms=${this.#options.quorumWaitMs}`;
+    const waitMs = this.#options.quorumWaitMs + ANSWER_WAIT_MS;
     for (let i = 0; i < urls.length; i += 1) {
       const url = urls[(from + i) % urls.length] ?? '';
       try {
-        const { status, body } = await talk(`${keyUrl(url, key)}${query}`, 'PUT', { value }, this.headers);
+        const { status, body } = await talk(
+          `${keyUrl(url, key)}${query}`,
+          'PUT',
+          { value },
+          this.headers,
+          waitMs,
+        );
         return status === 200 || status === 201 ? null : `${status} ${String(body['detail'])}`;
       } catch (error) {
         // Only who certainly did not get it is passed over: a second replica may write it again.

@@ -13,12 +13,13 @@ export async function talk(
   method: 'GET' | 'PUT' | 'POST' | 'DELETE' = 'GET',
   body?: unknown,
   headers: Readonly<Record<string, string>> = {},
+  timeoutMs = TIMEOUT_MS,
 ): Promise<Answer> {
   const sent =
     body === undefined
       ? { headers }
       : { headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(body) };
-  const response = await fetch(url, { method, ...sent, signal: AbortSignal.timeout(TIMEOUT_MS) });
+  const response = await fetch(url, { method, ...sent, signal: AbortSignal.timeout(timeoutMs) });
   return {
     status: response.status,
     headers: response.headers,
