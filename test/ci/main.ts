@@ -77,7 +77,8 @@ async function github(runner: Runner): Promise<void> {
       `${verdict}: the step ends with ${code}`,
       await runner.unlessEnds(code, lab.run, { ...env, ...context }),
     );
-    const check = `source ${output}; rm ${output}; test $verdict = ${verdict}; ${junitShows(verdict, '$report/junit.xml')}`;
+    const check = `source ${output}; rm ${output}; test $verdict = ${verdict}
+      ${junitShows(verdict, '$report/junit.xml')}`;
     tally.claim(`${verdict}: the outputs say so, and name the report`, await runner.unlessEnds(0, check));
   }
 }
