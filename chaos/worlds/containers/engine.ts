@@ -128,9 +128,11 @@ export async function removeLabelled(
   const { dockerode } = engine.container;
   const containers = things.filter((thing) => thing.kind === 'container');
   for (const directory of containers.flatMap(({ volumes = [] }) => volumes)) releasePowerDisk(directory);
-  await Promise.allSettled(
-    containers.map(({ id }) => dockerode.getContainer(id).remove({ force: true, v: true })),
-  );
+  const remove = ({ id }: Labelled): Promise<unknown> =>
+    dockerode.getContainer(id).remove({ force: true, v: true });
+  const first = await Promise.allSettled(containers.map(remove));
+  // Podman refuses a container while its side container exists. If the network went first, its NAT rules would stay.
+  await Promise.allSettled(containers.filter((_, i) => first[i]?.status === 'rejected').map(remove));
   // A network or a volume can be removed only after everything that uses it has gone.
   const networks = things.filter((thing) => thing.kind === 'network');
   await Promise.allSettled(networks.map(({ id }) => dockerode.getNetwork(id).remove()));
