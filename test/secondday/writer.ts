@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { poll } from '../../chaos/kernel/poll.ts';
-import { keyUrl, talk } from '../support/talk.ts';
+import { keyUrl, talk, TIMEOUT_MS } from '../support/talk.ts';
 
 export type Quorum = '1' | 'majority' | 'zones:2';
 
@@ -27,8 +27,8 @@ export interface Attempt {
 
 export const WRITES_BUDGET_MS = 60_000;
 export const FRESH_WRITES = 10;
-/** how much longer the client waits than the node */
-const ANSWER_WAIT_MS = 3_000;
+/** The client waits as long as `talk` does, or a little longer than the node waits for the quorum. */
+const ANSWER_MARGIN_MS = 500;
 
 export class Writer {
   /** what the cluster wants from clients; '': nothing */
@@ -100,7 +100,7 @@ export class Writer {
     const urls = this.#urls();
     const from = Math.floor(Math.random() * urls.length);
     const query = `?w=${this.#quorum}&timeout_ms=${this.#options.quorumWaitMs}`;
-    const waitMs = this.#options.quorumWaitMs + ANSWER_WAIT_MS;
+    const waitMs = Math.max(TIMEOUT_MS, this.#options.quorumWaitMs + ANSWER_MARGIN_MS);
     for (let i = 0; i < urls.length; i += 1) {
       const url = urls[(from + i) % urls.length] ?? '';
       try {

@@ -5,7 +5,7 @@ export interface Answer {
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-const TIMEOUT_MS = 5_000;
+export const TIMEOUT_MS = 5_000;
 
 /** Rejects where no whole answer came. */
 export async function talk(
