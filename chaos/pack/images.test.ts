@@ -50,7 +50,11 @@ describe('the SBOM of an image', () => {
 
 describe('the provenance of an image', () => {
   const results = sampleResults();
-  const labels = { 'org.opencontainers.image.version': '3.4', token: 'secret' };
+  const labels = {
+    'org.opencontainers.image.version': '3.4',
+    'org.opencontainers.image.source': 'https://ci:secret@git.example/db?key=secret',
+    token: 'secret',
+  };
   const inside = { createdAt: '2026-01-01T00:00:00Z', labels };
 
   it('of our own names the commit', () => {

@@ -23,7 +23,9 @@ export function provenanceOf(
   // A target's image can inherit our label from its base.
   const isOurs = !isOfTarget(results) && image.source !== '';
   const annotations = Object.fromEntries(
-    Object.entries(labels).filter(([key]) => ORIGIN_LABELS.includes(key)),
+    Object.entries(labels)
+      .filter(([key]) => ORIGIN_LABELS.includes(key))
+      .map(([key, text]) => [key, withoutSecrets(text)]),
   );
   return {
     _type: STATEMENT_TYPE,
@@ -39,6 +41,11 @@ export function provenanceOf(
       },
     },
   };
+}
+
+/** CI systems put a token into the address of the repository. */
+function withoutSecrets(label: string): string {
+  return label.replace(/\/\/[^/]*@/, '//').replace(/\?.*/s, '');
 }
 
 /** Before a run, the lab builds the image again unless its label is the hash of its inputs in this checkout. */

@@ -41,7 +41,7 @@ export function verdictOf(findings: Findings): {
   readonly verdict: Verdict;
   readonly reasons: readonly Spoken[];
 } {
-  const { checks, proofs, troubles, leftovers, interrupted } = findings;
+  const { checks, troubles, leftovers, interrupted } = findings;
   const of = (kind: TroubleKind): readonly Spoken[] =>
     troubles.filter((one) => one.kind === kind).map(({ said }) => said);
   const left = leftovers.map((what) => say('reason.left-behind', { what }));
@@ -54,8 +54,7 @@ export function verdictOf(findings: Findings): {
   const unproven = [
     ...of('inconclusive'),
     ...checks.filter(({ verdict }) => verdict === 'unknown').map(reasonOf),
-    ...proofs.flatMap(unprovenBy),
-    ...missingProofs(findings),
+    ...unprovenOf(findings),
     ...(checks.length === 0 ? [say('reason.nothing-checked')] : []),
   ];
   const reasons = [...errors, ...broken, ...unproven];
@@ -64,6 +63,11 @@ export function verdictOf(findings: Findings): {
   if (unsupported.length > 0) return { verdict: 'unsupported', reasons: unsupported };
   if (broken.length > 0) return { verdict: 'fail', reasons };
   return unproven.length > 0 ? { verdict: 'inconclusive', reasons } : { verdict: 'pass', reasons: [] };
+}
+
+/** Why the faults are not proven; empty: they are. */
+export function unprovenOf(findings: Pick<Findings, 'strikes' | 'proofs'>): readonly Spoken[] {
+  return [...findings.proofs.flatMap(unprovenBy), ...missingProofs(findings)];
 }
 
 function reasonOf({ claim, detail }: CheckResult): Spoken {
@@ -76,7 +80,7 @@ function unprovenBy({ what, evidence: { checks } }: Proven): readonly Spoken[] {
 }
 
 /** Each fault needs two proofs: that it was in effect, and that it is gone. */
-function missingProofs({ strikes, proofs }: Findings): readonly Spoken[] {
+function missingProofs({ strikes, proofs }: Pick<Findings, 'strikes' | 'proofs'>): readonly Spoken[] {
   const needed = 2 * strikes;
   return proofs.length >= needed ? [] : [say('reason.proofs', { strikes, needed, count: proofs.length })];
 }

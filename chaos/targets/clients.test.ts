@@ -135,15 +135,26 @@ describe('the gate of a target', () => {
   });
 
   it.each([
-    ['pass', 'what is known to break breaks', 'fail', ['x'], true],
-    ['fail', 'something else breaks', 'fail', [], true],
-    ['fail', 'what is known to break holds', 'pass', ['x'], true],
-    ['inconclusive', 'it breaks as known, but the fault did not bite', 'fail', ['x'], false],
-  ] as const)('says %s when %s', (wanted, _name, verdict, breaks, ok) => {
+    ['pass', 'what is known to break breaks', 'fail', ['x'], [true, true]],
+    ['fail', 'something else breaks', 'fail', [], [true, true]],
+    ['fail', 'what is known to break holds', 'pass', ['x'], [true, true]],
+    ['inconclusive', 'it breaks as known, but the fault did not bite', 'fail', ['x'], [false, true]],
+    ['inconclusive', 'it breaks as known, but a proof is missing', 'fail', ['x'], [true]],
+  ] as const)('says %s when %s', (wanted, _name, verdict, breaks, holding) => {
     const checks = [{ checker: 'x', claim: '', verdict, detail: '', violations: [] }];
-    const proofs = [{ what: '', at: 0, evidence: { ok, checks: [], dropped: 0, droppedBytes: 0 } }];
-    expect(comparedWith(breaks, { results: { ...sampleResults(), verdict, checks }, proofs }).verdict).toBe(
-      wanted,
-    );
+    // `ok` is only a summary, which a packer could change.
+    const proofs = holding.map((holds) => ({
+      what: '',
+      at: 0,
+      evidence: { ok: true, checks: [{ claim: '', holds }], dropped: 0, droppedBytes: 0 },
+    }));
+    const {
+      measurements: [measured],
+      ...sample
+    } = sampleResults();
+    const measurements = measured === undefined ? [] : [measured, measured];
+    expect(
+      comparedWith(breaks, { results: { ...sample, measurements, verdict, checks }, proofs }).verdict,
+    ).toBe(wanted);
   });
 });

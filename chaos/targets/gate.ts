@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { english } from '../kernel/messages/message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import { renderJunit } from '../reports/junit.ts';
 import { GATE_VERSION, toldByGate } from '../reports/results.ts';
@@ -12,7 +13,7 @@ import { table } from '../reports/text.ts';
 import { describeEnvironment } from '../runner/environment.ts';
 import type { Run } from '../runner/leave.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../runner/run-directory.ts';
-import { worstOf } from '../runner/verdict.ts';
+import { unprovenOf, worstOf } from '../runner/verdict.ts';
 import { runExperiment } from './run.ts';
 import type { ExperimentOptions } from './run.ts';
 
@@ -95,8 +96,9 @@ export function comparedWith(
   if (results.troubles.length > 0) return { verdict: 'inconclusive', reason: results.troubles[0] ?? '' };
   const open = checks.find((check) => check.verdict === 'unknown');
   if (open !== undefined) return { verdict: 'inconclusive', reason: `${open.checker}: ${open.detail}` };
-  const unproven = proofs.find(({ evidence }) => !evidence.ok);
-  if (unproven !== undefined) return { verdict: 'inconclusive', reason: `not proven: ${unproven.what}` };
+  // The first measurement is the longest outage, and each fault adds its recovery.
+  const [unproven] = unprovenOf({ proofs, strikes: results.measurements.slice(1).length });
+  if (unproven !== undefined) return { verdict: 'inconclusive', reason: english(unproven) };
   const held = checks.find((check) => check.verdict === 'pass' && breaks.includes(check.checker));
   if (held !== undefined) return { verdict: 'fail', reason: `${held.checker} held, but is known to break` };
   return { verdict: 'pass', reason: '' };

@@ -1,5 +1,6 @@
 /** docs/PEERS.md: what the gates of all shipped targets showed on one machine, side by side. */
 import { readFileSync } from 'node:fs';
+import { loadavg } from 'node:os';
 import path from 'node:path';
 import type { Results } from '../reports/results.ts';
 import type { Run } from '../runner/leave.ts';
@@ -29,6 +30,7 @@ export function renderPeers(gates: ReadonlyMap<string, TargetGate>): string {
     '',
     `\`npm run chaos -- peers --seed ${seed}\` wrote this page on ${startedAt.slice(0, 10)}.`,
     `The machine had ${environment.cores} cores (${environment.cpu}).`,
+    `Its load average over the last 15 minutes of the runs was ${loadavg()[2]?.toFixed(1)}.`,
     'Each figure is of one run, with the settings in [targets/](../targets/).',
     '[TARGETS.md](TARGETS.md) explains the claims.',
     '',
