@@ -39,6 +39,8 @@ const CAS_SHARE = 0.2;
 const UNANSWERED_MAX = 32;
 /** Final reads that go to one node at once. */
 const READERS = 8;
+/** Final reads ask what a node has, not how fast it is. They come in a burst, which a busy machine answers slowly. */
+const FINAL_TIMEOUT_MS = 10_000;
 
 const Balances = z.record(z.string().max(100), z.int()).refine((all) => Object.keys(all).length <= 100);
 
@@ -85,8 +87,10 @@ export class Clients {
    */
   async readFinal(node: Server, adapter: Adapter, deadline: AbortSignal): Promise<LineOf<'final'>> {
     const read = (key: string): Promise<string | null | undefined> =>
-      this.#call(node, key, (call) => adapter.read(call)).catch(() => undefined);
-    const listed = new Set(await this.#call(node, '', async (call) => adapter.list?.(call)).catch(() => []));
+      this.#call(node, key, (call) => adapter.read(call), FINAL_TIMEOUT_MS).catch(() => undefined);
+    const listed = new Set(
+      await this.#call(node, '', async (call) => adapter.list?.(call), FINAL_TIMEOUT_MS).catch(() => []),
+    );
     const shown = this.#added.filter((key) => listed.has(key));
     const missing: string[] = [];
     const unread = this.#added.filter((key) => !listed.has(key)).values();
@@ -199,9 +203,9 @@ export class Clients {
     return operation;
   }
 
-  async #call<T>(node: Server, key: string, work: (call: Call) => Promise<T>): Promise<T> {
+  async #call<T>(node: Server, key: string, work: (call: Call) => Promise<T>, leastMs = 0): Promise<T> {
     const { target, variables } = this.#modules;
-    const signal = AbortSignal.timeout(target.clients.timeout);
+    const signal = AbortSignal.timeout(Math.max(leastMs, target.clients.timeout));
     return untilAborted(
       work({ node, key, variables: { ...variables, id: String(this.#next()) }, signal }),
       signal,
