@@ -32,7 +32,9 @@ const isHere = ['prometheus', 'prometheus-alertmanager'].every(
   let alertmanager = '';
 
   beforeAll(async () => {
-    cluster = breakable(await startProcessCluster({ nodes: 3, runId: `test-${randomUUID()}` }));
+    // The dashboard also asks for zones.
+    const env = { AETHEL_ZONE: 'here' };
+    cluster = breakable(await startProcessCluster({ nodes: 3, runId: `test-${randomUUID()}`, env }));
     const [port = 0, receiver = 0] = await freePorts(2);
     prometheus = `http://127.0.0.1:${port}`;
     alertmanager = `http://127.0.0.1:${receiver}`;
