@@ -8,7 +8,9 @@ import type { Run } from '../runner/leave.ts';
 import type { Adapter } from './adapter-types.ts';
 import { Experiment } from './experiment.ts';
 import type { ClaimName } from './experiment.ts';
+import { mapValues } from './project.ts';
 import type { ExperimentOptions } from './run.ts';
+import { servesClients } from './target.ts';
 import type { Target } from './target.ts';
 
 export interface Canary {
@@ -34,7 +36,7 @@ export function canariesOf(target: Target): readonly Canary[] {
       claims: { ...claims, availability: false },
       variables,
     });
-  const servers = Object.values(target.services).filter(({ ports }) => target.clients.port in ports);
+  const servers = Object.values(target.services).filter((service) => servesClients(service, target));
   const freeze = { freeze: servers.some(({ replicas }) => replicas > 1) ? 'follower' : 'one' };
   const ofData = (name: string, plant: (honest: Adapter) => Adapter, by: readonly ClaimName[]): Canary[] =>
     adapter === null || !by.some((claim) => claims[claim] === true)
@@ -110,10 +112,11 @@ function missing(fault: Fault): Fault {
 }
 
 function withUnusedPort(target: Target): Target {
-  const services = Object.entries(target.services).map(
-    ([name, service]) => [name, { ...service, ports: { ...service.ports, unused: UNUSED_PORT } }] as const,
-  );
-  return { ...target, services: Object.fromEntries(services) };
+  const services = mapValues(target.services, (one) => ({
+    ...one,
+    ports: { ...one.ports, unused: UNUSED_PORT },
+  }));
+  return { ...target, services };
 }
 
 function brokenAmong(claims: readonly string[], { results }: Pick<Run, 'results'>): string | null {

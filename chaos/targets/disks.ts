@@ -4,6 +4,7 @@ import { readdirSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
 import { mountPowerDisk } from '../worlds/power-disk.ts';
+import { mapValues } from './project.ts';
 import type { Project } from './project.ts';
 import type { Service, Target } from './target.ts';
 
@@ -21,18 +22,17 @@ interface Mount {
  * @throws FaultUnsupportedError if the data would lie anywhere else than in a plain volume
  */
 export function withDisks(project: Project, target: Pick<Target, 'services'>): Project {
-  const services = Object.entries(project.services).map(([name, service]) => {
+  const services = mapValues(project.services, (service, name) => {
     const [disk, { volumes = [] }] = [target.services[name]?.disk, service];
-    if (disk === undefined) return [name, service] as const;
+    if (disk === undefined) return service;
     const mount = volumes.find((one) => one.target === disk);
-    if (mount === undefined)
-      return [name, { ...service, volumes: [...volumes, { type: 'volume', target: disk }] }] as const;
+    if (mount === undefined) return { ...service, volumes: [...volumes, { type: 'volume', target: disk }] };
     const { driver = 'local', driver_opts: options } = project.volumes[mount.source ?? ''] ?? {};
     if (mount.type !== 'volume' || driver !== 'local' || options !== undefined)
       throw new FaultUnsupportedError(`${disk} of ${name} is not a plain volume of the project`);
-    return [name, service] as const;
+    return service;
   });
-  return { ...project, services: Object.fromEntries(services) };
+  return { ...project, services };
 }
 
 /** @returns where the engine keeps the volume. @throws FaultUnsupportedError */

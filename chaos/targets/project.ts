@@ -186,7 +186,7 @@ function* refusalsOf({ services, networks, volumes }: Project, target: Copied): 
   }
 }
 
-function mapValues<A, B>(
+export function mapValues<A, B>(
   all: Readonly<Record<string, A>>,
   map: (one: A, name: string) => B,
 ): Record<string, B> {

@@ -2,7 +2,7 @@
 import { NodeHealingError } from '../errors.ts';
 import type { ReadEntry } from '../ports.ts';
 import { expiryOf, withoutExpiry } from '../protocol/state/expiry.ts';
-import { contenders } from '../protocol/state/key-view.ts';
+import { contenders, standingOf } from '../protocol/state/key-view.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { seenOf, type Seen } from './durable-view.ts';
@@ -36,7 +36,7 @@ export function entryOf({ view, version }: Seen): ReadEntry | null {
     version: version ?? id,
     author: dot.author,
     timestamp: stamp.wallMs,
-    siblings: siblings.map(sibling),
+    siblings: siblings.map(standingOf),
     ...(expiresAt !== null && { expiresAt }),
   };
   if (siblings.length === 0) entries.set(winner, entry);
@@ -54,7 +54,3 @@ export function assertWhole(record: SignedRecord): void {
 
 /** Characters of a key in an error. */
 const KEY_CHARS_MAX = 80;
-
-function sibling({ value, id, dot, stamp }: SignedRecord): ReadEntry['siblings'][number] {
-  return { value: withoutExpiry(value), version: id, author: dot.author, timestamp: stamp.wallMs };
-}

@@ -4,10 +4,8 @@ import { Command } from 'commander';
 import { parse } from 'yaml';
 import { z } from 'zod';
 import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
-import { Tally } from '../secondday/tally.ts';
+import { EXIT, Tally } from '../secondday/tally.ts';
 import { REPOSITORY, withRunner, type Runner } from './runner.ts';
-
-const EXIT = { ok: 0, failed: 1, usage: 2, harness: 3 } as const;
 
 /** The whole gate, which holds, and one experiment that must fail. */
 const CASES = [

@@ -4,15 +4,13 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Command } from 'commander';
 import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
-import { Tally } from '../secondday/tally.ts';
+import { EXIT, Tally } from '../secondday/tally.ts';
 import { hasMicromamba } from '../support/conda.ts';
 import { checkAdmission } from './admission.ts';
 import { checkChart, writeManifests } from './chart.ts';
 import { Daemons } from './daemons.ts';
 import { playInSandbox } from './sandbox.ts';
 import { NEWEST, VERSIONS } from './tools.ts';
-
-const EXIT = { ok: 0, failed: 1, usage: 2, harness: 3 } as const;
 
 const options = new Command('npm run test:kubernetes --')
   .description(

@@ -11,9 +11,8 @@ import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
 import { Checkout, type CheckoutOptions } from './checkout.ts';
 import { docker, linesOf } from './docker.ts';
 import { play } from './story.ts';
-import { Tally } from './tally.ts';
+import { EXIT, Tally } from './tally.ts';
 
-const EXIT = { ok: 0, failed: 1, usage: 2, harness: 3 } as const;
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const PORTS = 8;
 

@@ -1,3 +1,6 @@
+/** Exit codes of the commands that count claims. */
+export const EXIT = { ok: 0, failed: 1, usage: 2, harness: 3 } as const;
+
 /** Counts claims and tells them as they come. */
 export class Tally {
   readonly #say: (line: string) => void;

@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseDocument } from 'yaml';
-import { Tally } from '../secondday/tally.ts';
+import { EXIT, Tally } from '../secondday/tally.ts';
 import { Clients } from './clients.ts';
 import { formSwarm, hasIpsec } from './machines.ts';
-import { EXIT, Plan } from './plan.ts';
+import { Plan } from './plan.ts';
 import { IMAGES, Stack } from './stack.ts';
 import { STEPS } from './steps.ts';
 

@@ -14,7 +14,8 @@ import { poll } from '../../chaos/kernel/poll.ts';
 import { connectEngine } from '../../chaos/worlds/containers/engine.ts';
 import { ensureNodeImage, NODE_IMAGE } from '../../chaos/worlds/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
-import { EXIT, type Plan } from './plan.ts';
+import { EXIT } from '../secondday/tally.ts';
+import type { Plan } from './plan.ts';
 import { STEPS } from './steps.ts';
 
 const INSIDE = fileURLToPath(new URL('inside.ts', import.meta.url));

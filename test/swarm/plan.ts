@@ -1,4 +1,4 @@
-/** What main.ts hands to inside.ts, and what it gets back. */
+/** What main.ts hands to inside.ts. */
 import { z } from 'zod';
 
 export const Plan = z.object({
@@ -12,5 +12,3 @@ export const Plan = z.object({
   to: z.string(),
 });
 export type Plan = z.infer<typeof Plan>;
-
-export const EXIT = { ok: 0, failed: 1, usage: 2, harness: 3 } as const;
