@@ -11,7 +11,7 @@ import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
 
 /** Least time between two messages of gossip with records, ms. */
 const SPREAD_EVERY_MS = 100;
-/** From the first heartbeat until gossip reaches everybody, ms. Nobody sends these records again. */
+/** From the first heartbeat until gossip reaches everybody, ms. Nobody sends its own records again. */
 const MESH_MS = 1_000;
 /** Records that a liar may choose from when it spreads old ones. */
 const KNOWN_MAX = 100;
@@ -20,6 +20,7 @@ export class LyingCore {
   readonly #modules: LiarModules;
   /** what is true */
   readonly #state: StateView;
+  readonly #step: Core['step'];
   readonly #isLinked: () => boolean;
   #liar = new Liar({});
   #name: LieName | null = null;
@@ -44,8 +45,8 @@ export class LyingCore {
       wallMs: Date.now,
       keys: `${TRIAL_KEYS}liar/`,
     };
-    const step = core.step.bind(core);
-    core.step = (input, now) => this.#untrue(input, now, step(input, now));
+    this.#step = core.step.bind(core);
+    core.step = (input, now) => this.#untrue(input, now, this.#step(input, now));
     // Polls over HTTP are answered with the root that the state shows.
     Object.defineProperty(core, 'state', { value: this.#shown() });
   }
@@ -71,7 +72,20 @@ export class LyingCore {
     // The lab computes roots from listings, which show no tombstones.
     const records = this.#liar.records(this.#known()).filter(({ value }) => value !== null);
     this.#count(records.length);
-    return records.length === 0 ? told : [...told, { type: 'publish', records, awaited: null }];
+    if (records.length === 0) return told;
+    return [...told, ...this.#keep(records, now), { type: 'publish', records, awaited: null }];
+  }
+
+  /**
+   * A busy member drops gossip and leaves it to anti-entropy, which needs somebody who has the records. The liar keeps
+   * none of its own: its core would take them for those of a twin.
+   */
+  #keep(spread: readonly VerifiedRecord[], now: Now): readonly Effect[] {
+    const { self, members } = this.#modules;
+    const records = spread.filter(({ author }) => author !== self);
+    const [member] = members();
+    if (records.length === 0 || member === undefined) return [];
+    return this.#step({ type: 'gossip', peer: member.id, records, awaited: null }, now);
   }
 
   /** Says so once for each lie, so that the lab knows that it was told. */

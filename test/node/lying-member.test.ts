@@ -24,6 +24,8 @@ const LOG_BYTES_MAX = 1_000_000;
 const MEMORY_BYTES_MAX = 400_000_000;
 /** Time for a liar with a damaged node. */
 const ALONE_MS = volume(2_000, 35_000);
+/** Four nodes take 4,200 authors in 12 s of processor time, on two cores that they share with other tests. */
+const FLOOD_MS = 60_000;
 
 describe('a member that lies', () => {
   let cluster: ProcessSite;
@@ -158,14 +160,16 @@ describe('a member that lies', () => {
     const gone = keyUrl(first.url, 'gone');
     expect(await talk(`${gone}?w=2`, 'PUT', { value: 1 })).toMatchObject({ status: 201 });
     expect(await talk(`${gone}?w=2`, 'DELETE')).toMatchObject({ status: 200 });
+    const all = (await sizeOf(first)) + 4_200;
+    const before = await metric(first, 'process_cpu_seconds_total');
     await admit('invents-authors');
-    const last = `${TRIAL_KEYS}liar/stranger/4199`;
-    for (const node of honest)
-      await soon('all are there', async () => (await talk(keyUrl(node.url, last))).status === 200);
+    for (const node of honest) await soon('all are there', async () => (await sizeOf(node)) >= all, FLOOD_MS);
+    // It takes 3 s. Unlike the time that passes, this does not depend on what else the machine does.
+    expect((await metric(first, 'process_cpu_seconds_total')) - before).toBeLessThan(15);
     await restart(first);
     await expectUnharmed();
     for (const node of honest) expect((await talk(keyUrl(node.url, 'gone'))).status).toBe(404);
-  }, 90_000);
+  }, 180_000);
 
   it('and stamps its records ahead takes nobody further than a minute, and wins against no later write', async () => {
     const key = Buffer.from(readFileSync(join(cluster.directory, 'cluster.key'), 'latin1'), 'hex');
@@ -222,6 +226,10 @@ async function rootOf({ url }: LabNode): Promise<unknown> {
   return (await talk(`${url}/api/lattice/state`)).body['merkle_root'];
 }
 
+async function sizeOf({ url }: LabNode): Promise<number> {
+  return (await talk(`${url}/api/lattice/state`)).body['state_size'] as number;
+}
+
 async function peerIdOf({ url }: LabNode): Promise<unknown> {
   return (await talk(`${url}/api/lattice/p2p/status`)).body['peer_id'];
 }
@@ -235,7 +243,7 @@ async function metric({ url }: LabNode, name: string): Promise<number> {
   return Number(new RegExp(`^${name} (\\S+)`, 'm').exec(text)?.[1] ?? 0);
 }
 
-async function soon(what: string, claim: () => Promise<boolean>): Promise<void> {
-  const held = await poll(async () => ((await claim()) ? true : null), { everyMs: 100, budgetMs: 15_000 });
+async function soon(what: string, claim: () => Promise<boolean>, budgetMs = 15_000): Promise<void> {
+  const held = await poll(async () => ((await claim()) ? true : null), { everyMs: 100, budgetMs });
   if (held === null) throw new Error(`never: ${what}`);
 }
