@@ -82,7 +82,7 @@ export class LyingCore {
    */
   #keep(spread: readonly VerifiedRecord[], now: Now): readonly Effect[] {
     const { self, members } = this.#modules;
-    const records = spread.filter(({ author }) => author !== self);
+    const records = spread.filter(({ dot }) => dot.author !== self);
     const [member] = members();
     if (records.length === 0 || member === undefined) return [];
     return this.#step({ type: 'gossip', peer: member.id, records, awaited: null }, now);
