@@ -1,12 +1,11 @@
 /** The commands of the lab that concern targets. Each returns its exit code. */
-import { appendFileSync, existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
 import { UsageError } from '../../sim/usage-error.ts';
 import { PROGRAM } from '../kernel/program.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import { shrinkSchedule } from '../player/shrink.ts';
 import { table, told } from '../reports/text.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
@@ -15,19 +14,23 @@ import { inspectImage } from '../worlds/containers/image.ts';
 import { canariesOf } from './canaries.ts';
 import { Experiment } from './experiment.ts';
 import { renderTargetGate, runTargetGate } from './gate.ts';
-import type { TargetGate } from './gate.ts';
-import { renderPeers } from './peers.ts';
+import { writePeers } from './peers.ts';
+import type { Peer } from './peers.ts';
 import { copyOf, readProject } from './project.ts';
 import type { ComposeService } from './project.ts';
 import { readExperimentOrder, runExperiment } from './run.ts';
 import type { ExperimentOptions } from './run.ts';
 import { scaffold } from './scaffold.ts';
+import { shrinkExperiment } from './shrink.ts';
+import type { ShrinkOptions } from './shrink.ts';
 import { readExperiment, readTarget, scaled, TargetFile } from './target.ts';
 import type { Target } from './target.ts';
 
 type Common = Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'>;
 type Chosen = Common & Pick<ExperimentOptions, 'nodes' | 'seed'>;
 
+/** Enough to halve a fault of 10 s down to the shortest one. */
+const PEERS_SHRINK_RUNS = 6;
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
 export async function performTargetGate(file: string, options: Chosen): Promise<number> {
@@ -72,34 +75,16 @@ export async function replayExperiment(directory: string, options: Common): Prom
 }
 
 /** @param failed names of claims, one of which must break again */
-export async function shrinkExperiment(
+export async function performShrink(
   directory: string,
   failed: readonly string[],
-  { runsMax, ...options }: Common & { readonly runsMax: number },
+  options: ShrinkOptions,
 ): Promise<number> {
-  const { experiment, ...order } = readExperimentOrder(directory);
-  const target = await readTarget(order.target);
-  const resultsIn = path.join(options.resultsIn, `shrink-${newRunId()}`);
-  const whole = { steps: experiment.steps.map((step) => ({ step, holdMs: step.for })) };
-  const stepsOf = ({ steps }: typeof whole) => steps.map(({ step, holdMs }) => ({ ...step, for: holdMs }));
-  let smallest = directory;
-  const fails = async (candidate: typeof whole): Promise<boolean> => {
-    options.signal.throwIfAborted();
-    if (candidate.steps.length === 0) return false;
-    const smaller = { ...experiment, steps: stepsOf(candidate) };
-    const run = await runExperiment({ ...options, ...order, target, resultsIn, experiment: smaller });
-    const isSame = run.results.checks.some(
-      (check) => check.verdict === 'fail' && failed.includes(check.checker),
-    );
-    options.progress(`${smaller.steps.length} steps: ${run.results.verdict}${isSame ? ', as before' : ''}`);
-    if (isSame) smallest = run.directory;
-    return isSame;
-  };
-  const { schedule } = await shrinkSchedule(whole, fails, { runsMax });
+  const smallest = await shrinkExperiment(directory, failed, options);
   console.log(
     smallest === directory ? 'No smaller experiment fails the same way.' : 'This fails the same way:',
   );
-  for (const step of stepsOf(schedule)) console.log(`  ${JSON.stringify(step)}`);
+  for (const step of readExperimentOrder(smallest).experiment.steps) console.log(`  ${JSON.stringify(step)}`);
   console.log(`${PROGRAM} replay ${path.relative(process.cwd(), smallest)}`);
   return EXIT_CODES.pass;
 }
@@ -128,20 +113,29 @@ export async function performNew(compose: string | null, out: string): Promise<n
   return EXIT_CODES.pass;
 }
 
-/** Runs the gates of all shipped targets, and writes the page that compares them. */
+/** Runs the gates of all shipped targets, shrinks what breaks a claim, and writes the page that compares them. */
 export async function performPeers(out: string, options: Chosen): Promise<number> {
-  const gates = new Map<string, TargetGate>();
+  const peers: Peer[] = [];
   for (const file of globSync('targets/*/target.yml', { cwd: ROOT }).toSorted()) {
     const target = await readTarget(path.join(ROOT, file));
     const progress = (line: string): void => options.progress(`${target.name}/${line}`);
     const gate = await runTargetGate({ ...options, target, progress });
     console.log(renderTargetGate(gate));
     if (options.signal.aborted) return EXIT_CODES.interrupted;
-    gates.set(target.name, gate);
+    const shrunk: string[] = [];
+    for (const { run } of gate.tried) {
+      const failed = run.results.checks.flatMap(({ verdict, checker }) =>
+        verdict === 'fail' ? checker : [],
+      );
+      const shrinking = { ...options, progress, runsMax: PEERS_SHRINK_RUNS };
+      if (failed.length > 0) shrunk.push(await shrinkExperiment(run.directory, failed, shrinking));
+    }
+    if (options.signal.aborted) return EXIT_CODES.interrupted;
+    peers.push({ name: target.name, ...gate, shrunk });
   }
-  writeFileSync(out, renderPeers(gates));
+  await writePeers(out, peers);
   console.log(`wrote ${out}`);
-  return EXIT_CODES[worstOf(Array.from(gates.values(), ({ verdict }) => verdict))];
+  return EXIT_CODES[worstOf(peers.map(({ verdict }) => verdict))];
 }
 
 function trialOf(target: Target, name: string | null): Pick<ExperimentOptions, 'experiment' | 'nodes'> {

@@ -1,10 +1,11 @@
 /** docs/PEERS.md: what the gates of all shipped targets showed on one machine, side by side. */
-import { readFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import path from 'node:path';
+import { readLines } from '../history/read.ts';
 import type { Results } from '../reports/results.ts';
 import type { Run } from '../runner/leave.ts';
-import { FILES } from '../runner/run-directory.ts';
+import { FILES, readResults } from '../runner/run-directory.ts';
 import { faultOf } from './experiment.ts';
 import type { TargetGate, Tried } from './gate.ts';
 import { Line, linesOf } from './history.ts';
@@ -13,12 +14,35 @@ import { readExperimentOrder } from './run.ts';
 /** The experiments that all targets share, in targets/experiments. */
 const SHARED = ['kill', 'freeze', 'minority', 'majority', 'power-cut'];
 
-/** @param gates by the name of the target */
-export function renderPeers(gates: ReadonlyMap<string, TargetGate>): string {
-  const [first] = [...gates.values()].flatMap(({ tried }) => tried);
+/** The directory beside the page that has the reports. */
+const REPORTS = 'peers';
+
+export interface Peer extends TargetGate {
+  readonly name: string;
+  /** for each experiment that broke a claim: the directory of the smallest run that breaks one too */
+  readonly shrunk: readonly string[];
+}
+
+/** Writes the page, and beside it the reports of the shrunk runs. */
+export async function writePeers(file: string, peers: readonly Peer[]): Promise<void> {
+  mkdirSync(path.join(path.dirname(file), REPORTS), { recursive: true });
+  for (const directory of peers.flatMap(({ shrunk }) => shrunk))
+    copyFileSync(
+      path.join(directory, FILES.report),
+      path.join(path.dirname(file), reportOf(readResults(directory))),
+    );
+  writeFileSync(file, await renderPeers(peers));
+}
+
+async function renderPeers(peers: readonly Peer[]): Promise<string> {
+  const [first] = peers.flatMap(({ tried }) => tried);
   if (first === undefined) throw new RangeError('nothing was run');
   const { environment, startedAt, seed } = first.run.results;
-  const rows = Array.from(gates, ([name, { tried }]) => [
+  const costs = peers.map(async ({ name, tried }) => [
+    name,
+    ...(await costOf(runOf(name, 'minority', tried))),
+  ]);
+  const rows = peers.map(({ name, tried }) => [
     `[${name}](#${name})`,
     ...SHARED.map((shared) => {
       const run = runOf(name, shared, tried);
@@ -52,34 +76,33 @@ export function renderPeers(gates: ReadonlyMap<string, TargetGate>): string {
     '',
     ...tableOf(
       ['target', 'answers per second', 'processor, all nodes', 'memory per node'],
-      Array.from(gates, ([name, { tried }]) => [name, ...costOf(runOf(name, 'minority', tried))]),
+      await Promise.all(costs),
     ),
-    ...Array.from(gates, ([name, { tried }]) => sectionOf(name, tried)).flat(),
+    ...peers.flatMap(sectionOf),
   ].join('\n');
 }
 
-function sectionOf(name: string, tried: readonly Tried[]): readonly string[] {
+function sectionOf({ name, tried, shrunk }: Peer): readonly string[] {
   const rows = tried.map(({ run: { results, directory }, verdict }) => {
-    const { steps } = readExperimentOrder(directory).experiment;
     const claims = (wanted: string): string =>
       results.checks.flatMap((check) => (check.verdict === wanted ? check.checker : [])).join(', ') || '–';
     const recovery = Math.max(...results.measurements.slice(1).map(({ ms }) => ms ?? Infinity));
     return [
       `${results.scenario.slice(name.length + 1)}${verdict === 'pass' ? '' : ` (gate: ${verdict})`}`,
-      steps.map((step) => `${faultOf(step).verb} ${faultOf(step).who}, ${seconds(step.for)}`).join('; '),
+      scheduleOf(directory),
       String(results.writes.ok),
       seconds(recovery),
       claims('pass'),
       claims('fail'),
     ];
   });
-  const examples = tried.flatMap(({ run: { results } }) =>
-    results.checks.flatMap(({ checker, violations: [example] }) =>
-      example === undefined
-        ? []
-        : [`| ${results.scenario.slice(name.length + 1)}: ${checker} | ${example.text} |`],
-    ),
-  );
+  const examples = shrunk.flatMap((directory) => {
+    const results = readResults(directory);
+    const report = `[${results.scenario.slice(name.length + 1)}](${reportOf(results)})`;
+    return results.checks.flatMap(({ checker, violations: [example] }) =>
+      example === undefined ? [] : [[report, scheduleOf(directory), checker, example.text]],
+    );
+  });
   return [
     `## ${name}`,
     '',
@@ -87,17 +110,28 @@ function sectionOf(name: string, tried: readonly Tried[]): readonly string[] {
     'repeats these runs, and writes a report for each.',
     '',
     ...tableOf(['experiment', 'schedule', 'writes', 'recovery', 'held', 'broken'], rows),
-    ...(examples.length === 0 ? [] : ['| broken | example |', '|---|---|', ...examples, '']),
+    ...(examples.length === 0 ? [] : tableOf(['report', 'shrunk schedule', 'broken', 'example'], examples)),
   ];
+}
+
+function scheduleOf(directory: string): string {
+  const { steps } = readExperimentOrder(directory).experiment;
+  return steps.map((step) => `${faultOf(step).verb} ${faultOf(step).who}, ${seconds(step.for)}`).join('; ');
+}
+
+/** Relative to the page. */
+function reportOf({ scenario }: Results): string {
+  return `${REPORTS}/${scenario.replace('/', '-')}.html`;
 }
 
 function runOf(name: string, experiment: string, tried: readonly Tried[]): Run | undefined {
   return tried.find(({ run }) => run.results.scenario === `${name}/${experiment}`)?.run;
 }
 
-function costOf(run: Run | undefined): readonly string[] {
-  const text = run === undefined ? '' : readFileSync(path.join(run.directory, FILES.history), 'utf8');
-  const lines = text.split('\n').flatMap((line) => (line === '' ? [] : Line.parse(JSON.parse(line))));
+async function costOf(run: Run | undefined): Promise<readonly string[]> {
+  const lines: Line[] = [];
+  if (run !== undefined)
+    for await (const line of readLines(path.join(run.directory, FILES.history), Line)) lines.push(line);
   const [first, last] = linesOf(lines, 'usage');
   if (run === undefined || first === undefined || last === undefined) return ['–', '–', '–'];
   const ms = last.at - first.at;

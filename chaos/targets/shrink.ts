@@ -1,0 +1,48 @@
+/** Finds the fewest and shortest faults with which an experiment still breaks a claim. */
+import path from 'node:path';
+import { shrinkSchedule } from '../player/shrink.ts';
+import { newRunId } from '../runner/run-directory.ts';
+import { readExperimentOrder, runExperiment } from './run.ts';
+import type { ExperimentOptions } from './run.ts';
+import { readTarget } from './target.ts';
+
+export interface ShrinkOptions extends Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'> {
+  readonly runsMax: number;
+}
+
+/**
+ * @param directory of a failed run
+ * @param failed names of claims, one of which must break again
+ * @returns the directory of the smallest run that fails; the given one if no smaller one does
+ */
+export async function shrinkExperiment(
+  directory: string,
+  failed: readonly string[],
+  { runsMax, ...options }: ShrinkOptions,
+): Promise<string> {
+  const { experiment, ...order } = readExperimentOrder(directory);
+  const target = await readTarget(order.target);
+  const resultsIn = path.join(options.resultsIn, `shrink-${newRunId()}`);
+  const whole = { steps: experiment.steps.map((step) => ({ step, holdMs: step.for })) };
+  let smallest = directory;
+  const fails = async (candidate: typeof whole): Promise<boolean> => {
+    options.signal.throwIfAborted();
+    if (candidate.steps.length === 0) return false;
+    const steps = candidate.steps.map(({ step, holdMs }) => ({ ...step, for: holdMs }));
+    const run = await runExperiment({
+      ...options,
+      ...order,
+      target,
+      resultsIn,
+      experiment: { ...experiment, steps },
+    });
+    const isSame = run.results.checks.some(
+      (check) => check.verdict === 'fail' && failed.includes(check.checker),
+    );
+    options.progress(`${steps.length} steps: ${run.results.verdict}${isSame ? ', as before' : ''}`);
+    if (isSame) smallest = run.directory;
+    return isSame;
+  };
+  await shrinkSchedule(whole, fails, { runsMax });
+  return smallest;
+}
