@@ -7,4 +7,7 @@ echo "$NUMBER" >myid
   for n in $NUMBERS; do echo "server.$n=$(name_of "$n"):2888:3888"; done
 } >zoo.cfg
 exec java -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=0 \
-  -cp /usr/share/java/zookeeper.jar org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg
+  -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
+  -Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.quorum=info \
+  -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar \
+  org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg
