@@ -32,7 +32,7 @@ describe('defaults', () => {
       suspicionMs: 1000,
       httpPollIntervalMs: 10_000,
       proxies: { http: null, https: null, exempt: [] },
-      log: { level: 'info', format: 'pretty', file: null },
+      log: { level: 'info', format: 'pretty', file: null, fileBytesMax: 104_857_600 },
       envFile: null,
       warnings: [],
     });

@@ -94,6 +94,8 @@ export interface Config {
     readonly level: 'error' | 'warn' | 'info' | 'debug';
     readonly format: 'pretty' | 'json';
     readonly file: string | null;
+    /** 0: the file is never rotated */
+    readonly fileBytesMax: number;
   };
   /** `url` null: there are none */
   readonly traces: { readonly url: string | null; readonly percent: number };
@@ -312,6 +314,7 @@ function toConfig(variables: z.infer<typeof Variables>, { tokens, ...besides }: 
       level: variables.AETHEL_LOG_LEVEL,
       format: variables.AETHEL_LOG_FORMAT,
       file: variables.AETHEL_LOG_FILE ?? null,
+      fileBytesMax: variables.AETHEL_LOG_FILE_BYTES_MAX,
     },
     traces: { url: variables.AETHEL_TRACES_URL ?? null, percent: variables.AETHEL_TRACES_PERCENT },
   };

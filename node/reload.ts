@@ -114,7 +114,12 @@ const SETTINGS: SettingNames = {
   membersMax: 'AETHEL_MEMBERS_MAX',
   zone: 'AETHEL_ZONE',
   proxies: { http: 'HTTP_PROXY', https: 'HTTPS_PROXY', exempt: 'NO_PROXY' },
-  log: { level: 'AETHEL_LOG_LEVEL', format: 'AETHEL_LOG_FORMAT', file: 'AETHEL_LOG_FILE' },
+  log: {
+    level: 'AETHEL_LOG_LEVEL',
+    format: 'AETHEL_LOG_FORMAT',
+    file: 'AETHEL_LOG_FILE',
+    fileBytesMax: 'AETHEL_LOG_FILE_BYTES_MAX',
+  },
   traces: { url: 'AETHEL_TRACES_URL', percent: 'AETHEL_TRACES_PERCENT' },
 };
 

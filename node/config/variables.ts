@@ -97,6 +97,8 @@ export const Variables = z.object({
   AETHEL_LOG_LEVEL: choice(['error', 'warn', 'info', 'debug']).default('info'),
   AETHEL_LOG_FORMAT: choice(['pretty', 'json']).default('pretty'),
   AETHEL_LOG_FILE: path().optional(),
+  /** 100 MiB, as etcd's; 0: never rotated */
+  AETHEL_LOG_FILE_BYTES_MAX: integer(0, Number.MAX_SAFE_INTEGER).default(104_857_600),
   /** where traces go, see observe/traces.ts */
   AETHEL_TRACES_URL: parsed(baseUrlOf, 'must be a URL like http://collector:4318, without a path').optional(),
   /** of all records */

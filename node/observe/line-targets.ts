@@ -7,7 +7,17 @@
  * Everything else (files, sockets, a pipe that may not be opened) is written by a thread of libuv's pool, one write at
  * a time, so that at most one of its threads can be blocked (ADR 27).
  */
-import { closeSync, constants, fstatSync, mkdirSync, openSync, write, writeSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  write,
+  writeSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import type { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
@@ -32,25 +42,48 @@ const STDOUT = 1;
 export function standardOutput(): LineTarget {
   if (process.platform === 'win32') return new StreamTarget(process.stdout);
   const own = openAnew(STDOUT);
-  return new Descriptor('stdout', { fd: own ?? STDOUT, isPrompt: own !== null, isOurs: own !== null }, null);
+  return new Descriptor(
+    'stdout',
+    { fd: own ?? STDOUT, isPrompt: own !== null, isOurs: own !== null, room: Infinity },
+    null,
+  );
 }
 
 /**
  * Appends to the file and creates its directory. The path may be a FIFO: with O_NONBLOCK, opening it does not wait for
  * a reader.
+ *
+ * @param bytesMax a file of this size is renamed to `<path>.old`, and a new one begins; 0: never
  */
-export function logFile(path: string): LineTarget {
+export function logFile(path: string, bytesMax: number): LineTarget {
   return new Descriptor('file', null, () => {
     mkdirSync(dirname(path), { recursive: true });
+    const room = bytesMax === 0 ? Infinity : rotate(path, bytesMax);
     const fd = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOCTTY | O_NONBLOCK, 0o666);
-    return { fd, isPrompt: canStall(fd), isOurs: true };
+    return { fd, isPrompt: canStall(fd), isOurs: true, room };
   });
+}
+
+/** Renames the file if it is full. Links, pipes and devices stay. @returns bytes until the next look at it */
+function rotate(path: string, bytesMax: number): number {
+  const found = lstatSync(path, { throwIfNoEntry: false });
+  if (found === undefined) return bytesMax;
+  if (!found.isFile()) return Infinity;
+  if (found.size < bytesMax) return bytesMax - found.size;
+  try {
+    renameSync(path, `${path}.old`);
+  } catch {
+    // The file is a mount point, or its directory is read-only. A large log is better than none.
+  }
+  return bytesMax;
 }
 
 interface Opened {
   readonly fd: number;
   readonly isPrompt: boolean;
   readonly isOurs: boolean;
+  /** bytes that may be written until it is opened again */
+  room: number;
 }
 
 class Descriptor implements LineTarget {
@@ -77,11 +110,11 @@ class Descriptor implements LineTarget {
   }
 
   writeSync(bytes: Uint8Array): number {
-    return writeSync(this.#descriptor(), bytes);
+    return writeSync(this.#descriptorFor(bytes), bytes);
   }
 
   write(bytes: Uint8Array, told: WriteTold): void {
-    write(this.#descriptor(), bytes, told);
+    write(this.#descriptorFor(bytes), bytes, told);
   }
 
   close(): void {
@@ -89,9 +122,10 @@ class Descriptor implements LineTarget {
     this.#opened = null;
   }
 
-  #descriptor(): number {
-    if (this.#opened === null) this.open();
+  #descriptorFor(bytes: Uint8Array): number {
+    if (this.#opened === null || this.#opened.room <= 0) this.open();
     if (this.#opened === null) throw Object.assign(new Error('closed'), { code: 'EBADF' });
+    this.#opened.room -= bytes.length;
     return this.#opened.fd;
   }
 }

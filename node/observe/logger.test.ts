@@ -1,8 +1,9 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createLogger } from './logger.ts';
 import type { LoggerOptions, NodeLogger } from './logger.ts';
 import { FakeTarget } from '../../test/support/fake-line-target.ts';
+import { eventually } from '../../test/support/http-client.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 
 describe('pretty lines', () => {
@@ -136,6 +137,29 @@ describe('a log file', () => {
     const lines = readFileSync(file, 'utf8').trimEnd().split('\n');
     expect(lines).toHaveLength(2000);
     expect(lines.at(-1)).toMatch(/line {2}run=2 i=999$/);
+  });
+
+  it('is rotated at its size, between two lines, and one old file stays', async () => {
+    const file = join(directory, 'rotated.log');
+    const read = (name: string): readonly string[] => readFileSync(name, 'utf8').trimEnd().split('\n');
+    const out = new FakeTarget('stdout');
+    const log = createLogger({
+      level: 'info',
+      format: 'json',
+      node: 'nodeA',
+      file,
+      fileBytesMax: 1_000,
+      out,
+    });
+    for (let i = 0; i < 50; i += 1) {
+      log.info('line', { i });
+      await eventually(() => existsSync(file) && readFileSync(file, 'utf8').includes(`"i":${i}}`));
+    }
+    await log.close();
+    const kept = [...read(`${file}.old`), ...read(file)].map((line) => (JSON.parse(line) as { i: number }).i);
+    expect(kept).toEqual(Array.from(kept, (_, i) => 50 - kept.length + i));
+    expect(statSync(`${file}.old`).size).toBeGreaterThanOrEqual(1_000);
+    expect(statSync(`${file}.old`).size + statSync(file).size).toBeLessThan(2_400);
   });
 
   it('that cannot be written does not stop the node', async () => {

@@ -21,6 +21,8 @@ export interface LogSettings {
   readonly format: 'pretty' | 'json';
   /** the file is appended to, and its directory is created; null: no file */
   readonly file: string | null;
+  /** the size at which the file is rotated; 0 or absent: never */
+  readonly fileBytesMax?: number;
 }
 
 export interface LoggerOptions extends LogSettings {
@@ -91,7 +93,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
     info: write('info'),
     debug: write('debug'),
     reload: (next) => {
-      const isMoved = next.file !== settings.file;
+      const isMoved = next.file !== settings.file || next.fileBytesMax !== settings.fileBytesMax;
       settings = next;
       logger.level = next.level;
       if (!isMoved) {
@@ -142,8 +144,8 @@ function toEach(sinks: () => readonly LineSink[]): Writable {
   });
 }
 
-function fileOf({ file }: LogSettings): readonly LineTarget[] {
-  return file === null ? [] : [logFile(file)];
+function fileOf({ file, fileBytesMax = 0 }: LogSettings): readonly LineTarget[] {
+  return file === null ? [] : [logFile(file, fileBytesMax)];
 }
 
 function newSink(
