@@ -324,6 +324,7 @@ export class HttpProblem extends Error {
       title: titleOf(this.slug),
       status: this.status,
       detail: this.message,
+      help: `/problems/${this.slug}`,
       ...this.#extra,
     };
   }

@@ -1,6 +1,6 @@
 /** The API for people, at `/docs`: the OpenAPI document as a page. */
 import { escaped, inline, prose, table } from './html.ts';
-import { openApiDocument } from './openapi.ts';
+import { inlinedDocument } from './openapi.ts';
 import { describe, rowsOf, type Schema } from './schema-rows.ts';
 
 interface Content {
@@ -30,7 +30,7 @@ interface Document {
 
 /** @returns HTML */
 export function docsPage(): string {
-  const { info, tags, paths } = openApiDocument() as unknown as Document;
+  const { info, tags, paths } = inlinedDocument() as Document;
   const calls = Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, operation]) => ({ path, method, operation })),
   );

@@ -10,6 +10,12 @@ import { CALLS, problemsOf, TAGS, type Call } from './calls.ts';
 import { EXAMPLES } from './examples.ts';
 import * as schemas from './schemas.ts';
 
+const COMPONENTS = '#/components/schemas/';
+/** Generated clients name their types after these. */
+const BODIES = z.registry<{ readonly id: string }>();
+for (const [id, schema] of Object.entries(schemas))
+  if (schema instanceof z.ZodType && /(Request|Response|Problem)$/.test(id)) BODIES.add(schema, { id });
+
 /** Every status that the call may be answered with. HEAD is answered as GET, and OPTIONS with 204. */
 export function statusesOf(call: Call): readonly number[] {
   const problems = problemsOf(call).map(statusOf);
@@ -37,8 +43,31 @@ export function openApiDocument(): Readonly<Record<string, unknown>> {
     },
     tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),
     paths,
-    components: { securitySchemes: { apiToken: { type: 'http', scheme: 'bearer' } } },
+    components: { schemas: components(), securitySchemes: { apiToken: { type: 'http', scheme: 'bearer' } } },
   };
+}
+
+/** For pages that people read: each reference is replaced by its schema. */
+export function inlinedDocument(): unknown {
+  const named = components();
+  const inlined = (value: unknown): unknown =>
+    JSON.parse(JSON.stringify(value), (_name, one: { readonly $ref?: string } | null) => {
+      if (one?.$ref === undefined) return one;
+      const { $ref, ...beside } = one;
+      return inlined({ ...named[$ref.slice(COMPONENTS.length)], ...beside });
+    });
+  return inlined(openApiDocument());
+}
+
+/** The schemas of bodies, by name. */
+function components(): Readonly<Record<string, object>> {
+  const made = z.toJSONSchema(BODIES, { io: 'input', uri: (id) => `${COMPONENTS}${id}` });
+  return Object.fromEntries(
+    Object.entries(made.schemas).map(([id, one]) => {
+      const { $schema: _, $id: __, ...schema } = one;
+      return [id, schema];
+    }),
+  );
 }
 
 function operation(call: Call): Readonly<Record<string, unknown>> {
@@ -164,7 +193,14 @@ function content(
   schema: z.ZodType,
   example?: unknown,
 ): { readonly content: Readonly<Record<string, unknown>> } {
-  return { content: { [type]: { schema: jsonSchema(schema), ...(example !== undefined && { example }) } } };
+  return { content: { [type]: { schema: referenceTo(schema), ...(example !== undefined && { example }) } } };
+}
+
+/** A call may describe a body in its own words, or answer with one of several. */
+function referenceTo(schema: z.core.$ZodType): unknown {
+  const id = BODIES.get(schema._zod.parent ?? schema)?.id ?? BODIES.get(schema)?.id;
+  if (id !== undefined) return { $ref: `${COMPONENTS}${id}` };
+  return schema instanceof z.ZodUnion ? { anyOf: schema.options.map(referenceTo) } : jsonSchema(schema);
 }
 
 function jsonSchema(schema: z.core.$ZodType): unknown {

@@ -231,6 +231,7 @@ describe.each(CALLS.map((one) => [`${one.method} ${one.path}`, one] as const))('
 it('is a complete OpenAPI 3.1 document: every response has a description, every reference resolves', () => {
   const document = openApiDocument() as {
     readonly openapi: string;
+    readonly components: { readonly schemas: object };
     readonly paths: Record<string, Record<string, { responses: Record<string, { description: string }> }>>;
   };
   expect(document.openapi).toBe('3.1.0');
@@ -240,7 +241,9 @@ it('is a complete OpenAPI 3.1 document: every response has a description, every 
     expect(Object.keys(responses)).not.toContain('default');
     for (const { description } of Object.values(responses)) expect(description).not.toBe('');
   }
-  expect(JSON.stringify(document)).not.toContain('"$ref":"#/$defs');
+  const references = Array.from(JSON.stringify(document).matchAll(/"\$ref":"([^"]*)"/g), ([, to]) => to);
+  const names = Object.keys(document.components.schemas).map((name) => `#/components/schemas/${name}`);
+  expect(new Set(references)).toEqual(new Set(names));
 });
 
 function withBody(ways: Readonly<Record<number, Way>>, body: unknown): Readonly<Record<number, Way>> {

@@ -1,5 +1,5 @@
 /** docs/HTTP.md: the OpenAPI document of the node as a page for people. */
-import { openApiDocument } from '../../node/http/openapi.ts';
+import { inlinedDocument } from '../../node/http/openapi.ts';
 import { describe, rowsOf, type Schema } from '../../node/http/schema-rows.ts';
 import { anchorOf } from './links.ts';
 
@@ -32,10 +32,11 @@ const HEAD = `# HTTP API
 For behaviour beyond single calls, see [OPERATIONS.md](OPERATIONS.md#writes-and-retries).
 
 Answers are JSON. Success has \`"success": true\`. A failure is \`application/problem+json\` (RFC 9457) with
-\`"success": false\`, \`type\`, \`title\`, \`status\` and \`detail\`.`;
+\`"success": false\`, \`type\`, \`title\`, \`status\`, \`detail\` and \`help\`.
+\`help\` is the path of a page that explains the type.`;
 
 export function httpPage(): string {
-  const { paths } = openApiDocument() as { readonly paths: Record<string, Record<string, Operation>> };
+  const { paths } = inlinedDocument() as { readonly paths: Record<string, Record<string, Operation>> };
   const calls = Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, operation]) => ({
       name: `${method.toUpperCase()} ${path}`,

@@ -12,13 +12,14 @@ const TOKEN = '5d2a49638fb4c6e07a915d3c8c1f0b7e';
 
 /** The errors that it expects show that the types are not `any`. */
 const PROGRAM = `
-import { defaults, getKey, putKey } from './api.js';
+import { defaults, getKey, putKey, type PutRequest } from './api.js';
 
 declare const process: { readonly argv: readonly string[] };
 defaults.baseUrl = process.argv[2] ?? '';
 defaults.headers = { Authorization: 'Bearer ${TOKEN}' };
 
-const written = await putKey('user/ada', { value: { name: 'Ada' }, ttl_ms: 3_600_000 });
+const ada: PutRequest = { value: { name: 'Ada' }, ttl_ms: 3_600_000 };
+const written = await putKey('user/ada', ada);
 const read = await getKey('user/ada');
 const absent = await getKey('user/bob');
 if (written.status !== 201 || read.status !== 200 || absent.status !== 404) throw new Error('wrong status');
@@ -66,8 +67,12 @@ it(
 
 it('the node explains its calls, and its problems in two languages', async () => {
   expect(await textOf('/docs')).toContain('/api/lattice/watch');
-  expect(await textOf('/problems/not-found')).toContain('lang="en"');
-  expect(await textOf('/problems/not-found', 'pt-BR')).toContain('lang="pt-BR"');
+  const absent = await fetch(`${url}/api/lattice/state/absent`, {
+    headers: { Authorization: `Bearer ${TOKEN}` },
+  });
+  const { help } = (await absent.json()) as { readonly help: string };
+  expect(await textOf(help)).toMatch(/lang="en".*urn:aethel:problem:not-found/s);
+  expect(await textOf(help, 'pt-BR')).toContain('lang="pt-BR"');
 });
 
 async function textOf(path: string, language = 'en'): Promise<string> {

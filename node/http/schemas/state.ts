@@ -191,6 +191,7 @@ export const Problem = z.looseObject({
   title: z.string().describe('The type in a few words.'),
   status: z.number().int().min(400).max(599).describe('The HTTP status.'),
   detail: z.string().describe('What went wrong and what to do about it. The wording may change.'),
+  help: z.string().optional().describe('The page of this node that explains the type: `/problems/<slug>`.'),
 });
 export type Problem = z.infer<typeof Problem>;
 
