@@ -1,4 +1,5 @@
 /** The suites that `npm run bench -- <suite>` knows. */
+import { backup } from './backup.ts';
 import { cluster } from './cluster.ts';
 import { doors } from './doors.ts';
 import { failover } from './failover.ts';
@@ -11,6 +12,7 @@ import { sync } from './sync.ts';
 import { write } from './write.ts';
 
 export const SUITES: readonly Suite[] = [
+  backup,
   cluster,
   doors,
   failover,

@@ -45,7 +45,7 @@ export async function startNodes(
   ground: Ground,
   count: number,
   settings: Settings,
-): Promise<(way: Way) => Contender> {
+): Promise<(way: Way) => Contender & { readonly urls: readonly string[] }> {
   bundleNode();
   const places = await findPlaces(count);
   const servers = places.map((place) => {
@@ -65,6 +65,7 @@ export async function startNodes(
       name,
       about,
       servers,
+      urls: places.map(({ http }) => `http://127.0.0.1:${http}`),
       put: async (server, key) => {
         const request = {
           method: 'PUT',

@@ -1,0 +1,108 @@
+/**
+ * Compares rates of writes that differ by a few percent. That needs many short turns, in changing order. Connections
+ * last through all turns, so handshakes do not count.
+ */
+import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
+import { InterruptedError, type Row, type RunOptions } from '../suite.ts';
+import type { Contender } from './contender.ts';
+import { Ground } from './ground.ts';
+import { drive, type Driven } from './load.ts';
+
+const CLIENTS = 64;
+const TURN_MS = 500;
+/** V8 compiles the code of our nodes while it runs; until then, a write costs them several times as much. */
+const WARM_MS = 8_000;
+
+export interface Player extends Contender {
+  /** Starts something that goes on during a turn. @returns what stops it */
+  readonly meanwhile?: () => Promise<() => Promise<void>>;
+}
+
+/** @param start the others are compared with its first contender */
+export async function compareInTurns(
+  part: string,
+  start: (ground: Ground) => Promise<readonly Player[]>,
+  options: RunOptions,
+): Promise<readonly Row[]> {
+  const { signal, exitCode } = listenForInterrupts();
+  const ground = new Ground(signal);
+  try {
+    options.say(`${part}: starting`);
+    return await compare(part, await start(ground), options);
+  } catch (error) {
+    throw signal.aborted ? new InterruptedError(exitCode()) : error;
+  } finally {
+    await ground.close();
+  }
+}
+
+async function compare(
+  part: string,
+  contenders: readonly Player[],
+  { n, say, note }: RunOptions,
+): Promise<readonly Row[]> {
+  const all = contenders.map((contender) => ({ contender, turns: [] as Driven[] }));
+  try {
+    // Contenders may share their nodes. All nodes get the same time.
+    for (const contender of contenders) {
+      const sharing = contenders.filter(({ servers }) => servers === contender.servers);
+      await writeTo(contender, WARM_MS / sharing.length);
+    }
+    say(`${part}: ${n} rounds`);
+    for (let round = 0; round < n; round += 1) {
+      const first = round % all.length;
+      for (const { contender, turns } of [...all.slice(first), ...all.slice(0, first)])
+        turns.push(await turnOf(contender));
+    }
+  } finally {
+    for (const contender of contenders) contender.close();
+  }
+  const [usual = [], against = ''] = [all[0]?.turns, all[0]?.contender.name];
+  return all.slice(1).flatMap(({ contender: { name }, turns }): Row[] => {
+    const what = `${part}, ${name}`;
+    const percent = (100 * rateOf(turns)) / rateOf(usual);
+    note(`${what}: ${percent.toFixed(1)} ± ${(100 * errorOf(turns, usual)).toFixed(1)} % of "${against}"`);
+    return [
+      { what, unit: '1/s', better: 'higher', ours: rateOf(turns), peers: { [against]: rateOf(usual) } },
+      {
+        what: `… processor, ${what}`,
+        unit: 'µs',
+        better: 'lower',
+        ours: cpuUsOf(turns),
+        peers: { [against]: cpuUsOf(usual) },
+      },
+    ];
+  });
+}
+
+async function turnOf(contender: Player): Promise<Driven> {
+  const stop = await contender.meanwhile?.();
+  const driven = await writeTo(contender, TURN_MS);
+  await stop?.();
+  return driven;
+}
+
+function writeTo(contender: Contender, ms: number): Promise<Driven> {
+  const servers = Array.from({ length: CLIENTS }, (_, i) => i % contender.servers.length);
+  return drive(contender, servers, ms);
+}
+
+function rateOf(turns: readonly Driven[]): number {
+  return sum(turns.map(({ writes }) => writes)) / sum(turns.map(({ seconds }) => seconds));
+}
+
+/** Of all nodes, for one write. */
+function cpuUsOf(turns: readonly Driven[]): number {
+  return (1_000 * sum(turns.map(({ cpuMs }) => cpuMs))) / sum(turns.map(({ writes }) => writes));
+}
+
+/** The standard error of the ratio of two rates, from their ratios in each round. NaN after one round. */
+function errorOf(turns: readonly Driven[], others: readonly Driven[]): number {
+  const ratios = turns.map((turn, i) => rateOf([turn]) / rateOf(others.slice(i, i + 1)));
+  const mean = sum(ratios) / ratios.length;
+  return Math.sqrt(sum(ratios.map((ratio) => (ratio - mean) ** 2)) / (ratios.length - 1) / ratios.length);
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
