@@ -171,7 +171,7 @@ const COMMANDS = {
     options: ['cluster', 'target', 'nodes', 'seed', 'results', 'plan', 'quick'],
   },
   run: {
-    says: 'run one scenario; with --target, one experiment, by its name or file',
+    says: 'run one scenario, or with --target one experiment, by its name or file',
     takes: '<scenario>',
     argumentsMin: 1,
     argumentsMax: 1,
@@ -338,7 +338,7 @@ export function parseCommand(
         plan,
       };
     case 'run':
-      if (!scenarios.includes(first))
+      if (!scenarios.includes(first) && !/\.(ya?ml|json)$/.test(first))
         throw new UsageError(`unknown scenario ${first}; scenarios are ${scenarios.join(', ')}`);
       return {
         command,

@@ -22,6 +22,7 @@ import { isOfTarget } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
 import { renderGate, renderHunt, renderOutcome, told } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
+import { scenarioOfRun } from './runner/its-scenario.ts';
 import { findRun, newRunId, readOrder, readResults } from './runner/run-directory.ts';
 import { run } from './runner/run.ts';
 import type { RunOptions } from './runner/run.ts';
@@ -29,8 +30,7 @@ import { shrinkRun } from './runner/shrink.ts';
 import { english } from './kernel/messages/message.ts';
 import { IS_PACKAGED } from './kernel/program.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
-import { GATE, SCENARIOS } from './scenarios/index.ts';
-import type { Scenario } from './scenarios/scenario.ts';
+import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
 import * as targets from './targets/commands.ts';
 
 /** Commands that build or start the lattice's node. */
@@ -121,7 +121,7 @@ async function performGate(command: GateCommand, signal: AbortSignal): Promise<n
 }
 
 async function performRun(command: RunCommand, signal: AbortSignal): Promise<number> {
-  const scenario = scenarioNamed(command.scenario);
+  const scenario = SCENARIOS.get(command.scenario) ?? readOwnScenario(command.scenario);
   if (command.plan) {
     print(renderPlan({ ...command, scenario, schedule: null }));
     return 0;
@@ -151,7 +151,7 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   if (verdict !== 'fail' || failed.length === 0)
     throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
   if (isOfTarget(results))
-    return targets.shrinkExperiment(directory, failed, {
+    return targets.performShrink(directory, failed, {
       ...optionsOf(command.results, signal),
       runsMax: command.runs,
     });
@@ -208,7 +208,7 @@ function list(): string {
 /** The options of an earlier run. */
 function orderOf(directory: string) {
   const { scenario, world, ...rest } = readOrder(directory);
-  return { ...rest, world, scenario: scenarioNamed(scenario) };
+  return { ...rest, world, scenario: scenarioOfRun(directory, scenario) };
 }
 
 function optionsOf(
@@ -222,12 +222,6 @@ function optionsOf(
     progress: (line) =>
       print(`${((performance.now() - startedAt) / 1000).toFixed(1).padStart(6)} s  ${line}`),
   };
-}
-
-function scenarioNamed(name: string): Scenario {
-  const scenario = SCENARIOS.get(name);
-  if (scenario === undefined) throw new UsageError(`unknown scenario ${name}`);
-  return scenario;
 }
 
 function print(line: string): void {

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcessByStdio } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
@@ -108,6 +108,21 @@ describe('npm run chaos', () => {
       const { code, output } = await chaos('compare', 'once/latest', 'again/latest');
       expect(code).toBe(0);
       expect(output).toMatch(/^verdict +PASS +PASS$/m);
+    },
+    LIMIT_MS,
+  );
+
+  it(
+    'runs a scenario of the user, and replays and verifies it without the file',
+    async () => {
+      const file = path.join(place, 'mine.yml');
+      writeFileSync(file, 'name: mine\nsteps: [{ kill: second, for: 2s }]\nclaims: { budgets: true }\n');
+      const ran = await chaos('run', file, '--cluster', 'simulated', '--seed', '1', '--results', 'mine');
+      expect(ran).toMatchObject({ code: 0, errors: '' });
+      rmSync(file);
+      expect((await chaos('replay', 'mine/latest', '--plan')).output).toMatch(/^ +budgets /m);
+      expect(await chaos('pack', 'mine/latest', '--out', 'mine.tar.gz')).toMatchObject({ code: 0 });
+      expect((await chaos('verify', 'mine.tar.gz')).output).toContain('INTACT');
     },
     LIMIT_MS,
   );

@@ -11,7 +11,7 @@ import { KeyUnusableError } from './pack/key.ts';
 import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { SCENARIOS } from './scenarios/index.ts';
-import { BadFileError } from './targets/files.ts';
+import { BadFileError } from './kernel/files.ts';
 
 /** `npm run` forwards Ctrl-C although the terminal has sent it to us as well. Two signals in this time are one. */
 const SAME_SIGNAL_MS = 1_000;

@@ -17,6 +17,7 @@ const FILES = {
   'probe.pl': 'chaos/worlds/containers/probe.pl',
   'delay-proxy.pl': 'chaos/worlds/containers/delay-proxy.pl',
   'faults.Dockerfile': 'chaos/worlds/containers/faults.Dockerfile',
+  shipped: 'chaos/scenarios/shipped',
   'adapter.d.ts': 'chaos/targets/adapter-types.ts',
   'README.md': 'docs/TARGETS.md',
 };
@@ -43,7 +44,7 @@ try {
     metafile: true,
   });
   for (const [name, source] of Object.entries(FILES))
-    cpSync(path.join(ROOT, source), path.join(directory, name));
+    cpSync(path.join(ROOT, source), path.join(directory, name), { recursive: true });
   const imported = Object.values(metafile.outputs).flatMap(({ imports }) => imports.map((one) => one.path));
   writeFileSync(path.join(directory, 'package.json'), JSON.stringify(manifestOf(imported), null, 2));
   mkdirSync(OUT, { recursive: true });

@@ -16,7 +16,6 @@ import { Tally } from '../history/tally.ts';
 import type { LineOf } from '../history/line.ts';
 import { english } from '../kernel/messages/message.ts';
 import type { Spoken } from '../kernel/messages/message.ts';
-import { SCENARIOS } from '../scenarios/index.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
@@ -24,6 +23,7 @@ import { readCheck, readProof } from '../reports/stored.ts';
 import { Line, linesOf } from '../targets/history.ts';
 import { brokenEarly, judgeHistory } from '../targets/judges/jury.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/run-directory.ts';
+import { scenarioOfRun } from '../runner/its-scenario.ts';
 import { contradictionsOfWorld } from '../runner/its-world.ts';
 import { readTrouble, verdictOf } from '../runner/verdict.ts';
 
@@ -95,8 +95,7 @@ interface Again {
 
 /** One pass over the history. */
 async function readAgain(file: string, results: Results): Promise<Again> {
-  const scenario = SCENARIOS.get(results.scenario);
-  if (scenario === undefined) throw new RunUnreadableError(`this lab has no scenario ${results.scenario}`);
+  const scenario = scenarioOfRun(path.dirname(file), results.scenario);
   const jury = new Jury([...scenario.checkers, limits, staysUp], results.nodes);
   const tally = new Tally();
   const measurements: object[] = [];

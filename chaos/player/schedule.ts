@@ -33,7 +33,7 @@ export const Step = z.discriminatedUnion('do', [
 export type Step = z.infer<typeof Step>;
 
 /** Which workloads run on every node, and how often. An absent one does not run. */
-const Workloads = z
+export const Workloads = z
   .strictObject({
     /** always runs, because it shows when the cluster has recovered */
     facts: z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly(),

@@ -67,6 +67,8 @@ export async function run(options: RunOptions): Promise<Run> {
   const clock = performance.now();
   const runId = newRunId();
   const directory = makeRunDirectory(options.resultsIn, runId);
+  const { source } = options.scenario;
+  if (source !== undefined) writeFileSync(path.join(directory, FILES.scenario), source);
   const history = new History(path.join(directory, FILES.history));
   const ending = await playAndClose(options, runId, directory, history);
   return leaveReports(directory, {

@@ -1,40 +1,57 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
-import { bothCut, bridged, flapping, halvesApart, httpCut, oneWay, p2pCut, reset, ring } from './cuts.ts';
-import { busyMachine, clockJump, crowd, diskFull, dnsGone, loss } from './machines.ts';
-import { intruder } from './intruder.ts';
-import { newKey } from './keys.ts';
+import { fileURLToPath } from 'node:url';
+import { BadFileError } from '../kernel/files.ts';
+import { busyMachine } from './busy-machine.ts';
+import { readScenario } from './file.ts';
 import { liar } from './liar.ts';
-import { forcedModes, freezeThaw, killAllButOne, killAlone, nodeKill, restartUnderCut } from './processes.ts';
 import { random } from './random.ts';
 import type { Scenario } from './scenario.ts';
-import { rollingUpgrade } from './versions.ts';
 
-/**
- * Those that decide whether the lattice may be trusted, in this order; `quick`: whether every change has to pass it.
- */
+/** Every change has to pass these. */
+const QUICK = new Set(['p2p-cut', 'halves', 'node-kill', 'restart-under-cut']);
+
+/** The scenarios that decide whether the lattice may be trusted, in this order. */
 export const GATE: readonly { readonly scenario: Scenario; readonly quick: boolean }[] = [
-  { scenario: p2pCut, quick: true },
-  { scenario: bothCut, quick: false },
-  { scenario: httpCut, quick: false },
-  { scenario: oneWay, quick: false },
-  { scenario: halvesApart, quick: true },
-  { scenario: ring, quick: false },
-  { scenario: reset, quick: false },
-  { scenario: flapping, quick: false },
-  { scenario: nodeKill, quick: true },
-  { scenario: killAllButOne, quick: false },
-  { scenario: killAlone, quick: false },
-  { scenario: freezeThaw, quick: false },
-  { scenario: restartUnderCut, quick: true },
-  { scenario: forcedModes, quick: false },
-  { scenario: diskFull, quick: false },
-  { scenario: intruder, quick: false },
-  { scenario: newKey, quick: false },
-  { scenario: rollingUpgrade, quick: false },
-];
+  'p2p-cut',
+  'both-cut',
+  'http-cut',
+  'one-way',
+  'halves',
+  'majorities-ring',
+  'reset',
+  'flapping',
+  'node-kill',
+  'kill-all-but-one',
+  'kill-alone',
+  'freeze-thaw',
+  'restart-under-cut',
+  'forced-modes',
+  'disk-full',
+  'intruder',
+  'new-key',
+  'rolling-upgrade',
+].map((name) => ({ scenario: shipped(name), quick: QUICK.has(name) }));
 
-const MORE: readonly Scenario[] = [bridged, busyMachine, clockJump, crowd, dnsGone, liar, loss, random];
+/** Three of them compute their steps, so they are no files. */
+const MORE = [
+  ...['bridge', 'clock-jump', 'crowd', 'dns-gone', 'loss'].map(shipped),
+  busyMachine,
+  liar,
+  random,
+];
 
 export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
   [...GATE.map(({ scenario }) => scenario), ...MORE].map((scenario) => [scenario.name, scenario]),
 );
+
+/** A user's scenario needs a name of its own, so that its evidence cannot pass for ours. @throws BadFileError */
+export function readOwnScenario(file: string): Scenario {
+  const scenario = readScenario(file);
+  if (SCENARIOS.get(scenario.name)?.source === scenario.source || !SCENARIOS.has(scenario.name))
+    return scenario;
+  throw new BadFileError(`${file}: the lab has another scenario ${scenario.name}; give yours a new name`);
+}
+
+function shipped(name: string): Scenario {
+  return readScenario(fileURLToPath(new URL(`shipped/${name}.yml`, import.meta.url)));
+}

@@ -9,6 +9,8 @@ export interface Scenario {
   /** what it does and what is expected */
   readonly says: Spoken;
   readonly checkers: readonly Checker[];
+  /** the text of its file; absent: it is written in TypeScript */
+  readonly source?: string;
   /** Everything that will happen. Throws ScenarioUnsupportedError where these nodes are too few. */
   schedule(options: ScheduleOptions): Schedule;
 }

@@ -28,9 +28,9 @@ export interface Scheduled {
    */
   readonly always?: readonly Checker[];
   /** from the last heal to P2P everywhere and equal roots; DESIGN section 8 has it for a lifted block */
-  readonly recoveryBudgetMs?: number;
+  readonly recoveryBudgetMs?: number | undefined;
   /** how often every node is asked for its status: the error of every measured change of mode; default 100 ms */
-  readonly statusEveryMs?: number;
+  readonly statusEveryMs?: number | undefined;
   /** in any order */
   readonly steps: (cast: Cast) => readonly Strike[];
 }
@@ -46,11 +46,12 @@ interface Cast extends ScheduleOptions {
 }
 
 /** Times are ms since the steady state. */
-type Strike = { readonly at: number; readonly holdMs: number } & (
+export type Strike = { readonly at: number; readonly holdMs: number } & Action;
+
+export type Action =
   | { readonly spec: FaultSpec }
   | { readonly force: 'P2P' | 'HTTP'; readonly node: string }
-  | { readonly intrude: string }
-);
+  | { readonly intrude: string };
 
 /** 20 facts and 5 register writes a second on five nodes: a third of what two slow cores carry beside the lab. */
 const CLIENTS: Workloads = {
@@ -61,16 +62,16 @@ const CLIENTS: Workloads = {
 const STATUS_EVERY_MS = 100;
 
 /** What holds whatever happens. */
-const ALWAYS: readonly Checker[] = [lostWrites, convergence, honestRoot, monotonicReads, availability];
-/** The first scenarios are older than the last two checkers. */
-export const FIRST: readonly Checker[] = [lostWrites, convergence, honestRoot];
+export const ALWAYS: readonly Checker[] = [lostWrites, convergence, honestRoot, monotonicReads, availability];
 
 export function scheduled(plan: Scheduled): Scenario {
   const { recoveryBudgetMs = null, statusEveryMs = STATUS_EVERY_MS, always = ALWAYS } = plan;
   return {
     name: plan.name,
     says: plan.says,
-    checkers: [...always, ...(recoveryBudgetMs === null ? [] : [budgets]), ...(plan.checkers ?? [])],
+    checkers: [
+      ...new Set([...always, ...(recoveryBudgetMs === null ? [] : [budgets]), ...(plan.checkers ?? [])]),
+    ],
     schedule: (options) => ({
       version: 1,
       seed: options.seed,

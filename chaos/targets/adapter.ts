@@ -5,7 +5,7 @@
 import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import type { Adapter, Call } from './adapter-types.ts';
-import { BadFileError } from './files.ts';
+import { BadFileError } from '../kernel/files.ts';
 import { ask, isOk, isOneKind, ONE_KIND, Pattern, PROBE_FIELDS } from './probe.ts';
 import type { Probe } from './probe.ts';
 import type { Variables } from './template.ts';

@@ -8,7 +8,7 @@ import { localBaseImage } from '../worlds/containers/image.ts';
 import { NetworkRules } from '../worlds/containers/network-rules.ts';
 import { Guardian } from '../worlds/guardian.ts';
 import { diskOf, flushDisk, mountDisk, withDisks } from './disks.ts';
-import { BadFileError } from './files.ts';
+import { BadFileError } from '../kernel/files.ts';
 import { TargetNode } from './node.ts';
 import { ask, isOk } from './probe.ts';
 import type { Probe } from './probe.ts';

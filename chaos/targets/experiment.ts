@@ -1,6 +1,6 @@
 /** An experiment is a file: which faults strike whom, one after the other, and which claims are to hold. */
 import { z } from 'zod';
-import { Duration, Name } from './files.ts';
+import { Duration, Name } from '../kernel/files.ts';
 
 /** `false` takes back a claim of the target. */
 export const Claims = z.strictObject({

@@ -10,7 +10,7 @@ import http from 'node:http';
 import { connect } from 'node:net';
 import { z } from 'zod';
 import type { Asked } from './adapter-types.ts';
-import { Name } from './files.ts';
+import { Name } from '../kernel/files.ts';
 import { fill } from './template.ts';
 import type { Variables } from './template.ts';
 

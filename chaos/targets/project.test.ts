@@ -1,6 +1,6 @@
 import { diskOf, withDisks } from './disks.ts';
 import { Experiment } from './experiment.ts';
-import { parseText } from './files.ts';
+import { parseText } from '../kernel/files.ts';
 import { copyOf, Project } from './project.ts';
 import { draftsOf } from './scaffold.ts';
 import { TargetFile } from './target.ts';

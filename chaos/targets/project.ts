@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
-import { BadFileError } from './files.ts';
+import { BadFileError } from '../kernel/files.ts';
 import type { Target } from './target.ts';
 
 const Labels = z.record(z.string(), z.string()).optional();

@@ -15,7 +15,7 @@ import { connectEngine } from '../worlds/containers/engine.ts';
 import { ensureFaultsImage } from '../worlds/containers/image.ts';
 import { TargetCluster } from './cluster.ts';
 import { Experiment, needsDisk } from './experiment.ts';
-import { BadFileError, parseText } from './files.ts';
+import { BadFileError, parseText } from '../kernel/files.ts';
 import type { Line } from './history.ts';
 import { brokenEarly, judgeHistory } from './judges/jury.ts';
 import { NotSteadyError, Play } from './play.ts';

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { stringify } from 'yaml';
-import { BadFileError } from './files.ts';
+import { BadFileError } from '../kernel/files.ts';
 import { readProject } from './project.ts';
 import type { ComposeService, Project } from './project.ts';
 

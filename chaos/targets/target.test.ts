@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { newDirectory } from '../../test/support/directory.ts';
 import { choose } from './faults.ts';
-import { BadFileError, parseText } from './files.ts';
+import { BadFileError, parseText } from '../kernel/files.ts';
 import { readExperiment, readTarget, TargetFile } from './target.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));

@@ -18,7 +18,7 @@ import {
   ROLES,
   VariableValues,
 } from './experiment.ts';
-import { BadFileError, Duration, Name, readFile } from './files.ts';
+import { BadFileError, Duration, Name, readFile } from '../kernel/files.ts';
 import { Probe, templatesOf } from './probe.ts';
 import { problemsOf } from './template.ts';
 

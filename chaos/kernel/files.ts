@@ -14,15 +14,18 @@ export class BadFileError extends Error {
 
 /** @throws BadFileError */
 export function readFile<T>(file: string, schema: z.ZodType<T>): T {
-  let text: string;
+  return parseText(readText(file), schema, file);
+}
+
+/** @throws BadFileError */
+export function readText(file: string): string {
   try {
     if (statSync(file).size > FILE_BYTES_MAX) throw new Error(`larger than ${FILE_BYTES_MAX} bytes`);
-    text = readFileSync(file, 'utf8');
+    return readFileSync(file, 'utf8');
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     throw new BadFileError(`${file}: cannot be read (${code ?? message})`, { cause });
   }
-  return parseText(text, schema, file);
 }
 
 /** @param file its name in messages. @throws BadFileError */

@@ -1,0 +1,115 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import fc from 'fast-check';
+import { KINDS } from '../faults/registry.ts';
+import { BadFileError } from '../kernel/files.ts';
+import { Schedule } from '../player/schedule.ts';
+import { ScenarioUnsupportedError } from '../player/stage.ts';
+import { readOwnScenario, SCENARIOS } from './index.ts';
+import type { Scenario } from './scenario.ts';
+
+const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
+const directory = mkdtempSync(path.join(tmpdir(), 'scenario-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+describe('a scenario file', () => {
+  it('of the manual cuts the cluster in two, and freezes a node meanwhile', () => {
+    const manual = readFileSync(new URL('../../docs/CHAOS.md', import.meta.url), 'utf8');
+    const scenario = read(/```yaml\n(name: frozen-half[^`]*)```/.exec(manual)?.[1] ?? '');
+    expect(stepsOf(scenario)).toMatchObject([
+      { at: 500, holdMs: 6_000, spec: { kind: 'partition', scope: 'both' } },
+      { at: 1_500, holdMs: 3_000, spec: { kind: 'freeze', nodes: [expect.any(String)] } },
+    ]);
+    expect(scenario.checkers.map(({ name }) => name)).toEqual(
+      expect.arrayContaining([
+        'lost-writes',
+        'availability',
+        'budgets',
+        'conflicts-surfaced',
+        'conservation',
+      ]),
+    );
+  });
+
+  it('strikes each node in turn, as often as it says', () => {
+    const steps = stepsOf(withStep('kill: each, at: 1s, for: 1s, every: 2s, times: 2'));
+    expect(steps.map(({ at }) => at)).toEqual(Array.from({ length: 10 }, (_, i) => 1_000 + 2_000 * i));
+    const struck = steps.flatMap((step) =>
+      step.do === 'fault' && 'nodes' in step.spec ? step.spec.nodes : [],
+    );
+    expect(struck.toSorted()).toEqual([...NODES, ...NODES].toSorted());
+  });
+
+  it.each([
+    ['kill: first', /:3: steps.0.for: /],
+    ['kil: first, for: 1s', /:3: steps.0: needs exactly one of partition, loss/],
+    ['kill: first, dns: first, for: 1s', /needs exactly one of/],
+    ['kill: node1, for: 1s', /:3: steps.0.kill: must be each, or one or several of first/],
+    ['kill: first, how: sigstop, for: 1s', /:3: steps.0: Unrecognized key: "how"/],
+    ['loss: first, scope: both, percent: 100, for: 1s', /:3: steps.0.percent: Too big/],
+    ['partition: first, scope: p2p, how: drop, for: 1s', /steps.0.partition: .*"isolate"/],
+    ['new-key: first, for: 1s', /steps.0.new-key: /],
+    ['kill: each, times: 100, every: 10m, for: 1s', /at most an hour/],
+    ['kill: each, for: 1s', /needs `every`/],
+    ['kill: first, every: 1s, for: 1s', /needs `every`/],
+  ])('with the step %s is refused, with its line', (step, why) => {
+    expect(() => withStep(step)).toThrow(why);
+  });
+
+  it('cannot switch off the checkers of lost writes and roots', () => {
+    expect(() =>
+      read('name: mild\nsteps: [{ kill: first, for: 1s }]\nclaims: { lost-writes: false }'),
+    ).toThrow(/:3: claims: Unrecognized key/);
+  });
+
+  it('cannot take the name of one of ours', () => {
+    expect(() => read('name: halves\nsteps: [{ kill: first, for: 1s }]')).toThrow(/give yours a new name/);
+  });
+
+  it('is either refused or makes a valid schedule', () => {
+    const word = fc.constantFrom<unknown>('first', 'each', 'all', 'ring', 'p2p', 'drop', '10m', 1, 100, [
+      'all',
+    ]);
+    const field = fc.constantFrom('at', 'times', 'every', 'how', 'scope', 'mode', 'to', 'kind', 'nodes');
+    const verb = fc.constantFrom(...KINDS.keys(), 'force', 'intrude');
+    fc.assert(
+      fc.property(verb, word, fc.dictionary(field, word, { maxKeys: 2 }), (name, whom, more) => {
+        try {
+          const steps = [{ [name]: whom, for: '1s', ...more }];
+          expect(
+            Schedule.safeParse(scheduleOf(read(JSON.stringify({ name: 'any', steps })))).error,
+          ).toBeUndefined();
+        } catch (error) {
+          if (!(error instanceof BadFileError || error instanceof ScenarioUnsupportedError)) throw error;
+        }
+      }),
+      { numRuns: 300 },
+    );
+  });
+
+  it('that is shipped is listed under the name of its file', () => {
+    const listed = [...SCENARIOS.values()].filter(({ source }) => source !== undefined);
+    expect(listed.map(({ name }) => `${name}.yml`).toSorted()).toEqual(
+      readdirSync(new URL('shipped', import.meta.url)).toSorted(),
+    );
+  });
+});
+
+function read(text: string): Scenario {
+  const file = path.join(directory, 'mine.yml');
+  writeFileSync(file, text);
+  return readOwnScenario(file);
+}
+
+function withStep(step: string): Scenario {
+  return read(`name: mine\nsteps:\n  - { ${step} }\n`);
+}
+
+function scheduleOf(scenario: Scenario): Schedule {
+  return scenario.schedule({ nodes: NODES, seed: 1, rounds: 1, durationMs: null, supports: () => null });
+}
+
+function stepsOf(scenario: Scenario): Schedule['steps'] {
+  return scheduleOf(scenario).steps;
+}

@@ -1,0 +1,69 @@
+/**
+ * A scenario as a file in YAML or JSON. It reads like an experiment on a target, but its steps may overlap, and its
+ * claims are the checkers that know the lattice.
+ *
+ * @see docs/CHAOS.md, "Adding a scenario"
+ */
+import { z } from 'zod';
+import { availability } from '../checkers/availability.ts';
+import { budgets } from '../checkers/budgets.ts';
+import { carried } from '../checkers/carried.ts';
+import { conflictsSurfaced } from '../checkers/conflicts.ts';
+import { conservation } from '../checkers/conservation.ts';
+import { membersOnly } from '../checkers/members-only.ts';
+import { modeHonesty } from '../checkers/mode-honesty.ts';
+import { monotonicReads } from '../checkers/monotonic-reads.ts';
+import { noFailedWrites } from '../checkers/no-failed-writes.ts';
+import { Duration, Name, parseText, readText } from '../kernel/files.ts';
+import { sayKnown } from '../kernel/messages/message.ts';
+import { BUDGETS_MS } from '../player/budgets.ts';
+import { Workloads } from '../player/schedule.ts';
+import { FileStep, strikesOf } from './file-step.ts';
+import type { Scenario } from './scenario.ts';
+import { ALWAYS, scheduled } from './scheduled.ts';
+
+/** The checkers that a file can switch on or off. */
+const CHOICES = [
+  monotonicReads,
+  availability,
+  budgets,
+  modeHonesty,
+  carried,
+  conflictsSurfaced,
+  conservation,
+  membersOnly,
+  noFailedWrites,
+];
+
+const Claims = z.strictObject({
+  ...Object.fromEntries(CHOICES.map(({ name }) => [name, z.boolean().optional()])),
+  recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
+});
+
+const ScenarioFile = z.strictObject({
+  name: Name,
+  hypothesis: z.string().min(1).max(1_000).optional(),
+  clients: Workloads.unwrap().omit({ facts: true, registers: true }).default({}),
+  'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').optional(),
+  steps: z.array(FileStep).min(1).max(100),
+  claims: Claims.default({}),
+});
+
+/** @throws BadFileError */
+export function readScenario(file: string): Scenario {
+  const source = readText(file);
+  const { name, hypothesis, clients, steps, claims, ...rest } = parseText(source, ScenarioFile, file);
+  const wanted: Readonly<Record<string, unknown>> = claims;
+  const always = ALWAYS.filter((checker) => wanted[checker.name] !== false);
+  const scenario = scheduled({
+    name,
+    says: hypothesis ?? sayKnown(`scenario.${name}`) ?? name,
+    clients,
+    always,
+    checkers: CHOICES.filter((checker) => wanted[checker.name] === true),
+    recoveryBudgetMs: claims.recovery,
+    statusEveryMs: rest['status-every'],
+    steps: ({ nodes }) => steps.flatMap((step) => strikesOf(step, nodes)),
+  });
+  return { ...scenario, source };
+}

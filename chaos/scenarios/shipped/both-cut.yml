@@ -1,0 +1,7 @@
+# One node is alone, and writes the same keys as the others.
+name: both-cut
+clients:
+  shared: { everyMs: 400 }
+steps:
+  - { partition: isolate, scope: both, how: drop, for: 6s }
+claims: { mode-honesty: true, conflicts-surfaced: true, recovery: budget }

@@ -1,0 +1,4 @@
+# The disk of one node is full.
+name: disk-full
+steps:
+  - { disk-full: first, for: 6s }

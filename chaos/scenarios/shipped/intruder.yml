@@ -1,0 +1,9 @@
+# Somebody who reaches every port, but has no key of the cluster, tries every node.
+name: intruder
+steps:
+  - { intrude: each, every: 100ms, for: 0ms }
+claims:
+  members-only: true
+  # This scenario is older than these two checkers. Its old packs must still verify.
+  monotonic-reads: false
+  availability: false

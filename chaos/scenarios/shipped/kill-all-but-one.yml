@@ -1,0 +1,5 @@
+# The last node goes on alone.
+name: kill-all-but-one
+steps:
+  - { kill: others, for: 5s }
+claims: { mode-honesty: true }

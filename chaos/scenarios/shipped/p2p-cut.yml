@@ -1,0 +1,11 @@
+# The promise of two lungs: HTTP takes over and says so, and P2P comes back.
+name: p2p-cut
+steps:
+  - { partition: isolate, scope: p2p, how: drop, for: 6s }
+claims:
+  mode-honesty: true
+  carried: true
+  recovery: budget
+  # This scenario is older than these two checkers. Its old packs must still verify.
+  monotonic-reads: false
+  availability: false
