@@ -1,5 +1,5 @@
 /** What a backup costs the clients that write meanwhile: one node, in turns with and without it. */
-import { setTimeout as pause } from 'node:timers/promises';
+import { poll } from '../chaos/kernel/poll.ts';
 import { startNodes } from './cluster/aethel.ts';
 import { VALUE } from './cluster/contender.ts';
 import type { Ground } from './cluster/ground.ts';
@@ -10,8 +10,6 @@ const ALONE = 'no backup';
 /** A backup of so many records lasts longer than a turn. */
 const RECORDS = 100_000;
 const BATCH = 500;
-/** The node needs a moment to notice that the reader of a backup has gone. */
-const AFTER_MS = 100;
 
 export const backup: Suite = {
   name: 'backup',
@@ -45,10 +43,11 @@ async function fill(url: string): Promise<void> {
   }
 }
 
-/** @returns what breaks it off; that throws if the backup ended before */
+/** @returns a function that aborts the backup. It throws if the backup had already ended. */
 async function readBackup(url: string): Promise<() => Promise<void>> {
+  const route = `${url}/api/lattice/backup`;
   const reader = new AbortController();
-  const { ok, status, body } = await fetch(`${url}/api/lattice/backup`, { signal: reader.signal });
+  const { ok, status, body } = await fetch(route, { signal: reader.signal });
   if (!ok || body === null) throw new Error(`the node refuses a backup with ${status}`);
   const wasRunning = body.pipeTo(new WritableStream()).then(
     () => false,
@@ -57,6 +56,9 @@ async function readBackup(url: string): Promise<() => Promise<void>> {
   return async () => {
     reader.abort();
     if (!(await wasRunning)) throw new Error('the backup ended before the turn did');
-    await pause(AFTER_MS);
+    // The node notices it at its next page.
+    const isFree = async (): Promise<true | null> => (await fetch(route, { method: 'HEAD' })).ok || null;
+    if ((await poll(isFree, { everyMs: 20, budgetMs: 10_000 })) === null)
+      throw new Error('the backup goes on');
   };
 }
