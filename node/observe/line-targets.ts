@@ -59,7 +59,9 @@ export function logFile(path: string, bytesMax: number): LineTarget {
   return new Descriptor('file', null, () => {
     mkdirSync(dirname(path), { recursive: true });
     const room = bytesMax === 0 ? Infinity : rotate(path, bytesMax);
-    const fd = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOCTTY | O_NONBLOCK, 0o666);
+    // A new file is as private as the one before it.
+    const { mode } = lstatSync(`${path}.old`, { throwIfNoEntry: false }) ?? { mode: 0o666 };
+    const fd = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOCTTY | O_NONBLOCK, mode & 0o666);
     return { fd, isPrompt: canStall(fd), isOurs: true, room };
   });
 }

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createLogger } from './logger.ts';
 import type { LoggerOptions, NodeLogger } from './logger.ts';
@@ -139,9 +139,10 @@ describe('a log file', () => {
     expect(lines.at(-1)).toMatch(/line {2}run=2 i=999$/);
   });
 
-  it('is rotated at its size, between two lines, and one old file stays', async () => {
+  it('is rotated at its size, between two lines, and stays private; one old file is kept', async () => {
     const file = join(directory, 'rotated.log');
     const read = (name: string): readonly string[] => readFileSync(name, 'utf8').trimEnd().split('\n');
+    writeFileSync(file, '', { mode: 0o600 });
     const out = new FakeTarget('stdout');
     const log = createLogger({
       level: 'info',
@@ -160,6 +161,7 @@ describe('a log file', () => {
     expect(kept).toEqual(Array.from(kept, (_, i) => 50 - kept.length + i));
     expect(statSync(`${file}.old`).size).toBeGreaterThanOrEqual(1_000);
     expect(statSync(`${file}.old`).size + statSync(file).size).toBeLessThan(2_400);
+    if (process.platform !== 'win32') expect(statSync(file).mode & 0o777).toBe(0o600);
   });
 
   it('that cannot be written does not stop the node', async () => {
