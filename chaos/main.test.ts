@@ -122,7 +122,7 @@ describe('npm run chaos', () => {
       rmSync(file);
       expect((await chaos('replay', 'mine/latest', '--plan')).output).toMatch(/^ +budgets /m);
       expect(await chaos('pack', 'mine/latest', '--out', 'mine.tar.gz')).toMatchObject({ code: 0 });
-      expect((await chaos('verify', 'mine.tar.gz')).output).toContain('INTACT');
+      expect((await chaos('verify', 'mine.tar.gz')).output).toMatch(/the packer's own scenario.*INTACT/s);
     },
     LIMIT_MS,
   );

@@ -10,6 +10,7 @@ import { endProcess } from './end-process.ts';
 import { KeyUnusableError } from './pack/key.ts';
 import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
+import { ScenarioUnsupportedError } from './player/stage.ts';
 import { SCENARIOS } from './scenarios/index.ts';
 import { BadFileError } from './kernel/files.ts';
 
@@ -24,6 +25,7 @@ const KNOWN = [
   ResultsUnwritableError,
   KeyUnusableError,
   BadFileError,
+  ScenarioUnsupportedError,
 ];
 
 const interruption = new AbortController();

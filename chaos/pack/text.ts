@@ -1,5 +1,8 @@
 /** What `verify` prints about a pack that it has not refused. */
+import { isOfTarget } from '../reports/results.ts';
+import type { Results } from '../reports/results.ts';
 import { table } from '../reports/text.ts';
+import { SCENARIOS } from '../scenarios/index.ts';
 import { papersOf, testedImagesOf } from './images.ts';
 import type { TimeStamp } from './time-stamp.ts';
 import type { Verified } from './verify.ts';
@@ -35,7 +38,7 @@ export function renderVerified(
         results.verdict.toUpperCase(),
         `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
         String(results.writes.ok),
-        known === undefined || known.breaks.length === 0 ? '' : `known to break ${known.breaks.join(', ')}`,
+        remarkOn(results, known?.breaks ?? []),
       ]),
     ),
     `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before`,
@@ -51,4 +54,9 @@ export function renderVerified(
 
 export function renderStamp({ time, by }: TimeStamp): string {
   return `packed by ${time.toISOString()} at the latest (time: RFC 3161 stamp of ${by})`;
+}
+
+function remarkOn(results: Results, breaks: readonly string[]): string {
+  if (!isOfTarget(results) && !SCENARIOS.has(results.scenario)) return "the packer's own scenario";
+  return breaks.length === 0 ? '' : `known to break ${breaks.join(', ')}`;
 }

@@ -11,6 +11,7 @@ import { readProof, writeCheck } from '../reports/stored.ts';
 import { sampleProofs, sampleResults } from '../reports/testing/sample.ts';
 import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../runner/verdict.ts';
+import { mapValues } from '../targets/project.ts';
 import { attest, envelopeFileOf, readAttestation } from './attestation.ts';
 import { loadKey } from './key.ts';
 import { statementOf } from './statement.ts';
@@ -256,6 +257,17 @@ describe('the pack of a gate', () => {
     const known = { breaks: ['lost-writes'], verdict: 'pass' } as const;
     for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { acknowledged: 200 }, { known }])
       await expect(verifyPack(await packed(gateOf(change)), null)).rejects.toThrow('tells otherwise of one');
+  });
+
+  it('has no scenario of a user, although a single run may have one', async () => {
+    const renamed = (all: Record<string, string>): Record<string, string> =>
+      mapValues(all, (text) => text.replaceAll('"node-kill"', '"node-kil"'));
+    const ours = readFileSync(new URL('../scenarios/shipped/node-kill.yml', import.meta.url), 'utf8');
+    const source = ours.replace('name: node-kill', 'name: node-kil');
+    const { runs } = await verifyPack(await packed({ ...renamed(files), 'scenario.yml': source }), null);
+    expect(runs.map(({ results }) => results.scenario)).toEqual(['node-kil']);
+    const gate = { ...renamed(gateOf({})), 'one/scenario.yml': source };
+    await expect(verifyPack(await packed(gate), null)).rejects.toThrow('tells otherwise of one');
   });
 
   it('has each of its runs in it, once', async () => {

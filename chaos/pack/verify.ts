@@ -9,6 +9,7 @@ import { makeScratchDirectory } from '../worlds/processes/run-file.ts';
 import { toldByGate } from '../reports/results.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import type { GateResults, Known, Results } from '../reports/results.ts';
+import { SCENARIOS } from '../scenarios/index.ts';
 import { FILES, readEvidence, readGate, RunUnreadableError } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { comparedWith } from '../targets/gate.ts';
@@ -137,7 +138,9 @@ function belongsTo(
   directory: string,
 ): boolean {
   if (results.world !== gate.world || results.target !== gate.target) return false;
-  if (gate.target === undefined) return known === undefined && results.seed === gate.seed;
+  // A scenario of a user names its own checkers, so it is no part of our gate.
+  if (gate.target === undefined)
+    return known === undefined && results.seed === gate.seed && SCENARIOS.has(results.scenario);
   const { proofs } = readEvidence(directory);
   return known !== undefined && comparedWith(known.breaks, { results, proofs }).verdict === known.verdict;
 }

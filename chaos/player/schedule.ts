@@ -8,7 +8,7 @@ import { FaultSpec } from '../faults/registry.ts';
 
 /** A day. */
 const MS_MAX = 86_400_000;
-const STEPS_MAX = 10_000;
+export const STEPS_MAX = 10_000;
 const ROUNDS_MAX = 100;
 const NODES_MAX = 20;
 

@@ -36,6 +36,8 @@ const PARTITIONS = {
 } as const satisfies Readonly<Record<string, (nodes: readonly string[], first: string) => Grudges>>;
 const Partition = z.enum(Object.keys(PARTITIONS) as (keyof typeof PARTITIONS)[]);
 
+/** Clients would not meet a shorter fault. It also catches `for: 6`, which means 6 ms. */
+const HOLD_MIN_MS = 100;
 /** With `each` of 20 nodes, the step still ends within the day that a schedule may last. */
 const SPAN_MAX_MS = 3_600_000;
 
@@ -71,6 +73,7 @@ export const FileStep = Timing.loose().transform(({ at, for: holdMs, times, ever
   const parsed = others.length === 0 ? VERBS.get(verb)?.safeParse(rest) : undefined;
   if (parsed === undefined) context.addIssue(`needs exactly one of ${[...VERBS.keys()].join(', ')}`);
   for (const issue of parsed?.error?.issues ?? []) context.addIssue({ ...issue });
+  if (holdMs < HOLD_MIN_MS && verb !== 'intrude') context.addIssue(`must last at least ${HOLD_MIN_MS}ms`);
   if (times * (every ?? 0) > SPAN_MAX_MS) context.addIssue('`times` × `every` must be at most an hour');
   if ((times > 1 || rest[verb] === 'each') !== (every !== undefined))
     context.addIssue('needs `every` if it has `times` or strikes `each` node, and only then');

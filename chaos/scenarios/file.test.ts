@@ -51,6 +51,17 @@ describe('a scenario file', () => {
     ['partition: first, scope: p2p, how: drop, for: 1s', /steps.0.partition: .*"isolate"/],
     ['new-key: first, for: 1s', /steps.0.new-key: /],
     ['kill: each, times: 100, every: 10m, for: 1s', /at most an hour/],
+    ['kill: first, for: 6', /must last at least 100ms/],
+    [
+      'force: first, mode: HTTP, for: 8s }\n  - { kill: all, at: 1s, for: 1s',
+      /:3: steps: `force` may overlap only/,
+    ],
+    ['force: first, mode: HTTP, for: 8s, times: 2, every: 1s', /`force` may overlap only/],
+    [
+      `${'dns: each, times: 100, every: 1s, for: 1s }\n  - { '.repeat(5)}dns: all, for: 1s`,
+      /more than 10000 faults/,
+    ],
+    ['kill: first, for: 1s }\nclaims: { budgets: false, recovery: 2s', /:4: claims: `recovery` needs/],
     ['kill: each, for: 1s', /needs `every`/],
     ['kill: first, every: 1s, for: 1s', /needs `every`/],
   ])('with the step %s is refused, with its line', (step, why) => {

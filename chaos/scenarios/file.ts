@@ -14,13 +14,15 @@ import { membersOnly } from '../checkers/members-only.ts';
 import { modeHonesty } from '../checkers/mode-honesty.ts';
 import { monotonicReads } from '../checkers/monotonic-reads.ts';
 import { noFailedWrites } from '../checkers/no-failed-writes.ts';
+import { NODES_MAX } from '../faults/schema.ts';
 import { Duration, Name, parseText, readText } from '../kernel/files.ts';
 import { sayKnown } from '../kernel/messages/message.ts';
 import { BUDGETS_MS } from '../player/budgets.ts';
-import { Workloads } from '../player/schedule.ts';
+import { STEPS_MAX, Workloads } from '../player/schedule.ts';
 import { FileStep, strikesOf } from './file-step.ts';
 import type { Scenario } from './scenario.ts';
 import { ALWAYS, scheduled } from './scheduled.ts';
+import type { Strike } from './scheduled.ts';
 
 /** The checkers that a file can switch on or off. */
 const CHOICES = [
@@ -40,13 +42,26 @@ const Claims = z.strictObject({
   recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
 });
 
+const LARGEST = Array.from({ length: NODES_MAX }, (_, i) => `node${i + 1}`);
+
 const ScenarioFile = z.strictObject({
   name: Name,
   hypothesis: z.string().min(1).max(1_000).optional(),
   clients: Workloads.unwrap().omit({ facts: true, registers: true }).default({}),
   'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').optional(),
-  steps: z.array(FileStep).min(1).max(100),
-  claims: Claims.default({}),
+  steps: z
+    .array(FileStep)
+    .min(1)
+    .max(100)
+    .superRefine((steps, context) => {
+      if (context.issues.length > 0) return;
+      const problem = problemOf(steps.flatMap((step) => strikesOf(step, LARGEST)));
+      if (problem !== null) context.addIssue(problem);
+    }),
+  claims: Claims.refine(
+    (claims) => claims.recovery === undefined || Reflect.get(claims, budgets.name) !== false,
+    '`recovery` needs the checker `budgets`',
+  ).default({}),
 });
 
 /** @throws BadFileError */
@@ -66,4 +81,20 @@ export function readScenario(file: string): Scenario {
     steps: ({ nodes }) => steps.flatMap((step) => strikesOf(step, nodes)),
   });
   return { ...scenario, source };
+}
+
+/** The operator's choice of a lung ends with the next choice, or with the process of the node. */
+function problemOf(strikes: readonly Strike[]): string | null {
+  if (strikes.length > STEPS_MAX) return `make more than ${STEPS_MAX} faults on ${NODES_MAX} nodes`;
+  const disturbs = (other: Strike, node: string): boolean =>
+    'force' in other
+      ? other.node === node
+      : 'spec' in other && 'nodes' in other.spec && other.spec.nodes.includes(node);
+  const overlap = (one: Strike, other: Strike): boolean =>
+    other !== one && other.at <= one.at + one.holdMs && one.at <= other.at + other.holdMs;
+  const isDisturbed = (one: Strike): boolean =>
+    'force' in one && strikes.some((other) => overlap(one, other) && disturbs(other, one.node));
+  return strikes.some(isDisturbed)
+    ? '`force` may overlap only with a partition, or with steps on other nodes'
+    : null;
 }

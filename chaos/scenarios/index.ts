@@ -32,7 +32,7 @@ export const GATE: readonly { readonly scenario: Scenario; readonly quick: boole
   'rolling-upgrade',
 ].map((name) => ({ scenario: shipped(name), quick: QUICK.has(name) }));
 
-/** Three of them compute their steps, so they are no files. */
+/** The last three compute their steps, so they are written in TypeScript. */
 const MORE = [
   ...['bridge', 'clock-jump', 'crowd', 'dns-gone', 'loss'].map(shipped),
   busyMachine,
