@@ -63,6 +63,8 @@ async function startContenders(ground: Ground, count: number): Promise<readonly 
   });
   return [
     open({ name: OPEN, about: 'no token' }),
+    // So the open nodes get as many turns as the others. With fewer, V8 optimised them later, and tokens looked faster.
+    open({ name: 'open again', about: 'shows the noise' }),
     guarded({ name: 'tokens', about: 'a token of a file', token }),
     guarded({ name: 'TLS', about: 'the same token in TLS 1.3', token, ca }),
   ];
