@@ -3,7 +3,7 @@
  * time. Keys that change meanwhile are told anew. At the end few are left, and those are told in one step together with
  * the signed root, so that the file has exactly the state of that moment.
  *
- * Pages are small and far apart: while clients write, a backup takes a tenth of the main thread.
+ * Pages are small and far apart: while clients write, a backup takes a twentieth of the main thread.
  */
 import { NodeHealingError } from '../errors.ts';
 import type { Clock, Identity } from '../ports.ts';
@@ -22,17 +22,21 @@ export interface BackupModules {
   readonly clock: Pick<Clock, 'after'>;
 }
 
-const KNOBS = {
+export const BACKUP_KNOBS = {
   /** Of one page: 1 to 5 ms of work. A guess; raising it delays writes for longer at a time. */
   pageBytes: 131_072,
-  /** How much longer than a page the pause after it takes, while others write and while nobody does. */
-  pauseBusy: 9,
+  /** How much longer than a page the pause after it takes, while others write and while nobody does (ADR 46). */
+  pauseBusy: 19,
   pauseQuiet: 0.5,
+  /** A page can take long by accident. Meanwhile, fewer keys must change than `waitingKeys - laterKeys`. */
+  pauseMsMax: 250,
   /** Changed keys that are told in one step with the root: a few ms. */
   lastKeys: 200,
+  /** Changed keys that may wait for the end of the walk. Only the part before the first of them can be resumed. */
+  laterKeys: 50_000,
   /** Changed keys that wait at most, about 20 MB. Beyond them, the reader is slower than the writers. */
   waitingKeys: 100_000,
-} as const;
+};
 
 /**
  * Returning early, as `break` does in a loop over it, ends the backup.
@@ -43,13 +47,24 @@ const KNOBS = {
 export async function* writeBackup(
   { driver, state, identity, clock }: BackupModules,
   held: Held,
+  knobs = BACKUP_KNOBS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const writer = new BackupWriter();
   const changed = new Set<string>();
+  let changes = 0;
+  let changesBefore = 0;
   const unsubscribe = driver.onChange((keys) => {
+    changes += 1;
     for (const key of keys) changed.add(key);
   });
-  let changedBefore = 0;
+  async function* tellChanged(keysLeft: number): AsyncGenerator<Uint8Array, void, undefined> {
+    while (changed.size > keysLeft) {
+      if (changed.size > knobs.waitingKeys)
+        throw new Error('the reader of the backup is slower than the writers');
+      yield tellAnew(writer, state, changed, knobs.pageBytes);
+      await new Promise<void>((resolve) => setImmediate(resolve));
+    }
+  }
   try {
     yield writer.begin();
     // Every dot that is seen later comes with a change.
@@ -57,23 +72,20 @@ export async function* writeBackup(
     let after: Dot | null = null;
     do {
       const startedAt = performance.now();
-      const page = pageAfter(state, state.liveDots(seen, after));
+      const page = pageAfter(state, state.liveDots(seen, after), knobs.pageBytes);
       after = page.next;
       const bytes = tellPage(writer, page.records, held);
       const workedMs = performance.now() - startedAt;
       yield bytes;
-      const factor = changed.size > changedBefore ? KNOBS.pauseBusy : KNOBS.pauseQuiet;
-      changedBefore = changed.size;
-      await new Promise<void>((resolve) => clock.after(Math.ceil(workedMs * factor), resolve));
-      if (changed.size > KNOBS.waitingKeys)
-        throw new Error('the reader of the backup is slower than the writers');
+      const factor = changes > changesBefore ? knobs.pauseBusy : knobs.pauseQuiet;
+      changesBefore = changes;
+      const pauseMs = Math.min(knobs.pauseMsMax, Math.ceil(workedMs * factor));
+      await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
+      yield* tellChanged(knobs.laterKeys);
     } while (after !== null);
-    while (changed.size > KNOBS.lastKeys) {
-      yield tellAnew(writer, state, changed);
-      await new Promise<void>((resolve) => setImmediate(resolve));
-    }
+    yield* tellChanged(knobs.lastKeys);
     const parts: Uint8Array[] = [];
-    while (changed.size > 0) parts.push(tellAnew(writer, state, changed));
+    while (changed.size > 0) parts.push(tellAnew(writer, state, changed, knobs.pageBytes));
     const { size, root, log } = { size: state.size(), root: state.root(), log: state.log.end };
     const note = writeStateNote({ size, root, timestamp: driver.now().wallMs, log }, identity);
     parts.push(writer.end(note));
@@ -89,6 +101,7 @@ export async function* writeBackup(
 function pageAfter(
   state: StateView,
   dots: Iterable<Dot>,
+  pageBytes: number,
 ): { readonly records: readonly SignedRecord[]; readonly next: Dot | null } {
   const records: SignedRecord[] = [];
   let bytes = 0;
@@ -97,7 +110,7 @@ function pageAfter(
       records.push(whole(record));
       bytes += record.bytes.length;
     }
-    if (bytes >= KNOBS.pageBytes) return { records, next: dot };
+    if (bytes >= pageBytes) return { records, next: dot };
   }
   return { records, next: null };
 }
@@ -110,7 +123,12 @@ function tellPage(writer: BackupWriter, records: readonly SignedRecord[], held: 
 }
 
 /** Takes keys from the set, and tells what lives of them now. */
-function tellAnew(writer: BackupWriter, state: StateView, changed: Set<string>): Uint8Array {
+function tellAnew(
+  writer: BackupWriter,
+  state: StateView,
+  changed: Set<string>,
+  pageBytes: number,
+): Uint8Array {
   const paths: string[] = [];
   const records: SignedRecord[] = [];
   let bytes = 0;
@@ -121,7 +139,7 @@ function tellAnew(writer: BackupWriter, state: StateView, changed: Set<string>):
       records.push(whole(record));
       bytes += record.bytes.length;
     }
-    if (bytes >= KNOBS.pageBytes) break;
+    if (bytes >= pageBytes) break;
   }
   // Records of one commit share its signature where they stand together.
   records.sort((a, b) => compare(a.dot.author, b.dot.author) || a.dot.sequence - b.dot.sequence);

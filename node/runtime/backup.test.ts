@@ -1,0 +1,62 @@
+/** Backups of a real core and driver, with limits so small that a few hundred keys reach them. */
+import { readBackup } from '../../test/support/backup.ts';
+import { TEST_SALT, testIdentity } from '../../test/support/records.ts';
+import type { Clock } from '../ports.ts';
+import { Core } from '../protocol/core.ts';
+import { CORE_DEFAULTS } from '../protocol/defaults.ts';
+import { BACKUP_KNOBS, writeBackup } from './backup.ts';
+import { Driver, DRIVER_DEFAULTS } from './driver.ts';
+
+const KNOBS = { ...BACKUP_KNOBS, pageBytes: 2_000, lastKeys: 10, laterKeys: 20, waitingKeys: 40 };
+
+it('ends whole although far more keys change during the walk than may wait', async () => {
+  const { core, backup, write } = await nodeWith(600);
+  const pieces: Uint8Array[] = [];
+  let rootAtEnd = '';
+  for await (const piece of backup) {
+    pieces.push(piece);
+    rootAtEnd = core.state.root();
+    await write([`new/${pieces.length}`, `new/${pieces.length}b`, `old/${(pieces.length * 37) % 600}`]);
+  }
+  expect(2 * pieces.length).toBeGreaterThan(KNOBS.waitingKeys);
+  expect(readBackup(Buffer.concat(pieces)).note.root).toBe(rootAtEnd);
+});
+
+it('gives up on a reader that is slower than the writers', async () => {
+  const { backup, write } = await nodeWith(100);
+  const read = async (): Promise<void> => {
+    for (let round = 0; round < 100 && (await backup.next()).done !== true; round += 1)
+      await write(Array.from({ length: 30 }, (_, i) => `new/${round}/${i}`));
+  };
+  await expect(read()).rejects.toThrow('slower than the writers');
+});
+
+async function nodeWith(keys: number) {
+  const identity = testIdentity(1);
+  const core = new Core(
+    { self: identity.id, sign: (bytes) => identity.sign(bytes), rng: () => 0.5, sketchSalt: TEST_SALT },
+    CORE_DEFAULTS,
+  );
+  core.load(null, [], 0);
+  const soon = (_ms: number, run: () => void): (() => void) => {
+    const immediate = setImmediate(run);
+    return () => clearImmediate(immediate);
+  };
+  const clock: Clock = {
+    wallMs: () => 1_767_225_600_000,
+    monotonicMs: () => 0,
+    // Only the short waits of the committer end.
+    after: (ms, run) => (ms < 10 ? soon(ms, run) : () => undefined),
+  };
+  const logger = { error() {}, warn() {}, info() {}, debug() {} };
+  const keeper = { keep: async (): Promise<void> => undefined };
+  const driver = new Driver({ core, keeper, clock, logger, emit() {}, lungs: {} }, DRIVER_DEFAULTS);
+  const write = (names: readonly string[]): Promise<unknown> =>
+    driver.write(
+      names.map((key) => ({ key, value: '"a value"' })),
+      null,
+    );
+  for (let i = 0; i < keys; i += 100) await write(Array.from({ length: 100 }, (_, n) => `old/${i + n}`));
+  const modules = { driver, state: core.state, identity, clock: { after: soon } };
+  return { core, write, backup: writeBackup(modules, new Map(), KNOBS) };
+}
