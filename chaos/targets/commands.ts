@@ -74,7 +74,7 @@ export async function replayExperiment(directory: string, options: Common): Prom
   return told(await runExperiment({ ...options, ...order, target: await readTarget(order.target) }));
 }
 
-/** @param failed names of claims, one of which must break again */
+/** @param failed names of claims, all of which must break again */
 export async function performShrink(
   directory: string,
   failed: readonly string[],

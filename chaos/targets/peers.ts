@@ -19,7 +19,7 @@ const REPORTS = 'peers';
 
 export interface Peer extends TargetGate {
   readonly name: string;
-  /** for each experiment that broke a claim: the directory of the smallest run that breaks one too */
+  /** for each experiment that broke a claim: the directory of the smallest run that breaks the same claims */
   readonly shrunk: readonly string[];
 }
 

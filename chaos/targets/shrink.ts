@@ -1,4 +1,4 @@
-/** Finds the fewest and shortest faults with which an experiment still breaks a claim. */
+/** Finds the fewest and shortest faults with which an experiment still breaks the same claims. */
 import path from 'node:path';
 import { shrinkSchedule } from '../player/shrink.ts';
 import { newRunId } from '../runner/run-directory.ts';
@@ -12,7 +12,7 @@ export interface ShrinkOptions extends Pick<ExperimentOptions, 'resultsIn' | 'si
 
 /**
  * @param directory of a failed run
- * @param failed names of claims, one of which must break again
+ * @param failed names of claims, all of which must break again
  * @returns the directory of the smallest run that fails; the given one if no smaller one does
  */
 export async function shrinkExperiment(
@@ -36,8 +36,8 @@ export async function shrinkExperiment(
       resultsIn,
       experiment: { ...experiment, steps },
     });
-    const isSame = run.results.checks.some(
-      (check) => check.verdict === 'fail' && failed.includes(check.checker),
+    const isSame = failed.every((name) =>
+      run.results.checks.some(({ checker, verdict }) => checker === name && verdict === 'fail'),
     );
     options.progress(`${steps.length} steps: ${run.results.verdict}${isSame ? ', as before' : ''}`);
     if (isSame) smallest = run.directory;
