@@ -1,7 +1,9 @@
 /**
- * What tokens and TLS cost: the same writes to open nodes, and to nodes with a file of tokens and a certificate. Those
- * get the writes with a token, in plain HTTP and in TLS. The loads are those of the suites `write` (one node alone) and
- * `cluster` (five nodes, clients spread over them).
+ * What tokens and TLS cost: the same writes to open nodes, to nodes with a file of tokens, and to nodes that also have
+ * a certificate. The loads are those of the suites `write` (one node alone) and `cluster` (five nodes, clients spread
+ * over them).
+ *
+ * Each contender has nodes of its own. So all nodes get the same number of turns, and V8 optimises each for one way.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -54,18 +56,14 @@ async function startContenders(ground: Ground, count: number): Promise<readonly 
   const token = runToken(['add', 'bench', 'read', 'write:bench-'], at('tokens'));
   await initTls(at('authority'), at('tls'), []);
   const ca = readFileSync(at('tls/ca.pem'), 'utf8');
+  const withTokens = { AETHEL_API_TOKENS_FILE: at('tokens'), AETHEL_API_READS: 'open' };
+  const certificate = { AETHEL_TLS_CERT_FILE: at('tls/node.pem'), AETHEL_TLS_KEY_FILE: at('tls/node.pem') };
   const open = await startNodes(ground, count, {});
-  const guarded = await startNodes(ground, count, {
-    AETHEL_API_TOKENS_FILE: at('tokens'),
-    AETHEL_API_READS: 'open',
-    AETHEL_TLS_CERT_FILE: at('tls/node.pem'),
-    AETHEL_TLS_KEY_FILE: at('tls/node.pem'),
-  });
+  const guarded = await startNodes(ground, count, withTokens);
+  const secured = await startNodes(ground, count, { ...withTokens, ...certificate });
   return [
     open({ name: OPEN, about: 'no token' }),
-    // So the open nodes get as many turns as the others. With fewer, V8 optimised them later, and tokens looked faster.
-    open({ name: 'open again', about: 'shows the noise' }),
     guarded({ name: 'tokens', about: 'a token of a file', token }),
-    guarded({ name: 'TLS', about: 'the same token in TLS 1.3', token, ca }),
+    secured({ name: 'TLS', about: 'the same token in TLS 1.3', token, ca }),
   ];
 }
