@@ -11,7 +11,7 @@ import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
 
 /** Least time between two messages of gossip with records, ms. */
 const SPREAD_EVERY_MS = 100;
-/** From the first heartbeat until gossip reaches everybody, ms. Nobody sends its own records again. */
+/** From the first heartbeat until gossip reaches everybody, ms. The liar sends its own records only once. */
 const MESH_MS = 1_000;
 /** Records that a liar may choose from when it spreads old ones. */
 const KNOWN_MAX = 100;
