@@ -11,6 +11,7 @@ import { handleSignals } from './signals.ts';
 import './late-compilers.ts';
 import './quick-ticks.ts';
 import './small-heap.ts';
+import './young-objects.ts';
 import { enableCompileCache } from 'node:module';
 import { afterAwakeMs } from './awake-timer.ts';
 import { connectionsFor, shortOfDescriptors } from './descriptors.ts';

@@ -4,7 +4,7 @@
  */
 import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
 import { InterruptedError, type Row, type RunOptions } from '../suite.ts';
-import type { Contender } from './contender.ts';
+import { memberOf, type Contender } from './contender.ts';
 import { Ground } from './ground.ts';
 import { drive, type Driven } from './load.ts';
 
@@ -18,7 +18,7 @@ export interface Player extends Contender {
   readonly meanwhile?: () => Promise<() => Promise<void>>;
 }
 
-/** @param start the others are compared with its first contender */
+/** @param start the others are compared with its first contender. Contenders of one name take its turns in rotation */
 export async function compareInTurns(
   part: string,
   start: (ground: Ground) => Promise<readonly Player[]>,
@@ -41,7 +41,11 @@ async function compare(
   contenders: readonly Player[],
   { n, say, note }: RunOptions,
 ): Promise<readonly Row[]> {
-  const all = contenders.map((contender) => ({ contender, turns: [] as Driven[] }));
+  const all = [...Map.groupBy(contenders, ({ name }) => name)].map(([name, copies]) => ({
+    name,
+    copies,
+    turns: [] as Driven[],
+  }));
   try {
     // Contenders may share their nodes. All nodes get the same time.
     for (const contender of contenders) {
@@ -51,14 +55,14 @@ async function compare(
     say(`${part}: ${n} rounds`);
     for (let round = 0; round < n; round += 1) {
       const first = round % all.length;
-      for (const { contender, turns } of [...all.slice(first), ...all.slice(0, first)])
-        turns.push(await turnOf(contender));
+      for (const { copies, turns } of [...all.slice(first), ...all.slice(0, first)])
+        turns.push(await turnOf(memberOf(copies, round % copies.length)));
     }
   } finally {
     for (const contender of contenders) contender.close();
   }
-  const [usual = [], against = ''] = [all[0]?.turns, all[0]?.contender.name];
-  return all.slice(1).flatMap(({ contender: { name }, turns }): Row[] => {
+  const [usual = [], against = ''] = [all[0]?.turns, all[0]?.name];
+  return all.slice(1).flatMap(({ name, turns }): Row[] => {
     const what = `${part}, ${name}`;
     const percent = (100 * rateOf(turns)) / rateOf(usual);
     note(`${what}: ${percent.toFixed(1)} ± ${(100 * errorOf(turns, usual)).toFixed(1)} % of "${against}"`);
