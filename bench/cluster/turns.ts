@@ -12,6 +12,8 @@ const CLIENTS = 64;
 const TURN_MS = 500;
 /** V8 compiles the code of our nodes while it runs; until then, a write costs them several times as much. */
 const WARM_MS = 8_000;
+/** In several passes, because a node closes connections that were idle for a minute. */
+const WARM_PASSES = 4;
 
 export interface Player extends Contender {
   /** Starts something that goes on during a turn. @returns what stops it */
@@ -48,9 +50,11 @@ async function compare(
   }));
   try {
     // Contenders may share their nodes. All nodes get the same time.
-    for (const contender of contenders) {
-      const sharing = contenders.filter(({ servers }) => servers === contender.servers);
-      await writeTo(contender, WARM_MS / sharing.length);
+    for (let pass = 0; pass < WARM_PASSES; pass += 1) {
+      for (const contender of contenders) {
+        const sharing = contenders.filter(({ servers }) => servers === contender.servers);
+        await writeTo(contender, WARM_MS / WARM_PASSES / sharing.length);
+      }
     }
     say(`${part}: ${n} rounds`);
     for (let round = 0; round < n; round += 1) {
