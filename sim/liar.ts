@@ -3,6 +3,7 @@
  * cannot sign in the name of others. The same liar runs on simulated nodes (host.ts) and on real ones (chaos/liars).
  */
 import type { Beacon, Effect } from '../node/protocol/border.ts';
+import type { BatchAcknowledgement } from '../node/protocol/gossip/batch.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 import type { SyncReply, SyncRequest } from '../node/protocol/sync/messages.ts';
@@ -27,6 +28,8 @@ export interface Lies {
   readonly beacon?: (truth: Beacon, to: NodeId | null) => Beacon;
   readonly question?: (truth: SyncRequest) => SyncRequest;
   readonly answer?: (truth: Answer, question: SyncRequest) => Answer;
+  /** to a batch that came by gossip */
+  readonly acknowledgement?: (truth: BatchAcknowledgement) => BatchAcknowledgement;
   /**
    * Genuine records to spread by gossip, each time that it is asked.
    *
@@ -60,6 +63,7 @@ export class Liar {
     if (truth.type === 'ask')
       return { ...truth, message: this.#lies.question?.(truth.message) ?? truth.message };
     if (truth.type === 'answer') return { ...truth, message: this.#answer(truth) };
+    if (truth.type === 'acknowledge') return { ...truth, ...this.#lies.acknowledgement?.(truth) };
     return truth;
   }
 

@@ -1,11 +1,14 @@
 /**
- * A cluster with liars in it (liar.ts): clients write, overwrite and delete on honest members, while links are cut and
- * members die. Nothing that an honest member acknowledged may be lost, no deleted value may come back, and in the end
- * the honest members must have equal roots and take writes.
+ * A cluster with liars in it (liar.ts): clients write, overwrite and delete on honest members, while links are cut, and
+ * members die or go back to a backup. Nothing that an honest member acknowledged may be lost, no deleted value may come
+ * back, and `w=` may count no honest member whose disk lacks the write. In the end the honest members must have equal
+ * roots, and take writes that wait for as many members as are honest.
  */
+import type { WriteOutcome } from '../node/protocol/border.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
-import type { Host } from './host.ts';
+import type { Platter } from './disk.ts';
+import type { Host, HostWatch } from './host.ts';
 import { Liar, type LiarModules } from './liar.ts';
 import { LIES, type LieName } from './lies/table.ts';
 import { below, rngOf, type Rng } from './rng.ts';
@@ -25,14 +28,17 @@ const ROUND_MS_MAX = 300;
 const CONVERGE_MS = 90_000;
 /** Liars go on for so long when nobody writes any more: patience is no defence. */
 const AFTER_MS = 70_000;
-const WRITE_MS = 1_000;
+const WRITE_MS = 2_000;
 const ROUNDS = 80;
 /** of rounds in which a liar spreads records */
 const PLANTED_SHARE = 0.3;
+/** What a write waits for; most wait for nobody. */
+const NEEDS = [1, 1, 1, 2, 'majority', 'all'] as const;
 
 /** @returns what is wrong in the end; empty: every promise was kept */
 export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly string[] {
   const world = new World({ ...WORLD_DEFAULTS, seed });
+  const disks = new HonestDisks(liars);
   const hosts = makeHosts(world, {
     seed,
     hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
@@ -40,7 +46,7 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
     wire: false,
     core: { ...CORE_DEFAULTS, policy: { ...CORE_DEFAULTS.policy, admission: 'key' } },
     sabotage: {},
-    watch: null,
+    watch: disks,
     keepsEvents: false,
   });
   const honest = hosts.slice(liars);
@@ -48,10 +54,11 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
     host.liar = liarOn(host, hosts, lie, rngOf(seed * 1_000 + host.number));
   for (const host of hosts) host.start();
   world.runTo(START_MS);
-  const clients = new Clients(honest, world.rng);
+  const clients = new Clients(honest, disks, world.rng);
+  const backups = new Map<Host, Platter>();
   for (let round = 0; round < ROUNDS; round += 1) {
     clients.act(round);
-    disturb(world, honest);
+    disturb(world, honest, backups);
     const liar = hosts[below(world.rng, liars)];
     if (world.rng() < PLANTED_SHARE)
       oneOf(honest, world.rng).plant(liar?.liar?.records(liar.disk.records()) ?? []);
@@ -62,9 +69,10 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
   world.runTo(world.now + AFTER_MS);
   const isOver = (): boolean => haveEqualRoots(honest) && clients.mistakes().length === 0;
   world.pollUntil(isOver, world.now + CONVERGE_MS, 500);
-  const wrong = [...clients.mistakes()];
+  const wrong = [...clients.mistakes(), ...disks.overcounted];
   if (!haveEqualRoots(honest)) wrong.push('honest members have unlike roots');
-  for (const host of honest) if (!takesWrites(world, host)) wrong.push(`host ${host.number} takes no writes`);
+  for (const host of honest)
+    if (!takesWrites(world, host, honest.length)) wrong.push(`host ${host.number} takes no writes`);
   return wrong;
 }
 
@@ -76,13 +84,43 @@ function liarOn(host: Host, hosts: readonly Host[], lie: LieName, rng: Rng): Lia
   return new Liar(LIES[lie]({ self: host.id, sign, rng, members, wallMs, keys: 'liar/' }));
 }
 
+/** Which honest members have had each record on their disks. */
+class HonestDisks implements HostWatch {
+  readonly overcounted: string[] = [];
+  readonly #liars: number;
+  readonly #holders = new Map<string, Set<Host>>();
+
+  /** @param liars so many hosts, from the first on, are not honest */
+  constructor(liars: number) {
+    this.#liars = liars;
+  }
+
+  durable(host: Host, put: Parameters<HostWatch['durable']>[1]): void {
+    if (host.number < this.#liars) return;
+    for (const { id } of put) this.#holders.set(id, (this.#holders.get(id) ?? new Set<Host>()).add(host));
+  }
+
+  /** Each liar may count for itself, whatever it has. */
+  judge(key: string, version: string, acks: number): void {
+    const held = this.#holders.get(version)?.size ?? 0;
+    if (held < acks - this.#liars)
+      this.overcounted.push(`${key} was acknowledged by ${acks} members, and was on ${held} honest disks`);
+  }
+
+  stepped(): void {}
+
+  emitted(): void {}
+}
+
 /** Each key has one client, which waits for its answer. So one value is right, or one of those that it sent since. */
 class Clients {
   readonly #honest: readonly Host[];
+  readonly #disks: HonestDisks;
   readonly #rng: Rng;
   readonly #right = new Map<string, ReadonlySet<string | null>>();
 
-  constructor(honest: readonly Host[], rng: Rng) {
+  constructor(honest: readonly Host[], disks: HonestDisks, rng: Rng) {
+    this.#disks = disks;
     this.#honest = honest;
     this.#rng = rng;
   }
@@ -112,13 +150,17 @@ class Clients {
 
   #send(host: Host, key: string, value: string | null): void {
     this.#right.set(key, new Set([...(this.#right.get(key) ?? [null]), value]));
-    host.write([{ key, value }], ({ ok }) => {
-      if (ok) this.#right.set(key, new Set([value]));
-    });
+    const need = oneOf(NEEDS, this.#rng);
+    const answered = (outcome: WriteOutcome): void => {
+      if (outcome.ok) this.#disks.judge(key, outcome.written[0]?.version ?? '', outcome.acks);
+      // With too few acknowledgements it is accepted all the same.
+      if (outcome.ok || outcome.reason === 'acks') this.#right.set(key, new Set([value]));
+    };
+    host.write([{ key, value }], answered, need === 1 ? null : { need, timeoutMs: WRITE_MS });
   }
 }
 
-function disturb(world: World, honest: readonly Host[]): void {
+function disturb(world: World, honest: readonly Host[], backups: Map<Host, Platter>): void {
   const host = oneOf(honest, world.rng);
   const { number } = host;
   const chance = world.rng();
@@ -127,15 +169,32 @@ function disturb(world: World, honest: readonly Host[]): void {
   else if (chance < 0.2) world.rule = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
   else if (chance < 0.25 && host.isUp) host.kill();
   else if (chance < 0.4 && !host.isUp) host.start();
+  else if (chance > 0.8 && !backups.has(host)) backups.set(host, host.backup());
+  else if (chance > 0.8 && haveAllOnDisk(honest)) restore(host, backups);
+}
+
+/** Then a member that goes back to its backup takes nothing with it. */
+function haveAllOnDisk(honest: readonly Host[]): boolean {
+  return honest.every(({ isUp, disk }) => isUp && disk.isIdle) && haveEqualRoots(honest);
+}
+
+function restore(host: Host, backups: Map<Host, Platter>): void {
+  host.kill();
+  host.restore(backups.get(host) ?? host.backup());
+  backups.delete(host);
+  host.start();
 }
 
 function valueOf(host: Host, key: string): string | null {
   return host.core.state.get(key)?.winner.value ?? null;
 }
 
-function takesWrites(world: World, host: Host): boolean {
+function takesWrites(world: World, host: Host, need: number): boolean {
   let isOk = false;
-  host.write([{ key: `last of ${host.number}`, value: '1' }], ({ ok }) => (isOk = ok));
+  host.write([{ key: `last of ${host.number}`, value: '1' }], ({ ok }) => (isOk = ok), {
+    need,
+    timeoutMs: WRITE_MS,
+  });
   return world.runUntil(() => isOk, world.now + WRITE_MS);
 }
 

@@ -21,6 +21,8 @@ Exit: 0 all promises were kept, 2 one was broken, 3 bad arguments.`;
 const BROKEN = 2;
 const SEEDS_MAX = 999_999_999;
 const TOLD_PER_SEED = 3;
+/** About a minute. */
+const PROGRESS_EVERY = 100;
 
 /** @returns the exit code */
 export function liars(args: readonly string[]): number {
@@ -31,6 +33,9 @@ function playSeeds(options: Options): number {
   const startedAt = performance.now();
   let failed = 0;
   for (let seed = options.from; seed < options.from + options.seeds; seed += 1) {
+    const done = seed - options.from;
+    if (done > 0 && done % PROGRESS_EVERY === 0)
+      console.error(`${done} of ${options.seeds} seeds, ${failed} failed`);
     const trial = trialOf(seed);
     const wrong = playTrial(trial);
     if (wrong.length === 0) continue;
@@ -45,8 +50,9 @@ function playSeeds(options: Options): number {
   return failed > 0 ? BROKEN : 0;
 }
 
+/** Seeds 10 and 15 have the same lie, so each lie meets both kinds of cluster. */
 function trialOf(seed: number): LiarsTrial {
-  const lie = (seed % 5 === 0 && LIE_NAMES[(seed / 5) % LIE_NAMES.length]) || 'anything';
+  const lie = (seed % 5 === 0 && LIE_NAMES[Math.floor(seed / 10) % LIE_NAMES.length]) || 'anything';
   return seed % 2 === 1 ? { seed, nodes: 5, liars: 1, lie } : { seed, nodes: 7, liars: 2, lie };
 }
 

@@ -3,6 +3,7 @@
  * it is. The seed chooses each lie.
  */
 import type { Beacon } from '../../node/protocol/border.ts';
+import type { BatchAcknowledgement } from '../../node/protocol/gossip/batch.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import { acknowledgerOf } from '../../node/protocol/state/acknowledgement.ts';
 import { signRecord, type VerifiedRecord } from '../../node/protocol/state/record.ts';
@@ -37,6 +38,7 @@ export function anything(modules: LiarModules): Lies {
     beacon: (truth, to) => storyteller.beacon(truth, to),
     question: (truth) => storyteller.question(truth),
     answer: (truth, question) => storyteller.answer(truth, question),
+    acknowledgement: (truth) => storyteller.acknowledgement(truth),
     records: (known) => storyteller.records(known),
   };
 }
@@ -91,6 +93,13 @@ class Storyteller {
     }
   }
 
+  /** For another batch, or with a signature of something else. */
+  acknowledgement({ number, signature }: BatchAcknowledgement): BatchAcknowledgement {
+    const { rng, sign } = this.#modules;
+    if (!this.#mayLie()) return { number, signature };
+    return rng() < 0.5 ? { number: number + 1, signature } : { number, signature: sign(signature) };
+  }
+
   /**
    * Something genuine to spread: an old record of somebody, or a deletion of its own that claims to replace writes
    * which others have not made yet.
@@ -111,11 +120,13 @@ class Storyteller {
   }
 
   #transferred(question: SyncRequest, truth: Answer & { type: 'transferred' }): Answer {
-    const { self, sign } = this.#modules;
+    const { self, sign, rng, members } = this.#modules;
     const offered = recordsOf(question);
     const covered = this.#mayLie() ? offered.map((_, position) => position) : truth.covered;
+    const all = members();
+    const name = this.#mayLie() ? (all[below(rng, all.length)]?.id ?? self) : self;
     const acknowledgement =
-      truth.acknowledgement.length > 0 ? acknowledgerOf(self, sign)(offered, 0) : truth.acknowledgement;
+      truth.acknowledgement.length > 0 ? acknowledgerOf(name, sign)(offered, 0) : truth.acknowledgement;
     return { ...truth, covered, acknowledgement, refused: 0, records: this.#mayLie() ? [] : truth.records };
   }
 

@@ -71,6 +71,8 @@ export function echoes({ rng, members, wallMs }: LiarModules): Lies {
 /** All that others push is on the disks of all members, it says, and signs for them. */
 export function acknowledgesForAll({ rng, members, sign }: LiarModules): Lies {
   return {
+    // This counts for nobody, so the writer asks.
+    acknowledgement: ({ number, signature }) => ({ number, signature: sign(signature) }),
     answer: (truth, question) => {
       if (truth.type !== 'transferred') return truth;
       const others = members();
