@@ -84,6 +84,8 @@ export type LungEvent =
       readonly peer: NodeId;
       readonly rttMs: number | null;
       readonly beacon: Beacon | null;
+      /** its wall clock where it came without a beacon, ms since the epoch */
+      readonly wallMs?: number;
       /** it proved its identity with what was heard. Default: over P2P it did, over HTTP not */
       readonly isProven?: boolean;
     }

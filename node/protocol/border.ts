@@ -138,6 +138,8 @@ export type Input =
       /** round trip in ms where one was measured */
       readonly rttMs: number | null;
       readonly beacon: Beacon | null;
+      /** its wall clock where it came without a beacon, ms since the epoch */
+      readonly wallMs?: number;
       /** its own key signed what was heard. Default: over P2P it did, over HTTP not */
       readonly isProven?: boolean;
     }

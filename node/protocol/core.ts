@@ -213,7 +213,7 @@ export class Core implements ReadView {
 
   // ── members and their health ─────────────────────────────────────────────────────────────────────────────────────
 
-  #heard({ peer: id, lung, rttMs, beacon, isProven = lung === 'p2p' }: Of<'heard'>): void {
+  #heard({ peer: id, lung, rttMs, beacon, wallMs, isProven = lung === 'p2p' }: Of<'heard'>): void {
     const { state } = this.#contact.health(id, lung);
     // Questions sent while the lung was in doubt may be lost: they are asked again at once.
     if (beacon !== null && (state === 'suspect' || state === 'dead'))
@@ -222,7 +222,8 @@ export class Core implements ReadView {
     this.#contact.meet(id);
     if (beacon !== null) this.#reconciler.hear(id, beacon);
     this.#contact.heard(id, lung, rttMs);
-    if (beacon !== null && beacon.wallMs !== null) this.#clock.hear(id, beacon.wallMs);
+    const toldMs = beacon?.wallMs ?? wallMs;
+    if (toldMs !== undefined) this.#clock.hear(id, toldMs);
     if (isProven) this.#spread(this.#roster.meet(id, lung), 'write', null);
     if (beacon === null) return;
     this.#contact.hearPace(id, lung, beacon);

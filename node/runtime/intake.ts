@@ -53,9 +53,8 @@ export class Intake {
         return driver.dispatch({ type: 'link', peer: event.peer, lung, state: event.state, reason });
       }
       case 'heard': {
-        const { peer, rttMs, beacon, isProven } = event;
-        const proof = isProven === undefined ? {} : { isProven };
-        const hear = (): void => driver.dispatch({ type: 'heard', peer, lung, rttMs, beacon, ...proof });
+        const { peer } = event;
+        const hear = (): void => driver.dispatch({ ...event, lung });
         // Over HTTP the request costs more than what follows from it.
         return lung === 'http' ? hear() : this.#hear(peer, hear);
       }

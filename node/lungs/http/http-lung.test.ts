@@ -47,7 +47,14 @@ describe('HttpLung', () => {
     expect(lung.urls()).toEqual([server.url]);
     lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
     await eventually(() => eventsOf(events, 'heard')[1]);
-    const askerHeard = { type: 'heard', peer: SELF, rttMs: null, beacon: null, isProven: true };
+    const askerHeard = {
+      type: 'heard',
+      peer: SELF,
+      rttMs: null,
+      beacon: null,
+      isProven: true,
+      wallMs: expect.closeTo(Date.now(), -5),
+    };
     expect(server.events).toEqual([askerHeard, askerHeard]);
   });
 

@@ -13,6 +13,7 @@ import { afterPatience, type Strain } from '../pace.ts';
 import { HOLDER_HEADER, TWINS_HEADER, type Holders } from './holders.ts';
 import {
   HEALING_SUFFIX,
+  numberIn,
   PORT_HEADER,
   RECORDS_HEADER,
   SYNC_PATH,
@@ -180,9 +181,10 @@ export class MemberClient {
   }
 
   #messageOf(door: Door, { method, target, ifNoneMatch, body }: Call, peer: NodeId): Message {
-    const { portFor, holders } = this.#modules;
+    const { portFor, holders, clock } = this.#modules;
     const port = portFor(door.url);
     const headers = {
+      [WALL_HEADER]: String(Math.round(clock.wallMs())),
       ...(ifNoneMatch !== '' && { 'if-none-match': ifNoneMatch }),
       ...(port !== null && { [PORT_HEADER]: String(port) }),
       ...holders?.headersFor(peer),
@@ -282,10 +284,6 @@ function headIn(head: unknown): { readonly status: number; readonly header: (nam
       return typeof value === 'string' ? value : '';
     },
   };
-}
-
-function numberIn(header: string): number | null {
-  return /^[0-9]{1,15}$/.test(header) ? Number(header) : null;
 }
 
 export function parseJson(body: Uint8Array): unknown {

@@ -40,7 +40,7 @@ export const MAC_HEADER = 'aethel-mac';
 export const RECORDS_HEADER = 'aethel-records';
 /** appended to that number when the member's store lost records */
 export const HEALING_SUFFIX = ';healing';
-/** wall clock of the answering member, ms, unsmoothed: receivers compare clocks and must notice when this one is set */
+/** wall clock of the sender, ms, unsmoothed: receivers compare clocks and must notice when this one is set */
 export const WALL_HEADER = 'aethel-wall';
 
 /**
@@ -151,4 +151,9 @@ function mac(key: MemberKey, lines: readonly string[]): string {
 export function steadyTime(clock: Clock): () => number {
   const offset = clock.wallMs() - clock.monotonicMs();
   return () => Math.round(offset + clock.monotonicMs());
+}
+
+/** @returns null for a header that is no whole number */
+export function numberIn(header: string): number | null {
+  return /^[0-9]{1,15}$/.test(header) ? Number(header) : null;
 }

@@ -4,6 +4,8 @@ import type { MembersKnobs } from './knobs.ts';
 
 /** Newcomers whose turn is awaited, at most. */
 const WAITING_MAX = 64;
+/** For so long at least, a newcomer keeps its place among them. A guess: one behind a firewall asks every 10 s. */
+const KEPT_MS = 30_000;
 
 export class Admissions {
   readonly #knobs: MembersKnobs;
@@ -33,7 +35,10 @@ export class Admissions {
     const isFounding = now - (this.#foundedAt ?? now) < foundingMs;
     if (!isFounding && now - this.#knownSince(id, now) < turn * turnMs) return false;
     this.#foundedAt ??= now;
-    if (isFounding) return (this.#founders += 1) <= foundersMax;
+    if (isFounding) {
+      this.#waiting.delete(id);
+      return (this.#founders += 1) <= foundersMax;
+    }
     this.#left = Math.min(admissionsAtOnce, this.#left + (now - this.#filledAt) / admissionEveryMs);
     this.#filledAt = now;
     if (this.#left < 1) return false;
@@ -42,11 +47,18 @@ export class Admissions {
     return true;
   }
 
+  /** Whether a newcomer that has not told the time may still do so. */
+  awaitsTime(id: NodeId, now: number): boolean {
+    return now - this.#knownSince(id, now) < this.#knobs.awaitTimeMs;
+  }
+
   #knownSince(id: NodeId, now: number): number {
     const since = this.#waiting.get(id);
     if (since !== undefined) return since;
-    if (this.#waiting.size >= WAITING_MAX) this.#waiting.clear();
-    this.#waiting.set(id, now);
+    // Those who still wait keep their place, so a crowd of newcomers cannot reset their time.
+    if (this.#waiting.size >= WAITING_MAX)
+      for (const [other, at] of this.#waiting) if (now - at > KEPT_MS) this.#waiting.delete(other);
+    if (this.#waiting.size < WAITING_MAX) this.#waiting.set(id, now);
     return now;
   }
 }

@@ -28,6 +28,11 @@ export interface MembersKnobs {
   readonly admittersMax: number;
   /** Time until the next in turn admits it. Default 500 ms: gossip takes a few. */
   readonly turnMs: number;
+  /**
+   * How long a newcomer that has not told the time waits for admission. Default 5000 ms, a guess. Requests of older
+   * versions tell no time, and such a node behind a firewall sends nothing else. Raising this delays its admission.
+   */
+  readonly awaitTimeMs: number;
 }
 
 export const MEMBERS_DEFAULTS: MembersKnobs = {
@@ -41,4 +46,5 @@ export const MEMBERS_DEFAULTS: MembersKnobs = {
   admissionEveryMs: 1_000,
   admittersMax: 8,
   turnMs: 500,
+  awaitTimeMs: 5_000,
 };

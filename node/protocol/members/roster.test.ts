@@ -52,6 +52,18 @@ describe('a member', () => {
     expect(node.meets(testIdentity(2).id, 0)).toBe(true);
   });
 
+  it('waits for the time of a newcomer that has only asked, but not for ever', () => {
+    const node = new Node(1);
+    const [ahead, firewalled] = names;
+    node.hasOurTime = null;
+    expect([node.meets(ahead, 0), node.meets(firewalled, 0)]).toEqual([false, false]);
+    for (let n = 0; n < 100; n += 1) node.meets(testIdentity(200 + n).id, 1_000);
+    expect(node.meets(firewalled, 4_999)).toBe(false);
+    expect(node.meets(firewalled, 5_000)).toBe(true);
+    node.hasOurTime = false;
+    expect(node.meets(ahead, 5_000)).toBe(false);
+  });
+
   it('takes its turn in a large cluster, after those with lesser names', () => {
     const node = new Node(1, { admittersMax: 3, turnMs: 500 });
     for (const id of names.slice(0, 3)) node.meets(id, 0);
@@ -189,7 +201,7 @@ class Node {
   readonly roster: Roster;
   readonly written: SignedRecord[] = [];
   readonly refusals: string[] = [];
-  hasOurTime = true;
+  hasOurTime: boolean | null = true;
   mayWrite = true;
   linked: readonly NodeId[] = [];
   readonly #step = new Step(0);

@@ -49,8 +49,8 @@ export interface RosterModules extends OutsidersModules {
   readonly isHeard: (id: NodeId) => boolean;
   /** it will answer a question, as far as is known */
   readonly mayAnswer: (id: NodeId) => boolean;
-  /** its clock, if it told any, agrees with ours */
-  readonly hasOurTime: (id: NodeId) => boolean;
+  /** its clock agrees with ours; null: it has not told the time */
+  readonly hasOurTime: (id: NodeId) => boolean | null;
   /** how many of so many members are a majority */
   readonly majorityOf: (members: number) => number;
   /** this node takes writes */
@@ -101,6 +101,7 @@ export class Roster {
 
   /** See `ReadView.isOutsider`. */
   isOutsider(id: NodeId): boolean {
+    // seam: is-outsider
     return this.#outsiders.has(id);
   }
 
@@ -230,10 +231,12 @@ export class Roster {
    */
   meet(id: NodeId, lung: LungName): readonly SignedRecord[] {
     if (this.#knobs.admission === 'open' || this.#list.has(id) || this.#register.hasLeft(id)) return NOTHING;
-    const { self, replica, step, mayWrite } = this.#modules;
+    const { self, replica, step, mayWrite, hasOurTime } = this.#modules;
     const refusal = this.#refusalOf(id);
     if (refusal !== null) this.#tell(id, lung, refusal);
-    if (refusal !== null || !mayWrite() || !this.#admissions.take(id, this.#turn, step.now)) return NOTHING;
+    if (refusal !== null || !mayWrite()) return NOTHING;
+    if (hasOurTime(id) === null && this.#admissions.awaitsTime(id, step.now)) return NOTHING;
+    if (!this.#admissions.take(id, this.#turn, step.now)) return NOTHING;
     const result = replica.write([verdictEntry(self, id, 'admit')], null, step.wallMs);
     return result.ok ? result.records : NOTHING;
   }
@@ -251,6 +254,7 @@ export class Roster {
     // Whom the store knew from before certificates counts as well, but not against an operator's word.
     const { byOperator, revoked } = register;
     const known = byOperator === null ? this.#list : Array.from(presence.known(), ({ id }) => id);
+    // seam: dismiss-members
     for (const id of [...known, ...register.out])
       if (!list.has(id)) presence.dismiss(id, register.hasLeft(id));
     presence.rest(register.rests);
@@ -279,7 +283,7 @@ export class Roster {
   #refusalOf(id: NodeId): string | null {
     if (this.#knobs.operator !== null) return 'not_admitted';
     if (this.#list.size >= this.#knobs.membersMax) return 'too_many_members';
-    return this.#modules.hasOurTime(id) ? null : 'wrong_clock';
+    return this.#modules.hasOurTime(id) === false ? 'wrong_clock' : null;
   }
 
   /** In a large cluster those with lesser names go first; the others wait for the certificate to arrive. */

@@ -68,11 +68,11 @@ export class OwnClock {
     return !isTooFarAhead(stamp, peerMs, this.#aheadMaxMs);
   }
 
-  /** Whether this peer's clock agrees with ours; one that never told the time does. */
-  isSharedBy(id: NodeId): boolean {
+  /** Whether this peer's clock agrees with ours; null: it never told the time. */
+  isSharedBy(id: NodeId): boolean | null {
     const clock = this.#peers.get(id);
     const { now, wallMs } = this.#modules.step;
-    return clock === undefined || Math.abs(clock.leadMs + now - wallMs) <= this.#aheadMaxMs;
+    return clock === undefined ? null : Math.abs(clock.leadMs + now - wallMs) <= this.#aheadMaxMs;
   }
 
   report(): ClockReport {
@@ -86,6 +86,7 @@ export class OwnClock {
     const { step, hasMembers, mayJudge } = this.#modules;
     const offsets: number[] = [];
     for (const [id, { leadMs, at }] of this.#peers)
+      // seam: clock-votes
       if (step.now - at < this.#knobs.clockFreshMs && mayJudge(id))
         offsets.push(leadMs + step.now - step.wallMs);
     // While nobody tells the time the last verdict stands.

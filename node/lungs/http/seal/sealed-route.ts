@@ -9,7 +9,16 @@ import { setAsker } from '../askers.ts';
 import { claimsMembership, headerOf, isSync, portIn } from '../claims.ts';
 import { HOLDER_HEADER, TWINS_HEADER } from '../holders.ts';
 import type { MemberModules } from '../member-check.ts';
-import { acceptedOf, IDENTITY_PATH, PORT_HEADER, STATE_PATH, STATUS_PATH, SYNC_PATH } from '../member.ts';
+import {
+  acceptedOf,
+  IDENTITY_PATH,
+  numberIn,
+  PORT_HEADER,
+  STATE_PATH,
+  STATUS_PATH,
+  SYNC_PATH,
+  WALL_HEADER,
+} from '../member.ts';
 import { outsiderCheck } from '../outsiders.ts';
 import { refuse, type Refusal } from '../refusals.ts';
 import { SocketBytes } from '../socket-bytes.ts';
@@ -35,7 +44,7 @@ interface Opened {
   readonly opening: Opening;
 }
 
-const INNER_HEADERS = ['if-none-match', PORT_HEADER, HOLDER_HEADER, TWINS_HEADER] as const;
+const INNER_HEADERS = ['if-none-match', PORT_HEADER, HOLDER_HEADER, TWINS_HEADER, WALL_HEADER] as const;
 const REQUEST_BYTES_MAX = sealedBytesMax(EXCHANGE_BYTES_MAX);
 
 /** Mount it before every route that members read. Requests of others pass unchanged. */
@@ -71,7 +80,15 @@ export function sealedRoute(modules: MemberModules): RequestHandler {
     setAsker(response, { member, isProven: true, readBody: (limitMs) => bodyOf(reader, opening, limitMs) });
     holders?.hear(member, headerOf(request, HOLDER_HEADER), headerOf(request, TWINS_HEADER));
     if (member !== self) {
-      sink({ type: 'heard', peer: member, rttMs: null, beacon: null, isProven: true });
+      const wallMs = numberIn(headerOf(request, WALL_HEADER));
+      sink({
+        type: 'heard',
+        peer: member,
+        rttMs: null,
+        beacon: null,
+        isProven: true,
+        ...(wallMs !== null && { wallMs }),
+      });
       const port = portIn(request);
       if (port !== null) modules.onAsker?.(member, socket.remoteAddress ?? '', port);
     }
