@@ -67,7 +67,7 @@ const MembersResponse = z
     admitted: z
       .number()
       .int()
-      .positive()
+      .nonnegative()
       .optional()
       .describe('Members on the list, this node and absent ones included. It is the same on all nodes.'),
     counted: z.number().int().positive().describe('Members that `w=all` waits for, this node included.'),
