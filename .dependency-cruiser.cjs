@@ -3,7 +3,7 @@ const TESTS = '\\.test\\.ts$';
 const room = (name) => `^node/${name}/`;
 /** The layers of the lab, from the ground up: each imports only what stands before it. */
 const LAB = ['kernel', 'worlds', 'faults', 'history', 'player', 'checkers', 'scenarios'];
-const ABOVE = ['trials', 'reports', 'pack', 'runner', 'targets', 'canaries', 'liars', 'demo'];
+const ABOVE = ['trials', 'reports', 'pack', 'runner', 'targets', 'canaries', 'liars', 'adversaries', 'demo'];
 const layers = LAB.map((layer, i) => ({
   name: `chaos-${layer}-stands-below`,
   severity: 'error',

@@ -1,5 +1,6 @@
 /** The command line of the lab: text in, a command or one clear sentence out. */
 import { parseArgs } from 'node:util';
+import type { AdversariesOptions } from './adversaries/command.ts';
 import type { LabWorld } from './kernel/cluster.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { PROGRAM } from './kernel/program.ts';
@@ -96,6 +97,7 @@ export type Command =
   | ReplayCommand
   | ShrinkCommand
   | CanariesCommand
+  | ({ readonly command: 'adversaries' } & AdversariesOptions)
   | { readonly command: 'compare'; readonly runs: readonly string[]; readonly results: string }
   | PackCommand
   | CountersignCommand
@@ -130,7 +132,11 @@ const OPTIONS = {
   plan: { type: 'boolean', says: 'print the steps and the exact rules, and run nothing' },
   quick: { type: 'boolean', says: 'only the few scenarios that every change must pass' },
   runs: { type: 'string', says: 'N: maximum number of runs, 1 to 200 (default 20)' },
-  only: { type: 'string', says: 'TEXT: only canaries with TEXT in their name' },
+  only: { type: 'string', says: 'TEXT: only those with TEXT in their name' },
+  weakened: {
+    type: 'boolean',
+    says: 'remove the defence from the nodes, as processes; each attack must then do harm',
+  },
   key: {
     type: 'string',
     says: `FILE: Ed25519 key that signs the pack, created on first use (default ${KEY_FILE})`,
@@ -205,6 +211,13 @@ const COMMANDS = {
     argumentsMin: 0,
     argumentsMax: 0,
     options: ['only', 'target', 'nodes', 'seed', 'results'],
+  },
+  adversaries: {
+    says: 'let lying members and holders of the cluster key attack three honest nodes',
+    takes: '',
+    argumentsMin: 0,
+    argumentsMax: 0,
+    options: ['only', 'cluster', 'weakened', 'results'],
   },
   new: {
     says: 'write a target and a first experiment for a compose project of your own',
@@ -369,6 +382,14 @@ export function parseCommand(
         seed: seed(),
         results,
       };
+    case 'adversaries': {
+      const isWeakened = values.weakened === true;
+      const world = worldOf(values.cluster ?? (isWeakened ? 'processes' : undefined));
+      if (world === 'simulated')
+        throw new UsageError('adversaries attack real nodes; see `npm run sim -- liars`');
+      if (isWeakened && world !== 'processes') throw new UsageError('weakened nodes run as processes only');
+      return { command, only: values.only ?? null, world, isWeakened, results };
+    }
     case 'compare':
       return { command, runs: rest, results };
     case 'pack': {

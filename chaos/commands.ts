@@ -1,6 +1,7 @@
 /** Performs each command and returns its exit code. */
 import { appendFileSync } from 'node:fs';
 import path from 'node:path';
+import { performAdversaries } from './adversaries/command.ts';
 import { CANARIES } from './canaries/canaries.ts';
 import { hunt } from './canaries/hunt.ts';
 import { UsageError } from '../sim/usage-error.ts';
@@ -34,7 +35,15 @@ import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
 import * as targets from './targets/commands.ts';
 
 /** Commands that build or start the lattice's node. */
-const OF_THE_LATTICE: readonly Command['command'][] = ['gate', 'run', 'list', 'canaries', 'peers', 'doctor'];
+const OF_THE_LATTICE: readonly Command['command'][] = [
+  'gate',
+  'run',
+  'list',
+  'canaries',
+  'adversaries',
+  'peers',
+  'doctor',
+];
 
 /** @returns the exit code */
 export async function perform(command: Command, signal: AbortSignal): Promise<number> {
@@ -73,6 +82,8 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       return performShrink(command, signal);
     case 'canaries':
       return performCanaries(command, signal);
+    case 'adversaries':
+      return performAdversaries(command, signal);
     case 'compare':
       print(renderComparison(command.runs.map((one) => readResults(findRun(one, command.results)))));
       return 0;

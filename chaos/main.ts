@@ -51,6 +51,7 @@ try {
   endProcess(await perform(command, interruption.signal));
 } catch (error) {
   const isKnown = KNOWN.some((kind) => error instanceof kind);
-  console.error(isKnown && error instanceof Error ? `chaos: ${error.message}` : error);
+  if (error !== interruption.signal.reason)
+    console.error(isKnown && error instanceof Error ? `chaos: ${error.message}` : error);
   endProcess(interruption.signal.aborted ? EXIT_CODES.interrupted : EXIT_CODES.error);
 }

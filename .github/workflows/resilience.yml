@@ -127,6 +127,8 @@ jobs:
       - *install
       - name: every sabotaged node is caught
         run: npm run --silent chaos -- canaries
+      - name: every adversary harms nodes that lack their defence
+        run: npm run --silent chaos -- adversaries --weakened
       - name: report
         if: ${{ !cancelled() }}
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2

@@ -32,6 +32,8 @@ export interface LabNode extends ClusterNode {
   damageStore(how: 'torn' | 'flipped', seed: number): Promise<Damage>;
   /** Gives the stopped node the copy back. */
   restoreStore(): Promise<void>;
+  /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
+  onState(script: string): Promise<string>;
 }
 
 /** The program that runs the recorded previous version, from the project's root, and what it prints at its start. */

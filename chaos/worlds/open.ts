@@ -12,6 +12,8 @@ export type AnySite = ContainerSite | ProcessSite | SimulatedSite;
 export interface OpenOptions extends ClusterOptions {
   /** what is started as a node, in processes; the product's own main where not given */
   readonly main?: string;
+  /** further environment for that program, which guests do not get */
+  readonly mainEnv?: Readonly<Record<string, string>>;
 }
 
 /** Throws WorldUnavailableError, NodeStartError, or the signal's reason. */

@@ -136,6 +136,7 @@ export class Healing {
     if (loss.seen === null && waitedMs < STRANGERS_MS) return false;
     const known = this.#modules.others();
     const others = waitedMs < ABSENT_COUNT_MS ? Math.max(known, there.length) : there.length;
+    // seam: enough-vouch
     return this.#vouching.size > others / 2 && this.#vouching.size >= Math.min(VOUCHING_MIN, known);
   }
 

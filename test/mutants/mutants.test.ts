@@ -3,6 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { SourceTextModule } from 'node:vm';
+import { ADVERSARIES } from '../../chaos/adversaries/table.ts';
 import { CANARIES } from '../../chaos/canaries/canaries.ts';
 import { edited, seamsIn } from '../../chaos/canaries/seams.ts';
 import { untrueCore } from '../../chaos/liars/untrue-core.ts';
@@ -24,6 +25,7 @@ describe('a seam', () => {
     ...MUTANTS,
     { name: 'a lying member', ...untrueCore },
     ...CANARIES.flatMap(({ name, edits: ofCanary }) => ofCanary.map((edit) => ({ ...edit, name }))),
+    ...ADVERSARIES.flatMap(({ name, weakness }) => weakness.map((edit) => ({ ...edit, name }))),
   ];
 
   it('has one place in the node, and an edit that uses it', () => {

@@ -75,21 +75,21 @@ export class NodeVolume {
 
   async damageStore(how: 'torn' | 'flipped', seed: number): Promise<Damage> {
     const [size = '0', before = ''] = (
-      await this.#onVolume(`cp ${STORE} ${STORE_COPY} && stat -c %s ${STORE} && sha256sum < ${STORE}`)
+      await this.run(`cp ${STORE} ${STORE_COPY} && stat -c %s ${STORE} && sha256sum < ${STORE}`)
     ).split('\n');
     const bytes = Number(size);
     const { at, bit } = placeOfDamage(seed, bytes);
     const read = `old=$(od -An -tu1 -j${at} -N1 ${STORE})`;
     const write = `dd of=${STORE} bs=1 seek=${at} conv=notrunc status=none`;
     const turn = `${read}; printf "\\x$(printf %x $((old ^ ${1 << bit})))" | ${write}`;
-    const after = await this.#onVolume(
+    const after = await this.run(
       `${how === 'torn' ? `truncate -s ${at} ${STORE}` : turn} && sha256sum < ${STORE}`,
     );
     return { bytes, at, before, after };
   }
 
   async restoreStore(): Promise<void> {
-    await this.#onVolume(`cp ${STORE_COPY} ${STORE}`);
+    await this.run(`cp ${STORE_COPY} ${STORE}`);
   }
 
   /** Removes the volume with all that is on it. */
@@ -105,7 +105,7 @@ export class NodeVolume {
   }
 
   /** Runs a script as the node's user, while the node is down. @returns its output. Throws FaultError. */
-  async #onVolume(script: string): Promise<string> {
+  async run(script: string): Promise<string> {
     const { code, output } = await runOnce(this.#engine, {
       runId: this.#runId,
       image: FAULTS_IMAGE,

@@ -268,6 +268,10 @@ export class ContainerNode implements LabNode {
     return this.#volume.restoreStore();
   }
 
+  onState(script: string): Promise<string> {
+    return this.#volume.run(script);
+  }
+
   /** Docker reports a start. If the lab did not start the container, its address, port and namespace are new. */
   noticeStart(): Promise<void> {
     return this.#serial.run(async () => {

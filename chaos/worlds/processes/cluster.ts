@@ -32,6 +32,8 @@ export interface ProcessClusterOptions extends ClusterOptions {
   readonly httpPorts?: readonly number[];
   /** what is started as a node; the product's own main where not given */
   readonly main?: string;
+  /** further environment for that program, which guests do not get */
+  readonly mainEnv?: Readonly<Record<string, string>>;
 }
 
 export interface ProcessSite extends Site {
@@ -204,7 +206,11 @@ class LoopbackCluster implements ProcessSite {
       main: guest === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
       previous: isPrevious ? path.join(ROOT, PREVIOUS_VERSION.program) : null,
       // The previous version is unpacked there, and so it is removed with the cluster.
-      env: () => ({ ...this.#envOf(name), ...guest?.env, ...(isPrevious ? { TMPDIR: this.directory } : {}) }),
+      env: () => ({
+        ...this.#envOf(name),
+        ...(guest?.env ?? this.#options.mainEnv),
+        ...(isPrevious ? { TMPDIR: this.directory } : {}),
+      }),
       url: () => `http://127.0.0.1:${this.#placeOf(name).httpPort}`,
       move: () => this.#move(name),
       onChange: () => this.#writeRunFile(),

@@ -1,11 +1,12 @@
 /** One node as a process on loopback: the product's own main, in its own directory and process group. */
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { copyFile, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { promisify } from 'node:util';
 import { HOG_SECONDS_MAX, placeOfDamage } from '../lab-node.ts';
 import type { Damage, Hogs, LabNode } from '../lab-node.ts';
 import { timeOf, tryWriteTo } from '../ask-node.ts';
@@ -194,6 +195,11 @@ export class ProcessNode implements LabNode {
 
   async restoreStore(): Promise<void> {
     await copyFile(this.#storeCopy, this.#storeFile);
+  }
+
+  async onState(script: string): Promise<string> {
+    const { stdout } = await promisify(execFile)('bash', ['-ec', script], { cwd: this.stateDirectory });
+    return stdout.trim();
   }
 
   /** when its process was made, ms since the epoch */

@@ -128,6 +128,7 @@ export function contextOf(live: readonly Replaced[], authorsMax = RECORD_LIMITS.
       if (known === undefined || known.sequence < sequence) greatest.set(author, { author, sequence });
     }
   }
+  // seam: shorten-context
   if (greatest.size > authorsMax)
     return [{ author: ANYBODY, sequence: Math.max(...live.map(({ stamp }) => stamp.wallMs)) }];
   return [...greatest.values()].sort((a, b) => compareTexts(a.author, b.author));

@@ -179,7 +179,9 @@ export class Replica {
     if (this.#isAhead(record.stamp, wallMs)) return 'ahead';
     if (!this.quotas.mayMerge(record, this.#liveOf)) return 'full';
     if (isFirst) return this.#addFirst(record, wallMs);
+    // seam: refuse-siblings
     if (this.#isCrowded(record)) return 'crowded';
+    // seam: surplus-of-dot
     const surplus = surplusOf(ofDot, record);
     if (surplus.includes(record)) return 'covered';
     const { outcome, removed } = this.#admit(record, wallMs);
@@ -210,6 +212,7 @@ export class Replica {
   settle(key: string, wallMs: number): SignedRecord | null {
     const live = this.live(key);
     const [winner] = live;
+    // seam: settle-crowd
     if (winner === undefined || live.length <= SIBLINGS_MAX) return null;
     const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : tick(this.#clock, wallMs);
     this.#incidents.note({ type: 'crowded', key, siblings: live.length - 1 });

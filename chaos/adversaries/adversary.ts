@@ -1,0 +1,15 @@
+/** An adversary repeats one attack of a member or key holder on three honest nodes, and says whether it did harm. */
+import type { Edit } from '../canaries/seams.ts';
+import type { Arena } from './arena.ts';
+
+export interface Adversary {
+  readonly name: string;
+  /** the attack, in one sentence */
+  readonly tries: string;
+  /** only an operator admits members (`AETHEL_OPERATOR_KEY`); default false: whoever has the cluster key is one */
+  readonly hasOperator?: boolean;
+  /** Removes the defence from the honest nodes. Then the attack must do harm, or it proves nothing. */
+  readonly weakness: readonly Edit[];
+  /** @throws Harm when the attack worked, Unproven when it did not take place */
+  attack(arena: Arena): Promise<void>;
+}

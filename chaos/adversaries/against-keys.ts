@@ -1,0 +1,74 @@
+/** Adversaries that want to lock a key, or to keep a node busy with it. */
+import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
+import type { Adversary } from './adversary.ts';
+import { demandCheap, Harm, restart, STATE, type Arena } from './arena.ts';
+
+const LIARS = `${TRIAL_KEYS}liar/`;
+/** docs/SECURITY.md, "Bounds" */
+const SIBLINGS_MAX = 20;
+const SAME_DOT_MAX = 8;
+/** A liar spreads 2,000 records in a second. */
+const FLOOD_MS = 3_000;
+
+export const AGAINST_KEYS: readonly Adversary[] = [
+  {
+    name: 'locks',
+    tries:
+      'A member writes a key in place of 255 invented authors, so that the next write is one author too many.',
+    weakness: [{ seam: 'shorten-context', code: () => '' }],
+    async attack(arena) {
+      await arena.joinLiar('locks');
+      await untilThere(arena, 'locked');
+      await demandWritable(arena, 'locked');
+    },
+  },
+  {
+    name: 'crowds',
+    tries: 'A member writes 2,000 siblings of one key.',
+    weakness: [
+      { seam: 'refuse-siblings', code: () => '' },
+      { seam: 'settle-crowd', code: () => 'return null;' },
+    ],
+    async attack(arena) {
+      const [first] = arena.honest;
+      const cpuMs = await first.cpuMs();
+      await arena.joinLiar('crowds');
+      await untilThere(arena, 'crowded');
+      const isCrowded = async (): Promise<boolean> =>
+        (await arena.metric(first, 'aethel_state_siblings')) > SIBLINGS_MAX;
+      await arena.forbid(`a key has more than ${SIBLINGS_MAX} siblings`, isCrowded, FLOOD_MS);
+      await demandWritable(arena, 'crowded');
+      await demandCheap(first, cpuMs);
+    },
+  },
+  {
+    name: 'equivocates',
+    tries: 'A member signs 1,000 records under one sequence number.',
+    weakness: [{ seam: 'surplus-of-dot', code: () => 'const surplus = [];' }],
+    async attack(arena) {
+      const [first] = arena.honest;
+      await arena.joinLiar('equivocates');
+      await arena.untilLogged(first, 'equivocation: ');
+      const keepsMany = async (): Promise<boolean> => {
+        const { body } = await arena.ask(first, 'GET', `${STATE}?entries=1&keys=1&prefix=${LIARS}`);
+        return (body['keys'] as readonly string[]).length > SAME_DOT_MAX;
+      };
+      await arena.forbid(`a node keeps more than ${SAME_DOT_MAX} of them`, keepsMany, FLOOD_MS);
+      await restart(first);
+      const accusations = (await first.logs()).match(/equivocation: \S+ signed two records/g) ?? [];
+      if (accusations.length !== 1) throw new Harm(`the log has ${accusations.length} accusations`);
+    },
+  },
+];
+
+function untilThere(arena: Arena, name: string): Promise<void> {
+  const isThere = async (): Promise<boolean> =>
+    (await arena.get(arena.honest[0], LIARS + name)).status === 200;
+  return arena.until(`the key ${name} arrives`, isThere);
+}
+
+async function demandWritable(arena: Arena, name: string): Promise<void> {
+  const [first] = arena.honest;
+  for (const { status } of [await arena.put(first, LIARS + name), await arena.delete(first, LIARS + name)])
+    if (status !== 200) throw new Harm(`a write of the key is answered with ${status}`);
+}

@@ -1,0 +1,139 @@
+/** Adversaries that want values to vanish, or deleted ones to come back. */
+import type { Edit } from '../canaries/seams.ts';
+import type { LabNode } from '../worlds/lab-node.ts';
+import type { Adversary } from './adversary.ts';
+import { copyOf, demandCheap, Harm, replaceState, restart, STATE, type Arena } from './arena.ts';
+
+/** Longer than absent members count when a damaged node asks who has its root (30 s). */
+const ALONE_MS = 35_000;
+/** Tombstones are collected 10 to 20 s after all members have them. */
+const COLLECTED_MS = 60_000;
+/** Four nodes take 4,200 authors in 12 s of processor time, on two cores that they may share with other tests. */
+const FLOOD_MS = 90_000;
+const INVENTED_AUTHORS = 4_200;
+
+const dropsOnWord: Edit = { seam: 'drop-replaced', code: () => 'this.#live.letGo(record); return true;' };
+
+export const AGAINST_VALUES: readonly Adversary[] = [
+  {
+    name: 'erases',
+    tries: 'Two members say that they have replaced every value.',
+    weakness: [dropsOnWord],
+    async attack(arena) {
+      await arena.joinLiar('covers');
+      await arena.joinLiar('covers');
+      for (const node of arena.honest) await untilDisputed(arena, node);
+      await restart(arena.honest[0]);
+    },
+  },
+  {
+    name: 'erases-backup',
+    tries: 'A member says that it has replaced the values of the only backup, when that is restored.',
+    weakness: [dropsOnWord],
+    async attack(arena) {
+      const [restored, ...others] = arena.honest;
+      const backup = await copyOf(restored);
+      await arena.joinLiar('covers');
+      for (const node of others) await replaceState(node, null);
+      await replaceState(restored, backup);
+      await restored.start();
+      await untilDisputed(arena, restored);
+      for (const node of others) await node.start();
+      await arena.demand('the backup reaches all nodes', async () => (await arena.root()) !== null);
+    },
+  },
+  {
+    name: 'acknowledges',
+    tries: 'A member acknowledges a write for members that are frozen.',
+    weakness: [
+      {
+        seam: 'check-acknowledgement',
+        code: (it) =>
+          `if (!isGiven) for (const other of this.#modules.ids()) this.#finish(this.#acks.answered(other)); ${it}`,
+      },
+    ],
+    async attack(arena) {
+      const [writer, ...silent] = arena.honest;
+      await arena.join({ program: 'chaos/liars/node.ts', env: { AETHEL_LIES: 'acknowledges' } });
+      // A node that has noticed the silence refuses the write before it asks anybody.
+      await arena.until('a write waits for the frozen members', async () => {
+        await arena.untilCounted(arena.honest.length + 1);
+        await Promise.all(silent.map((node) => node.freeze()));
+        const { status, body } = await arena.put(writer, 'alone', 'all');
+        await Promise.all(silent.map((node) => node.thaw()));
+        // The liar may acknowledge for itself.
+        const acks = Number(body['acks'] ?? 1);
+        if (acks > 2) throw new Harm(`${acks} of 4 members acknowledge a write while two are frozen`);
+        return status === 504;
+      });
+      await arena.untilLogged(writer, 'bad_acknowledgement');
+    },
+  },
+  {
+    name: 'echoes',
+    tries: 'A member tells a damaged node that it has the same root, so that the node stops healing.',
+    weakness: [{ seam: 'enough-vouch', code: () => 'return this.#vouching.size > 0;' }],
+    async attack(arena) {
+      const [damaged, ...others] = arena.honest;
+      await arena.joinLiar('echoes');
+      for (const node of arena.honest) await node.stop();
+      await damaged.onState(`perl -0777 -pi -e 's/the value of 30[.]/the v lue of 30./g' store/data.mdb`);
+      await damaged.start();
+      const statusOfLost = async (): Promise<number> => (await arena.get(damaged, 'k/30')).status;
+      await arena.until('the liar says that it has the same root', async () => {
+        const { peers, merkle_root: root } = await arena.status(damaged);
+        return peers.some((peer) => peer.merkle_root === root);
+      });
+      await arena.forbid(
+        'the damaged node answers for a key that it has lost',
+        async () => (await statusOfLost()) !== 503,
+        ALONE_MS,
+      );
+      for (const node of others) await node.start();
+      await arena.demand('the damaged node heals', async () => (await statusOfLost()) === 200);
+    },
+  },
+  {
+    name: 'invents-authors',
+    tries: 'A member floods the others with 4,200 authors, so that they forget what was deleted.',
+    weakness: [{ seam: 'covered-stays-covered', code: () => '' }],
+    async attack(arena) {
+      const [first, , behind] = arena.honest;
+      await arena.until(
+        'all have the value',
+        async () => (await arena.put(first, 'gone', 'all')).status < 300,
+      );
+      const backup = await copyOf(behind);
+      await arena.untilCounted(arena.honest.length);
+      await arena.until(
+        'all delete it',
+        async () => (await arena.delete(first, 'gone', 'all')).status === 200,
+      );
+      const { merkle_root: withTombstone } = await arena.status(first);
+      const isCollected = async (): Promise<boolean> => ![null, withTombstone].includes(await arena.root());
+      await arena.until('the tombstone is collected', isCollected, COLLECTED_MS);
+      const cpuMs = await first.cpuMs();
+      await arena.joinLiar('invents-authors');
+      const isFlooded = async (node: LabNode): Promise<boolean> =>
+        Number((await arena.ask(node, 'GET', STATE)).body['state_size']) > INVENTED_AUTHORS;
+      for (const node of arena.honest)
+        await arena.until('all authors are there', () => isFlooded(node), FLOOD_MS);
+      await demandCheap(first, cpuMs);
+      await restart(first);
+      await replaceState(behind, backup);
+      await behind.start();
+      await arena.demand('the old backup catches up', async () => (await arena.root()) !== null, FLOOD_MS);
+      for (const node of arena.honest)
+        if ((await arena.get(node, 'gone')).status !== 404)
+          throw new Harm(`${node.name} shows a deleted value`);
+    },
+  },
+];
+
+/** The node has kept its values and reports the lie. */
+function untilDisputed(arena: Arena, node: LabNode): Promise<void> {
+  return arena.until(`${node.name} reports the lie`, async () => {
+    await arena.demandAllValues(node);
+    return (await arena.metric(node, 'aethel_disputed_values_total')) > 0;
+  });
+}

@@ -1,0 +1,243 @@
+/** Three honest nodes with a hundred keys, in either world, and what an adversary needs to attack and judge them. */
+import axios from 'axios';
+import type { LieName } from '../../sim/lies/table.ts';
+import { StatusResponse } from '../../node/http/schemas.ts';
+import { poll } from '../kernel/poll.ts';
+import type { ContainerSite } from '../worlds/containers/cluster.ts';
+import type { LabNode } from '../worlds/lab-node.ts';
+import type { ProcessSite } from '../worlds/processes/cluster.ts';
+import type { Guest } from '../worlds/site.ts';
+import type { Operator } from './operator.ts';
+
+export const HONEST = 3;
+export const STATE = '/api/lattice/state';
+const ENTRIES = Array.from({ length: 100 }, (_, n) => ({
+  key: `k/${n}`,
+  value: `the value of ${n}.`,
+}));
+
+const LOG_BYTES_MAX = 1_000_000;
+const MEMORY_BYTES_MAX = 400_000_000;
+/** The dearest flood takes 3 s. Before ADR 38, one took 54 s. */
+const FLOOD_CPU_MS_MAX = 15_000;
+/** For a step that takes a second on an idle machine. */
+const STEP_MS = 20_000;
+const LOOK_EVERY_MS = 100;
+
+export interface Answer {
+  readonly status: number;
+  readonly body: Readonly<Record<string, unknown>>;
+}
+
+/** The attack worked. */
+export class Harm extends Error {}
+
+/** The lab did not see the attack take place. */
+export class Unproven extends Error {}
+
+type Claim = () => Promise<boolean>;
+
+export class Arena {
+  readonly honest: readonly [LabNode, LabNode, LabNode];
+  readonly #site: ContainerSite | ProcessSite;
+  readonly #operator: Operator | null;
+  readonly #signal: AbortSignal;
+
+  constructor(site: ContainerSite | ProcessSite, operator: Operator | null, signal: AbortSignal) {
+    const [first, second, third] = site.nodes;
+    if (!first || !second || !third) throw new RangeError(`an arena has ${HONEST} nodes`);
+    this.honest = [first, second, third];
+    this.#site = site;
+    this.#operator = operator;
+    this.#signal = signal;
+  }
+
+  /** Resolves when all honest nodes have the keys on their disks. */
+  async fill(): Promise<void> {
+    await this.#admit(this.honest);
+    await this.untilCounted(HONEST);
+    const write = (): Promise<Answer> =>
+      this.ask(this.honest[0], 'POST', `${STATE}?w=all`, { entries: ENTRIES });
+    await this.until('all nodes have the keys', async () => (await write()).status === 200);
+  }
+
+  /** One more node starts, and an operator admits it. @param guest default: an honest node */
+  async join(guest?: Guest): Promise<LabNode> {
+    const node = await this.#site.grow(guest);
+    await this.#admit([node]);
+    return node;
+  }
+
+  /** Resolves when the new member has begun to lie. */
+  async joinLiar(lie: LieName): Promise<LabNode> {
+    const liar = await this.join({ program: 'chaos/liars/node.ts', env: { AETHEL_LIES: lie } });
+    await this.untilLogged(liar, `tells the lie ${lie}`);
+    return liar;
+  }
+
+  /** The operator tells one node; without an operator, each honest node is told. */
+  async putOut(word: 'revoke' | 'forget', id: string): Promise<void> {
+    if (this.#operator !== null)
+      return this.#operator.say(word, [id], this.honest[0].url, this.#site.apiToken);
+    for (const node of this.honest) {
+      const { status } = await this.ask(node, 'POST', '/api/lattice/members', { word, members: [id] });
+      if (status !== 200) throw new Harm(`${node.name} answers ${status} to ${word}`);
+    }
+  }
+
+  async ask(node: LabNode, method: string, path: string, data?: unknown): Promise<Answer> {
+    const { apiToken } = this.#site;
+    const asked = axios.request<Answer['body']>({
+      url: `${node.url}${path}`,
+      method,
+      data,
+      headers: { connection: 'close', ...(apiToken !== null && { authorization: `Bearer ${apiToken}` }) },
+      proxy: false,
+      timeout: STEP_MS,
+      signal: this.#signal,
+      validateStatus: () => true,
+    });
+    // The error of axios would print the token.
+    const response = await asked.catch((error: Error) => {
+      this.#signal.throwIfAborted();
+      throw new Harm(`${node.name} does not answer ${method} ${path}: ${error.message}`);
+    });
+    return { status: response.status, body: response.data };
+  }
+
+  get(node: LabNode, key: string): Promise<Answer> {
+    return this.ask(node, 'GET', pathOf(key));
+  }
+
+  /** @param w as in the query of a write */
+  put(node: LabNode, key: string, w = '1'): Promise<Answer> {
+    return this.ask(node, 'PUT', `${pathOf(key)}?w=${w}&timeout_ms=2000`, { value: key });
+  }
+
+  delete(node: LabNode, key: string, w = '1'): Promise<Answer> {
+    return this.ask(node, 'DELETE', `${pathOf(key)}?w=${w}&timeout_ms=${STEP_MS / 2}`);
+  }
+
+  async status(node: LabNode): Promise<StatusResponse> {
+    return StatusResponse.parse((await this.ask(node, 'GET', '/api/lattice/p2p/status')).body);
+  }
+
+  /** The sum of a metric over its labels; 0 if the node does not have it yet. */
+  async metric(node: LabNode, name: string): Promise<number> {
+    const text: unknown = (await this.ask(node, 'GET', '/metrics')).body;
+    const found = String(text).matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)`, 'gm'));
+    return [...found].reduce((sum, [, value]) => sum + Number(value), 0);
+  }
+
+  /** The root that all honest nodes have; null: they differ. */
+  async root(): Promise<string | null> {
+    const roots = await Promise.all(this.honest.map(async (node) => (await this.status(node)).merkle_root));
+    return new Set(roots).size === 1 ? (roots[0] ?? null) : null;
+  }
+
+  /** Waits for a step of the attack. @throws Unproven */
+  async until(what: string, claim: Claim, budgetMs = STEP_MS): Promise<void> {
+    if (!(await this.#comesTrue(claim, budgetMs))) throw new Unproven(`never seen: ${what}`);
+  }
+
+  untilLogged(node: LabNode, words: string): Promise<void> {
+    return this.until(`${node.name} logs "${words}"`, async () => (await node.logs()).includes(words));
+  }
+
+  async untilCounted(members: number): Promise<void> {
+    for (const node of this.honest)
+      await this.until(`${node.name} reaches ${members} members`, async () => {
+        const seen = await this.status(node);
+        const heard = seen.peers.filter(({ p2p }) => p2p.state === 'alive');
+        return seen.members?.counted === members && heard.length === members - 1;
+      });
+  }
+
+  /** Waits for what honest nodes promise. @throws Harm */
+  async demand(what: string, claim: Claim, budgetMs = STEP_MS): Promise<void> {
+    if (!(await this.#comesTrue(claim, budgetMs))) throw new Harm(`not true: ${what}`);
+  }
+
+  /** Watches what must never happen. @throws Harm */
+  async forbid(what: string, claim: Claim, forMs: number): Promise<void> {
+    if (await this.#comesTrue(claim, forMs)) throw new Harm(what);
+  }
+
+  /** @throws Harm */
+  async demandAllValues(node: LabNode): Promise<void> {
+    let listed: typeof ENTRIES = [];
+    await this.demand(`${node.name} serves reads`, async () => {
+      const { status, body } = await this.ask(
+        node,
+        'GET',
+        `${STATE}?entries=1&prefix=k/&limit=${ENTRIES.length}`,
+      );
+      listed = body['entries'] as typeof ENTRIES;
+      return status === 200;
+    });
+    const shown = new Map(listed.map(({ key, value }) => [key, value]));
+    const lost = ENTRIES.filter(({ key, value }) => shown.get(key) !== value).length;
+    if (lost > 0) throw new Harm(`${node.name} has lost ${lost} of ${ENTRIES.length} values`);
+  }
+
+  /** All honest nodes have all values, take writes and agree; their logs and memory are bounded. @throws Harm */
+  async demandUnharmed(): Promise<void> {
+    for (const node of this.honest) {
+      const key = `after/${node.name}`;
+      const { status } = await this.put(node, key);
+      if (status >= 300) throw new Harm(`${node.name} answers ${status} to a write`);
+      for (const other of this.honest)
+        await this.demand(
+          `${other.name} gets ${key}`,
+          async () => (await this.get(other, key)).status === 200,
+        );
+      await this.demandAllValues(node);
+      const logBytes = (await node.logs()).length;
+      if (logBytes > LOG_BYTES_MAX) throw new Harm(`the log of ${node.name} has ${logBytes} bytes`);
+      const bytes = await this.metric(node, 'process_resident_memory_bytes');
+      if (bytes > MEMORY_BYTES_MAX) throw new Harm(`${node.name} takes ${bytes} bytes of memory`);
+    }
+    await this.demand('the roots are equal', async () => (await this.root()) !== null);
+  }
+
+  async #comesTrue(claim: Claim, budgetMs: number): Promise<boolean> {
+    const options = { everyMs: LOOK_EVERY_MS, budgetMs, signal: this.#signal };
+    return (await poll(async () => ((await claim()) ? true : null), options)) !== null;
+  }
+
+  async #admit(nodes: readonly LabNode[]): Promise<void> {
+    if (this.#operator === null) return;
+    const ids = await Promise.all(nodes.map(async (node) => (await this.status(node)).peer_id));
+    await this.#operator.say('admit', ids, this.honest[0].url, this.#site.apiToken);
+  }
+}
+
+export async function restart(node: LabNode): Promise<void> {
+  await node.kill();
+  await node.start();
+}
+
+/** Unlike the time that passes, this does not depend on what else the machine does. @param cpuMs before the flood */
+export async function demandCheap(node: LabNode, cpuMs: number): Promise<void> {
+  const usedMs = Math.round((await node.cpuMs()) - cpuMs);
+  if (usedMs > FLOOD_CPU_MS_MAX) throw new Harm(`the flood cost ${node.name} ${usedMs} ms of processor time`);
+}
+
+/** A copy of its whole state directory, for which it is stopped. It must be small: it passes a command line. */
+export async function copyOf(node: LabNode): Promise<string> {
+  await node.stop();
+  const copy = await node.onState('tar czf - . | base64');
+  await node.start();
+  return copy;
+}
+
+/** Stops it and replaces its state directory. @param copy null: leaves the directory empty */
+export async function replaceState(node: LabNode, copy: string | null): Promise<void> {
+  await node.stop();
+  await node.onState('find . -mindepth 1 -delete');
+  if (copy !== null) await node.onState(`base64 -d <<< '${copy}' | tar xzf -`);
+}
+
+function pathOf(key: string): string {
+  return `${STATE}/${encodeURIComponent(key)}`;
+}
