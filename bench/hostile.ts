@@ -85,12 +85,6 @@ function isOffer(sent: Sent): boolean {
   return sent.by === 'gossip' || (sent.by === 'question' && recordsOf(sent.message).length > 0);
 }
 
-/** Of this thread: other work on the machine does not count. */
-function processorMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1_000;
-}
-
 function randomGenes({ genes }: Kind, rng: Rng): Genes {
   // Extremes are often the dearest.
   return Array.from({ length: genes }, () => [0, 0.999_999, rng(), rng()][below(rng, 4)] ?? 0);
@@ -133,7 +127,8 @@ class Victim {
     // So that the member may always ask: see `Questions`. What waited for that time is done first.
     this.#nowMs += 2_000;
     this.#step({ type: 'timer', timer: 'tick' });
-    const before = processorMs();
+    // Not processor time: many kernels count that of a thread in steps of 4 ms.
+    const before = performance.now();
     let times = 0;
     let ms = 0;
     // What takes microseconds is measured several times. Records are merged only once.
@@ -141,7 +136,7 @@ class Victim {
     do {
       answered = handle();
       times += 1;
-      ms = processorMs() - before;
+      ms = performance.now() - before;
     } while (ms < SHORT_MS && times < TIMES_MAX && !isOffer(sent));
     return { bytes: bytes.length + answered, ms: ms / times };
   }
