@@ -1,7 +1,7 @@
 /** A real node's HTTP port: requests of anybody, and messages of a member that forges MACs and records. */
 import { connect } from 'node:net';
 import { proofOf } from '../../node/lungs/http/identity-proof.ts';
-import { digestOf, memberKeyOf, requestMac, SYNC_PATH } from '../../node/lungs/http/member.ts';
+import { digestOf, memberKeyOf, requestMac, STATUS_PATH, SYNC_PATH } from '../../node/lungs/http/member.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import { AuthorLog } from '../../node/protocol/state/author-log.ts';
 import { draftRecord, type SignedRecord } from '../../node/protocol/state/record.ts';
@@ -51,9 +51,7 @@ export async function requests(): Promise<Fuzzer> {
 export async function sealed(): Promise<Fuzzer> {
   const { url, close } = await started();
   const member = await SealedMember.meet(url, KEY.psk, MEMBER);
-  // Without this, a node that merges nothing at all would pass.
-  await member.send(member.exchange(transferOf([committed('honest', 1)])));
-  if ((await talk(keyUrl(url, 'honest'))).status !== 200) throw new Error('a sound record was not merged');
+  await join(url, (record) => member.send(member.exchange(transferOf([record]))));
 
   const attempt = async (rng: Rng): Promise<Failure | null> => {
     const before = await rootOf(url);
@@ -81,9 +79,7 @@ export async function sealed(): Promise<Fuzzer> {
 export async function members(): Promise<Fuzzer> {
   const { url, close } = await started();
   const victim = String((await talk(`${url}/api/lattice/p2p/identity`)).body['peer_id']) as NodeId;
-  // Without this, a node that merges nothing at all would pass.
-  await statusOf(url, pushed(victim, committed('honest', 1)));
-  if ((await talk(keyUrl(url, 'honest'))).status !== 200) throw new Error('a sound record was not merged');
+  await join(url, (record) => statusOf(url, pushed(victim, record)));
 
   const attempt = async (rng: Rng): Promise<Failure | null> => {
     const before = await rootOf(url);
@@ -114,6 +110,21 @@ async function started(): Promise<{ readonly url: string; readonly close: () => 
   node.start(environment(port, { AETHEL_LOG_LEVEL: 'error' }));
   await until(async () => ((await talk(`${url}/ready`)).status === 200 ? true : null), [node]);
   return { url, close: () => node.close() };
+}
+
+/**
+ * Pushes a sound record until the node has admitted its sender. The admission is a record too: if it came later, it
+ * would change the root in the middle of an attempt.
+ */
+async function join(url: string, push: (record: SignedRecord) => Promise<number>): Promise<void> {
+  const honest = committed('honest', 1);
+  await until(async () => {
+    await push(honest);
+    const { admitted } = (await talk(url + STATUS_PATH)).body['members'] as { readonly admitted?: number };
+    return admitted === 2 ? true : null;
+  }, []);
+  // Without this, a node that merges nothing at all would pass.
+  if ((await talk(keyUrl(url, 'honest'))).status !== 200) throw new Error('a sound record was not merged');
 }
 
 async function rootOf(url: string): Promise<unknown> {
