@@ -27,7 +27,7 @@ export const clock: FaultKind<typeof schema> = {
   schema,
   effect: 'no-writes',
   needs: 'clocks',
-  proof: 'The node reports the wrong time.',
+  proof: 'The node reports the shifted time.',
   trials: ([first = '']) => [
     { name: 'clock: jump', spec: { kind: 'clock', nodes: [first], jumpMs: 20_000, driftPpm: 0 } },
     { name: 'clock: drift', spec: { kind: 'clock', nodes: [first], jumpMs: 0, driftPpm: 50_000 } },

@@ -22,7 +22,7 @@ export const diskFull: FaultKind<typeof schema> = {
   trials: ([first = '']) => [{ name: 'disk full', spec: { kind: 'disk-full', nodes: [first] } }],
   worlds: {
     containers: {
-      by: 'The node has a small disk of its own (tmpfs). A file fills it.',
+      by: 'The node has a small disk of its own (tmpfs), which the lab fills.',
       make: (spec, site) => onEach(spec.nodes, site.nodes, fullDisk),
     },
     processes: {

@@ -26,7 +26,7 @@ export const freeze: FaultKind<typeof schema> = {
   ],
   worlds: {
     containers: {
-      by: 'The lab sends SIGSTOP, or uses the freezer of the control group.',
+      by: 'The lab sends SIGSTOP, or uses the cgroup freezer.',
       onAdopted: true,
       make: (spec, site) => blowTo(spec.nodes, site.nodes, blowOf(spec)),
     },

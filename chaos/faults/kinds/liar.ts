@@ -31,11 +31,11 @@ export const liar: FaultKind<typeof schema> = {
   strikes: () => [],
   worlds: {
     containers: {
-      by: 'One more node joins. It runs another program, which is mounted into its container.',
+      by: 'An extra node joins. It runs a malicious build, which is mounted into its container.',
       make: (spec, site) => lying(spec, site),
     },
     processes: {
-      by: 'One more node joins. It runs another program.',
+      by: 'An extra node joins. It runs a malicious build.',
       make: (spec, site) => lying(spec, site),
     },
     simulated: null,

@@ -33,7 +33,7 @@ export const partition: FaultKind<typeof schema> = {
   schema,
   effect: 'links',
   proof:
-    'The rules are in force, and they stopped packets or data. Probes between all nodes fail only on the cut links.',
+    'The rules are in force, and they have blocked traffic. Probes between all nodes fail only on the cut links.',
   trials: (names) => {
     const [first = '', second = ''] = names;
     return [

@@ -34,7 +34,7 @@ export const upgrade: FaultKind<typeof schema> = {
   trials: (names) => [{ name: 'upgrade', spec: { kind: 'upgrade', nodes: names, image: NEXT_IMAGE } }],
   worlds: {
     containers: {
-      by: 'The nodes restart one by one on their state: from another image, or from the previous version to ours.',
+      by: 'The nodes restart one by one and keep their data. They change to another image, or to the current version.',
       whyNot: ({ image }, { hasImage }) =>
         image === undefined || hasImage(image) ? null : say('unsupported.image', { image }),
       make: (spec, site) => {
