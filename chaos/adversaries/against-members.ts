@@ -48,7 +48,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
       const isRefused = async (): Promise<boolean> =>
         (await arena.put(arena.honest[0], 'most', 'majority')).status === 503;
       await arena.until('they stop w=majority', isRefused);
-      await arena.putOut('revoke', id);
+      await arena.putOut('revoke', id, HONEST);
       await demandWrites(arena, 'all');
       await arena.untilCounted(HONEST);
     },

@@ -75,13 +75,19 @@ export class Arena {
     return liar;
   }
 
-  /** The operator tells one node; without an operator, each honest node is told. */
-  async putOut(word: 'revoke' | 'forget', id: string): Promise<void> {
+  /**
+   * The operator tells one node; without an operator, each honest node is told.
+   *
+   * @param remaining how many members each node must report in its answer; default: any number
+   */
+  async putOut(word: 'revoke' | 'forget', id: string, remaining?: number): Promise<void> {
     if (this.#operator !== null)
       return this.#operator.say(word, [id], this.honest[0].url, this.#site.apiToken);
     for (const node of this.honest) {
-      const { status } = await this.ask(node, 'POST', '/api/lattice/members', { word, members: [id] });
+      const { status, body } = await this.ask(node, 'POST', '/api/lattice/members', { word, members: [id] });
       if (status !== 200) throw new Harm(`${node.name} answers ${status} to ${word}`);
+      if (remaining !== undefined && body['admitted'] !== remaining)
+        throw new Harm(`${node.name} answers ${JSON.stringify(body)} to ${word}`);
     }
   }
 
@@ -185,7 +191,7 @@ export class Arena {
     for (const node of this.honest) {
       const key = `after/${node.name}`;
       const { status } = await this.put(node, key);
-      if (status >= 300) throw new Harm(`${node.name} answers ${status} to a write`);
+      if (status !== 201) throw new Harm(`${node.name} answers ${status} to a new key`);
       for (const other of this.honest)
         await this.demand(
           `${other.name} gets ${key}`,
