@@ -10,6 +10,8 @@ import { keyUrl, talk, TIMEOUT_MS } from '../support/talk.ts';
 export type Quorum = '1' | 'majority' | 'zones:2';
 
 interface WriterOptions {
+  /** sent with every write; default none */
+  readonly headers?: Readonly<Record<string, string>>;
   /** begins its keys, so it must differ from that of other writers; default: the quorum */
   readonly name?: string;
   /** pause between two writes; default 25 */
@@ -50,7 +52,7 @@ export class Writer {
   ) {
     this.#urls = typeof urls === 'function' ? urls : () => urls;
     this.#quorum = quorum;
-    this.#options = { name: quorum, betweenMs: 25, quorumWaitMs: 2_000, ...options };
+    this.#options = { name: quorum, betweenMs: 25, quorumWaitMs: 2_000, headers: {}, ...options };
   }
 
   /** why writes were not acknowledged */
@@ -108,7 +110,7 @@ export class Writer {
           `${keyUrl(url, key)}${query}`,
           'PUT',
           { value },
-          this.headers,
+          { ...this.headers, ...this.#options.headers },
           waitMs,
         );
         return status === 200 || status === 201 ? null : `${status} ${String(body['detail'])}`;

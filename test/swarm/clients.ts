@@ -26,9 +26,8 @@ export class Clients {
     this.#tally = tally;
     this.#clients = stack.machines.flatMap((machine) =>
       QUORUMS.map((quorum) => {
-        const options = { name: `${machine.name}/${quorum}`, ...PACE };
+        const options = { name: `${machine.name}/${quorum}`, headers: stack.headers, ...PACE };
         const writer = new Writer(() => stack.urlsOn(machine), quorum, options);
-        writer.token = stack.token;
         return { machine, quorum, writer };
       }),
     );

@@ -1,6 +1,7 @@
 /** Forms the Swarm and plays the steps. main.ts starts this program in an empty network namespace. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { inspect } from 'node:util';
 import { parseDocument } from 'yaml';
 import { EXIT, Tally } from '../secondday/tally.ts';
 import { Clients } from './clients.ts';
@@ -41,7 +42,7 @@ async function play(): Promise<number> {
       await clients.audit(await stack.settled());
     }
   } catch (error) {
-    tally.claim('the step goes on', error instanceof Error ? error.message : String(error));
+    tally.claim('the step goes on', inspect(error));
   }
   if (tally.failed === 0) return EXIT.ok;
   console.log(await stack.diagnosis());

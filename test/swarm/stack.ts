@@ -29,7 +29,11 @@ const LOG_LINES = 15;
 export class Stack {
   readonly machines: readonly Machine[];
   readonly token = randomBytes(32).toString('hex');
-  readonly headers = { Authorization: `Bearer ${this.token}` };
+  /**
+   * No connection is kept. A machine that dies closes none, and after its reboot the same ports answer the next
+   * request on such a connection with a reset.
+   */
+  readonly headers = { Authorization: `Bearer ${this.token}`, Connection: 'close' };
   /** Machines that are dead or cut off. They get no commands, and their nodes are not looked at. */
   readonly lost = new Set<Machine>();
   readonly #file: string;
