@@ -26,6 +26,7 @@ export const AS_IN_THE_IMAGE = ['--min-semi-space-size=4', '--max-semi-space-siz
 /** Each look asks every node, which costs them something. */
 const LOOK_EVERY_MS = 1_000;
 const ANSWER_MS = 10_000;
+const WARM_UP_MS = 30_000;
 
 export function bundleNode(): void {
   execFileSync(process.execPath, [BUILD]);
@@ -42,9 +43,11 @@ export function startBundledNode(
   others: readonly Place[],
   directory: string,
   settings: Readonly<Record<string, string>> = {},
+  identity: { readonly gid?: number } = {},
 ): ChildProcess {
   mkdirSync(directory, { recursive: true });
   return spawn(process.execPath, [...AS_IN_THE_IMAGE, PROGRAM], {
+    ...identity,
     cwd: directory,
     env: {
       ...imageSettings(),
@@ -63,6 +66,17 @@ export function startBundledNode(
   });
 }
 
+/** The image holds compiled code. One start makes it here, for the nodes in this directory's subdirectories. */
+export async function warmUp(directory: string, signal?: AbortSignal): Promise<void> {
+  const places = await findPlaces(1);
+  const nodes = places.map((place) => startBundledNode(place, [], join(directory, 'first')));
+  try {
+    if (!(await untilUnited(places, WARM_UP_MS, signal))) throw new Error('the first node did not start');
+  } finally {
+    await endNodes(nodes);
+  }
+}
+
 /** What the image tells Node of memory. */
 export function imageSettings(): Readonly<Record<string, string>> {
   const found = readFileSync(IMAGE, 'utf8').matchAll(/\b(NODE_OPTIONS)="([^"]*)"/g);
@@ -74,7 +88,11 @@ export function imageSettings(): Readonly<Record<string, string>> {
  *
  * @returns whether that came true within the limit
  */
-export async function untilUnited(places: readonly Place[], limitMs: number): Promise<boolean> {
+export async function untilUnited(
+  places: readonly Place[],
+  limitMs: number,
+  signal?: AbortSignal,
+): Promise<boolean> {
   const clients = places.map(
     ({ http }) => new LatticeClient(() => `http://127.0.0.1:${http}`, null, { timeoutMs: ANSWER_MS }),
   );
@@ -90,18 +108,23 @@ export async function untilUnited(places: readonly Place[], limitMs: number): Pr
     return isWhole && new Set(states.map((state) => state?.merkle_root)).size === 1 ? true : null;
   };
   try {
-    return (await poll(look, { everyMs: LOOK_EVERY_MS, budgetMs: limitMs })) === true;
+    return (
+      (await poll(look, { everyMs: LOOK_EVERY_MS, budgetMs: limitMs, ...(signal && { signal }) })) === true
+    );
   } finally {
     for (const client of clients) client.close();
   }
 }
 
-export async function endNodes(nodes: readonly ChildProcess[]): Promise<void> {
+export async function endNodes(
+  nodes: readonly ChildProcess[],
+  signal: NodeJS.Signals = 'SIGTERM',
+): Promise<void> {
   await Promise.all(
     nodes.map(async (node) => {
       if (node.exitCode !== null || node.signalCode !== null) return;
       const ended = once(node, 'exit');
-      node.kill('SIGTERM');
+      node.kill(signal);
       await ended;
     }),
   );

@@ -13,6 +13,7 @@ import {
   findPlaces,
   startBundledNode,
   untilUnited,
+  warmUp,
   type Place,
 } from './bundled-nodes.ts';
 import { cpuMsOf } from './proc.ts';
@@ -36,11 +37,7 @@ export async function crowd(count: number, limitMs: number): Promise<Crowd> {
     const places = await findPlaces(count);
     const start = (place: Place, others: readonly Place[]): ChildProcess =>
       startBundledNode(place, others, join(directory, String(place.http)));
-    // The image holds compiled code: one start makes it here.
-    const first = places.slice(0, 1);
-    nodes.push(...first.map((place) => start(place, [])));
-    await untilUnited(first, limitMs);
-    await endNodes(nodes.splice(0));
+    await warmUp(directory);
     const startedAt = performance.now();
     for (const place of places)
       nodes.push(

@@ -5,6 +5,7 @@ import { doors } from './doors.ts';
 import { failover } from './failover.ts';
 import { hostile } from './hostile.ts';
 import { merkle } from './merkle.ts';
+import { scale } from './scale.ts';
 import { startup } from './startup.ts';
 import { strangers } from './strangers.ts';
 import type { Suite } from './suite.ts';
@@ -18,6 +19,7 @@ export const SUITES: readonly Suite[] = [
   failover,
   hostile,
   merkle,
+  scale,
   startup,
   strangers,
   sync,

@@ -1,0 +1,49 @@
+/** Nodes in the lab's containers, cut apart by the lab's partition. */
+import { randomBytes } from 'node:crypto';
+import { breakable } from '../../chaos/faults/cluster.ts';
+import { split } from '../../chaos/faults/grudges.ts';
+import { LatticeClient } from '../../chaos/worlds/client.ts';
+import { startContainerCluster } from '../../chaos/worlds/containers/cluster.ts';
+import type { ContainerNode } from '../../chaos/worlds/containers/node.ts';
+import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
+
+/** Probes between all pairs would cost more than the nodes. The suite checks the effect of the cut itself. */
+const NO_PROBES = { probes: false };
+const NODE_STATUS = 'cat "$(grep -l MainThread /proc/[0-9]*/status | head -n 1)"';
+
+export async function startContainers({ nodes: count, minority, signal }: FleetOptions): Promise<Fleet> {
+  const runId = `scale-${randomBytes(4).toString('hex')}`;
+  const cluster = breakable(await startContainerCluster({ nodes: 0, runId, signal }));
+  const nodes = Array.from({ length: count }, (_, i): FleetNode => {
+    const node = (): ContainerNode => {
+      const made = cluster.nodes[i];
+      if (made === undefined) throw new RangeError(`node ${i + 1} was not started`);
+      return made;
+    };
+    return {
+      client: new LatticeClient(() => node().url, cluster.apiToken, CLIENT_OPTIONS),
+      start: () => (i < cluster.nodes.length ? node().start() : cluster.grow()),
+      kill: () => node().kill(),
+      cpuMs: () => node().cpuMs(),
+      procStatus: () => node().inside(NODE_STATUS),
+    };
+  });
+  return {
+    nodes,
+    cut: async () => {
+      const names = cluster.nodes.map(({ name }) => name);
+      const grudges = split(names, [names.slice(0, minority), names.slice(minority)]);
+      const fault = cluster.fault({ kind: 'partition', grudges, scope: 'both', how: 'drop' });
+      await fault.inject(NO_PROBES);
+      return async () => {
+        const { dropped } = await fault.evidence(NO_PROBES);
+        await fault.lift();
+        return dropped;
+      };
+    },
+    close: async () => {
+      const { leftovers } = await cluster.close();
+      if (leftovers.length > 0) throw new Error(`left behind: ${leftovers.join(', ')}`);
+    },
+  };
+}
