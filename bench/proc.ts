@@ -28,12 +28,17 @@ function cpuMsIn(stat: string): number {
 
 /** NaN where there is no /proc. */
 export function anonymousBytesOf(pid: number | undefined): number {
-  return Number(/^RssAnon:\s+(\d+) kB/m.exec(procFile(pid, 'status'))?.[1]) * 1024;
+  return bytesIn(procFile(pid, 'status'), 'RssAnon');
 }
 
 /** Anonymous memory and mapped files. NaN where there is no /proc. */
 export function residentBytesOf(pid: number | undefined): number {
-  return Number(/^VmRSS:\s+(\d+) kB/m.exec(procFile(pid, 'status'))?.[1]) * 1024;
+  return bytesIn(procFile(pid, 'status'), 'VmRSS');
+}
+
+/** One size from the text of /proc/PID/status. NaN where the text lacks it. */
+export function bytesIn(status: string, field: 'RssAnon' | 'VmHWM' | 'VmRSS'): number {
+  return Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(status)?.[1]) * 1024;
 }
 
 /** How long its main thread has had work but no processor. NaN where there is no /proc. */

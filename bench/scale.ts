@@ -8,6 +8,7 @@ import { listenForInterrupts } from '../chaos/demo/interrupt.ts';
 import { poll } from '../chaos/kernel/poll.ts';
 import type { StatusResponse } from '../node/http/schemas.ts';
 import { UsageError } from '../sim/usage-error.ts';
+import { bytesIn } from './proc.ts';
 import { startContainers } from './scale/containers.ts';
 import type { Fleet, FleetNode } from './scale/fleet.ts';
 import { startProcesses } from './scale/processes.ts';
@@ -158,8 +159,8 @@ async function audit({ fleet, minority, writer, say }: Stage): Promise<readonly 
   const lost = [...writer.acknowledged].filter((key) => stored.get(key) !== key);
   for (const reason of new Set(writer.failures)) say(`a write failed: ${reason}`);
   const statuses = await Promise.all(fleet.nodes.map((node) => node.procStatus()));
-  const mostMb = (field: string): number =>
-    Math.max(...statuses.map((text) => Number(new RegExp(`${field}:\\s+(\\d+)`).exec(text)?.[1]) * 1.024e-3));
+  const mostMb = (field: 'RssAnon' | 'VmHWM'): number =>
+    Math.max(...statuses.map((status) => bytesIn(status, field))) / 1e6;
   return [
     row(FAILED, writer.failures.length, 'writes'),
     row(LOST, lost.length, 'writes'),
