@@ -5,6 +5,7 @@ import { ConfigError, lineOf } from './errors.ts';
 import type { Config, Inspection } from './config.ts';
 import { CLOSED, type Exposure, type Files } from './config/exposure.ts';
 import type { Env } from './config/values.ts';
+import { volume } from '../test/support/volume.ts';
 
 const PEER = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN';
 
@@ -468,7 +469,7 @@ it('never throws anything but ConfigError', () => {
         if (!(error instanceof ConfigError)) throw error;
       }
     }),
-    { numRuns: 500 },
+    { numRuns: volume(100, 500) },
   );
 });
 

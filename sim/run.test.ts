@@ -5,7 +5,7 @@ import type { Host, Sabotage } from './host.ts';
 import { run } from './run.ts';
 import type { Schedule } from './schedule.ts';
 import { World, WORLD_DEFAULTS, type Rule } from './world.ts';
-import { volume } from '../test/support/volume.ts';
+import { itInFull, volume } from '../test/support/volume.ts';
 
 const VICTIM = 0;
 const SEEDS = volume(5, 20);
@@ -189,7 +189,7 @@ describe('runs of seeds', () => {
     expect(run(inBytes)).toEqual(run(asTheyAre));
   });
 
-  it('gives the same trace of many nodes each time, and where nothing is shared between them', () => {
+  itInFull('gives the same trace of many nodes each time, and where nothing is shared between them', () => {
     const drawn = draw(5, { ...NO_WISHES, nodes: NODES, faultsMs: 5_000 });
     const report = run(drawn);
     expect(report.verdict).toBe('pass');

@@ -1,6 +1,7 @@
 import dotenv from 'dotenv';
 import fc from 'fast-check';
 import { readEnvFile, type EnvFile } from './env-file.ts';
+import { volume } from '../../test/support/volume.ts';
 
 const TOKEN = 'AETHEL_API_TOKEN';
 const DIR = 'AETHEL_STATE_DIR';
@@ -220,7 +221,7 @@ it('never throws and never repeats a value', () => {
       const file = read(`${around}\nAETHEL_API_TOKEN${around}hunter2hunter2${around}\n${around}`);
       expect(told(file)).not.toContain('hunter2hunter2');
     }),
-    { numRuns: 2_000 },
+    { numRuns: volume(400, 2_000) },
   );
 });
 

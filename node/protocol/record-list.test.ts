@@ -3,6 +3,7 @@ import { testCommits, testIdentity, testRecord } from '../../test/support/record
 import { ByteReader, ByteWriter, CodecError } from './codec.ts';
 import { listBytes, ListBytes, readRecords, writeRecords } from './record-list.ts';
 import { signedOf, verifyRecord, type SignedRecord } from './state/record.ts';
+import { volume } from '../../test/support/volume.ts';
 
 const BYTES_MAX = 1_048_576;
 const [ada, bob] = [testIdentity(1), testIdentity(2)];
@@ -34,6 +35,7 @@ describe('records in a message', () => {
         }
         expect(written(read)).toEqual(written(records));
       }),
+      { numRuns: volume(20, 100) },
     );
   });
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { useDirectory } from '../../test/support/directory.ts';
 import { decodeMark, encodeMark, Journal, readJournal } from './journal.ts';
+import { volume } from '../../test/support/volume.ts';
 
 const HALF = 1_048_576;
 
@@ -125,7 +126,7 @@ describe('the journal', () => {
           expect(frames.length - list.length).toBeLessThanOrEqual(1);
         },
       ),
-      { numRuns: 30 },
+      { numRuns: volume(8, 30) },
     );
   });
 });

@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { open, type RootDatabase } from 'lmdb';
 import { Preallocation, commitBytesMax } from './preallocation.ts';
 import { useDirectory } from '../../test/support/directory.ts';
+import { volume } from '../../test/support/volume.ts';
 
 describe('preallocated space', () => {
   let dir: string;
@@ -29,7 +30,7 @@ describe('preallocated space', () => {
           expect(after.subarray(length).every((byte) => byte === 0)).toBe(true);
         },
       ),
-      { numRuns: 20 },
+      { numRuns: volume(5, 20) },
     );
   });
 

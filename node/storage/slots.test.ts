@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { takeSlot, type Slot } from './slots.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import { itInFull } from '../../test/support/volume.ts';
 
 const TAKER = fileURLToPath(new URL('../../test/support/slot-taker.ts', import.meta.url));
 
@@ -108,10 +109,14 @@ describe('slots', () => {
     await expect(taken).rejects.toMatchObject({ name: 'StorageFailedError' });
   });
 
-  it('are taken by twenty processes at once, one each', async () => {
-    const said = await Promise.all(Array.from({ length: 20 }, () => saidBy(start())));
-    expect(said.map(({ number }) => number).toSorted((a, b) => a - b)).toEqual([...Array(20).keys()]);
-  }, 60_000);
+  itInFull(
+    'are taken by twenty processes at once, one each',
+    async () => {
+      const said = await Promise.all(Array.from({ length: 20 }, () => saidBy(start())));
+      expect(said.map(({ number }) => number).toSorted((a, b) => a - b)).toEqual([...Array(20).keys()]);
+    },
+    60_000,
+  );
 
   it('are free once their holder was killed, but not while it is frozen', async () => {
     const [first, second] = [start('0', 'state'), start('1', 'state')];

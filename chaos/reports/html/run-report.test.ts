@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { sampleProofs, sampleResults, sampleTimeline } from '../testing/sample.ts';
 import { renderReport } from './run-report.ts';
+import { volume } from '../../../test/support/volume.ts';
 
 const HOSTILE = `"'></title></style></script><script>alert(1)</script><img src=x onerror=alert(1)>&\u202e\u0000\ud800`;
 
@@ -62,7 +63,7 @@ describe('report.html', () => {
       fc.property(breaking, (text) => {
         expect(tagsOf(hostileReport(`x${text}`))).toEqual(expected);
       }),
-      { numRuns: 60 },
+      { numRuns: volume(15, 60) },
     );
   });
 

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { seeded } from '../../kernel/seeded.ts';
 import { decide } from './linearizability.ts';
 import type { RegisterOperation } from './linearizability.ts';
+import { itInFull } from '../../../test/support/volume.ts';
 
 /** `w a 0 5`, `r - 6 7` (no value), `cas a>b 8 9`; `?` at the end: the outcome is unknown, `!`: refused. */
 function historyOf(...lines: readonly string[]): readonly RegisterOperation[] {
@@ -83,7 +84,7 @@ describe('10,000 operations of ten clients, some unanswered', () => {
     expect(states).toBeLessThan(20 * history.length);
   });
 
-  it('are impossible with one stale read near their end', () => {
+  itInFull('are impossible with one stale read near their end', () => {
     const reads = history.filter(({ f, outcome }) => f === 'read' && outcome === 'ok');
     const [early, late] = [reads[100], reads.at(-100)];
     const stale = history.map((one) => (one === late ? { ...one, value: early?.value ?? null } : one));

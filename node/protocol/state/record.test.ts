@@ -10,6 +10,7 @@ import {
   type LatticeRecord,
 } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
+import { volume } from '../../../test/support/volume.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 const sign = (bytes: Uint8Array): Uint8Array => ada.sign(bytes);
@@ -26,6 +27,7 @@ describe('record', () => {
         const { key, value, dot, context, stamp } = read;
         expect(signRecord({ key, value, dot, context, stamp }, sign).bytes).toEqual(signed.bytes);
       }),
+      { numRuns: volume(25, 100) },
     );
   });
 

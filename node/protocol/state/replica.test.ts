@@ -9,6 +9,7 @@ import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { Sketch } from './sketch/sketch.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { volume } from '../../../test/support/volume.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 
@@ -67,7 +68,7 @@ describe('replica', () => {
         store.commit(replica);
         expectSketchOfLive(store.load(replicaOf(ada)));
       }),
-      { numRuns: 200 },
+      { numRuns: volume(50, 200) },
     );
   });
 

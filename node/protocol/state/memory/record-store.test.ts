@@ -9,7 +9,7 @@ import { decodeRecord, type SignedRecord, type VerifiedRecord } from '../record.
 import { RecordStore } from './record-store.ts';
 import { ShortIds, type ShortId } from '../sketch/short-id.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
-import { volume } from '../../../../test/support/volume.ts';
+import { itInFull, volume } from '../../../../test/support/volume.ts';
 
 const AUTHORS = [1, 2, 3].map(testIdentity);
 const SECRET = Uint8Array.of(1, 2, 3);
@@ -285,7 +285,7 @@ describe('record store', () => {
     expect(store.ofShort(7)).toEqual([]);
   });
 
-  it('lists in order while keys come and go between the pages, few or many', () => {
+  itInFull('lists in order while keys come and go between the pages, few or many', () => {
     const store = new RecordStore(SECRET, shortOf);
     const model = new Model();
     const random = generator(11);

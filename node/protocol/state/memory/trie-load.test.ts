@@ -5,6 +5,7 @@ import { toEnd } from '../../pieces.ts';
 import { pathOf } from '../merkle.ts';
 import { MerkleTrie } from './merkle-trie.ts';
 import { TrieLoad } from './trie-load.ts';
+import { volume } from '../../../../test/support/volume.ts';
 
 describe('trie load', () => {
   it.each([0, 1, 2, 15, 16, 17, 255, 256, 257, 6_554, 8_192, 8_193, 12_000])(
@@ -38,7 +39,7 @@ describe('trie load', () => {
           expectSame(loaded, set);
         },
       ),
-      { numRuns: 300 },
+      { numRuns: volume(60, 300) },
     );
   });
 

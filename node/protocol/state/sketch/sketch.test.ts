@@ -2,6 +2,7 @@ import { TEST_SALT } from '../../../../test/support/records.ts';
 import { Decoder } from './decoder.ts';
 import { Sketch, SKETCH_DEFAULTS } from './sketch.ts';
 import { testId } from '../../../../test/support/record-ids.ts';
+import { itInFull } from '../../../../test/support/volume.ts';
 
 describe('sketch', () => {
   it('shows two nodes their difference: estimate it, request that many cells, decode them', () => {
@@ -21,7 +22,7 @@ describe('sketch', () => {
     expect(decoder.differences().toSorted()).toEqual(expected.toSorted());
   });
 
-  it('requests enough cells at first in 19 of 20 cases', () => {
+  itInFull('requests enough cells at first in 19 of 20 cases', () => {
     for (const [differences, trials] of [
       [1, 100],
       [5, 300],
