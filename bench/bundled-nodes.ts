@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../chaos/kernel/poll.ts';
 import { LatticeClient } from '../chaos/worlds/client.ts';
+import { isLinkedWithAll } from '../chaos/worlds/linked.ts';
 import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
 import { CLUSTER_KEY } from '../test/support/cluster-keys.ts';
 
@@ -84,7 +85,7 @@ export function imageSettings(): Readonly<Record<string, string>> {
 }
 
 /**
- * Waits until each node hears all others over P2P and all have the same root.
+ * Waits until each node has all its P2P links and all have the same root.
  *
  * @returns whether that came true within the limit
  */
@@ -103,7 +104,7 @@ export async function untilUnited(
         state !== null &&
         (places.length === 1 || state.sync_mode === 'P2P') &&
         state.started &&
-        state.peers.filter(({ p2p }) => p2p.state === 'alive').length === places.length - 1,
+        isLinkedWithAll(state, places.length),
     );
     return isWhole && new Set(states.map((state) => state?.merkle_root)).size === 1 ? true : null;
   };

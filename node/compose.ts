@@ -93,6 +93,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     httpPort: () => server.port,
     tell: () => membersToTell(core, lungs),
     isOutsider: (peer) => core.isOutsider(peer),
+    onWanted: (peer) => wanted(peer),
     p2pRevived: (error) => lifecycle.p2pRevived(error),
   });
   const { http, p2p } = lungs;
@@ -138,7 +139,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     loss === null ? null : { loss, faults },
   );
 
-  const { met, introductions, discovery } = makeMeetings(config, core, identity.id, lungs, logger);
+  const { met, wanted, introductions, discovery } = makeMeetings(config, core, identity.id, lungs, logger);
   const verifier = new VerifyingThreads({ logger }, { ...VERIFYING_DEFAULTS, threads: verifyingThreads() });
   const turns = new Turns(clock, TURNS_DEFAULTS);
   const intake = new Intake({ driver, core, verifier, emit, met, turns, logger }, VERIFICATION_DEFAULTS);
@@ -147,7 +148,11 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     logger,
     p2pReached: () =>
       p2p === null ? null : core.peers().filter((peer) => peer.p2p.state === 'alive').length,
-    httpReached: () => http.answering,
+    httpReached: () => {
+      // Passive members are rarely asked, so their last answer is old news.
+      const { activeView } = core.members();
+      return http.answering.filter((peer) => activeView?.includes(peer) ?? true).length;
+    },
     proxies: () => http.proxiesInUse(),
   });
 

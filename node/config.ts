@@ -86,6 +86,8 @@ export interface Config {
   readonly operator: NodeId | null;
   /** more are not admitted, this node included */
   readonly membersMax: number;
+  /** up to so many members all link with all */
+  readonly fullMeshMax: number;
   /** the site of this node; null: it has none */
   readonly zone: string | null;
   /** proxies on the way to HTTP peers */
@@ -309,6 +311,7 @@ function toConfig(variables: z.infer<typeof Variables>, { tokens, ...besides }: 
     memberAbsenceMs: variables.AETHEL_MEMBER_ABSENCE_MS,
     operator: variables.AETHEL_OPERATOR_KEY ?? null,
     membersMax: variables.AETHEL_MEMBERS_MAX,
+    fullMeshMax: variables.AETHEL_FULL_MESH_MAX,
     zone: variables.AETHEL_ZONE ?? null,
     log: {
       level: variables.AETHEL_LOG_LEVEL,

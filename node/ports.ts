@@ -71,7 +71,9 @@ export type LungEffect =
       readonly bytes: Uint8Array;
       readonly timeoutMs: number;
     }
-  | { readonly type: 'reset'; readonly peer: NodeId };
+  | { readonly type: 'reset'; readonly peer: NodeId }
+  /** link with these members only, and with those that dial us; null: with all. It may come before `start` */
+  | { readonly type: 'view'; readonly peers: readonly NodeId[] | null };
 
 export type LungEvent =
   /** an authenticated link to this member is up (p2p: connected and subscribed to the topic; http: a signed answer) */
@@ -295,6 +297,8 @@ interface MembersStatus {
   readonly majority: number;
   /** of the members that count, sorted by name */
   readonly zones: readonly ZoneReport[];
+  /** the members that a node of a large lattice keeps contact with; null or absent: all */
+  readonly activeView?: readonly NodeId[] | null;
   /**
    * known members that are silent now, longest first. Times in ms since the epoch; `heardAtMs` null: unknown;
    * `countsUntilMs` null: does not count

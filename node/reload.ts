@@ -112,6 +112,7 @@ const SETTINGS: SettingNames = {
   memberAbsenceMs: 'AETHEL_MEMBER_ABSENCE_MS',
   operator: 'AETHEL_OPERATOR_KEY',
   membersMax: 'AETHEL_MEMBERS_MAX',
+  fullMeshMax: 'AETHEL_FULL_MESH_MAX',
   zone: 'AETHEL_ZONE',
   proxies: { http: 'HTTP_PROXY', https: 'HTTPS_PROXY', exempt: 'NO_PROXY' },
   log: {

@@ -359,7 +359,9 @@ export class Checks implements HostWatch {
     if (wait === null) return 1;
     if (typeof wait.need === 'number') return wait.need;
     const nodes = this.#hosts().length;
-    const knowsAll = host.core.peers().length === nodes - 1 && this.#options.core.policy.graceMs >= LONG_MS;
+    const { activeView, counted } = host.core.members();
+    const known = activeView === null ? host.core.peers().length + 1 : counted;
+    const knowsAll = known === nodes && this.#options.core.policy.graceMs >= LONG_MS;
     if (!knowsAll) return 1;
     return wait.need === 'all' ? nodes : Math.floor(nodes / 2) + 1;
   }

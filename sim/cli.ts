@@ -26,6 +26,7 @@ The same seed and options give the same trace hash on every machine with the pin
   --beat MS           heartbeat of every link, 50 to 10000; default 250, above 500 nodes 1000 (and a tick
                       every 250). The time limits of the failure detector scale with it
   --wire              encode, decode and verify every message; by default, one small run in five does
+  --full-mesh-max N   a larger cluster keeps bounded views, as real nodes do above 16; 9 to 31. Default: never
   --schedule FILE     runs (or shrinks) this schedule instead of drawing one
   --save FILE         writes the schedule there as JSON; shrink writes the smallest one (default sim-S.json in the
                       temporary directory)
@@ -99,6 +100,7 @@ function commandOf(args: readonly string[]): Command {
       writes: { type: 'string' },
       beat: { type: 'string' },
       wire: { type: 'boolean' },
+      'full-mesh-max': { type: 'string' },
       schedule: { type: 'string' },
       save: { type: 'string' },
       print: { type: 'boolean' },
@@ -123,6 +125,7 @@ function commandOf(args: readonly string[]): Command {
     writesPerSecond: integer('--writes', values.writes, 1, 1_000),
     beatMs: integer('--beat', values.beat, 50, 10_000),
     wire: values.wire === true ? true : null,
+    fullMeshMax: integer('--full-mesh-max', values['full-mesh-max'], 9, 31),
   };
   const common = {
     wishes,
@@ -188,12 +191,13 @@ function integer(name: string, text: string | undefined, min: number, max: numbe
   return value;
 }
 
-function optionsOf({ nodes, faultsMs, writesPerSecond, beatMs, wire }: Wishes): string {
+function optionsOf({ nodes, faultsMs, writesPerSecond, beatMs, wire, fullMeshMax }: Wishes): string {
   return [
     nodes === null ? '' : ` --nodes ${nodes}`,
     faultsMs === null ? '' : ` --seconds ${faultsMs / 1_000}`,
     writesPerSecond === null ? '' : ` --writes ${writesPerSecond}`,
     beatMs === null ? '' : ` --beat ${beatMs}`,
     wire === true ? ' --wire' : '',
+    fullMeshMax === null ? '' : ` --full-mesh-max ${fullMeshMax}`,
   ].join('');
 }

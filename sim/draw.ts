@@ -16,6 +16,8 @@ export interface Wishes {
   readonly writesPerSecond: number | null;
   readonly beatMs: number | null;
   readonly wire: boolean | null;
+  /** null: nodes link with all that they know */
+  readonly fullMeshMax: number | null;
 }
 
 export const NO_WISHES: Wishes = {
@@ -24,6 +26,7 @@ export const NO_WISHES: Wishes = {
   writesPerSecond: null,
   beatMs: null,
   wire: null,
+  fullMeshMax: null,
 };
 
 /** Above this many nodes gossip is a partial mesh, and few hosts write. */
@@ -93,7 +96,10 @@ function drawOptions(rng: Rng, seed: number, nodes: number, wishes: Wishes): Sch
     degree,
     wire: wishes.wire ?? (!isLarge && chance(rng, 0.15)),
     hosts,
-    knobs: drawKnobs(rng, nodes, wishes.beatMs),
+    knobs: {
+      ...drawKnobs(rng, nodes, wishes.beatMs),
+      ...(wishes.fullMeshMax !== null && { fullMeshMax: wishes.fullMeshMax }),
+    },
     core:
       degree === null
         ? sample(rng, nodes, coreSize)

@@ -172,6 +172,7 @@ function lungHeard(input: Input): LungName | null {
   switch (input.type) {
     case 'gossip':
     case 'acknowledged':
+    case 'relayed':
       return 'p2p';
     case 'heard':
     case 'asking':

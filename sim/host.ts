@@ -113,6 +113,7 @@ const INPUT_CODES: Readonly<Record<Input['type'], number>> = {
   healed: 16,
   certified: 18,
   acknowledged: 17,
+  relayed: 19,
 };
 
 export class Host implements ExchangeMachine, HttpMachine {
@@ -349,12 +350,14 @@ export class Host implements ExchangeMachine, HttpMachine {
         return this.disk.afterDurable(effect);
       case 'publish':
       case 'acknowledge':
+      case 'relay':
       case 'ask':
       case 'answer':
         return this.disk.afterDurable(effect);
       case 'beat':
       case 'poll':
       case 'reset':
+      case 'view':
       case 'timer':
       case 'emit':
         return this.#perform(effect);
@@ -375,6 +378,10 @@ export class Host implements ExchangeMachine, HttpMachine {
         return this.p2p.publish(effect.records, effect.awaited);
       case 'acknowledge':
         return this.p2p.acknowledge(this.#host(effect.peer), effect);
+      case 'relay':
+        return this.p2p.relay(this.#host(effect.peer), effect);
+      case 'view':
+        return this.p2p.want(effect.peers?.map((id) => this.#host(id).number) ?? null);
       case 'beat':
         return this.p2p.beat(this.#host(effect.peer), effect.beacon);
       case 'poll':

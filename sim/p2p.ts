@@ -1,11 +1,14 @@
 /**
  * The P2P lung of a simulated machine: links that are dialled again while they are down, heartbeats on each, and gossip
  * that every machine relays once. A link exists as long as its end believes in it; if a reset is lost, the two ends
- * disagree.
+ * disagree. With a bounded view it dials the wanted machines only, and hangs up on others that it dialled (wanted.ts of
+ * the real lung).
  */
 import type { Beacon } from '../node/protocol/border.ts';
 import {
   ACKNOWLEDGEMENT_BYTES_MAX,
+  encodeRelayed,
+  type Relayed,
   type Awaited,
   type BatchAcknowledgement,
 } from '../node/protocol/gossip/batch.ts';
@@ -39,6 +42,9 @@ export interface P2pOptions {
 /** A heartbeat on its direct stream, and a batch's frame, in bytes (lungs/p2p). */
 const BEAT_BYTES = 77;
 const FRAME_BYTES = 4;
+/** As in lungs/p2p/wanted.ts. */
+const LINGER_MS = 5_000;
+const LINKS_ENOUGH = 3;
 
 export class P2pLung {
   readonly #modules: P2pModules;
@@ -46,6 +52,12 @@ export class P2pLung {
   readonly #self: P2pMachine;
   readonly #links = new Set<number>();
   readonly #dialling = new Set<number>();
+  /** links that this end opened */
+  readonly #dialled = new Set<number>();
+  /** links whose other end gets gossip from others */
+  readonly #lazy = new Set<number>();
+  /** null: all are wanted */
+  #view: ReadonlySet<number> | null = null;
   #isUp = false;
 
   constructor(modules: P2pModules, options: P2pOptions, self: P2pMachine) {
@@ -62,12 +74,21 @@ export class P2pLung {
     return this.#links.has(number);
   }
 
+  get linkCount(): number {
+    return this.#links.size;
+  }
+
   start(): void {
     this.#isUp = true;
     this.#dialling.clear();
-    for (const number of this.#options.neighbours) {
-      this.#dialLater(number, this.#modules.world.rng() * this.#options.redialMs);
-    }
+    this.#dialAll();
+  }
+
+  /** @param numbers null: all */
+  want(numbers: readonly number[] | null): void {
+    this.#view = numbers && new Set(numbers);
+    if (this.#isUp) this.#dialAll();
+    this.#trimLater();
   }
 
   /** The process is gone: peers see their connections reset where packets pass. */
@@ -75,6 +96,7 @@ export class P2pLung {
     this.#isUp = false;
     for (const number of this.#links) this.#hangUp(number);
     this.#links.clear();
+    this.#view = null;
     this.#dialling.clear();
   }
 
@@ -85,7 +107,11 @@ export class P2pLung {
       this.#self.number,
       peer.number,
     );
-    this.send(peer, () => peer.step({ type: 'heard', peer: this.#self.id, lung: 'p2p', rttMs: 1, beacon }));
+    this.send(peer, () => {
+      if (beacon.isLazy === true) peer.p2p.#lazy.add(this.#self.number);
+      else peer.p2p.#lazy.delete(this.#self.number);
+      peer.step({ type: 'heard', peer: this.#self.id, lung: 'p2p', rttMs: 1, beacon });
+    });
   }
 
   publish(records: readonly SignedRecord[], awaited: Awaited | null): void {
@@ -101,6 +127,17 @@ export class P2pLung {
       peer.number,
     );
     this.send(peer, () => peer.step({ type: 'acknowledged', peer: this.#self.id, number, signature }));
+  }
+
+  relay(peer: P2pMachine, { by, number, signatures }: Relayed): void {
+    const relayed = { by, number, signatures };
+    this.#modules.world.traffic.sent(
+      'ack',
+      FRAME_BYTES + encodeRelayed(relayed).length,
+      this.#self.number,
+      peer.number,
+    );
+    this.send(peer, () => peer.step({ type: 'relayed', peer: this.#self.id, ...relayed }));
   }
 
   reset(number: number): void {
@@ -123,6 +160,8 @@ export class P2pLung {
   /** The other end has accepted, or has dialled. */
   linked(peer: P2pMachine): void {
     this.#links.add(peer.number);
+    this.#dialled.delete(peer.number);
+    this.#lazy.delete(peer.number);
     this.#self.step({ type: 'link', peer: peer.id, lung: 'p2p', state: 'up', reason: 'simulated' });
   }
 
@@ -130,7 +169,7 @@ export class P2pLung {
     const { world } = this.#modules;
     const size = batch.bytes.length + FRAME_BYTES;
     for (const number of this.#links) {
-      if (number === source) continue;
+      if (number === source || (source !== null && this.#view !== null && this.#lazy.has(number))) continue;
       // Real nodes that are all linked forward nothing (ADR 32).
       if (source === null) world.traffic.sent('batch', size, this.#self.number, number);
       else world.traffic.count('batch', size);
@@ -153,12 +192,36 @@ export class P2pLung {
     this.#self.step({ type: 'gossip', peer: from.id, records, awaited: batch.awaited });
   }
 
+  #wants(number: number): boolean {
+    return this.#view?.has(number) ?? true;
+  }
+
+  #dialAll(): void {
+    const { neighbours, redialMs } = this.#options;
+    for (const number of this.#view ?? neighbours)
+      if (neighbours.includes(number)) this.#dialLater(number, this.#modules.world.rng() * redialMs);
+  }
+
+  #trimLater(): void {
+    const surplus = [...this.#links].filter((number) => this.#dialled.has(number) && !this.#wants(number));
+    if (surplus.length === 0) return;
+    this.#self.later(LINGER_MS, () => {
+      if ([...this.#links].filter((number) => this.#wants(number)).length < LINKS_ENOUGH)
+        return this.#trimLater();
+      for (const number of surplus) {
+        if (this.#wants(number) || !this.#links.has(number) || !this.#dialled.has(number)) continue;
+        this.#hangUp(number);
+        this.#hungUp(this.#modules.machine(number));
+      }
+    });
+  }
+
   #dialLater(number: number, ms: number): void {
     if (!this.#isUp || this.#dialling.has(number)) return;
     this.#dialling.add(number);
     this.#self.later(ms, () => {
       this.#dialling.delete(number);
-      if (this.#isUp && !this.#links.has(number)) this.#dial(number);
+      if (this.#isUp && !this.#links.has(number) && this.#wants(number)) this.#dial(number);
     });
   }
 
@@ -174,6 +237,7 @@ export class P2pLung {
       world.passes(number, this.#self.number, 'p2p');
     if (!works) return this.#dialLater(number, this.#options.redialMs * (0.8 + 0.4 * world.rng()));
     this.linked(peer);
+    this.#dialled.add(number);
     peer.receive(() => peer.p2p.linked(this.#self));
   }
 

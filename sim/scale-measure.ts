@@ -11,7 +11,7 @@ import { partialMesh, topologyOf, type Topology } from './topology.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 /**
- * `all`: everyone is linked with everyone, as the node does today with the members that it is told of;
+ * `all`: everyone is linked with everyone, as nodes do up to AETHEL_FULL_MESH_MAX;
  * `mesh`: everyone knows its few neighbours only, over both lungs;
  * `strangers`: the same mesh, and over HTTP a few others that gossip reaches through relays only
  */
@@ -164,11 +164,11 @@ function start(world: World, topology: Topology, seed: number): readonly Host[] 
 
 type Counts = Readonly<Record<keyof World['traffic']['counts'], { messages: number; bytes: number }>>;
 
-function totals(world: World): Counts {
+export function totals(world: World): Counts {
   return structuredClone(world.traffic.counts);
 }
 
-function difference(later: Counts, earlier: Counts): Counts {
+export function difference(later: Counts, earlier: Counts): Counts {
   const since = (kind: keyof Counts) => ({
     messages: later[kind].messages - earlier[kind].messages,
     bytes: later[kind].bytes - earlier[kind].bytes,
@@ -183,6 +183,6 @@ function difference(later: Counts, earlier: Counts): Counts {
   };
 }
 
-function mean(values: readonly number[]): number {
+export function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }

@@ -1,7 +1,6 @@
 /**
- * `npm run sim -- scale`: what a lattice costs at 10, 100, 1,000 and 10,000 nodes, measured in virtual time, with the
- * formula on paper beside every number. It prints the tables of docs/SCALE.md; with `--docs` it also puts them there,
- * and draws docs/scale.svg.
+ * `npm run sim -- scale`: what a lattice costs at 10 to 10,000 nodes, measured in virtual time. It prints the tables of
+ * docs/SCALE.md; with `--docs` it also puts them there, and draws the plots.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -9,17 +8,32 @@ import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
 import { renderChart, type Line } from './scale-chart.ts';
 import { measure, type Findings, type Trial } from './scale-measure.ts';
 import { beatsPerSecond, copiesOfBatch, leastRounds, memberBytes, pollsPerSecond } from './scale-paper.ts';
+import { one, table, whole, type Part, type Tell } from './scale-part.ts';
+import { churn, partition, views } from './scale-views.ts';
 
 const HELP = `Usage: npm run sim -- scale [options]
 
-Measures a lattice of 10, 100, 1,000 and 10,000 nodes in virtual time: rounds, messages and bytes per write,
-and traffic when idle.
+Measures large lattices in virtual time. Each part takes minutes, and the partition of 1,000 far longer.
 
-  --most N   sizes up to N only (default 10000)
-  --docs     puts the tables into docs/SCALE.md and draws docs/scale.svg
+  views       30 to 1,000 nodes with bounded views: links, idle traffic, a write, w=majority, a death
+  churn       100 nodes for an hour; every minute one leaves or dies, and a new one joins
+  partition   1,000 nodes are cut into three, and heal
+  meshes      10 to 10,000 nodes with fixed links: rounds, messages and bytes, with the formula beside each
+
+  --only A,B   these parts only
+  --most N     sizes up to N only (default 10000)
+  --docs       puts the tables into docs/SCALE.md and draws the plots
   --help
 
 Exit: 0 done, 2 a write was lost or the roots were unlike, 3 bad arguments.`;
+
+/** Each part measures lattices of at most so many nodes. */
+const PARTS: Readonly<Record<string, (most: number, tell: Tell) => Part>> = {
+  views,
+  churn,
+  partition,
+  meshes,
+};
 
 const SIZES = [10, 100, 1_000, 10_000] as const;
 /** Links of a node in a mesh, the upper end of what gossipsub aims for. */
@@ -42,7 +56,7 @@ const BUSY_MS = 2_000;
 const POLL_SEEN_MS = 20_000;
 /** Everyone linked with everyone: 1,000 nodes would be a million links. */
 const ALL_SIZES = [10, 30, 100, 300] as const;
-const STRANGERS_MOST = 1_000;
+const STRANGERS_SIZES = [10, 100, 1_000] as const;
 
 const LOST = 2;
 const USAGE = 3;
@@ -55,26 +69,43 @@ export function scale(args: readonly string[]): number {
     console.log(HELP);
     return 0;
   }
-  const sizes = SIZES.filter((nodes) => nodes <= options.most);
-  const meshes = sizes.map((nodes) => measure(trialOf('mesh', nodes)));
-  const alls = ALL_SIZES.filter((nodes) => nodes <= options.most).map((nodes) =>
-    measure(trialOf('all', nodes)),
-  );
-  const strangers = sizes
-    .filter((nodes) => nodes <= STRANGERS_MOST)
-    .map((nodes) => measure(trialOf('strangers', nodes)));
-  const tables = renderTables(meshes, alls, strangers);
-  console.log(tables);
-  const findings = [...meshes, ...alls, ...strangers];
-  console.log(`took ${Math.round(findings.reduce((sum, { tookMs }) => sum + tookMs, 0) / 1_000)} s`);
-  if (options.docs) {
-    putTables(tables);
-    writeFileSync(new URL('../docs/scale.svg', import.meta.url), chartOf(meshes, alls));
+  let isSound = true;
+  for (const [name, measurePart] of Object.entries(PARTS)) {
+    if (!options.only.includes(name)) continue;
+    const startedAt = performance.now();
+    const { text, chart, failures } = measurePart(options.most, (progress) =>
+      console.error(`… ${name}: ${progress}`),
+    );
+    console.log(`${text}\n\ntook ${Math.round((performance.now() - startedAt) / 1_000)} s\n`);
+    for (const failure of failures) console.error(failure);
+    isSound &&= failures.length === 0;
+    if (options.docs) putTables(name, text);
+    if (options.docs && chart !== undefined)
+      writeFileSync(new URL(`../docs/${chart.file}`, import.meta.url), chart.svg);
   }
-  const lost = findings.filter(({ isEverywhere }) => !isEverywhere);
-  for (const { trial } of lost)
-    console.error(`${trial.nodes} nodes, ${trial.shape}: not every write is everywhere`);
-  return lost.length === 0 ? 0 : LOST;
+  return isSound ? 0 : LOST;
+}
+
+function meshes(most: number, tell: Tell): Part {
+  const measured = (shape: Trial['shape'], sizes: readonly number[]): readonly Findings[] =>
+    sizes
+      .filter((nodes) => nodes <= most)
+      .map((nodes) => {
+        tell(`${nodes} nodes, ${SHAPES[shape]}`);
+        return measure(trialOf(shape, nodes));
+      });
+  const [fixed, alls, strangers] = [
+    measured('mesh', SIZES),
+    measured('all', ALL_SIZES),
+    measured('strangers', STRANGERS_SIZES),
+  ];
+  return {
+    text: renderTables(fixed, alls, strangers),
+    chart: { file: 'scale.svg', svg: chartOf(fixed, alls) },
+    failures: [...fixed, ...alls, ...strangers].flatMap(({ trial, isEverywhere }) =>
+      isEverywhere ? [] : `${trial.nodes} nodes, ${trial.shape}: not every write is everywhere`,
+    ),
+  };
 }
 
 // ── what is printed ────────────────────────────────────────────────────────────────────────────────────────────────
@@ -169,11 +200,6 @@ const SHAPES: Readonly<Record<Trial['shape'], string>> = {
   all: 'everyone',
 };
 
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
-  return [line(head), line(head.map(() => '---:')), ...rows.map(line)].join('\n');
-}
-
 function chartOf(meshes: readonly Findings[], alls: readonly Findings[]): string {
   const line = (
     name: string,
@@ -205,36 +231,33 @@ function chartOf(meshes: readonly Findings[], alls: readonly Findings[]): string
   });
 }
 
-/** Between these two lines of docs/SCALE.md. */
-const FROM = '<!-- measured: npm run sim -- scale --docs -->';
-const TO = '<!-- end of what was measured -->';
-
-function putTables(tables: string): void {
+/** Replaces what stands between the two marks of this part in docs/SCALE.md. */
+function putTables(part: string, tables: string): void {
+  const start = `<!-- measured: npm run sim -- scale --only ${part} --docs -->`;
+  const end = '<!-- end of what was measured -->';
   const file = new URL('../docs/SCALE.md', import.meta.url);
   const text = readFileSync(file, 'utf8');
-  const from = text.indexOf(FROM);
-  const to = text.indexOf(TO);
-  if (from < 0 || to < from) throw new Error(`docs/SCALE.md has no place between ${FROM} and ${TO}`);
-  writeFileSync(file, `${text.slice(0, from + FROM.length)}\n\n${tables}\n\n${text.slice(to)}`);
-}
-
-function whole(value: number): string {
-  return Math.round(value).toLocaleString('en');
-}
-
-function one(value: number): string {
-  return value.toLocaleString('en', { maximumFractionDigits: 1 });
+  const from = text.indexOf(start);
+  const to = text.indexOf(end, from);
+  if (from < 0 || to < from) throw new Error(`docs/SCALE.md has no place between ${start} and ${end}`);
+  writeFileSync(file, `${text.slice(0, from + start.length)}\n\n${tables}\n\n${text.slice(to)}`);
 }
 
 // ── arguments ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function parse(
-  args: readonly string[],
-): { readonly most: number; readonly docs: boolean; readonly help: boolean } | null {
+interface Options {
+  readonly only: readonly string[];
+  readonly most: number;
+  readonly docs: boolean;
+  readonly help: boolean;
+}
+
+function parse(args: readonly string[]): Options | null {
   try {
     const { values } = parseArgs({
       args: [...args],
       options: {
+        only: { type: 'string', default: Object.keys(PARTS).join() },
         most: { type: 'string', default: String(SIZES.at(-1)) },
         docs: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
@@ -242,7 +265,10 @@ function parse(
     });
     const most = /^\d{1,6}$/.test(values.most) ? Number(values.most) : 0;
     if (most < SIZES[0]) throw new RangeError(`--most is ${SIZES[0]} or more`);
-    return { most, docs: values.docs, help: values.help };
+    const only = values.only.split(',');
+    if (only.some((name) => !Object.hasOwn(PARTS, name)))
+      throw new RangeError(`--only takes ${Object.keys(PARTS).join(', ')}`);
+    return { only, most, docs: values.docs, help: values.help };
   } catch (error) {
     console.error(`sim scale: ${error instanceof Error ? error.message : String(error)}`);
     return null;

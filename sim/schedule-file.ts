@@ -94,6 +94,7 @@ const schedule = z.strictObject({
       collectAfterMs: ms.optional(),
       cellsMax: z.int().min(1).max(1_000_000).optional(),
       admission: z.enum(['key', 'open']).optional(),
+      fullMeshMax: z.int().min(2).optional(),
     }),
     core: hosts.min(2),
     others: z.enum(['cut', 'dead']),

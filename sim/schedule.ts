@@ -50,6 +50,8 @@ export interface Knobs {
   readonly collectAfterMs?: number;
   /** whether members admit each other, as nodes do; else whoever is met counts */
   readonly admission?: 'key' | 'open';
+  /** larger clusters keep bounded views */
+  readonly fullMeshMax?: number;
   /** of the sketch: few make a difference that it cannot tell */
   readonly cellsMax?: number;
 }

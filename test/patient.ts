@@ -1,5 +1,5 @@
 /**
- * Test files that take 4 to 35 s each. Most run real nodes and wait: for retries, time-outs, proxies, a second start.
+ * Test files that take 4 to 60 s each. Most run real nodes and wait: for retries, time-outs, proxies, a second start.
  * `npm test` leaves them out so that it ends within minutes; `npm run test:full` runs them, and so does CI. Named, they
  * always run: `npm test -- test/node/proxied`.
  */
@@ -9,6 +9,8 @@ export const PATIENT = [
   'chaos/main.test.ts',
   'chaos/pack/cosign.test.ts',
   'chaos/pack/time-stamp.test.ts',
+  'chaos/runner/shrink.test.ts',
+  'chaos/targets/clients.test.ts',
   'chaos/worlds/processes/cluster.test.ts',
   'chaos/worlds/simulated/cluster.test.ts',
   'client/client.test.ts',
@@ -16,13 +18,17 @@ export const PATIENT = [
   'node/lungs/p2p/either-key.test.ts',
   'node/lungs/p2p/p2p-lung.test.ts',
   'scripts/build-lab.test.ts',
+  'scripts/licences.test.ts',
   'scripts/release.test.ts',
   'scripts/twin.test.ts',
   'scripts/verify-proof.test.ts',
   'sim/expiry.test.ts',
+  'sim/heal.test.ts',
   'sim/liars.test.ts',
+  'sim/members.test.ts',
   'sim/neighbours.test.ts',
   'sim/scale.test.ts',
+  'sim/views.test.ts',
   'sim/zones.test.ts',
   'test/contract/storage.test.ts',
   'test/node/backup-resume.test.ts',
@@ -38,11 +44,12 @@ export const PATIENT = [
   'test/node/double-damage.test.ts',
   'test/node/durability.test.ts',
   'test/node/eavesdropper.test.ts',
-  'test/node/generated-client.test.ts',
   'test/node/firewalled.test.ts',
+  'test/node/generated-client.test.ts',
   'test/node/gone-directory.test.ts',
   'test/node/hostile.test.ts',
   'test/node/invented-members.test.ts',
+  'test/node/large-lattice.test.ts',
   'test/node/large-values.test.ts',
   'test/node/lost-store.test.ts',
   'test/node/lying-member.test.ts',

@@ -9,6 +9,7 @@ import { evidenceOf, FaultError, liftQuietly } from '../kernel/fault.ts';
 import type { LineOf } from '../history/line.ts';
 import { say, sayKnown } from '../kernel/messages/message.ts';
 import type { Spoken } from '../kernel/messages/message.ts';
+import { isLinkedWithAll } from '../worlds/linked.ts';
 import { blaming } from './blamed.ts';
 import { ScenarioUnsupportedError } from './stage.ts';
 import type { Stage } from './stage.ts';
@@ -272,6 +273,9 @@ async function recover(play: Play, { recoveryBudgetMs }: Schedule, healedAt: num
   });
   play.progress('P2P everywhere, equal roots');
   await until(play, say('wait.p2p-between-all'), RETURN_LIMIT_MS, () =>
-    members.every(({ node }) => observer.latest(node.name)?.p2pAlive === members.length - 1),
+    members.every(({ node }) => {
+      const seen = observer.latest(node.name);
+      return seen && isLinkedWithAll(seen.status, members.length);
+    }),
   );
 }

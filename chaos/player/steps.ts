@@ -4,6 +4,7 @@
  */
 import type { EntriesResponse } from '../../node/http/schemas.ts';
 import type { NodeClient } from '../worlds/client.ts';
+import { isLinkedWithAll } from '../worlds/linked.ts';
 import { poll } from '../kernel/poll.ts';
 import type { LineOf } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
@@ -93,7 +94,7 @@ export async function reachSteadyState(stage: Stage): Promise<void> {
     const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
     return (
       roots.size === 1 &&
-      latest.every((seen) => seen?.status.sync_mode === 'P2P' && seen.p2pAlive === members.length - 1)
+      latest.every((seen) => seen?.status.sync_mode === 'P2P' && isLinkedWithAll(seen.status, members.length))
     );
   });
 }

@@ -117,27 +117,34 @@ export function ofNode({ status, reasons, warnings = [] }: ReadyResponse): reado
   return [...(status === 'ready' ? [fine('node', 'it is ready')] : []), ...problems, ...notes];
 }
 
-export function ofMembers({ peers, merkle_root, enabled }: StatusResponse): readonly Finding[] {
-  const findings = peers.flatMap(({ peer_id, url, p2p, http }): readonly Finding[] => {
+/** A node of a large cluster has links with its active view only. Of the other members it knows which are absent. */
+export function ofMembers({ peers: all, members, merkle_root, enabled }: StatusResponse): readonly Finding[] {
+  const isActive = ({ peer_id: id }: { readonly peer_id: string }): boolean =>
+    members?.active_view?.includes(id) ?? true;
+  const peers = all.filter(isActive);
+  const absent = (members?.absent ?? []).flatMap((member) =>
+    isActive(member) ? [] : notReached(member.peer_id),
+  );
+  const unlinked = peers.flatMap(({ peer_id, url, p2p, http }): readonly Finding[] => {
     const who = `${peer_id} (${url ?? 'URL unknown'})`;
     const [overP2p, overHttp] = [p2p.state === 'alive' || !enabled, http.state === 'alive'];
     // Over a lung that is not needed, a member may not have been heard yet.
     if (overP2p && (overHttp || http.state === 'unknown')) return [];
-    const [text, advice] =
-      overP2p || overHttp
-        ? [
-            `${who} is reached over ${overHttp ? 'HTTP' : 'P2P'} only`,
-            `Allow TCP to its ${overHttp ? 'P2P port (9000' : 'HTTP port (8000'} by default), in both directions.`,
-          ]
-        : [
-            `${who} is not reached`,
-            'Start it, or check the network. If it is gone for good: aethel member forget.',
-          ];
+    if (!overP2p && !overHttp) return [notReached(who)];
+    const text = `${who} is reached over ${overHttp ? 'HTTP' : 'P2P'} only`;
+    const port = overHttp ? 'P2P port (9000 by default)' : 'HTTP port (8000 by default)';
+    const advice = `Allow TCP to its ${port}, in both directions.`;
     return [{ about: 'members', isFine: false, text, advice }];
   });
+  const findings = [...unlinked, ...absent];
   const unlike = peers.filter((peer) => peer.merkle_root !== null && peer.merkle_root !== merkle_root).length;
   const roots = unlike === 0 ? '' : `; ${unlike} have another root, which is normal while clients write`;
   return findings.length > 0 ? findings : [fine('members', `${peers.length} others are reached${roots}`)];
+}
+
+function notReached(who: string): Finding {
+  const advice = 'Start it, or check the network. If it is gone for good: aethel member forget.';
+  return { about: 'members', isFine: false, text: `${who} is not reached`, advice };
 }
 
 export function ofOthers([own, ...others]: readonly Seen[]): readonly Finding[] {

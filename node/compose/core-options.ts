@@ -14,6 +14,7 @@ type Settings = Pick<
   | 'httpPollIntervalMs'
   | 'memberAbsenceMs'
   | 'membersMax'
+  | 'fullMeshMax'
   | 'operator'
   | 'zone'
   | 'stateBytesMax'
@@ -40,6 +41,7 @@ export function coreOptionsOf(settings: Settings): CoreOptions {
       absenceMs: memberAbsenceMs,
       admission: 'key',
       membersMax,
+      fullMeshMax: settings.fullMeshMax,
       operator,
       zone: settings.zone,
     },

@@ -27,6 +27,8 @@ export interface LungsModules {
   readonly tell: () => readonly ToldMember[];
   /** the operator does not want this node */
   readonly isOutsider: (peer: NodeId) => boolean;
+  /** called when a member enters the active view */
+  readonly onWanted: (peer: NodeId) => void;
   /** called when a repeated start of P2P has ended */
   readonly p2pRevived: (error: Error | null) => void;
 }
@@ -80,6 +82,7 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
         httpListen: listen,
         tell: modules.tell,
         isOutsider: modules.isOutsider,
+        onWanted: modules.onWanted,
       },
       {
         listen: config.p2p.listen,

@@ -5,7 +5,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import type { Config } from '../config.ts';
 import { CALM, headStartMs } from '../lungs/pace.ts';
-import { TOLD_ADDRESSES_MAX, type Logger, type ToldMember } from '../ports.ts';
+import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type Logger, type ToldMember } from '../ports.ts';
 import type { Core } from '../protocol/core.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -18,6 +18,8 @@ import { addressesOf, ownAddresses, systemClock as clock } from './machine.ts';
 export interface Meetings {
   /** called when a link to a member has come up over this lung */
   readonly met: (peer: NodeId, lung: LungName) => void;
+  /** called when a member enters the active view */
+  readonly wanted: (peer: NodeId) => void;
   readonly introductions: readonly { readonly stop: () => void }[];
   /** null: no DNS name is configured */
   readonly discovery: Discovery | null;
@@ -35,7 +37,9 @@ export function makeMeetings(
   const toP2p = new Introductions(
     {
       clock,
-      isKnown: (peer) => core.peers().some((one) => one.id === peer && one.p2p.state === 'alive'),
+      isKnown: (peer) =>
+        p2p?.current.wants(peer) === false ||
+        core.peers().some((one) => one.id === peer && one.p2p.state === 'alive'),
       addressesOf: (peer) => http.p2pAddressesOf(peer),
       introduce: (address) => p2p?.addAddress(address),
       putOffMs,
@@ -58,6 +62,7 @@ export function makeMeetings(
       rng: Math.random,
       self,
       reached: () => reachedOf(core),
+      passive: () => passiveOf(core, lungs),
       isMissing: () => core.members().absent.some(({ countsUntilMs }) => countsUntilMs !== null),
       ask: async (peer) => (await p2p?.current.membersOf(peer)) ?? (await http.membersOf(peer)),
       introduce: (address) => {
@@ -72,14 +77,22 @@ export function makeMeetings(
       if (p2p !== null) (lung === 'http' ? toP2p : toHttp).met(peer);
       acquaintances.met(peer);
     },
+    wanted: (peer) => {
+      if (http.urlOf(peer) !== null) toP2p.met(peer);
+    },
     introductions: [toP2p, toHttp, acquaintances],
     discovery: newDiscovery(config, lungs, logger),
   };
 }
 
 /** The members that this node reaches now, with their addresses, for members that ask. */
-export function membersToTell(core: Core, { http, p2p }: Lungs): readonly ToldMember[] {
-  return reachedOf(core).map((peer) => ({
+export function membersToTell(core: Core, lungs: Lungs): readonly ToldMember[] {
+  const { http, p2p } = lungs;
+  // An answer has room for 64 members. A random part of the passive ones is told each time.
+  const passive = passiveOf(core, lungs);
+  const first = Math.floor(Math.random() * passive.length);
+  const members = new Set([...reachedOf(core), ...passive.slice(first), ...passive.slice(0, first)]);
+  return [...members].slice(0, TOLD_MEMBERS_MAX).map((peer) => ({
     peer,
     addresses: [
       ...(p2p?.current.addressesOf(peer) ?? []).slice(0, TOLD_ADDRESSES_MAX - 1),
@@ -94,6 +107,14 @@ function reachedOf(core: Core): readonly NodeId[] {
     .peers()
     .filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive')
     .map(({ id }) => id);
+}
+
+/** In a large lattice: members outside the active view that answered when they were last asked. */
+function passiveOf(core: Core, { http }: Lungs): readonly NodeId[] {
+  const { activeView } = core.members();
+  return activeView === null
+    ? []
+    : http.answering.filter((peer) => !activeView.includes(peer) && !core.isOutsider(peer));
 }
 
 /** Replicas of one service share their ports, so a member's address is its IP and this node's own ports. */

@@ -89,6 +89,8 @@ export const Variables = z.object({
   ).optional(),
   /** as many as a store remembers, see contact/members.ts */
   AETHEL_MEMBERS_MAX: integer(1, 4_096).default(4_096),
+  /** larger lattices keep bounded views, see contact/view.ts. Up to nine members all watch each other anyway */
+  AETHEL_FULL_MESH_MAX: integer(9, 4_096).default(16),
   /** the site of this node, see protocol/members/zones.ts */
   AETHEL_ZONE: text(
     ZONE_NAME,

@@ -53,6 +53,7 @@ export function statusView(status: NodeStatus): StatusResponse {
       counted: status.members.counted,
       needed_majority: status.members.majority,
       ...(status.members.zones.length > 0 && { zones: [...status.members.zones] }),
+      ...(status.members.activeView && { active_view: [...status.members.activeView] }),
       absent_count: status.members.absent.length,
       absent: status.members.absent.slice(0, ABSENT_TOLD_MAX).map(({ id, heardAtMs, countsUntilMs }) => ({
         peer_id: id,

@@ -6,7 +6,7 @@
  * commit's last step. Records in an input must have been verified (the brand says so); the core checks everything else.
  */
 import type { LatticeEvent, LungName } from './events.ts';
-import type { Awaited, BatchAcknowledgement } from './gossip/batch.ts';
+import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
 import type { Digest, NodeId } from './ids.ts';
 import type { Verdict } from './members/certificate.ts';
 import type { Rest } from './members/rest.ts';
@@ -47,6 +47,8 @@ export interface Beacon {
   readonly isResting: boolean;
   /** its store lost records that have not come back: it vouches for nothing. Default false */
   readonly isHealing?: boolean;
+  /** it gets gossip from others, so we need not forward any to it. Default false */
+  readonly isLazy?: boolean;
   /** what it has seen; null if the lung does not carry it, the roots are equal, or it is too long */
   readonly vector: VersionVector | null;
 }
@@ -155,6 +157,8 @@ export type Input =
     }
   /** this member has all records of a batch on its disk, if the signature is genuine */
   | ({ readonly type: 'acknowledged'; readonly peer: NodeId } & BatchAcknowledgement)
+  /** this member passes on acknowledgements of others */
+  | ({ readonly type: 'relayed'; readonly peer: NodeId } & Relayed)
   /** a question of this member has come; its records are still being verified, but for these */
   | {
       readonly type: 'asking';
@@ -235,6 +239,10 @@ export type Effect =
     }
   /** to the author of a batch, over P2P: its records are durable here */
   | ({ readonly type: 'acknowledge'; readonly peer: NodeId } & BatchAcknowledgement)
+  /** acknowledgements on their way to the author of a batch, over P2P; this node's own may be among them */
+  | ({ readonly type: 'relay'; readonly peer: NodeId } & Relayed)
+  /** the P2P lung shall link with these members only; null: with all */
+  | { readonly type: 'view'; readonly peers: readonly NodeId[] | null }
   /** a heartbeat on the direct stream of a P2P link */
   | { readonly type: 'beat'; readonly peer: NodeId; readonly beacon: Beacon }
   /**

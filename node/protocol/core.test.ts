@@ -464,6 +464,8 @@ class Node {
       case 'ask':
       case 'answer':
       case 'reset':
+      case 'relay':
+      case 'view':
     }
   }
 }

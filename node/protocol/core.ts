@@ -130,6 +130,9 @@ export class Core implements ReadView {
       case 'acknowledged':
         this.#contact.heard(input.peer, 'p2p');
         return this.#gossip.acknowledged(input.peer, input);
+      case 'relayed':
+        this.#contact.heard(input.peer, 'p2p');
+        return this.#gossip.relayed(input);
       case 'asking':
         this.#contact.heard(input.peer, input.lung);
         if (input.records !== undefined) this.#merge(input.records, 'sync', input.peer, input.lung);
@@ -189,6 +192,7 @@ export class Core implements ReadView {
     const { cadence } = this.#contact;
     cadence.beginTick();
     this.#contact.sweep();
+    this.#gossip.inviteLate();
     for (const id of this.#contact.ids()) {
       if (this.#contact.lookAt(id)) this.#reconciler.consider(id);
       this.#gossip.askForAcks(id);

@@ -353,6 +353,8 @@ class Pair {
       case 'acknowledge':
       case 'poll':
       case 'reset':
+      case 'relay':
+      case 'view':
         return;
     }
   }

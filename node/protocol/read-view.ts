@@ -123,6 +123,8 @@ export interface MembersReport {
   /** what `w=majority` needs */
   readonly majority: number;
   readonly absent: readonly AbsentMember[];
+  /** the members with which a node of a large lattice keeps contact; null: all */
+  readonly activeView: readonly NodeId[] | null;
   /** sorted by name */
   readonly zones: readonly ZoneReport[];
   /** who may have invented members, and how many; see members/roster.ts */

@@ -5,6 +5,7 @@ import { needOf } from './gossip/acks.ts';
 import { Gossip } from './gossip/gossip.ts';
 import type { NodeId } from './ids.ts';
 import { Roster } from './members/roster.ts';
+import { Suspicions } from './members/suspicions.ts';
 import { Zones } from './members/zones.ts';
 import { CurrentMode } from './mode/current-mode.ts';
 import { acknowledgerOf } from './state/acknowledgement.ts';
@@ -86,7 +87,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
   const mode = (): CurrentMode['state'] => current.state;
 
   const zones: Zones = new Zones({ self, replica, changed: () => contact.zoneChanged() }, policy.zone);
-  const contact = new Contact(
+  const contact: Contact = new Contact(
     {
       step,
       self,
@@ -94,13 +95,19 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       mode,
       root: () => replica.root(),
       zoneOf: (id) => zones.of(id),
+      isOutsider: (id) => roster.isOutsider(id),
+      isSuspected: (id) => suspicions.isSuspected(id),
       tell: (id) => reconciler.tell(id),
       followers: followersIn(() => ({ contact, exchanges, questions, reconciler, gossip, clock })),
     },
     policy,
     options.detector,
   );
-  const { reach, members } = contact;
+  const { reach, members, view } = contact;
+  const isHeard = (id: NodeId): boolean => reach.isHeard(id);
+  const presumed = (): readonly NodeId[] =>
+    [...view.urls].filter((id) => members.counts(id) && contact.presumes(id));
+  const suspicions = new Suspicions({ self, step, replica, view, members, isHeard }, policy);
   const stir = (): void => contact.cadence.stir();
 
   const clock = new OwnClock(
@@ -114,17 +121,20 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     policy,
     aheadMaxMs,
   );
-  const roster = new Roster(
+  const roster: Roster = new Roster(
     {
       step,
       self,
       replica,
       presence: members,
       zones,
+      suspicions,
+      view,
+      isPresumed: (id) => contact.presumes(id),
       contact,
       stir,
       isKnown: (id) => contact.knows(id),
-      isHeard: (id) => reach.isHeard(id),
+      isHeard,
       mayAnswer: (id) => reach.mayAnswer(id),
       hasOurTime: (id) => clock.isSharedBy(id),
       majorityOf: (count) => needOf('majority', count),
@@ -149,6 +159,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       reach,
       noteUnlike: (unlikeMs) => contact.noteUnlike(unlikeMs),
       beatDelayMs: () => contact.cadence.delayMs,
+      stretch: () => (view.active === null ? 1 : step.patienceMs(1)),
       isNeighbour: (id) => contact.isNeighbour(id),
       rttMs: (id, lung) => contact.health(id, lung).rttMs ?? 0,
       hasAll: () => refusals.forgetCrowdedOut(),
@@ -165,6 +176,12 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       ids: () => contact.ids(),
       isMember: (id) => members.counts(id),
       zonesOf: (ids) => zones.tally(ids).size,
+      passive: {
+        isThere: () => view.active !== null,
+        count: () => members.counting,
+        askable: presumed,
+        invite: (id) => contact.invite(id),
+      },
       reach,
       exchanges,
       acknowledge,
@@ -175,7 +192,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     policy,
   );
   const tombstones = new Tombstones(
-    { step, replica, members, equalSlotOf: (id) => reconciler.equalSlotOf(id) },
+    { step, replica, members, view, equalSlotOf: (id) => reconciler.equalSlotOf(id) },
     policy,
   );
   const expiries = new Expiries({
@@ -183,7 +200,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     self,
     replica,
     agreedMs: () => clock.agreedMs() ?? (members.counting === 0 ? step.wallMs : null),
-    heard: () => [...contact.ids()].filter((id) => reach.isHeard(id)),
+    heard: () => [...new Set([...[...contact.ids()].filter(isHeard), ...presumed()])],
     mayWrite: () => mayWrite() && !reconciler.isHealing && roster.isMember,
   });
   const repair = new Repair({ step, bodies, exchanges, reach, ids: () => contact.ids() });

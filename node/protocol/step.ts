@@ -5,10 +5,17 @@
 import type { Effect, Now, TimerName } from './border.ts';
 import type { LatticeEvent } from './events.ts';
 
+/** A guess: gossip crosses about ten members in a large lattice, and each may be as slow as this one. */
+const DOUBLING_SLOWNESS_MS = 40;
+const PATIENCE_TIMES_MAX = 16;
+/** On a saturated machine the lag of one process falls to nothing for a moment. A guess. */
+const HALF_LIFE_MS = 5_000;
+
 export class Step {
   readonly #usualLagMs: number;
   #now: Now = { wallMs: 0, monotonicMs: 0 };
   #effects: Effect[] = [];
+  #recentSlownessMs = 0;
 
   /** @param usualLagMs timers that are later than this say that the process is slow */
   constructor(usualLagMs: number) {
@@ -16,7 +23,9 @@ export class Step {
   }
 
   begin(now: Now): void {
+    const fading = this.#recentSlownessMs > 1 ? 2 ** ((this.now - now.monotonicMs) / HALF_LIFE_MS) : 0;
     this.#now = now;
+    this.#recentSlownessMs = Math.max(this.slownessMs, fading * this.#recentSlownessMs);
     this.#effects = [];
   }
 
@@ -40,6 +49,16 @@ export class Step {
   /** How much slower this process is than one on a machine that is merely in full use, ms. */
   get slownessMs(): number {
     return Math.max(0, (this.#now.lagMs ?? 0) - this.#usualLagMs);
+  }
+
+  /** The same, but a peak fades slowly. */
+  get recentSlownessMs(): number {
+    return this.#recentSlownessMs;
+  }
+
+  /** A wait for other members, in ms, lengthened if this process was slow lately: they may share its machine. */
+  patienceMs(ms: number): number {
+    return ms * Math.min(PATIENCE_TIMES_MAX, 1 + this.#recentSlownessMs / DOUBLING_SLOWNESS_MS);
   }
 
   say(effect: Effect): void {

@@ -16,6 +16,8 @@ export interface AcquaintancesModules {
   readonly self: NodeId;
   /** members that at least one lung reaches now */
   readonly reached: () => readonly NodeId[];
+  /** members whose address is known although this node keeps no contact with them. Default: none */
+  readonly passive?: () => readonly NodeId[];
   /** whether a known member is not reached */
   readonly isMissing: () => boolean;
   /** @returns null when the member did not answer */
@@ -108,7 +110,8 @@ export class Acquaintances {
   }
 
   #take(told: readonly ToldMember[]): void {
-    const known = new Set([this.#modules.self, ...this.#modules.reached()]);
+    const { self, reached, passive = () => [] } = this.#modules;
+    const known = new Set([self, ...reached(), ...passive()]);
     const addresses = told.flatMap((member) => (known.has(member.peer) ? [] : member.addresses));
     for (const address of addresses.slice(0, this.#options.addressesPerAnswerMax))
       if (this.#mayTake()) this.#modules.introduce(address);

@@ -9,7 +9,7 @@ type Persist = Extract<Effect, { readonly type: 'persist' }>;
 /** Effects that tell others of records, or promise something: nobody may hear them before the disk has it. */
 export type HeldEffect = Extract<
   Effect,
-  { readonly type: 'reply' | 'publish' | 'acknowledge' | 'ask' | 'answer' }
+  { readonly type: 'reply' | 'publish' | 'acknowledge' | 'relay' | 'ask' | 'answer' }
 >;
 
 export class CommitGroup {

@@ -19,7 +19,7 @@ import type {
 import { CodecError } from '../protocol/codec.ts';
 import type { Core } from '../protocol/core.ts';
 import type { LatticeEvent, LungName } from '../protocol/events.ts';
-import { encodeAcknowledgement, encodeBatch } from '../protocol/gossip/batch.ts';
+import { encodeAcknowledgement, encodeBatch, encodeRelayed } from '../protocol/gossip/batch.ts';
 import type { Verdict } from '../protocol/members/certificate.ts';
 import type { Rest } from '../protocol/members/rest.ts';
 import { encodeRequest } from '../protocol/sync/codec.ts';
@@ -62,7 +62,7 @@ export interface DriverOptions {
 
 export const DRIVER_DEFAULTS: DriverOptions = { exchangeTimeoutMs: 2_000, committer: COMMITTER_DEFAULTS };
 
-type Acknowledging = Extract<HeldEffect, { readonly type: 'acknowledge' }>;
+type Acknowledging = Extract<HeldEffect, { readonly type: 'acknowledge' | 'relay' }>;
 
 /** Gets the answer to a member's question; null: it is refused. */
 type Told = (reply: SyncReply | null) => void;
@@ -218,6 +218,7 @@ export class Driver {
       case 'reply':
       case 'publish':
       case 'acknowledge':
+      case 'relay':
       case 'ask':
       case 'answer':
         return this.#committer.release(effect);
@@ -227,6 +228,8 @@ export class Driver {
         const isClaim = this.failure !== null && beacon.vector !== null;
         return this.#lung('p2p', isClaim ? { ...effect, beacon: { ...beacon, vector: null } } : effect);
       }
+      case 'view':
+        return this.#lung('p2p', effect);
       case 'poll':
         return this.#lung('http', effect);
       case 'reset':
@@ -253,6 +256,8 @@ export class Driver {
       }
       case 'acknowledge':
         return this.#lung('p2p', { ...effect, bytes: encodeAcknowledgement(effect) });
+      case 'relay':
+        return this.#lung('p2p', { type: 'acknowledge', peer: effect.peer, bytes: encodeRelayed(effect) });
       case 'ask': {
         const bytes = this.#encoded(() => encodeRequest(effect.message));
         if (bytes === null) return this.#unasked(effect, 'too_large');
@@ -265,7 +270,7 @@ export class Driver {
 
   /** Performs an effect without the records that are not durable. A member that offered records is refused. */
   #tellDurable(effect: Telling | Acknowledging): void {
-    if (effect.type === 'acknowledge') return;
+    if (effect.type === 'acknowledge' || effect.type === 'relay') return;
     if (effect.type === 'answer' && this.#offers.has(effect.exchange))
       return this.#answer(effect.exchange, null);
     const told = withoutUndurable(effect, this.#committer.undurable());

@@ -6,7 +6,12 @@ import type { LungEvent, LungSink } from '../ports.ts';
 import type { Input } from '../protocol/border.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { LungName } from '../protocol/events.ts';
-import { decodeAcknowledgement, decodingBatch } from '../protocol/gossip/batch.ts';
+import {
+  ACKNOWLEDGEMENT_BYTES_MAX,
+  decodeAcknowledgement,
+  decodeRelayed,
+  decodingBatch,
+} from '../protocol/gossip/batch.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { Pieces } from '../protocol/pieces.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
@@ -70,8 +75,8 @@ export class Intake {
         });
       case 'acknowledged':
         return this.#hear(event.peer, () => {
-          const decoded = this.#decoded(lung, event.peer, () => decodeAcknowledgement(event.bytes));
-          if (decoded !== null) driver.dispatch({ type: 'acknowledged', peer: event.peer, ...decoded });
+          const input = this.#decoded(lung, event.peer, () => acknowledgementsIn(event.bytes, event.peer));
+          if (input !== null) driver.dispatch(input);
         });
       case 'asked':
         return this.#modules.turns.take(payerOf(lung, event), {
@@ -223,4 +228,11 @@ export class Intake {
 /** Over HTTP, whoever has the cluster's key can use any member's name, unless it proves that it is that member. */
 function payerOf(lung: LungName, event: { readonly peer: NodeId; readonly isProven?: boolean }): Payer {
   return (event.isProven ?? lung === 'p2p') ? event.peer : 'unproven';
+}
+
+/** @throws CodecError */
+function acknowledgementsIn(bytes: Uint8Array, peer: NodeId): Input {
+  return bytes.length > ACKNOWLEDGEMENT_BYTES_MAX
+    ? { type: 'relayed', peer, ...decodeRelayed(bytes) }
+    : { type: 'acknowledged', peer, ...decodeAcknowledgement(bytes) };
 }

@@ -1,6 +1,7 @@
 /**
  * Takes this node out of the cluster for good: it takes no more writes, waits until most of the others have all that it
- * has, signs that it has left, and ends. If that fails, it stays and takes writes again.
+ * has, signs that it has left, and ends. If that fails, it stays and takes writes again. In a large lattice it waits
+ * for most of its neighbours, because it sees no other roots.
  */
 import type { Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -47,7 +48,8 @@ export class Leaving {
 
   async #handOver(): Promise<string | null> {
     const { driver, core } = this.#modules;
-    const others = core.members().counted - 1;
+    const { counted, activeView } = core.members();
+    const others = Math.min(counted - 1, activeView?.length ?? Infinity);
     if (others === 0) return 'No other member is known that could keep the data.';
     await driver.settled();
     const having = new Set<NodeId>();

@@ -26,6 +26,8 @@ export class RevivingLung<L extends Lung> implements Lung {
   readonly #modules: RevivingModules<L>;
   readonly #options: RevivingOptions;
   readonly #addresses = new Set<string>();
+  /** the core says it only when it changes, so each new lung must be told */
+  #view: LungEffect | null = null;
   #lung: L;
   #sink: LungSink | null = null;
   #isStarted = false;
@@ -67,6 +69,7 @@ export class RevivingLung<L extends Lung> implements Lung {
   }
 
   perform(effect: LungEffect): void {
+    if (effect.type === 'view') this.#view = effect;
     this.#lung.perform(effect);
   }
 
@@ -86,6 +89,7 @@ export class RevivingLung<L extends Lung> implements Lung {
     await this.#lung.stop();
     if (this.#isStopped || this.#sink === null) return;
     this.#lung = make();
+    if (this.#view !== null) this.#lung.perform(this.#view);
     for (const address of this.#addresses) this.#lung.addAddress(address);
     try {
       await this.#lung.start(this.#sink);

@@ -15,6 +15,8 @@ export function tellInput(input: Input, nameOf: NameOf): string | null {
       return `hears ${count(input.records.length, 'record')} by gossip from ${nameOf(input.peer)}`;
     case 'acknowledged':
       return `hears from ${nameOf(input.peer)} that its gossip is on disk`;
+    case 'relayed':
+      return `gets ${count(input.signatures.length, 'acknowledgement')} of others from ${nameOf(input.peer)}`;
     case 'asked':
       return `is asked by ${nameOf(input.peer)} over ${LUNGS[input.lung]}: ${tellMessage(input.message)}`;
     case 'answered':

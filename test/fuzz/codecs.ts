@@ -4,7 +4,7 @@
  */
 import { below, type Rng } from '../../sim/rng.ts';
 import { CodecError } from '../../node/protocol/codec.ts';
-import { decodeBatch, encodeBatch } from '../../node/protocol/gossip/batch.ts';
+import { decodeBatch, decodeRelayed, encodeBatch, encodeRelayed } from '../../node/protocol/gossip/batch.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import { bodyBytesOf, decodeRecord, draftRecord } from '../../node/protocol/state/record.ts';
 import { testCommits, testIdentity, testRecord } from '../support/records.ts';
@@ -54,6 +54,14 @@ const SEEDS: readonly (readonly [Uint8Array, RoundTrip])[] = [
   ...RECORDS.map((record) => [record.bytes, recordAgain] as const),
   [encodeBatch(RECORDS), batchAgain],
   [encodeBatch(RECORDS, { by: testIdentity(4).id, number: 300 }), batchAgain],
+  [
+    encodeRelayed({
+      by: testIdentity(4).id,
+      number: 300,
+      signatures: AUTHORS.map(({ id }) => ({ member: id, signature: new Uint8Array(64) })),
+    }),
+    (bytes) => encodeRelayed(decodeRelayed(bytes)),
+  ],
   [
     encodeRequest({
       type: 'delta',

@@ -76,7 +76,18 @@ const MembersResponse = z
       .array(Zone)
       .optional()
       .describe('The zones for `w=zones:N`, by name. Absent: no member has one.'),
-    absent_count: z.number().int().nonnegative().describe('Members met before and not heard now.'),
+    active_view: z
+      .array(z.string())
+      .optional()
+      .describe(
+        'The peer ids of the members that this node keeps contact with. Only in a cluster with more members than ' +
+          'AETHEL_FULL_MESH_MAX; `peers` then lists these, and others only while they are in contact.',
+      ),
+    absent_count: z
+      .number()
+      .int()
+      .nonnegative()
+      .describe('Members met before and not heard now, by this node or by those that watch them.'),
     absent: z
       .array(AbsentMember)
       .describe(`The absent members, longest silent first, at most ${ABSENT_TOLD_MAX} of them.`),

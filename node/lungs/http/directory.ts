@@ -99,9 +99,9 @@ export class Directory {
     return this.#siteOf.get(peer)?.failures === 0;
   }
 
-  /** Number of members that answered the last question. */
-  get answering(): number {
-    return [...this.#siteOf.values()].filter(({ failures }) => failures === 0).length;
+  /** Members that answered the last question. */
+  get answering(): readonly NodeId[] {
+    return [...this.#siteOf.keys()].filter((peer) => this.isAnswering(peer));
   }
 
   /** One URL for each member, and all URLs whose member is not known yet. */
@@ -180,7 +180,9 @@ export class Directory {
     site.cancelProbe = null;
     if (this.#state === 'stopped' || site.isProbed || !this.has(site)) return;
     site.isProbed = true;
-    const call = getOf('probe', '', STATE_PATH, '', this.#knobs.answerMs);
+    // A starved newcomer accepts a few connections a second. Probes that give up early would keep its queue full.
+    const limitMs = Math.max(this.#knobs.answerMs, site.peer === null ? site.probeMs : 0);
+    const call = getOf('probe', '', STATE_PATH, '', limitMs);
     this.#modules.calls.run(call, async () => {
       const answer = await this.#modules.ask(site, call);
       site.isProbed = false;

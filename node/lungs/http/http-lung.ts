@@ -129,6 +129,7 @@ export class HttpLung implements Lung {
       case 'publish':
       case 'acknowledge':
       case 'beat':
+      case 'view':
         return assert.fail(`the HTTP lung cannot ${effect.type}`);
     }
   }
@@ -152,7 +153,8 @@ export class HttpLung implements Lung {
     return this.#directory.isAnswering(peer);
   }
 
-  get answering(): number {
+  /** Members that answered the last question. */
+  get answering(): readonly NodeId[] {
     return this.#directory.answering;
   }
 

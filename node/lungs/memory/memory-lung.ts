@@ -84,6 +84,9 @@ export class MemoryLung implements Lung {
       case 'ask':
         this.#ask(effect.peer, effect.exchange, effect.bytes, effect.timeoutMs);
         return;
+      // Links cost nothing here, so all stay.
+      case 'view':
+        return;
       case 'reset':
         this.#network.send(this.id, effect.peer, (other) => other.#drop(this.id, 'reset by peer'));
         this.#after(0, () => this.#drop(effect.peer, 'reset'));

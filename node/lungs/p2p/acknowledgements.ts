@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../protocol/ids.ts';
 import { isNodeId } from '../../protocol/ids.ts';
-import { ACKNOWLEDGEMENT_BYTES_MAX } from '../../protocol/gossip/batch.ts';
+import { RELAYED_BYTES_MAX } from '../../protocol/gossip/batch.ts';
 import { reasonOf } from './failures.ts';
 import { FrameCutter, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from './types.ts';
@@ -15,7 +15,7 @@ const PROTOCOL = '/aethel/acks/1.0.0';
 const STREAMS_MAX = 2;
 /** Frames that wait for the stream to open, or for the socket; further ones are dropped. A guess. */
 const WAITING_MAX = 64;
-const WAITING_BYTES_MAX = WAITING_MAX * ACKNOWLEDGEMENT_BYTES_MAX;
+const WAITING_BYTES_MAX = WAITING_MAX * RELAYED_BYTES_MAX;
 
 export interface AcknowledgementsModules {
   readonly stack: Stack;
@@ -76,7 +76,7 @@ export class Acknowledgements {
   #accept(stream: Stream, connection: Connection): void {
     const peer = connection.remotePeer.toString();
     if (!isNodeId(peer)) return stream.abort(new Error('not a member'));
-    const cutter = new FrameCutter(ACKNOWLEDGEMENT_BYTES_MAX);
+    const cutter = new FrameCutter(RELAYED_BYTES_MAX);
     const received = holdWindowUpdates(stream);
     stream.addEventListener('message', ({ data }) => {
       received(data.byteLength);

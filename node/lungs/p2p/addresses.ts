@@ -59,6 +59,8 @@ interface Entry {
   /** random position among addresses that are due at once, so that nodes do not all dial the same one */
   readonly lot: number;
   dialing: boolean;
+  /** it is dialled once although nobody who is wanted is known to be there */
+  isExplored: boolean;
   /** failed dials since a member answered there, or since it was added */
   failures: number;
 }
@@ -92,21 +94,27 @@ export class AddressBook {
   readonly #rng: () => number;
   readonly #options: AddressOptions;
   readonly #goesSecond: (place: string) => boolean;
+  readonly #isWanted: (peer: NodeId | null) => boolean;
   /** by place */
   readonly #entries = new Map<string, Entry>();
   readonly #ownPlaces = new Set<string>();
 
-  /** @param goesSecond whether the node at this place should dial first when both are strained */
+  /**
+   * @param goesSecond whether the node at this place should dial first when both are strained
+   * @param isWanted whether the addresses of this member are dialled; null: those where nobody has answered yet
+   */
   constructor(
     own: NodeId,
     rng: () => number,
     options: AddressOptions,
     goesSecond: (place: string) => boolean = () => false,
+    isWanted: (peer: NodeId | null) => boolean = () => true,
   ) {
     this.#own = own;
     this.#rng = rng;
     this.#options = options;
     this.#goesSecond = goesSecond;
+    this.#isWanted = isWanted;
   }
 
   /** @param peer the member that is said to be there. The dial decides */
@@ -123,7 +131,8 @@ export class AddressBook {
     if (known !== undefined) {
       known.freshAt = now;
       if (known.origin === 'told') known.origin = origin;
-      known.peer ??= parsed.peer ?? peer;
+      // The place may have changed hands, and no dial would show it while its last member is not wanted.
+      if (known.peer === null || !this.#isWanted(known.peer)) known.peer = parsed.peer ?? peer ?? known.peer;
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
@@ -141,6 +150,7 @@ export class AddressBook {
       yieldsUntil: -Infinity,
       lot: this.#rng(),
       dialing: false,
+      isExplored: false,
       failures: 0,
     });
     return 'new';
@@ -167,12 +177,7 @@ export class AddressBook {
       if (entry.enoughMs === null) strangers += 1;
     }
     const due = [...this.#entries.values()]
-      .filter(
-        (entry) =>
-          !entry.dialing &&
-          this.#dueAt(entry, strain) <= now &&
-          !(entry.peer !== null && connected(entry.peer)),
-      )
+      .filter((entry) => this.#needsDial(entry, connected) && this.#dueAt(entry, strain) <= now)
       .sort((a, b) => a.dueAt - b.dueAt || a.lot - b.lot);
     const taken: Entry[] = [];
     for (const entry of due) {
@@ -183,6 +188,7 @@ export class AddressBook {
       if (isStranger) strangers += 1;
       if (entry.peer !== null) busy.add(entry.peer);
       entry.dialing = true;
+      entry.isExplored = false;
       entry.dueAt = now + this.#jittered(pauseMs(entry.delayMs, strain));
       taken.push(entry);
     }
@@ -196,7 +202,7 @@ export class AddressBook {
   nextDueAt(connected: (peer: NodeId) => boolean, strain: Strain = CALM): number | null {
     let next: number | null = null;
     for (const entry of this.#entries.values()) {
-      if (entry.dialing || (entry.peer !== null && connected(entry.peer))) continue;
+      if (!this.#needsDial(entry, connected)) continue;
       const dueAt = this.#dueAt(entry, strain);
       if (next === null || dueAt < next) next = dueAt;
     }
@@ -287,8 +293,23 @@ export class AddressBook {
     }
   }
 
+  /**
+   * Allows one dial of an address that is configured, or where nobody has answered: the one that failed least often.
+   */
+  explore(connected: (peer: NodeId) => boolean): void {
+    const unknown = [...this.#entries.values()].filter(
+      ({ peer, origin, dialing }) => !dialing && (peer === null || (origin === 'fixed' && !connected(peer))),
+    );
+    const [first] = unknown.toSorted((a, b) => a.failures - b.failures || a.lot - b.lot);
+    if (first !== undefined) first.isExplored = true;
+  }
+
   list(): readonly Address[] {
     return [...this.#entries.values()].map(({ text, origin, peer }) => ({ text, origin, peer }));
+  }
+
+  #needsDial({ dialing, peer, isExplored }: Entry, connected: (peer: NodeId) => boolean): boolean {
+    return !dialing && !(peer !== null && connected(peer)) && (isExplored || this.#isWanted(peer));
   }
 
   /**

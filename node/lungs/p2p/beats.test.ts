@@ -27,6 +27,11 @@ describe('a beat on the wire', () => {
     fc.assert(fc.property(beats, (beat) => expect(decodeBeat(encodeBeat(beat))).toEqual(beat)));
   });
 
+  it('says that its sender is lazy, and keeps the other flags', () => {
+    const lazy = beats.map((beat) => ({ ...beat, beacon: { ...beat.beacon, isLazy: true } }));
+    fc.assert(fc.property(lazy, (beat) => expect(decodeBeat(encodeBeat(beat))).toEqual(beat)));
+  });
+
   it('is decoded or refused, whatever the bytes', () => {
     fc.assert(
       fc.property(

@@ -25,7 +25,7 @@ const BEAT_PROTOCOL = '/aethel/beat/3.0.0';
  *        28  u48  live records
  *        34  32   root
  *        66  u48  sender's wall clock, ms since the epoch; 0: not sent
- *        72  u8   flags: 1 the sender watches the receiver, 2 it rests, 4 its store lost records
+ *        72  u8   flags: 1 the sender watches the receiver, 2 it rests, 4 its store lost records, 8 lazy
  *        73       sender's version vector, as in the messages of anti-entropy; empty: not sent
  */
 const BEAT_BYTES = 73;
@@ -207,8 +207,11 @@ export function encodeBeat(beat: Beat): Uint8Array {
   bytes.writeUIntBE(beat.beacon.records, 28, 6);
   bytes.write(beat.beacon.root, 34, 32, 'hex');
   bytes.writeUIntBE(beat.beacon.wallMs ?? 0, 66, 6);
-  const { isWatching, isResting, isHealing = false } = beat.beacon;
-  bytes.writeUInt8(Number(isWatching) + 2 * Number(isResting) + 4 * Number(isHealing), 72);
+  const { isWatching, isResting, isHealing = false, isLazy = false } = beat.beacon;
+  bytes.writeUInt8(
+    Number(isWatching) + 2 * Number(isResting) + 4 * Number(isHealing) + 8 * Number(isLazy),
+    72,
+  );
   return bytes;
 }
 
@@ -235,9 +238,10 @@ export function decodeBeat(body: Uint8Array): Beat {
   };
 }
 
-function flagsOf(flags: number): Pick<Beacon, 'isWatching' | 'isResting' | 'isHealing'> {
-  if (flags > 7) throw new FrameError(`beat with the flags ${flags}`);
-  return { isWatching: flags % 2 === 1, isResting: flags % 4 >= 2, isHealing: flags >= 4 };
+function flagsOf(flags: number): Pick<Beacon, 'isWatching' | 'isResting' | 'isHealing' | 'isLazy'> {
+  if (flags > 15) throw new FrameError(`beat with the flags ${flags}`);
+  const told = { isWatching: flags % 2 === 1, isResting: flags % 4 >= 2, isHealing: flags % 8 >= 4 };
+  return flags >= 8 ? { ...told, isLazy: true } : told;
 }
 
 function vectorOf(bytes: Uint8Array): VersionVector {

@@ -23,6 +23,7 @@ function received(recipients: readonly NodeId[]) {
       logger: silentLogger,
       onMessage,
       onSent: () => undefined,
+      isBounded: () => false,
       connectionTo: () => null,
       onAcknowledged: () => undefined,
       onRefused: () => undefined,

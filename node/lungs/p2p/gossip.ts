@@ -15,6 +15,8 @@ export interface GossipModules extends AcknowledgementsModules {
   readonly onMessage: (peer: NodeId, bytes: Uint8Array) => void;
   /** @param bytes sum over all recipients */
   readonly onSent: (bytes: number) => void;
+  /** whether this node keeps a bounded view */
+  readonly isBounded: () => boolean;
 }
 
 /** gossipsub forwards a message once we report this of it. Only stack.ts may import the value itself. */
@@ -26,6 +28,8 @@ export class Gossip {
   readonly #acknowledgements: Acknowledgements;
   /** inbound streams whose window updates are held back */
   readonly #held = new WeakSet<object>();
+  /** peers that get gossip from others */
+  readonly #lazy = new Set<NodeId>();
 
   constructor(modules: GossipModules, options: { readonly topic: string; readonly streamTimeoutMs: number }) {
     const { topic } = options;
@@ -38,7 +42,8 @@ export class Gossip {
       const peer = detail.propagationSource.toString();
       const message = messageOf(detail.msg.data);
       if (detail.msg.topic !== topic || !isNodeId(peer) || message === null) return;
-      if (this.#isMissed(peer, detail.msg.data))
+      if (modules.isBounded()) this.#feed(detail.msgId, peer, detail.msg.data);
+      else if (this.#isMissed(peer, detail.msg.data))
         gossip.reportMessageValidationResult(detail.msgId, peer, FORWARD);
       onMessage(peer, message);
     });
@@ -72,6 +77,31 @@ export class Gossip {
   peers(): readonly NodeId[] {
     const peers = this.#modules.stack.services.gossip.getSubscribers(this.#topic);
     return peers.map((peer) => peer.toString()).filter(isNodeId);
+  }
+
+  /** @param isLazy what its last heartbeat said; false when it is gone */
+  setLazy(peer: NodeId, isLazy: boolean): void {
+    if (isLazy) this.#lazy.add(peer);
+    else this.#lazy.delete(peer);
+  }
+
+  /**
+   * Forwards a message to the peers that are not lazy and did not get it from its author. gossipsub forwards only to
+   * its mesh, and does so before it returns. So these peers are the mesh for the length of the call.
+   */
+  #feed(id: string, from: NodeId, bytes: Uint8Array): void {
+    const { gossip } = this.#modules.stack.services;
+    const fed = this.peers().filter(
+      (peer) => peer !== from && !this.#lazy.has(peer) && !isRecipient(peer, bytes),
+    );
+    const mesh = gossip.mesh.get(this.#topic);
+    if (fed.length === 0 || mesh === undefined) return;
+    gossip.mesh.set(this.#topic, new Set(fed));
+    try {
+      gossip.reportMessageValidationResult(id, from, FORWARD);
+    } finally {
+      gossip.mesh.set(this.#topic, mesh);
+    }
   }
 
   /** Whether a neighbour in the mesh did not get the message from its author. */

@@ -5,7 +5,7 @@
  *   stack                     assembles libp2p
  *   gate, arrivals            admit one connection per peer, and limit concurrent handshakes
  *   whereabouts, addresses    know where peers may be
- *   dialer, dial              find peers, and find them again after a cut
+ *   wanted, dialer, dial      find the peers that the core wants, and find them again after a cut
  *   links, passage            tell which peers can be reached by gossip and by large messages
  *   gossip, beats, exchanges  carry fresh records, heartbeats and anti-entropy
  *   recipients                say who need not be sent a message again
@@ -43,13 +43,14 @@ import { Hearing } from './hearing.ts';
 import { Links } from './links.ts';
 import { atOnce, patienceMs, SlowAnswers, type Strain } from '../pace.ts';
 import type { P2pKnobs, P2pOptions, P2pSettings } from './options.ts';
-import { ARRIVAL_TURN_MS, NARROW_TIMES, P2P_DEFAULTS } from './options.ts';
-import { Passage } from './passage.ts';
+import { ARRIVAL_TURN_MS, P2P_DEFAULTS } from './options.ts';
+import { logNarrow, Passage } from './passage.ts';
 import { hostOf, isLoopback } from './places.ts';
 import { assembleStack, startStack } from './stack.ts';
 import { Strangers } from './strangers.ts';
 import { Tellings } from './tellings.ts';
 import type { Stack } from './types.ts';
+import { Wanted } from './wanted.ts';
 import { Whereabouts } from './whereabouts.ts';
 
 export interface P2pModules {
@@ -69,6 +70,8 @@ export interface P2pModules {
   readonly tell?: () => readonly ToldMember[];
   /** see `GateModules` */
   readonly isOutsider?: (peer: NodeId) => boolean;
+  /** see `WantedModules` */
+  readonly onWanted?: (peer: NodeId) => void;
 }
 
 const TAG = 'LATTICE_P2P';
@@ -89,6 +92,7 @@ export class P2pLung implements Lung {
   readonly #modules: P2pModules;
   readonly #options: P2pOptions;
   readonly #whereabouts: Whereabouts;
+  readonly #wanted: Wanted;
   readonly #gate: Gate;
   readonly #stop = new AbortController();
   readonly #hearing: Hearing;
@@ -113,9 +117,11 @@ export class P2pLung implements Lung {
       isLink: (peer) => this.#links?.isUp(peer) ?? false,
       isConnected: (peer) => this.#links?.isConnected(peer) ?? false,
     });
-    const { identity, clock, logger, rng } = modules;
+    const { identity, clock, logger, rng, onWanted = () => undefined } = modules;
+    const strain = (): Strain => this.#strain();
+    this.#wanted = new Wanted({ clock, strain, onWanted });
     this.#whereabouts = new Whereabouts(
-      { self: identity.id, clock, logger, rng, strain: () => this.#strain() },
+      { self: identity.id, clock, logger, rng, strain, isWanted: (peer) => this.#wanted.has(peer) },
       this.#options,
     );
     this.#arrivals = new Arrivals({
@@ -194,7 +200,7 @@ export class P2pLung implements Lung {
           this.#later(() => this.#emit({ type: 'unanswered', peer, exchange, reason: 'not started' }));
         } else {
           this.#count('out', 'exchange', effect.bytes.length);
-          void running.exchanges.ask(effect);
+          void running.exchanges.ask({ ...effect, timeoutMs: patienceMs(effect.timeoutMs, this.#strain()) });
         }
         return;
       case 'poll':
@@ -202,6 +208,8 @@ export class P2pLung implements Lung {
           this.#emit({ type: 'silent', peer: effect.peer, reason: 'the p2p lung does not poll' }),
         );
         return;
+      case 'view':
+        return this.#wanted.set(effect.peers);
       case 'reset':
         // aborting a connection reports its end synchronously
         this.#later(() => this.#reset(effect.peer));
@@ -258,6 +266,11 @@ export class P2pLung implements Lung {
     return this.#running?.gossip.peers() ?? [];
   }
 
+  /** Whether this member is dialled. */
+  wants(peer: NodeId): boolean {
+    return this.#wanted.has(peer);
+  }
+
   knownAddresses(): readonly Address[] {
     return this.#whereabouts.book.list();
   }
@@ -279,7 +292,7 @@ export class P2pLung implements Lung {
         onDown: (peer, reason) => this.#emit({ type: 'link', peer, state: 'down', reason }),
         onGone: (peer) => this.#gone(peer),
         passage: (connection) => passage.proveOn(connection),
-        onNarrow: (peer, times) => this.#narrow(peer, times),
+        onNarrow: (peer, times) => logNarrow(this.#modules.logger, peer, times),
         strain: () => this.#strain(),
         isOutsider: (peer) => this.#modules.isOutsider?.(peer) ?? false,
       },
@@ -293,7 +306,10 @@ export class P2pLung implements Lung {
         clock,
         connectionTo,
         onBytes: (direction, bytes) => this.#count(direction, 'beat', bytes),
-        onHeard: (peer, rttMs, beacon) => this.#hearing.heartbeat(peer, rttMs, beacon),
+        onHeard: (peer, rttMs, beacon) => {
+          gossip.setLazy(peer, beacon.isLazy ?? false);
+          this.#hearing.heartbeat(peer, rttMs, beacon);
+        },
         onRefused: onRefusedMessage,
       },
       this.#options,
@@ -353,11 +369,12 @@ export class P2pLung implements Lung {
           this.#received(peer, 'gossip', bytes);
           this.#emit({ type: 'gossip', peer, bytes });
         },
+        isBounded: () => !this.#wanted.has(null),
         onSent: (bytes) => this.#count('out', 'gossip', bytes),
       },
       this.#options,
     );
-    this.#listenToIdentify(stack);
+    this.#whereabouts.learnFrom(stack);
     await gossip.start();
     await beats.start();
     await exchanges.start();
@@ -377,17 +394,8 @@ export class P2pLung implements Lung {
     this.#running = { stack, gossip, links, beats, exchanges, httpPorts, tellings, dialer };
     this.#whereabouts.listensOn(() => stack.getMultiaddrs().map(String));
     dialer.start();
+    this.#wanted.start({ stack, links, book: this.#whereabouts.book, dialer });
     this.#modules.logger.info('p2p lung listens', { tag: TAG, addresses: this.listenMultiaddrs() });
-  }
-
-  /** Members say where they listen when they connect, and when that changes. */
-  #listenToIdentify(stack: Stack): void {
-    stack.addEventListener('peer:identify', ({ detail }) => {
-      const peer = detail.peerId.toString();
-      if (!isNodeId(peer)) return;
-      const seenAt = detail.connection.remoteAddr.toString();
-      this.#whereabouts.learn(peer, detail.listenAddrs.map(String), seenAt);
-    });
   }
 
   #publish(running: Running | null, bytes: Uint8Array): void {
@@ -425,19 +433,9 @@ export class P2pLung implements Lung {
   #gone(peer: NodeId): void {
     this.#hearing.forget(peer);
     this.#running?.beats.forget(peer);
+    this.#running?.gossip.setLazy(peer, false);
     this.#whereabouts.hurry(peer);
     this.#running?.dialer.wake();
-  }
-
-  /** Warns once per series, at the second failure, because the first may be a momentary loss. */
-  #narrow(peer: NodeId, times: number): void {
-    const { logger } = this.#modules;
-    if (times === 0) logger.info('large messages pass again', { tag: TAG, peer });
-    if (times === NARROW_TIMES)
-      logger.warn('a member connects, but large messages do not pass: check the MTU on the way', {
-        tag: TAG,
-        peer,
-      });
   }
 
   #received(peer: NodeId, kind: TrafficKind, bytes: Uint8Array): void {
@@ -481,6 +479,7 @@ export class P2pLung implements Lung {
     const running = this.#running;
     this.#running = null;
     if (running === null) return;
+    this.#wanted.stop();
     running.dialer.stop();
     running.exchanges.stop();
     running.links.stop();

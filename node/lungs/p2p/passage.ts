@@ -9,6 +9,9 @@
  * One test per connection is enough. Later losses also stall its heartbeats, so it is given up, and the next connection
  * is tested again.
  */
+import type { Logger } from '../../ports.ts';
+import type { NodeId } from '../../protocol/ids.ts';
+import { NARROW_TIMES } from './options.ts';
 import { isUnsupportedProtocol, reasonOf } from './failures.ts';
 import { frameOf, readFrame } from './framing.ts';
 import type { Connection, Stack, Stream } from './types.ts';
@@ -67,4 +70,16 @@ async function answer(stream: Stream): Promise<void> {
   } catch (error) {
     stream.abort(error instanceof Error ? error : new Error(reasonOf(error)));
   }
+}
+
+/**
+ * Warns once per series, at the second failure, because the first may be a momentary loss.
+ *
+ * @param times connections in a row on which large messages did not pass; 0: they pass again
+ */
+export function logNarrow(logger: Logger, peer: NodeId, times: number): void {
+  const fields = { tag: 'LATTICE_P2P', peer };
+  if (times === 0) logger.info('large messages pass again', fields);
+  if (times === NARROW_TIMES)
+    logger.warn('a member connects, but large messages do not pass: check the MTU on the way', fields);
 }

@@ -6,9 +6,11 @@ import type { GossipSub, TopicValidatorResult } from '@chainsafe/libp2p-gossipsu
 import type { Identify } from '@libp2p/identify';
 import type { Libp2p, Libp2pOptions } from 'libp2p';
 
-/** Public methods of gossipsub's class that its exported type leaves out. */
+/** Public members of gossipsub's class that its exported type leaves out. */
 interface Forwarding {
   getMeshPeers(topic: string): readonly string[];
+  /** by topic */
+  readonly mesh: Map<string, Set<string>>;
   /** With `accept`, the message is forwarded to the mesh. */
   reportMessageValidationResult(message: string, from: string, result: TopicValidatorResult): void;
 }

@@ -2,13 +2,14 @@
  * Where members may be, and where this node listens. Feeds the address book from settings, other members and libp2p.
  */
 import type { Clock, Logger } from '../../ports.ts';
-import type { NodeId } from '../../protocol/ids.ts';
+import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { DeadAddresses } from '../dead-addresses.ts';
 import type { Strain } from '../pace.ts';
 import { AddressBook, parseAddress, type Address, type AddressOrigin } from './addresses.ts';
 import type { P2pOptions } from './options.ts';
 import { goesSecond } from './pairs.ts';
 import { dialablePlaces } from './places.ts';
+import type { Stack } from './types.ts';
 
 export interface WhereaboutsModules {
   readonly self: NodeId;
@@ -17,6 +18,8 @@ export interface WhereaboutsModules {
   /** in [0, 1) */
   readonly rng: () => number;
   readonly strain: () => Strain;
+  /** see `AddressBook` */
+  readonly isWanted: (peer: NodeId | null) => boolean;
 }
 
 const TAG = 'LATTICE_P2P';
@@ -45,8 +48,12 @@ export class Whereabouts {
     this.#modules = modules;
     this.#options = options;
     this.#dead = new DeadAddresses(modules, TAG);
-    this.book = new AddressBook(modules.self, modules.rng, options, (place) =>
-      goesSecond(this.#ownNow().places, place),
+    this.book = new AddressBook(
+      modules.self,
+      modules.rng,
+      options,
+      (place) => goesSecond(this.#ownNow().places, place),
+      modules.isWanted,
     );
     for (const address of options.bootstrap) this.add(address, 'fixed');
   }
@@ -69,15 +76,19 @@ export class Whereabouts {
     logger.warn('address not used', { tag: TAG, address: address.slice(0, 200), why: outcome });
   }
 
-  /**
-   * A member said where it listens.
-   *
-   * @param seenAt the address from which it connects
-   */
-  learn(peer: NodeId, told: readonly string[], seenAt: string): void {
-    const now = this.#modules.clock.monotonicMs();
-    const places = dialablePlaces(told, seenAt, this.#options.addressesPerPeerMax);
-    for (const place of places) this.book.add(place, 'found', now, peer);
+  /** Members say where they listen when they connect, and when that changes. */
+  learnFrom(stack: Stack): void {
+    stack.addEventListener('peer:identify', ({ detail }) => {
+      const peer = detail.peerId.toString();
+      if (!isNodeId(peer)) return;
+      const seenAt = detail.connection.remoteAddr.toString();
+      const places = dialablePlaces(
+        detail.listenAddrs.map(String),
+        seenAt,
+        this.#options.addressesPerPeerMax,
+      );
+      for (const place of places) this.book.add(place, 'found', this.#modules.clock.monotonicMs(), peer);
+    });
   }
 
   /** Latest first, because a member rarely returns to an earlier address. */

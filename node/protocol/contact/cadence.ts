@@ -13,6 +13,8 @@ export interface CadenceModules {
   readonly mode: () => { readonly mode: SyncMode };
   /** in how many ms the next member would become suspect or dead */
   readonly nextDoubtMs: () => number;
+  /** the lattice is large: every event wakes many nodes, so heartbeats always keep the slow pace (ADR 67) */
+  readonly isLarge: () => boolean;
 }
 
 /** All times are ms, monotonic. */
@@ -87,7 +89,7 @@ export class Cadence {
     const { step } = this.#modules;
     this.#stirredAt = step.now;
     this.lookSoon();
-    if (this.#beatMs === this.#knobs.beatMs || step.slownessMs > 0) return false;
+    if (this.#beatMs === this.#knobs.beatMs || this.#staysSlow) return false;
     this.#setBeat(this.#knobs.beatMs);
     return true;
   }
@@ -100,7 +102,7 @@ export class Cadence {
 
   /** A heartbeat leaves now. @returns whether a tick comes with it */
   beat(): boolean {
-    const isSlow = this.isResting || this.#modules.step.slownessMs > 0;
+    const isSlow = this.isResting || this.#staysSlow;
     this.#setBeat(isSlow ? this.#knobs.restBeatMs : this.#knobs.beatMs);
     return this.#tickAt === null;
   }
@@ -134,6 +136,10 @@ export class Cadence {
   /** A member was heard: if the next tick only looks for silence, it may come later. */
   postponeDoubt(): void {
     if (this.#isTickForDoubt) this.#setTickForDoubt();
+  }
+
+  get #staysSlow(): boolean {
+    return this.#modules.step.slownessMs > 0 || this.#modules.isLarge();
   }
 
   #setBeat(afterMs: number): void {

@@ -4,7 +4,7 @@
  *
  *     links ─▶ detector ─▶ reach (which lung serves whom) ─▶ polls (how often HTTP is asked) ─▶ detector (how fresh
  *     HTTP must be)
- *                  └─▶ watch (who is a neighbour)
+ *                  └─▶ watch (who is a neighbour) ◀─ view (in a large lattice: whom to keep contact with)
  *
  * The line closes at one place only: `#serve` tells the detector how often HTTP is asked, never the other way round.
  */
@@ -19,6 +19,7 @@ import { Links } from './links.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { Polls } from './polls.ts';
 import { Reach, type ReachModules } from './reach.ts';
+import { View, type ViewModules } from './view.ts';
 import { Watch } from './watch.ts';
 
 /** What the other rooms do when something changes here. */
@@ -33,7 +34,7 @@ export interface Followers {
   consider(id: NodeId): void;
 }
 
-export interface ContactModules {
+export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSuspected'> {
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
@@ -45,12 +46,16 @@ export interface ContactModules {
   readonly followers: Followers;
 }
 
+/** The time limit of an exchange grows so fast with the slowness of this node (lungs/pace.ts). */
+const GUEST_SLOWNESS = 8;
+
 type Of<T extends Input['type']> = Input & { readonly type: T };
 
 export class Contact {
   readonly members: Members;
   readonly reach: Reach;
   readonly cadence: Cadence;
+  readonly view: View;
   readonly #modules: ContactModules;
   readonly #knobs: ContactKnobs;
   readonly #links = new Links();
@@ -62,15 +67,21 @@ export class Contact {
     const { step, self, rng, mode, root, zoneOf } = modules;
     const links = this.#links;
     const detector = new Detector(detection);
-    const watch = new Watch({ self, step, links, detector, zoneOf, root }, knobs);
+    const members = new Members(knobs);
     const reach = new Reach({ step, links, detector, mode }, knobs);
+    const view = new View({ ...modules, members, reach, hasP2pLink: (id) => links.isUp(id, 'p2p') }, knobs);
+    const watch = new Watch({ self, step, links, detector, view, zoneOf, root }, knobs);
     this.#modules = modules;
     this.#knobs = knobs;
     this.#detector = detector;
     this.#watch = watch;
     this.reach = reach;
-    this.members = new Members(knobs);
-    this.cadence = new Cadence({ step, mode, nextDoubtMs: () => detector.nextDoubtMs }, knobs);
+    this.view = view;
+    this.members = members;
+    this.cadence = new Cadence(
+      { step, mode, nextDoubtMs: () => detector.nextDoubtMs, isLarge: () => view.active !== null },
+      knobs,
+    );
     this.#polls = new Polls({ step, rng, links, detector, watch, reach, root }, knobs);
   }
 
@@ -106,18 +117,36 @@ export class Contact {
 
   /** Once at the start of every step. */
   advance(): void {
-    const { now, slownessMs } = this.#modules.step;
+    const { now, slownessMs, recentSlownessMs } = this.#modules.step;
     this.members.advance(now);
-    this.#detector.setSlowness(slownessMs);
+    // Every false verdict costs two handshakes, and many nodes that share a machine cannot afford them.
+    this.#detector.setSlowness(this.view.active === null ? slownessMs : recentSlownessMs);
     this.#detector.advance(now, this.cadence.dueAt);
   }
 
   /** Makes the acquaintance of a member; nothing happens if it is known. */
   meet(id: NodeId): void {
     if (this.#links.has(id)) return;
+    this.members.heard(id, this.#modules.step.wallMs);
+    this.#enter(id);
+  }
+
+  /** Takes up contact with a member of a large lattice, or keeps it for longer. This is no sign that it lives. */
+  invite(id: NodeId): void {
+    if (this.#links.has(id)) this.#links.heard(id, this.#modules.step.now);
+    else if (!this.#modules.isOutsider(id)) this.#enter(id);
+  }
+
+  /** Whether this node takes a member for up because no rumour says otherwise. It does not watch that member. */
+  presumes(id: NodeId): boolean {
+    if (!this.view.isPassive(id) || this.#modules.mode().mode === 'NONE') return false;
+    return !this.view.isDown(id);
+  }
+
+  #enter(id: NodeId): void {
     const { step, followers } = this.#modules;
-    this.members.heard(id, step.wallMs);
     this.#links.meet(id, step.now);
+    if (this.view.urls.has(id)) this.#links.up(id, 'http', step.now);
     this.#watch.meet(id);
     this.#polls.meet(id);
     followers.met(id);
@@ -133,8 +162,13 @@ export class Contact {
 
   linkUp({ peer: id, lung }: Of<'link'>): void {
     if (id === this.#modules.self) return;
-    this.meet(id);
-    if (this.#links.isUp(id, lung)) return;
+    if (this.view.isOutgrown) this.#followView();
+    if (lung === 'http' && this.view.isPassive(id) && !this.#links.has(id))
+      this.members.heard(id, this.#modules.step.wallMs);
+    else this.meet(id);
+    if (lung === 'http') this.view.setUrl(id, true);
+    else this.view.noteChange();
+    if (!this.#links.has(id) || this.#links.isUp(id, lung)) return;
     // seam: link-opened
     this.#links.up(id, lung, this.#modules.step.now);
     this.#watch.noteChange();
@@ -145,6 +179,8 @@ export class Contact {
   }
 
   linkDown({ peer: id, lung, reason }: Of<'link'>): void {
+    if (lung === 'http') this.view.setUrl(id, false);
+    else this.view.noteChange();
     if (!this.#links.has(id)) return;
     this.#links.down(id, lung);
     this.#changed(this.#detector.lost(id, lung, reason));
@@ -178,6 +214,7 @@ export class Contact {
 
   /** A member has signed another zone. */
   zoneChanged(): void {
+    this.view.noteChange();
     this.#watch.noteChange();
   }
 
@@ -219,7 +256,7 @@ export class Contact {
   }
 
   get #isCrowd(): boolean {
-    return this.#watch.strayCount > 0;
+    return this.#watch.strayCount > 0 || this.view.active !== null;
   }
 
   /** Warm polls that are due soon go with this heartbeat, if the node rests. */
@@ -229,6 +266,7 @@ export class Contact {
 
   /** Judges everybody's silence, and who is a neighbour. */
   sweep(): void {
+    this.#followView();
     for (const id of this.#watch.look()) {
       if (this.#detector.isWatched(id)) this.#beat(id);
       this.#serve(id);
@@ -243,12 +281,15 @@ export class Contact {
 
   /** Looks after one member's links and polls. @returns false: it is gone, and forgotten */
   lookAt(id: NodeId): boolean {
-    const { now } = this.#modules.step;
+    const { step } = this.#modules;
     if (this.#links.isUp(id, 'p2p') && this.#isMute(id)) this.#reset(id);
     this.#polls.replaceLost(id);
     // A lung does not report a member twice, so one that it still has a way to is not forgotten.
-    const isLinked = this.#links.isUp(id, 'p2p') || this.#links.isUp(id, 'http');
-    if (isLinked || this.#links.silentMs(id, now) <= this.#knobs.forgetMs) return true;
+    // The view remembers the URL of a guest.
+    const isGuest = this.#watch.isGuest(id);
+    const isLinked = this.#links.isUp(id, 'p2p') || (!isGuest && this.#links.isUp(id, 'http'));
+    const limitMs = isGuest ? this.#knobs.guestMs + GUEST_SLOWNESS * step.slownessMs : this.#knobs.forgetMs;
+    if (isLinked || this.#links.silentMs(id, step.now) <= limitMs) return true;
     this.#forget(id);
     return false;
   }
@@ -273,11 +314,30 @@ export class Contact {
     const { step } = this.#modules;
     const isHttpUp = this.#links.isUp(id, 'http');
     this.#links.down(id, 'http');
+    this.view.setUrl(id, false);
     for (const lung of ['p2p', 'http'] as const) this.#changed(this.#detector.lost(id, lung, 'not_admitted'));
     if (this.#links.isUp(id, 'p2p')) this.#reset(id);
     if (isHttpUp) step.say({ type: 'reset', peer: id, lung: 'http' });
     this.#forget(id);
     return isHttpUp;
+  }
+
+  /** Keeps contact with the members of the active view, and tells the P2P lung when they change. */
+  #followView(): void {
+    const { view } = this;
+    const hasChanged = view.look();
+    if (hasChanged) {
+      this.#modules.step.say({ type: 'view', peers: view.active && [...view.active] });
+      this.#watch.noteChange();
+    }
+    for (const id of view.active ?? (hasChanged ? view.urls : [])) if (!this.#links.has(id)) this.#greet(id);
+    const visited = view.nextVisit();
+    if (visited !== null && !this.#links.has(visited)) this.#greet(visited);
+  }
+
+  #greet(id: NodeId): void {
+    this.invite(id);
+    this.#polls.poll(id);
   }
 
   #forget(id: NodeId): void {
@@ -290,12 +350,15 @@ export class Contact {
     if (transition === null) return;
     const { peer: id, lung, to } = transition;
     const { step, followers } = this.#modules;
-    step.emit({ type: 'peer', ...transition });
-    this.#watch.noteChange();
-    this.cadence.stir();
+    const isGuest = this.#watch.isGuest(id);
+    if (!isGuest) {
+      step.emit({ type: 'peer', ...transition });
+      this.#watch.noteChange();
+      this.cadence.stir();
+    }
     if (lung === 'p2p' && to === 'dead' && this.#links.isUp(id, 'p2p')) this.#reset(id);
     // Its HTTP was last polled minutes ago, and `w=zones` must know whether its zone can still be reached.
-    if (lung === 'p2p' && to === 'dead' && this.#watch.isFar(id)) this.#watch.doubt(id);
+    if (lung === 'p2p' && to === 'dead' && !isGuest && this.#watch.isFar(id)) this.#watch.doubt(id);
     followers.changed(transition);
     if (lung === 'p2p') this.#serve(id);
     else followers.consider(id);
@@ -320,11 +383,17 @@ export class Contact {
     const { step, tell } = this.#modules;
     const isResting = this.cadence.isSlow;
     const isWatching = this.#watch.isWatching(id);
-    step.say({ type: 'beat', peer: id, beacon: { ...tell(id), wallMs: step.wallMs, isResting, isWatching } });
+    const beacon = { ...tell(id), wallMs: step.wallMs, isResting, isWatching };
+    step.say({
+      type: 'beat',
+      peer: id,
+      beacon: this.view.isLazyWith(id) ? { ...beacon, isLazy: true } : beacon,
+    });
   }
 
   #reset(id: NodeId): void {
     this.#links.down(id, 'p2p');
+    this.view.noteChange();
     this.#modules.step.say({ type: 'reset', peer: id, lung: 'p2p' });
   }
 

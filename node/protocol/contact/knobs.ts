@@ -88,10 +88,25 @@ export interface ContactKnobs {
    */
   readonly doubtBeats: number;
   /**
-   * A node with a zone watches one more member of another zone at most this often, for `doubtBeats`, if their roots
-   * differ. Default 30000 ms, a guess: a tenth of a link. Raising it delays the repair where no bridge carries.
+   * A node watches one more member, of another zone or of its passive view, at most this often, for `doubtBeats`, if
+   * their roots differ. Default 30000 ms, a guess: a tenth of a link. Raising it delays the repair where no neighbour
+   * carries.
    */
   readonly visitEveryMs: number;
+  /**
+   * Up to so many members, this one included, all link with all. Beyond, a node keeps a bounded view (view.ts). Default
+   * Infinity, for simulations; nodes use 16 (ADR 67). Raising it shortens the way of a write, and makes joining dearer.
+   */
+  readonly fullMeshMax: number;
+  /**
+   * How long a node waits for the address of a neighbour before it also links with others. Default 5000 ms: a calm node
+   * has asked all addresses by then. Lowering it costs links that are soon closed again.
+   */
+  readonly addressWaitMs: number;
+  /**
+   * A passive member that was in contact is let go after this silence. Default 5000 ms, above every exchange's limit.
+   */
+  readonly guestMs: number;
   /** A member silent on both lungs for this long is forgotten until it is met again. Default 600000 ms (10 min). */
   readonly forgetMs: number;
   /**
@@ -133,6 +148,9 @@ export const CONTACT_DEFAULTS: ContactKnobs = {
   watchingBeats: 3,
   doubtBeats: 12,
   visitEveryMs: 30_000,
+  fullMeshMax: Infinity,
+  addressWaitMs: 5_000,
+  guestMs: 5_000,
   forgetMs: 600_000,
   graceMs: 7 * 86_400_000,
   absenceMs: 7 * 86_400_000,

@@ -51,6 +51,7 @@ export class Members {
   #changes: Counting[] = [];
   #resting: ReadonlyMap<NodeId, unknown> = new Map();
   #isSettled = false;
+  #version = 0;
 
   constructor(options: MembersOptions) {
     this.#options = options;
@@ -75,10 +76,16 @@ export class Members {
     const known = this.#entries.get(id);
     if (known === undefined) return this.#options.admission === 'open' ? this.#meet(id, wallMs) : undefined;
     // Others admitted it: the store learns that it was heard here too.
-    if (known.heardAtMs === 0 && wallMs > 0) this.#isDue = true;
+    if (known.heardAtMs === 0 && wallMs > 0) this.#noteChange();
     known.heardAt = this.#awakeMs;
     known.heardAtMs = wallMs;
     if (!known.counts) this.#setCounts(id, known, 'met');
+  }
+
+  /** It has signed something new, which came through others. */
+  revive(id: NodeId): void {
+    const known = this.#entries.get(id);
+    if (known !== undefined) this.heard(id, known.heardAtMs);
   }
 
   /** It is on the list of members now. It counts from now on, heard or not. */
@@ -90,7 +97,7 @@ export class Members {
   dismiss(id: NodeId, hasLeft = false): void {
     const entry = this.#entries.get(id);
     if (entry?.counts === true) this.#setCounts(id, entry, hasLeft ? 'left' : 'dismissed');
-    this.#entries.delete(id);
+    if (this.#entries.delete(id)) this.#version += 1;
   }
 
   /** Whether it counts now. */
@@ -101,6 +108,16 @@ export class Members {
   /** These have signed that they stop. */
   rest(resting: ReadonlyMap<NodeId, unknown>): void {
     this.#resting = resting;
+    this.#version += 1;
+  }
+
+  rests(id: NodeId): boolean {
+    return this.#resting.has(id);
+  }
+
+  /** Grows whenever other members count, rest, or were heard for the first time. */
+  get version(): number {
+    return this.#version;
   }
 
   /**
@@ -108,15 +125,22 @@ export class Members {
    *
    * @param isSettled this node has reached a majority since it started. Before, it does not know who of those that
    *   stopped runs again, perhaps beyond a cut
+   * @param isPresumed whether a member that this node does not watch is up, by the rumours. Then it is not silent
    */
-  sweep(isSettled = false): void {
+  sweep(isSettled = false, isPresumed: (id: NodeId) => boolean = () => false): void {
     this.#isSettled = isSettled;
     const everyMs = Math.min(SWEEP_EVERY_MS, this.#options.absenceMs / 16);
     if (this.#awakeMs - this.#sweptAt < everyMs) return;
     this.#sweptAt = this.#awakeMs;
     for (const [id, entry] of this.#entries) {
+      const isAbsent = this.#silentMs(entry) > this.#options.absenceMs;
+      // Nobody watches an absent member, so the lack of rumours about it says nothing.
+      if (!isAbsent && isPresumed(id)) {
+        entry.heardAt = this.#awakeMs;
+        if (!entry.counts) this.#setCounts(id, entry, 'met');
+      }
       if (!entry.counts) continue;
-      if (this.#silentMs(entry) > this.#options.absenceMs) this.#setCounts(id, entry, 'silent');
+      if (isAbsent) this.#setCounts(id, entry, 'silent');
       else if (this.#restsForMs(id, entry) > this.#options.restMs) this.#setCounts(id, entry, 'resting');
     }
     this.#noteSilence();
@@ -190,8 +214,13 @@ export class Members {
     const counts = reason === 'met';
     entry.counts = counts;
     this.#counting += counts ? 1 : -1;
-    this.#isDue = true;
+    this.#noteChange();
     this.#changes.push({ id, counts, reason });
+  }
+
+  #noteChange(): void {
+    this.#isDue = true;
+    this.#version += 1;
   }
 
   /** Tells the store now and then how long members have been silent, so that a restart does not count from zero. */

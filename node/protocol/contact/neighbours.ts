@@ -2,7 +2,7 @@
  * Chooses the members that a node watches: all others in a lattice of nine or fewer, and at most six in a larger one,
  * so that the cost of an idle node does not grow with the cluster.
  *
- * All members stand on four rings, in an order that follows from their names and differs from ring to ring. A node's
+ * All members stand on three rings, in an order that follows from their names and differs from ring to ring. A node's
  * neighbours are those before and behind it on each ring. So watching is mutual, each ring alone connects everybody,
  * and the three together are an expander: cutting off any group of members cuts many of these pairs, and news crosses
  * the cluster in O(log n) hops. A member that comes or goes changes six pairs.
@@ -43,6 +43,11 @@ export function neighboursOf<Id extends string>(
     for (const direction of [1, -1]) chosen.add(nearest(others, (place) => direction * (place - own), ring));
   });
   return chosen;
+}
+
+/** The member behind this node on one ring. @param others at least one */
+export function behind(self: Places, others: readonly Placed[], ring: number): NodeId {
+  return nearest(others, (place) => (self[ring] ?? 0) - place, ring);
 }
 
 function nearest<Id extends string>(

@@ -104,12 +104,13 @@ export class Polls {
    * @param turns how many times the usual interval to wait, where HTTP is only kept warm
    */
   plan(id: NodeId, failures = 0, turns = 1): void {
-    const { step, rng, detector, reach } = this.#modules;
+    const { step, rng, detector, reach, watch } = this.#modules;
     const polled = this.#polled.get(id);
     if (polled === undefined) return;
     const { warmPollMs, eagerGapMs, retryMinMs, retryMaxMs } = this.#knobs;
     let delayMs: number;
     polled.warmAt = null;
+    if (watch.isGuest(id)) return step.setTimer(polled.timer, null);
     if (!detector.isWatched(id)) delayMs = jitter(turns * this.strayPollMs, STRAY_JITTER, rng);
     else if (!reach.isAssisted(id)) {
       delayMs = jitter(turns * warmPollMs, WARM_JITTER, rng);

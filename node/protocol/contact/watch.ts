@@ -8,6 +8,9 @@
  *
  * A node with a zone prefers neighbours in it (bridges.ts). Now and then it also watches a member of another zone whose
  * root differs, so that the zones stay one lattice even if no bridge carries.
+ *
+ * In a large lattice the active view is what the rings chose (view.ts), and passive members are visited in the same
+ * way.
  */
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
@@ -16,6 +19,7 @@ import type { Detector } from './detector.ts';
 import type { ContactKnobs } from './knobs.ts';
 import type { Links } from './links.ts';
 import { EVERYBODY_MAX, placesOf, type Placed, type Places } from './neighbours.ts';
+import type { View } from './view.ts';
 
 interface Watched extends Placed {
   /** chosen by the rings */
@@ -23,7 +27,7 @@ interface Watched extends Placed {
   /** a neighbour until then whatever the rings say: it owes us an answer, or it watches us; ms monotonic */
   doubtedUntil: number;
   watchesUntil: number;
-  /** it is in another zone, and the root that it last told was not ours */
+  /** it is in another zone or passive, and the root that it last told was not ours */
   isFarAndUnlike: boolean;
   /** when it was last watched for that; ms monotonic */
   visitedAt: number;
@@ -34,6 +38,7 @@ export interface WatchModules {
   readonly step: Step;
   readonly links: Links;
   readonly detector: Detector;
+  readonly view: Pick<View, 'active' | 'isPassive'>;
   readonly zoneOf: (id: NodeId) => string | null;
   readonly root: () => Digest;
 }
@@ -55,12 +60,14 @@ export class Watch {
   }
 
   meet(id: NodeId): void {
-    const { now } = this.#modules.step;
+    const { step, view, detector } = this.#modules;
+    const { now } = step;
     const places = placesOf(id);
+    if (view.isPassive(id)) detector.setWatched(id, false);
     this.#members.set(id, {
       id,
       places,
-      isChosen: true,
+      isChosen: !view.isPassive(id),
       doubtedUntil: now,
       watchesUntil: now,
       isFarAndUnlike: false,
@@ -96,7 +103,13 @@ export class Watch {
   /** It told its root. */
   hear(id: NodeId, theirs: Digest): void {
     const member = this.#members.get(id);
-    if (member !== undefined) member.isFarAndUnlike = this.isFar(id) && theirs !== this.#modules.root();
+    const isFar = this.isFar(id) || this.#modules.view.isPassive(id);
+    if (member !== undefined) member.isFarAndUnlike = isFar && theirs !== this.#modules.root();
+  }
+
+  /** It is a passive member that is in contact for a moment. Its health is not this node's concern. */
+  isGuest(id: NodeId): boolean {
+    return this.#modules.view.isPassive(id) && !this.#modules.detector.isWatched(id);
   }
 
   /** This node has a zone, and that member is not in it. */
@@ -114,9 +127,9 @@ export class Watch {
 
   /** @returns members that became neighbours, or ceased to be */
   look(): readonly NodeId[] {
-    const { detector, step } = this.#modules;
+    const { detector, step, view } = this.#modules;
     if (this.#isStale) this.#choose([...this.#members.values()]);
-    else if (this.#members.size <= EVERYBODY_MAX) return [];
+    else if (view.active === null && this.#members.size <= EVERYBODY_MAX) return [];
     this.#visit();
     const changed: NodeId[] = [];
     for (const { id, isChosen, watchesUntil, doubtedUntil } of this.#members.values()) {
@@ -148,8 +161,12 @@ export class Watch {
 
   /** The one that was visited longest ago goes first, so a liar cannot take all visits. */
   #visit(): void {
-    const { self, zoneOf, step } = this.#modules;
-    if (zoneOf(self) === null || step.now - this.#visitedAt < this.#knobs.visitEveryMs) return;
+    const { self, zoneOf, step, view } = this.#modules;
+    if (
+      (zoneOf(self) === null && view.active === null) ||
+      step.now - this.#visitedAt < this.#knobs.visitEveryMs
+    )
+      return;
     let next: Watched | null = null;
     for (const member of this.#members.values()) {
       const isDue = member.isFarAndUnlike && !member.isChosen && this.#isPresent(member.id);
@@ -163,6 +180,11 @@ export class Watch {
   }
 
   #choose(members: readonly Watched[]): void {
+    const chosen = this.#modules.view.active ?? this.#amongAll(members);
+    for (const member of members) member.isChosen = chosen.has(member.id);
+  }
+
+  #amongAll(members: readonly Watched[]): ReadonlySet<NodeId> {
     const { self: id, zoneOf } = this.#modules;
     const self = { id, places: this.#places, zone: zoneOf(id) };
     const others = members.map((member) => ({
@@ -170,12 +192,8 @@ export class Watch {
       places: member.places,
       zone: zoneOf(member.id),
     }));
-    const chosen = zonedNeighboursOf(self, others);
-    const present = zonedNeighboursOf(
-      self,
-      others.filter((other) => this.#isPresent(other.id)),
-    );
-    for (const member of members) member.isChosen = chosen.has(member.id) || present.has(member.id);
+    const present = others.filter((other) => this.#isPresent(other.id));
+    return new Set([...zonedNeighboursOf(self, others), ...zonedNeighboursOf(self, present)]);
   }
 
   /** Not known to be dead on both lungs. */

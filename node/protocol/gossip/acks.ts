@@ -30,6 +30,8 @@ export interface Waiting {
   /** ms, monotonic: members that have not acknowledged by then are asked */
   readonly askAt: number;
   readonly asked: Set<NodeId>;
+  /** ms, monotonic: when passive members are invited next, to be asked */
+  inviteAt: number;
 }
 
 /** A write that has all that it needs. */
@@ -45,6 +47,8 @@ interface Batch {
   readonly requests: Set<number>;
   /** members that answered, and whether their signature was genuine */
   readonly answers: Map<NodeId, boolean>;
+  /** members that relayed a false signature; nothing more that they relay is verified */
+  readonly spoilers: Set<NodeId>;
 }
 
 /** In how many zones these members stand. */
@@ -81,6 +85,7 @@ export class Acks {
     { need, zones, written, records }: Pick<Waiting, 'need' | 'zones' | 'written' | 'records'>,
     self: NodeId,
     now: number,
+    patienceMs = PATIENCE_MS,
   ): void {
     this.#waiting.set(request, {
       need,
@@ -90,7 +95,8 @@ export class Acks {
       have: new Set([self]),
       unsent: records.length,
       batches: new Set(),
-      askAt: now + PATIENCE_MS,
+      askAt: now + patienceMs,
+      inviteAt: now + patienceMs,
       asked: new Set(),
     });
     for (const { id } of records) this.#unsent.set(id, request);
@@ -112,7 +118,7 @@ export class Acks {
     }
     if (requests.size === 0) return null;
     this.#lastNumber = number;
-    this.#batches.set(number, { records, requests, answers: new Map() });
+    this.#batches.set(number, { records, requests, answers: new Map(), spoilers: new Set() });
     return number;
   }
 
@@ -120,6 +126,16 @@ export class Acks {
   published(member: NodeId, number: number): readonly SignedRecord[] | null {
     const batch = this.#batches.get(number);
     return batch === undefined || batch.answers.has(member) ? null : batch.records;
+  }
+
+  /** Whether what this member relays for this batch is worth verifying. */
+  mayRelay(relay: NodeId, number: number): boolean {
+    return this.#batches.get(number)?.spoilers.has(relay) === false;
+  }
+
+  /** It relayed a false signature. That says nothing about the member in whose name it was. */
+  spoiled(relay: NodeId, number: number): void {
+    this.#batches.get(number)?.spoilers.add(relay);
   }
 
   /** The member answered to a batch that `published` knows. @returns writes that now have all they need */
@@ -149,9 +165,22 @@ export class Acks {
     }
   }
 
+  /** Writes that are late, each at most once in `PATIENCE_MS`. */
+  takeLate(now: number): readonly (readonly [request: number, Waiting])[] {
+    const late = [...this.#waiting].filter(([, { inviteAt }]) => inviteAt <= now);
+    for (const [, waiting] of late) waiting.inviteAt = now + PATIENCE_MS;
+    return late;
+  }
+
   /** The member answered the question under way. @returns writes that now have all they need */
   answered(member: NodeId): readonly Done[] {
     return this.questions.answered(member).flatMap((request) => this.#count(request, member));
+  }
+
+  /** Its questions are dropped, so it may be asked again. */
+  forget(member: NodeId): void {
+    this.questions.forget(member);
+    for (const { asked } of this.#waiting.values()) asked.delete(member);
   }
 
   /** The time is over. @returns the write, if it still waited */

@@ -4,6 +4,7 @@
  *     batch             u8 version = 3, u8 whether somebody waits for acknowledgements, if so: 32 who, varint number of
  *                       the batch; records (record-list.ts)
  *     acknowledgement   varint number, 64 signature (state/acknowledgement.ts) over all records of the batch
+ *     relayed ones      32 who waits, varint number, u8 n, n × (32 member, 64 signature); longer than a single one
  *
  * The same records in the same order give the same bytes, unless somebody waits for them. So gossip's duplicate filter
  * (by hash of the message) also knows a batch that several members announce.
@@ -29,6 +30,17 @@ export interface BatchAcknowledgement {
   /** of the batch */
   readonly number: number;
   readonly signature: Uint8Array;
+}
+
+export interface SignedBy {
+  readonly member: NodeId;
+  readonly signature: Uint8Array;
+}
+
+/** Acknowledgements of one batch by members that have no link to its author. */
+export interface Relayed extends Awaited {
+  /** 1 to `RELAYED_MAX` */
+  readonly signatures: readonly SignedBy[];
 }
 
 /** @returns how many records, from the first, fit into one message of at most this many bytes; the first always does */
@@ -90,4 +102,32 @@ export function decodeAcknowledgement(bytes: Uint8Array): BatchAcknowledgement {
   const acknowledgement = { number: reader.varint(), signature: reader.bytes(SIGNATURE_BYTES) };
   reader.end();
   return acknowledgement;
+}
+
+/** Acknowledgements in one message. The author verifies them in about 4 ms. */
+export const RELAYED_MAX = 64;
+export const RELAYED_BYTES_MAX = PUBLIC_KEY_BYTES + 9 + RELAYED_MAX * (PUBLIC_KEY_BYTES + SIGNATURE_BYTES);
+
+export function encodeRelayed({ by, number, signatures }: Relayed): Uint8Array {
+  const writer = new ByteWriter(RELAYED_BYTES_MAX)
+    .bytes(publicKeyOf(by))
+    .varint(number)
+    .u8(signatures.length);
+  for (const { member, signature } of signatures) writer.bytes(publicKeyOf(member)).bytes(signature);
+  return writer.finish();
+}
+
+/** @throws CodecError on anything else */
+export function decodeRelayed(bytes: Uint8Array): Relayed {
+  const reader = new ByteReader(bytes);
+  const awaited = { by: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)), number: reader.varint() };
+  const length = reader.u8();
+  if (length < 1 || length > RELAYED_MAX) throw new CodecError(`${length} relayed acknowledgements`);
+  const signatures = Array.from({ length }, () => ({
+    member: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)),
+    // A copy, so that a signature that waits does not keep the lung's buffer alive.
+    signature: Uint8Array.from(reader.bytes(SIGNATURE_BYTES)),
+  }));
+  reader.end();
+  return { ...awaited, signatures };
 }

@@ -9,10 +9,11 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Written } from '../state/write.ts';
 import type { Step } from '../step.ts';
 import { Announcements, ANNOUNCEMENTS_DEFAULTS } from './announcements.ts';
-import { Acks, type Done, type ZonesOf } from './acks.ts';
-import type { Awaited, BatchAcknowledgement } from './batch.ts';
+import { Acks, PATIENCE_MS, type Done, type ZonesOf } from './acks.ts';
+import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
 import type { GossipKnobs } from './knobs.ts';
 import { Pushes, PUSHES_DEFAULTS } from './pushes.ts';
+import { Relays } from './relays.ts';
 import { Rumors, RUMORS_DEFAULTS } from './rumors.ts';
 
 export interface GossipModules {
@@ -24,6 +25,16 @@ export interface GossipModules {
   /** whether its acknowledgement counts */
   readonly isMember: (id: NodeId) => boolean;
   readonly zonesOf: ZonesOf;
+  /** of a large lattice, in which most members have no link to this node */
+  readonly passive: {
+    isThere(): boolean;
+    /** members that count, this one excluded */
+    count(): number;
+    /** those that are presumed to be up, and have a URL */
+    askable(): readonly NodeId[];
+    /** it is among `ids` for some seconds */
+    invite(id: NodeId): void;
+  };
   readonly reach: {
     mayUse(lung: LungName): boolean;
     isLinked(id: NodeId): boolean;
@@ -60,6 +71,8 @@ export interface WaitingWrite {
 
 /** As it arrived. */
 interface Batch {
+  /** who sent or forwarded it */
+  readonly peer: NodeId;
   readonly records: readonly SignedRecord[];
   readonly awaited?: Awaited | null;
 }
@@ -71,6 +84,7 @@ export class Gossip {
   readonly #announcements: Announcements;
   readonly #pushes = new Pushes(PUSHES_DEFAULTS);
   readonly #acks: Acks;
+  readonly #relays: Relays;
   /** pushed since the last tick although gossip carries */
   #hedged = { records: 0, members: new Set<NodeId>() };
 
@@ -79,11 +93,12 @@ export class Gossip {
     this.#knobs = knobs;
     this.#announcements = new Announcements(ANNOUNCEMENTS_DEFAULTS, modules.rng);
     this.#acks = new Acks(Math.floor(modules.rng() * 2 ** 32), modules.zonesOf);
+    this.#relays = new Relays(knobs.relayGatherMs);
   }
 
   forget(id: NodeId): void {
     this.#pushes.drop(id);
-    this.#acks.questions.forget(id);
+    this.#acks.forget(id);
   }
 
   /** No write waits for a member. */
@@ -118,9 +133,13 @@ export class Gossip {
     for (const id of ids()) this.askForAcks(id);
   }
 
-  /** Tells others soon what a session taught us, if it is little: much they reconcile for themselves. */
-  announce(records: readonly SignedRecord[], from: NodeId | null): void {
-    const { step, reach } = this.#modules;
+  /**
+   * Tells others soon what a session taught us, if it is little: much they reconcile for themselves. In a large lattice
+   * only the neighbours of its author announce a record. Else every member that learns it would tell all others.
+   */
+  announce(learnt: readonly SignedRecord[], from: NodeId | null): void {
+    const { step, reach, passive } = this.#modules;
+    const records = passive.isThere() ? learnt.filter(({ dot }) => dot.author === from) : learnt;
     if (records.length === 0 || records.length > this.#knobs.announceMax) return;
     if (!reach.mayUse('p2p') || !reach.reachesOthers(from)) return;
     this.#announcements.offer(records, step.now);
@@ -145,7 +164,11 @@ export class Gossip {
       const number = this.#acks.publish(batch);
       step.say({ type: 'publish', records: batch, awaited: number === null ? null : { by: self, number } });
     }
-    const nextMs = Math.min(againMs ?? Infinity, this.#announcements.dueInMs(step.now));
+    if (this.#relays.dueInMs(step.now) === 0)
+      for (const { back, ...relayed } of this.#relays.take())
+        step.say({ type: 'relay', peer: reach.isLinked(relayed.by) ? relayed.by : back, ...relayed });
+    const dueInMs = Math.min(this.#announcements.dueInMs(step.now), this.#relays.dueInMs(step.now));
+    const nextMs = Math.min(againMs ?? Infinity, dueInMs);
     if (nextMs < Infinity) step.setTimer('gossip', nextMs);
   }
 
@@ -165,18 +188,70 @@ export class Gossip {
    */
   await({ request, need, zones, timeoutMs, result }: WaitingWrite): void {
     const { step, self, ids, reach, isMember } = this.#modules;
-    this.#acks.open(request, { ...result, need, zones }, self, step.now);
+    this.#acks.open(request, { ...result, need, zones }, self, step.now, this.#patienceMs(timeoutMs));
     step.setTimer(`acks:${request}`, timeoutMs);
     for (const id of ids()) if (isMember(id) && !reach.isLinked(id)) this.#acks.ask(id, request);
   }
 
   /** Answers a batch whose author waits until this node has it on its disk. @param refused how many are not taken */
-  acknowledge({ records, awaited = null }: Batch, { refused }: { readonly refused: number }): void {
-    const { step, self, acknowledge } = this.#modules;
-    // After a refusal the author asks for each write by itself.
-    if (awaited === null || refused > 0 || awaited.by === self) return;
+  acknowledge({ peer, records, awaited = null }: Batch, { refused }: { readonly refused: number }): void {
+    const { step, self, reach, passive, acknowledge } = this.#modules;
+    if (awaited === null || awaited.by === self) return;
     const { by, number } = awaited;
-    step.say({ type: 'acknowledge', peer: by, number, signature: acknowledge(records, 0) });
+    if (passive.isThere()) {
+      this.#relays.cameFrom(awaited, peer, step.now);
+      this.pump();
+    }
+    // After a refusal the author asks for each write by itself.
+    if (refused > 0) return;
+    const signature = acknowledge(records, 0);
+    if (passive.isThere() && !reach.isLinked(by))
+      this.relayed({ peer: self, by, number, signatures: [{ member: self, signature }] });
+    else step.say({ type: 'acknowledge', peer: by, number, signature });
+  }
+
+  /** Acknowledgements that travel along the mesh: they are counted here, or passed on. */
+  relayed({ peer, by, number, signatures }: Relayed & { readonly peer: NodeId }): void {
+    const { step, self, passive, isMember } = this.#modules;
+    if (by !== self && passive.isThere())
+      this.#relays.offer(peer, { by, number, signatures }, passive.count(), step.now);
+    for (const { member, signature } of by === self ? signatures : []) {
+      if (!this.#acks.mayRelay(peer, number)) break;
+      const records = isMember(member) ? this.#acks.published(member, number) : null;
+      if (records === null) continue;
+      if (isAcknowledgement(signature, member, records))
+        this.#finish(this.#acks.acknowledged(member, number, true));
+      else this.#acks.spoiled(peer, number);
+    }
+    this.pump();
+  }
+
+  /**
+   * Where the mesh has not brought enough acknowledgements in time, passive members are asked directly: twice as many
+   * as are missing, because some may be down.
+   */
+  inviteLate(): void {
+    const { step, rng, passive } = this.#modules;
+    const late = passive.isThere() ? this.#acks.takeLate(step.now) : [];
+    if (late.length === 0) return;
+    const askable = passive.askable();
+    const first = Math.floor(rng() * askable.length);
+    const inTurn = [...askable.slice(first), ...askable.slice(0, first)];
+    for (const [request, { need, zones, have, asked }] of late) {
+      const others = inTurn.filter((id) => !have.has(id) && !asked.has(id));
+      for (const id of zones > 0 ? others : others.slice(0, 2 * (need - have.size))) {
+        passive.invite(id);
+        this.#acks.ask(id, request);
+      }
+    }
+  }
+
+  /** How long a write with this time limit waits for the acknowledgements of gossip before members are asked. */
+  #patienceMs(timeoutMs: number): number {
+    const { step, reach, passive } = this.#modules;
+    if (!passive.isThere()) return PATIENCE_MS;
+    if (!reach.mayUse('p2p') || !reach.reachesOthers(null)) return 0;
+    return Math.min(step.patienceMs(this.#knobs.relayPatienceMs), timeoutMs / 2);
   }
 
   /** A member has a batch of ours on its disk, if the signature is genuine. */

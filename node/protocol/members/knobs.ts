@@ -33,6 +33,22 @@ export interface MembersKnobs {
    * versions tell no time, and such a node behind a firewall sends nothing else. Raising this delays its admission.
    */
   readonly awaitTimeMs: number;
+  /**
+   * A neighbour that neither lung hears is suspected after so long, see suspicions.ts. Default 2000 ms, a guess: a
+   * restart or a first contact takes about that long. Raising it delays the choice of another neighbour.
+   */
+  readonly suspectAfterMs: number;
+  /** The same for one whose address is not known. Default 30000 ms: addresses are passed on every five seconds. */
+  readonly suspectUnfoundAfterMs: number;
+  /** Least time between two records with suspicions or a refutation. Default 2000 ms, a guess. */
+  readonly rumourEveryMs: number;
+  /**
+   * The same for a refutation of one watcher alone, which convinces nobody. Default 30000 ms, a guess. Lowering it lets
+   * one liar make all members write more often.
+   */
+  readonly refuteOneEveryMs: number;
+  /** A suspected member that has not refuted within this time is down. Default 5000 ms; above `rumourEveryMs`. */
+  readonly refuteWithinMs: number;
 }
 
 export const MEMBERS_DEFAULTS: MembersKnobs = {
@@ -47,4 +63,9 @@ export const MEMBERS_DEFAULTS: MembersKnobs = {
   admittersMax: 8,
   turnMs: 500,
   awaitTimeMs: 5_000,
+  suspectAfterMs: 2_000,
+  suspectUnfoundAfterMs: 30_000,
+  rumourEveryMs: 2_000,
+  refuteOneEveryMs: 30_000,
+  refuteWithinMs: 5_000,
 };

@@ -60,6 +60,16 @@ export class Register {
     else this.#out.delete(member);
   }
 
+  /** Whether this key, as it was read, only says that another member admits one of this list too. */
+  repeats(key: string, list: ReadonlySet<NodeId>): boolean {
+    const parties = partiesOf(key);
+    if (parties === null || parties.admitter === this.#modules.self || !list.has(parties.member))
+      return false;
+    const isAdmitted = this.#admitted.get(parties.admitter)?.has(parties.member) === true;
+    // On a full list, a shorter way to a member can displace another one.
+    return isAdmitted && this.#knobs.operator === null && list.size < this.#knobs.membersMax;
+  }
+
   /** Whom the operator admitted; null: there is none, or it has said nothing yet. */
   get byOperator(): ReadonlySet<NodeId> | null {
     const { operator } = this.#knobs;

@@ -10,6 +10,7 @@ import { Step } from '../step.ts';
 import { signCertificate, type Word } from './certificate.ts';
 import type { MembersKnobs } from './knobs.ts';
 import { Roster } from './roster.ts';
+import { Suspicions } from './suspicions.ts';
 import { Zones } from './zones.ts';
 
 const operator = testIdentity(50);
@@ -212,6 +213,12 @@ class Node {
     const sign = (bytes: Uint8Array): Uint8Array => identity.sign(bytes);
     this.id = id;
     this.replica = new Replica({ self: id, sign, sketchSalt: TEST_SALT }, REPLICA_DEFAULTS);
+    const view = {
+      active: null,
+      urls: new Set<NodeId>(),
+      hasAddress: () => true,
+      noteChange: () => undefined,
+    };
     this.roster = new Roster(
       {
         step: this.#step,
@@ -229,6 +236,19 @@ class Node {
             this.linked = [...this.linked, peer];
           },
         },
+        view,
+        suspicions: new Suspicions(
+          {
+            self: id,
+            step: this.#step,
+            replica: this.replica,
+            view,
+            members: this.presence,
+            isHeard: () => true,
+          },
+          knobs,
+        ),
+        isPresumed: () => false,
         stir: () => undefined,
         isKnown: () => false,
         isHeard: () => true,

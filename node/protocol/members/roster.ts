@@ -18,6 +18,7 @@ import type { MembersKnobs } from './knobs.ts';
 import { Outsiders, type OutsidersModules } from './outsiders.ts';
 import { Register, type Admitter } from './register.ts';
 import { restEntry } from './rest.ts';
+import type { Suspicions } from './suspicions.ts';
 import type { Zones } from './zones.ts';
 
 type Refusal = Extract<WriteOutcome, { readonly reason: 'members' | 'zones' | 'invalid' }>;
@@ -33,7 +34,7 @@ interface Presence {
   /** these have signed that they stop */
   rest(resting: ReadonlyMap<NodeId, unknown>): void;
   /** @param isSettled this node has reached a majority since it started */
-  sweep(isSettled: boolean): void;
+  sweep(isSettled: boolean, isPresumed: (id: NodeId) => boolean): void;
   takeChanges(): readonly Counting[];
   absent(isHeard: (id: NodeId) => boolean, wallMs: number): MembersReport['absent'];
 }
@@ -43,6 +44,11 @@ export interface RosterModules extends OutsidersModules {
   readonly replica: Pick<Replica, 'live' | 'reserved' | 'write'>;
   readonly presence: Presence;
   readonly zones: Zones;
+  readonly suspicions: Suspicions;
+  /** `active` null: the lattice is small. `urls`: members that have answered over HTTP since the start */
+  readonly view: { readonly active: ReadonlySet<NodeId> | null; readonly urls: ReadonlySet<NodeId> };
+  /** it is a passive member, and no rumour says that it is down */
+  readonly isPresumed: (id: NodeId) => boolean;
   /** it was heard before, member or not */
   readonly isKnown: (id: NodeId) => boolean;
   /** anything was heard of it lately */
@@ -127,9 +133,10 @@ export class Roster {
 
   /** Members that count and would answer now, this node included. */
   get #answering(): readonly NodeId[] {
-    const { self, contact, presence, mayAnswer } = this.#modules;
+    const { self, contact, presence, view, mayAnswer, isPresumed } = this.#modules;
     const answering = [self];
-    for (const id of contact.ids()) if (presence.counts(id) && mayAnswer(id)) answering.push(id);
+    const ids = view.active === null ? contact.ids() : Array.from(presence.known(), ({ id }) => id);
+    for (const id of ids) if (presence.counts(id) && (mayAnswer(id) || isPresumed(id))) answering.push(id);
     return answering;
   }
 
@@ -143,9 +150,9 @@ export class Roster {
   }
 
   report(): MembersReport {
-    const { presence, isHeard, step, majorityOf } = this.#modules;
+    const { presence, view, isHeard, isPresumed, step, majorityOf } = this.#modules;
     const admitted = this.#knobs.admission === 'open' ? null : this.#list.size;
-    const absent = presence.absent(isHeard, step.wallMs);
+    const absent = presence.absent((id) => isHeard(id) || isPresumed(id), step.wallMs);
     return {
       admitted,
       isMember: this.isMember,
@@ -153,6 +160,7 @@ export class Roster {
       reachable: this.#reachable,
       majority: majorityOf(this.count),
       absent,
+      activeView: view.active && [...view.active],
       zones: this.#zones,
       suspects: this.#suspects,
     };
@@ -175,15 +183,19 @@ export class Roster {
     return [restEntry(this.#modules.self, parting)];
   }
 
-  /** With every tick: judges who is silent. @returns that this node runs again, and its zone, if they are news */
+  /**
+   * With every tick: judges who is silent. @returns that this node runs again, its zone and its suspects, if they are
+   * news
+   */
   sweep(): readonly SignedRecord[] {
-    const { self, replica, step, presence, mayWrite } = this.#modules;
+    const { self, replica, step, presence, suspicions, isPresumed, mayWrite } = this.#modules;
     this.#isSettled ||= this.#hearsMajority;
-    presence.sweep(this.#isSettled);
+    presence.sweep(this.#isSettled, isPresumed);
+    const rumours = suspicions.look();
     if (!mayWrite()) return NOTHING;
     const isAwake = this.#isParting || !this.#register.rests.has(self);
-    const zone = this.isMember ? this.zones.due : [];
-    const entries = [...(isAwake ? [] : [restEntry(self, null)]), ...zone, ...this.#tidied()];
+    const news = this.isMember ? [...this.zones.due, ...rumours] : [];
+    const entries = [...(isAwake ? [] : [restEntry(self, null)]), ...news, ...this.#tidied()];
     if (entries.length === 0) return NOTHING;
     const result = replica.write(entries, null, step.wallMs);
     return result.ok ? result.records : NOTHING;
@@ -242,13 +254,17 @@ export class Roster {
   }
 
   #follow(): void {
-    const { self, replica, presence } = this.#modules;
-    const changed = replica.reserved.takeChanged();
+    const { self, replica, presence, suspicions } = this.#modules;
+    const taken = replica.reserved.takeChanged();
+    if (taken.size === 0) return;
+    const changed = [...taken].filter((key) => !suspicions.read(key));
     for (const key of changed) this.zones.read(key);
-    if (changed.size === 0 || this.#knobs.admission === 'open') return;
+    if (changed.length === 0 || this.#knobs.admission === 'open') return;
     const register = this.#register;
     for (const key of changed) register.read(key);
     this.#isTidy = false;
+    // Most certificates of a large cluster are repetitions, and making the list anew reads all of them.
+    if (!this.#outsiders.areNamed && changed.every((key) => register.repeats(key, this.#list))) return;
     const list = register.list();
     for (const id of list) if (id !== self && !this.#list.has(id)) presence.admit(id);
     // Whom the store knew from before certificates counts as well, but not against an operator's word.
@@ -265,11 +281,14 @@ export class Roster {
       this.#outsiders.follow((id) => !revoked.has(id));
   }
 
+  /** Rumours do not count here: after a start, there are none yet about members beyond a cut. */
   get #hearsMajority(): boolean {
-    const { contact, presence, isHeard, majorityOf } = this.#modules;
-    let heard = 1;
-    for (const id of contact.ids()) if (presence.counts(id) && isHeard(id)) heard += 1;
-    return heard >= majorityOf(this.count);
+    const { contact, presence, view, isHeard, majorityOf } = this.#modules;
+    const heard = new Set([
+      ...[...contact.ids()].filter(isHeard),
+      ...(view.active === null ? [] : view.urls),
+    ]);
+    return 1 + [...heard].filter((id) => presence.counts(id)).length >= majorityOf(this.count);
   }
 
   /** Whether this node ever heard a member. */

@@ -71,6 +71,8 @@ export interface ReconcilerModules {
   readonly noteUnlike: (unlikeMs: number) => void;
   /** how much later than usual heartbeats tell of a new root, in ms */
   readonly beatDelayMs: () => number;
+  /** how many times longer than usual gossip takes: 1 where all members are linked */
+  readonly stretch: () => number;
 }
 
 const SESSION_JITTER = 0.3;
@@ -323,9 +325,9 @@ export class Reconciler {
   #isDue(id: NodeId, peer: Counterpart, unlikeSince: number): boolean {
     const { now } = this.#modules.step;
     const { settleAssistedMs, flowMaxMs, sessionsMax } = this.#knobs;
-    const { reach, replica, beatDelayMs } = this.#modules;
-    const settleMs = this.#knobs.settleMs + beatDelayMs();
-    const times = { now, unlikeSince, settleMs, flowMaxMs };
+    const { reach, replica, beatDelayMs, stretch } = this.#modules;
+    const settleMs = stretch() * this.#knobs.settleMs + beatDelayMs();
+    const times = { now, unlikeSince, settleMs, flowMaxMs: stretch() * flowMaxMs };
     const isCarried = peer.flow.carries(times, replica.vector, peer.settled.seen);
     const isAssisted = reach.isAssisted(id);
     if (isCarried && !peer.isUrgent && !isAssisted && !this.isHealing) return false;
@@ -403,7 +405,8 @@ export class Reconciler {
   /** @param isSettled the session did what it could */
   #backOff(peer: Counterpart, isSettled: boolean): void {
     const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#knobs;
-    peer.notBefore = this.#modules.step.now + jitter(peer.backoffMs, SESSION_JITTER, this.#modules.rng);
+    const { step, rng, stretch } = this.#modules;
+    peer.notBefore = step.now + jitter(stretch() * peer.backoffMs, SESSION_JITTER, rng);
     peer.backoffMs = isSettled ? sessionBackoffMinMs : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);
   }
 

@@ -25,6 +25,13 @@ export interface UpkeepKnobs {
    * before. Default 4000 ms: within half of it every heartbeat and every poll that is held has come.
    */
   readonly collectEveryMs: number;
+  /**
+   * In a large lattice nobody sees all roots. There a tombstone is collected when it is this old, provided that no
+   * member has been down for `wholeMs`; else when it is older than the grace time. Default one hour, a guess.
+   */
+  readonly collectUnseenAfterMs: number;
+  /** Default 60000 ms: a member that returns has caught up by then. */
+  readonly wholeMs: number;
   /** Tombstones collected in one tick. Default 500, about 10 ms. */
   readonly collectMax: number;
 }
@@ -36,5 +43,7 @@ export const UPKEEP_DEFAULTS: UpkeepKnobs = {
   restampMax: 1_000,
   collectAfterMs: 10_000,
   collectEveryMs: 4_000,
+  collectUnseenAfterMs: 3_600_000,
+  wholeMs: 60_000,
   collectMax: 500,
 };

@@ -4,6 +4,9 @@
  *
  * All members collect at the same moments by the wall clock, and only what they knew half a round before. Else the one
  * that knows first collects alone: its root differs, and it fetches the tombstone again from those that still have it.
+ *
+ * A node of a large lattice sees the roots of its neighbours only. It collects by age, so that all do it at once (ADR
+ * 67).
  */
 import type { NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
@@ -17,28 +20,33 @@ export interface TombstonesModules {
   readonly members: { graced(): Iterable<NodeId> };
   /** the member has what was stored here at or before this slot */
   readonly equalSlotOf: (id: NodeId) => number;
+  /** `active` null: the lattice is small. `wholeMs`: for how long no member has been down */
+  readonly view: { readonly active: object | null; readonly wholeMs: number };
 }
+
+type TombstonesKnobs = UpkeepKnobs & { readonly graceMs: number };
 
 export class Tombstones {
   readonly #modules: TombstonesModules;
-  readonly #knobs: UpkeepKnobs;
+  readonly #knobs: TombstonesKnobs;
   /** half rounds by the wall clock, as of the last look */
   #halves = 0;
   /** every member had what was stored at or before this slot in the middle of the round */
   #knownSlot = 0;
 
-  constructor(modules: TombstonesModules, knobs: UpkeepKnobs) {
+  constructor(modules: TombstonesModules, knobs: TombstonesKnobs) {
     this.#modules = modules;
     this.#knobs = knobs;
   }
 
   collect(): void {
-    const { step, replica, members, equalSlotOf } = this.#modules;
+    const { step, replica, members, equalSlotOf, view } = this.#modules;
     if (replica.tombstoneCount === 0) return;
     let stableSlot = replica.lastSlot;
+    const awaited = view.active === null ? members.graced() : [];
     // seam: tombstones-wait-for-members
-    for (const member of members.graced()) stableSlot = Math.min(stableSlot, equalSlotOf(member));
-    const { collectAfterMs, collectEveryMs, collectMax } = this.#knobs;
+    for (const member of awaited) stableSlot = Math.min(stableSlot, equalSlotOf(member));
+    const { collectEveryMs, collectMax } = this.#knobs;
     const halves = Math.floor((2 * step.wallMs) / collectEveryMs);
     const isFirstHalf = halves % 2 === 0;
     if (!isFirstHalf && halves !== this.#halves) this.#knownSlot = stableSlot;
@@ -46,9 +54,18 @@ export class Tombstones {
     if (!isFirstHalf) return;
     const tombstones = replica.collect(
       Math.min(stableSlot, this.#knownSlot),
-      step.wallMs - collectAfterMs,
+      this.#beforeMs(halves),
       collectMax,
     );
     if (tombstones > 0) step.emit({ type: 'collected', tombstones });
+  }
+
+  /** Tombstones with older stamps may go; ms since the epoch. */
+  #beforeMs(halves: number): number {
+    const { step, view } = this.#modules;
+    const { collectAfterMs, collectEveryMs, collectUnseenAfterMs, wholeMs, graceMs } = this.#knobs;
+    if (view.active === null) return step.wallMs - collectAfterMs;
+    const roundMs = (halves * collectEveryMs) / 2;
+    return roundMs - (view.wholeMs >= wholeMs ? Math.min(collectUnseenAfterMs, graceMs) : graceMs);
   }
 }

@@ -1,0 +1,87 @@
+/**
+ * In a large lattice, most members have no link to the author of a batch. Their acknowledgements go back the way that
+ * the batch came, and each member on the way sends those that it has gathered in one message (ADR 67).
+ *
+ * Every acknowledgement keeps its member's signature, and only the author verifies it. A member on the way can drop or
+ * spoil one. The author then asks that member directly.
+ */
+import type { NodeId } from '../ids.ts';
+import { RELAYED_MAX, type Awaited, type Relayed, type SignedBy } from './batch.ts';
+
+interface Way extends Awaited {
+  /** who sent us the batch; null: it is still being verified here */
+  back: NodeId | null;
+  waiting: SignedBy[];
+  /** how many acknowledgements were taken from each member */
+  readonly counts: Map<NodeId, number>;
+}
+
+/** Batches whose way is remembered. A guess: an author has one or two under way. */
+const WAYS_MAX = 1_024;
+/** Acknowledgements that may wait for a batch that has not arrived here. */
+const EARLY_MAX = RELAYED_MAX;
+
+export class Relays {
+  /** oldest first */
+  readonly #ways = new Map<string, Way>();
+  readonly #ready = new Set<Way>();
+  /** ms, monotonic */
+  #dueAt = Infinity;
+  readonly #gatherMs: number;
+
+  /** @param gatherMs how long the first acknowledgement waits for others */
+  constructor(gatherMs: number) {
+    this.#gatherMs = gatherMs;
+  }
+
+  /** The batch came from this member. @param now ms, monotonic */
+  cameFrom(awaited: Awaited, member: NodeId, now: number): void {
+    const way = this.#wayOf(awaited);
+    way.back ??= member;
+    this.#plan(way, now);
+  }
+
+  /** @param max per batch and sender: the number of members. So a liar cannot keep any going in a circle */
+  offer(from: NodeId, { signatures, ...awaited }: Relayed, max: number, now: number): void {
+    const way = this.#wayOf(awaited);
+    const count = way.counts.get(from) ?? 0;
+    const room = Math.min(max - count, way.back === null ? EARLY_MAX - way.waiting.length : Infinity);
+    const taken = signatures.slice(0, Math.max(0, room));
+    way.counts.set(from, count + taken.length);
+    way.waiting.push(...taken);
+    this.#plan(way, now);
+  }
+
+  dueInMs(now: number): number {
+    return Math.max(0, this.#dueAt - now);
+  }
+
+  /** The messages to send now, each with the member from which its batch came. */
+  take(): readonly (Relayed & { readonly back: NodeId })[] {
+    const messages: (Relayed & { readonly back: NodeId })[] = [];
+    for (const { by, number, back, waiting } of this.#ready)
+      if (back !== null)
+        while (waiting.length > 0)
+          messages.push({ by, number, back, signatures: waiting.splice(0, RELAYED_MAX) });
+    this.#ready.clear();
+    this.#dueAt = Infinity;
+    return messages;
+  }
+
+  #plan(way: Way, now: number): void {
+    if (way.back === null || way.waiting.length === 0) return;
+    this.#ready.add(way);
+    this.#dueAt = Math.min(this.#dueAt, now + this.#gatherMs);
+  }
+
+  #wayOf({ by, number }: Awaited): Way {
+    const key = `${by} ${number}`;
+    const known = this.#ways.get(key);
+    if (known !== undefined) return known;
+    const [oldest] = this.#ways.keys();
+    if (oldest !== undefined && this.#ways.size >= WAYS_MAX) this.#ways.delete(oldest);
+    const way: Way = { by, number, back: null, waiting: [], counts: new Map() };
+    this.#ways.set(key, way);
+    return way;
+  }
+}

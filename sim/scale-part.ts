@@ -1,0 +1,26 @@
+/** One part of `npm run sim -- scale`: what it found, and how its numbers are written. */
+
+/** Says how far a long part has come. */
+export type Tell = (progress: string) => void;
+
+export interface Part {
+  /** Markdown */
+  readonly text: string;
+  /** `file`: its name in docs/ */
+  readonly chart?: { readonly file: string; readonly svg: string };
+  /** promises that did not hold */
+  readonly failures: readonly string[];
+}
+
+export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+  return [line(head), line(head.map(() => '---:')), ...rows.map(line)].join('\n');
+}
+
+export function whole(value: number): string {
+  return Math.round(value).toLocaleString('en');
+}
+
+export function one(value: number): string {
+  return value.toLocaleString('en', { maximumFractionDigits: 1 });
+}
