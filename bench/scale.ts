@@ -6,6 +6,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { quantile } from '../chaos/checkers/quantile.ts';
 import { listenForInterrupts } from '../chaos/demo/interrupt.ts';
 import { poll } from '../chaos/kernel/poll.ts';
+import { isLinkedWithAll } from '../chaos/worlds/linked.ts';
+import { startAll } from '../chaos/worlds/start-all.ts';
 import type { StatusResponse } from '../node/http/schemas.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { bytesIn } from './proc.ts';
@@ -169,14 +171,8 @@ async function audit({ fleet, minority, writer, say }: Stage): Promise<readonly 
   ];
 }
 
-/** Every start has ended before this throws, so that the clean-up finds all nodes. */
-async function startAll(nodes: readonly FleetNode[]): Promise<void> {
-  for (const started of await Promise.allSettled(nodes.map((node) => node.start())))
-    if (started.status === 'rejected') throw started.reason;
-}
-
 /**
- * Waits until these nodes are all linked over P2P and have one root.
+ * Waits until these nodes have all their P2P links and one root.
  *
  * @param admitted how many members each must count
  * @returns after how many seconds
@@ -190,7 +186,7 @@ async function unite(
   const look = async (): Promise<true | null> => {
     const answers = (await statusesOf(nodes)).filter((status) => status !== null);
     const linked = answers.filter(
-      (one) => one.sync_mode === 'P2P' && one.peer_count >= nodes.length - 1,
+      (one) => one.sync_mode === 'P2P' && isLinkedWithAll(one, nodes.length),
     ).length;
     const whole = answers.filter(({ members }) => members?.admitted === admitted).length;
     const roots = new Set(answers.map(({ merkle_root: root }) => root)).size;

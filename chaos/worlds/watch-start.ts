@@ -3,7 +3,8 @@ import { LatticeClient } from './client.ts';
 import { poll } from '../kernel/poll.ts';
 import type { StartReport } from '../kernel/cluster.ts';
 
-const ANSWER_LIMIT_MS = 1_000;
+/** A starved node answers after seconds. With a short limit, every question would be given up before its answer. */
+const ANSWER_LIMIT_MS = 20_000;
 
 export interface StartWatch {
   readonly url: () => string;
@@ -29,4 +30,12 @@ export async function watchStart(
   } finally {
     client.close();
   }
+}
+
+/**
+ * How often and how long to look at a container that starts among so many nodes. Each look asks the engine, and many
+ * nodes that start together share the processors.
+ */
+export function patienceAmong(nodes: number): Pick<StartWatch, 'everyMs' | 'budgetMs'> {
+  return nodes <= 20 ? { everyMs: 20, budgetMs: 60_000 } : { everyMs: 2_000, budgetMs: 12_000 * nodes };
 }

@@ -16,6 +16,7 @@ import { PREVIOUS_VERSION } from '../lab-node.ts';
 import { Guardian } from '../guardian.ts';
 import { NODE_IMAGE, ensureFaultsImage, ensureNodeImage } from './image.ts';
 import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
+import { startAll } from '../start-all.ts';
 import { DISCOVERY_NAME } from '../ports.ts';
 import { KEY_FILE, KeyVolume } from './key-volume.ts';
 import type { LabNode } from '../lab-node.ts';
@@ -57,6 +58,10 @@ export async function startContainerCluster(options: ClusterOptions): Promise<Co
   return cluster;
 }
 
+/** More nodes start in waves. Of fifty that started together on two cores, one did not answer for five minutes. */
+const AT_ONCE_MAX = 20;
+const WAVE = 5;
+
 class DockerCluster implements ContainerSite {
   readonly world = 'containers';
   readonly runId: string;
@@ -89,7 +94,7 @@ class DockerCluster implements ContainerSite {
       AETHEL_LOG_FORMAT: 'pretty',
       ...options.env,
     };
-    this.#nodes = Array.from({ length: options.nodes }, (_, i) => this.#make(`node${i + 1}`));
+    this.#nodes = Array.from({ length: options.nodes }, (_, i) => this.#make(i));
   }
 
   get nodes(): readonly ContainerNode[] {
@@ -113,9 +118,11 @@ class DockerCluster implements ContainerSite {
     await this.#key.create();
     if (this.#clocks !== null) await lendClocks(this.#engine, this.runId, this.#clocks);
     progress(`starting ${this.nodes.length} nodes`);
-    // All settle before anything is thrown: nothing may still be starting while the clean-up runs.
-    const started = await Promise.allSettled(this.nodes.map((node) => node.start()));
-    for (const result of started) if (result.status === 'rejected') throw result.reason;
+    const wave = this.nodes.length > AT_ONCE_MAX ? WAVE : AT_ONCE_MAX;
+    for (let at = 0; at < this.nodes.length; at += wave) {
+      if (at > 0) progress(`${at} nodes answer`);
+      await startAll(this.nodes.slice(at, at + wave));
+    }
   }
 
   get equipment(): Equipment {
@@ -133,7 +140,7 @@ class DockerCluster implements ContainerSite {
   }
 
   async grow(guest?: Guest): Promise<ContainerNode> {
-    const node = this.#make(`node${this.#nodes.length + 1}`, guest);
+    const node = this.#make(this.#nodes.length, guest);
     this.#nodes.push(node);
     await node.start();
     return node;
@@ -148,18 +155,21 @@ class DockerCluster implements ContainerSite {
     return this.#key.change(step);
   }
 
-  #make(name: string, guest?: Guest): ContainerNode {
+  /** @param index from 0 */
+  #make(index: number, guest?: Guest): ContainerNode {
+    const zone = this.#options.zones?.[index];
     return new ContainerNode(this.#engine, {
-      name,
+      name: `node${index + 1}`,
       network: this.#network,
       runId: this.runId,
       image: NODE_IMAGE,
-      env: { ...this.#env, ...guest?.env },
+      env: { ...this.#env, ...(zone !== undefined && { AETHEL_ZONE: zone }), ...guest?.env },
       program:
         guest?.program ?? (this.#options.prepare?.previousVersion === true ? PREVIOUS_VERSION.program : null),
       adopted: null,
       reachedBy: 'port',
       apiToken: this.apiToken,
+      sharesMachineWith: () => this.#nodes.length,
       hasSmallDisk: this.#options.prepare?.smallDisks === true,
       clocks: this.#clocks,
       key: this.#key.name,

@@ -21,11 +21,8 @@ import { endOfLog, NodeStartError } from '../../kernel/cluster.ts';
 import type { Death, FreezeHow, NodeState, StartReport, StopReport } from '../../kernel/cluster.ts';
 import { entryTo, NoWait, NodeContainer, SOURCE_MOUNTS } from './node-container.ts';
 import { NodeVolume } from './node-volume.ts';
-import { watchStart } from '../watch-start.ts';
+import { patienceAmong, watchStart } from '../watch-start.ts';
 
-const START_BUDGET_MS = 60_000;
-/** the error of a measured start */
-const LOOK_EVERY_MS = 20;
 const ABANDONED = 'it was given up';
 const ENDED = 'it ended';
 /** The contract is five seconds from SIGTERM; Docker's own limit stands behind it. */
@@ -48,6 +45,8 @@ export interface ContainerNodeOptions {
   /** by the port that it publishes on 127.0.0.1, or by its address in the network, for a lab that is in there too */
   readonly reachedBy: 'port' | 'address';
   readonly apiToken: string | null;
+  /** how many nodes run on this machine; default: few */
+  readonly sharesMachineWith?: () => number;
   /** its state lies on a small file system in memory, which a container beside it keeps */
   readonly hasSmallDisk: boolean;
   /** the volume that lends it a clock of its own; null: it has the machine's */
@@ -472,19 +471,19 @@ export class ContainerNode implements LabNode {
 
   /** @returns null when nobody waits any more */
   async #untilServing(url: string): Promise<Omit<StartReport, 'launchedAt'> | null> {
+    const patience = patienceAmong(this.#options.sharesMachineWith?.() ?? 1);
     const seen = await watchStart({
       url: () => url,
       over: async () => {
         if (this.#abandoned) return ABANDONED;
         return (await this.#container.inspect()).State.Running ? null : ENDED;
       },
-      everyMs: LOOK_EVERY_MS,
-      budgetMs: START_BUDGET_MS,
+      ...patience,
     });
     if (typeof seen === 'object' && seen !== null) return seen;
     if (seen === ABANDONED) return null;
     if (seen === ENDED) await this.#ended();
-    const reason = seen ?? `it does not serve within ${START_BUDGET_MS} ms`;
+    const reason = seen ?? `it does not serve within ${patience.budgetMs} ms`;
     throw new NodeStartError(this.name, reason, await this.#logs());
   }
 }
