@@ -19,6 +19,7 @@ export interface StatusSnapshot {
     readonly p2p: { readonly state: LinkState };
     readonly http: { readonly state: LinkState };
   }[];
+  readonly members?: { readonly active_view?: readonly string[] | undefined } | undefined;
 }
 
 /** `unknown`: nothing tried yet. */

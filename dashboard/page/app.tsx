@@ -4,11 +4,13 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
 import { BankView } from './bank.tsx';
 import { Controls } from './controls.tsx';
+import { Finder } from './finder.tsx';
 import { figuresOf } from './format.ts';
 import { Graph } from './graph.tsx';
 import { Header } from './header.tsx';
 import { Legend } from './legend.tsx';
 import { Announcer, Log } from './log.tsx';
+import { CALM_ABOVE } from './look.ts';
 import { PageContext } from './page-context.ts';
 import { ENGLISH } from './page-words.en.ts';
 import { PORTUGUESE } from './page-words.pt.ts';
@@ -29,6 +31,7 @@ export function App({ room }: { readonly room: Room }) {
   const settings = useSettings();
   const [tab, setTab] = useState<(typeof VIEWS)[number]>('lattice');
   const [selected, select] = useState<string | null>(null);
+  const [search, setSearch] = useState('');
   const [isDrawing, setDrawing] = useState(false);
   const [complaint, setComplaint] = useState<string | null>(null);
   const words = WORDS[settings.language];
@@ -47,7 +50,18 @@ export function App({ room }: { readonly room: Room }) {
   }, [words]);
 
   if (view === null) return <p class="connecting">{words.connecting}</p>;
-  const page = { room, view, isStale, language: settings.language, words, figures, selected, select, act };
+  const page = {
+    room,
+    view,
+    isStale,
+    language: settings.language,
+    words,
+    figures,
+    selected,
+    select,
+    search,
+    act,
+  };
   return (
     <PageContext.Provider value={page}>
       <div class={`room${isStale ? ' is-stale' : ''}`}>
@@ -64,6 +78,7 @@ export function App({ room }: { readonly room: Room }) {
               </div>
               {tab === 'lattice' && <Legend />}
             </div>
+            {tab !== 'bank' && view.cluster.nodes.length > CALM_ABOVE && <Finder setSearch={setSearch} />}
             <TourStrip />
             {tab === 'lattice' && <Graph isDrawing={isDrawing} endDrawing={endDrawing} />}
             {tab === 'bank' && <BankView />}

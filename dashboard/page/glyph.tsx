@@ -2,9 +2,10 @@
  * One node: a disc with the colour and pattern of its state. Around it are its two lungs, P2P on the left and HTTP on
  * the right, each filled by the share of the other nodes it reaches. Below are the mode and the root.
  */
+import { isFound } from '../room/search.ts';
 import { arc } from './layout.ts';
 import type { Point } from './layout.ts';
-import { COLOURS, letterOf } from './look.ts';
+import { COLOURS, findableOf, letterOf } from './look.ts';
 import type { Look } from './look.ts';
 import { usePage } from './page-context.ts';
 
@@ -17,16 +18,17 @@ export function Glyph(props: {
   readonly others: number;
 }) {
   const { look, place, radius, others } = props;
-  const { words, selected } = usePage();
+  const { words, selected, search } = usePage();
   const { node, group, isOut } = look;
   const said = isOut ? null : node.said;
   const isSmall = radius < 16;
   const lungRadius = radius + (isSmall ? 3 : 7);
   const fill = group === null ? 'var(--out)' : `url(#state-${Math.min(group, COLOURS - 1)})`;
+  const faint = isFound(findableOf(look, words), search) ? '' : ' is-faint';
   const { x, y } = place;
   return (
     <g
-      class={`glyph${isOut ? ' is-out' : ''}${selected === node.name ? ' is-selected' : ''}`}
+      class={`glyph${isOut ? ' is-out' : ''}${selected === node.name ? ' is-selected' : ''}${faint}`}
       data-node={node.name}
       data-group={group ?? ''}
       data-mode={said?.mode ?? ''}

@@ -9,16 +9,11 @@ import { inZoneOrder, zonesOf } from '../room/zones.ts';
 import { Glyph } from './glyph.tsx';
 import { pathsOf, sidesOf, stageOf } from './layout.ts';
 import type { Point, Stage } from './layout.ts';
-import { COLOURS, letterOf, looksOf } from './look.ts';
+import { CALM_ABOVE, COLOURS, letterOf, looksOf } from './look.ts';
 import { usePage } from './page-context.ts';
 import { Sparks } from './sparks.tsx';
 import { useSize } from './use-size.ts';
 import { ZoneBands } from './zone-bands.tsx';
-
-/**
- * With more nodes, lungs are not animated and only active edges are drawn; anything more would be unreadable and slow.
- */
-const CALM_ABOVE = 12;
 
 export function Graph({
   isDrawing,
@@ -86,7 +81,10 @@ export function Graph({
                 look={look}
                 place={place}
                 radius={stage.radius}
-                others={Math.max(1, looks.length - 1)}
+                others={Math.max(
+                  1,
+                  looks.length > CALM_ABOVE ? (look.node.said?.links.length ?? 0) : looks.length - 1,
+                )}
               />
             )
           );
@@ -137,6 +135,8 @@ export function Graph({
 function Edges({ stage, links }: { readonly stage: Stage; readonly links: readonly PairLink[] }) {
   const isCrowded = stage.places.size > CALM_ABOVE;
   const paths = pathsOf(stage, links);
+  const { selected } = usePage();
+  const own = pathsOf(stage, isCrowded ? links.filter(({ a, b }) => a === selected || b === selected) : []);
   return useMemo(
     () => (
       <svg
@@ -149,9 +149,10 @@ function Edges({ stage, links }: { readonly stage: Stage; readonly links: readon
         {!isCrowded && <path class="edge edge-warm" d={paths.warm} />}
         <path class="edge edge-p2p" d={paths.p2p} />
         <path class="edge edge-http" d={paths.http} />
+        {isCrowded && <path class="edge edge-p2p is-selected" d={own.p2p} />}
       </svg>
     ),
-    [isCrowded, stage.width, stage.height, paths.cut, paths.warm, paths.p2p, paths.http],
+    [isCrowded, stage.width, stage.height, paths.cut, paths.warm, paths.p2p, paths.http, own.p2p],
   );
 }
 

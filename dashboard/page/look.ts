@@ -2,6 +2,7 @@
 import { groupsOf } from '../room/groups.ts';
 import { faultsInForce } from '../room/reduce.ts';
 import type { CutLung, RoomView } from '../room/model.ts';
+import type { Findable } from '../room/search.ts';
 import type { NodeView } from '../view.ts';
 import type { PageWords } from './page-words.ts';
 
@@ -13,6 +14,9 @@ export interface Look {
   /** killed, frozen, starting or out of reach */
   readonly isOut: boolean;
 }
+
+/** With more nodes, the page offers a search, does not animate lungs, and draws active edges only. */
+export const CALM_ABOVE = 12;
 
 const LETTERS = 'ABCDEFGHIJ';
 /** Further groups share the last colour; their letters still differ. */
@@ -27,6 +31,15 @@ export function looksOf(view: RoomView): readonly Look[] {
       condition === 'killed' || condition === 'frozen' || condition === 'down' || condition === 'starting';
     return { node, group: isOut ? null : (groupOf.get(node.name) ?? null), condition, isOut };
   });
+}
+
+export function findableOf({ node, condition }: Look, words: PageWords): Findable {
+  const state = condition === null ? node.said?.mode : words.conditions[condition];
+  return {
+    name: node.name,
+    labels: [node.zone ?? [], state ?? []].flat(),
+    codes: [node.said?.peerId ?? [], node.said?.root ?? []].flat(),
+  };
 }
 
 export function letterOf(group: number | null): string {

@@ -17,6 +17,8 @@ export interface Page {
   /** the selected node; null: all */
   readonly selected: string | null;
   readonly select: (node: string | null) => void;
+  /** what was typed to find nodes; empty: all are shown */
+  readonly search: string;
   /** Sends a command, and shows an error if the lab refuses it. */
   readonly act: Room['send'];
 }

@@ -69,6 +69,7 @@ export const ENGLISH: PageWords = {
   },
   target: 'Target',
   everyNode: 'all',
+  search: 'Find a node',
   cut: 'Cut',
   cutLung: { p2p: 'P2P', http: 'HTTP', both: 'Both' },
   process: 'Process',

@@ -70,6 +70,7 @@ export const PORTUGUESE: PageWords = {
   },
   target: 'Alvo',
   everyNode: 'todos',
+  search: 'Buscar um nó',
   cut: 'Cortar',
   cutLung: { p2p: 'P2P', http: 'HTTP', both: 'Ambos' },
   process: 'Processo',

@@ -27,6 +27,7 @@ export interface PageWords {
   >;
   readonly target: string;
   readonly everyNode: string;
+  readonly search: string;
   readonly cut: string;
   readonly cutLung: Readonly<Record<CutLung, string>>;
   readonly process: string;

@@ -1,10 +1,12 @@
 /** The information of the graph as a table, for screen readers and for many nodes. */
+import { isFound } from '../room/search.ts';
 import { StateMark } from './bank.tsx';
-import { looksOf } from './look.ts';
+import { findableOf, looksOf } from './look.ts';
 import { usePage } from './page-context.ts';
 
 export function TableView() {
-  const { view, words, figures, selected, select } = usePage();
+  const { view, words, figures, selected, select, search } = usePage();
+  const found = looksOf(view).filter((look) => isFound(findableOf(look, words), search));
   const hasZones = view.cluster.nodes.some(({ zone }) => zone !== null);
   const headings = [
     words.node,
@@ -31,7 +33,7 @@ export function TableView() {
           </tr>
         </thead>
         <tbody>
-          {looksOf(view).map(({ node, group, condition, isOut }) => {
+          {found.map(({ node, group, condition, isOut }) => {
             const said = isOut ? null : node.said;
             const { gossip, push, sync } = node.arrivals;
             return (

@@ -16,6 +16,7 @@ import { listenOn, roomApp } from '../../chaos/demo/room/server.ts';
 import type { RoomServer } from '../../chaos/demo/room/server.ts';
 import type { Browser } from 'playwright-core';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
+import { gapsBetweenFrames, tellFrames } from './frames.ts';
 
 const NODES = 50;
 const EVENTS_PER_NODE = 20;
@@ -68,29 +69,8 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
       .locator('.glyph')
       .nth(NODES - 1)
       .waitFor(BUDGET);
-    const frames = await page.evaluate(
-      (ms) =>
-        new Promise<readonly number[]>((resolve) => {
-          const times: number[] = [];
-          const end = performance.now() + ms;
-          const look = (now: number): void => {
-            times.push(now);
-            if (now < end) requestAnimationFrame(look);
-            else resolve(times);
-          };
-          requestAnimationFrame(look);
-        }),
-      WATCHED_MS,
-    );
-    const gaps = frames
-      .slice(1)
-      .map((time, index) => time - (frames[index] ?? time))
-      .toSorted((a, b) => a - b);
-    const at = (share: number): string => (gaps[Math.floor(gaps.length * share)] ?? 0).toFixed(1);
-    test.diagnostic(
-      `${sent} events sent; ${frames.length} frames in ${WATCHED_MS / 1000} s, ` +
-        `between two: p50 ${at(0.5)} ms, p95 ${at(0.95)} ms, most ${at(0.9999)} ms`,
-    );
+    const gaps = await gapsBetweenFrames(page, WATCHED_MS);
+    test.diagnostic(`${sent} events sent; ${tellFrames(gaps)}`);
     await screenshot(page, 'fifty-nodes');
     // What is acknowledged now is shown soon, although a thousand other things go on happening every second.
     const target = view.cluster.writes.acknowledged;
@@ -100,6 +80,22 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
       { timeout: 10_000 },
     );
     assert.ok(gaps.length > 10);
+    await page.close();
+  });
+
+  it('finds nodes by name in the graph and in the table', async () => {
+    const page = await browser.newPage({ viewport: { width: 1280, height: 720 } });
+    await page.goto(`http://127.0.0.1:${server.port}/?lang=en&theme=dark`);
+    await page.getByRole('button', { name: `P2P ${NODES}` }).waitFor(BUDGET);
+    await page.getByRole('searchbox', { name: 'Find a node' }).fill('node5');
+    await page
+      .locator('.glyph.is-faint')
+      .nth(NODES - 3)
+      .waitFor(BUDGET);
+    assert.deepEqual(await page.locator('.glyph:not(.is-faint) .disc-name').allTextContents(), ['5', '50']);
+    await page.locator('.tabs button').nth(2).click();
+    await page.locator('.table-view').waitFor(BUDGET);
+    assert.deepEqual(await page.locator('.table-view tbody th').allTextContents(), ['node5', 'node50']);
   });
 
   function introduction(name: string): readonly RoomEvent[] {

@@ -285,7 +285,10 @@ const FACTUAL: ReadonlySet<RoomEvent['type']> = new Set([
   'fact',
 ]);
 
+/** Of a large lattice only the links of the active view are shown. Others are in contact for a moment. */
 function slimStatus(status: StatusSnapshot): StatusSnapshot {
+  const view = status.members?.active_view;
+  const peers = status.peers.filter(({ peer_id: id }) => view?.includes(id) ?? true);
   return {
     peer_id: status.peer_id,
     zone: status.zone,
@@ -293,7 +296,7 @@ function slimStatus(status: StatusSnapshot): StatusSnapshot {
     forced_mode: status.forced_mode,
     merkle_root: status.merkle_root,
     state_size: status.state_size,
-    peers: status.peers.map((peer) => ({
+    peers: peers.map((peer) => ({
       peer_id: peer.peer_id,
       p2p: { state: peer.p2p.state },
       http: { state: peer.http.state },
