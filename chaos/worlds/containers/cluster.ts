@@ -58,7 +58,7 @@ export async function startContainerCluster(options: ClusterOptions): Promise<Co
   return cluster;
 }
 
-/** More nodes start in waves. Of fifty that started together on two cores, one did not answer for five minutes. */
+/** More nodes start in waves. Of fifty that started together on a busy machine, one did not answer in time. */
 const AT_ONCE_MAX = 20;
 const WAVE = 5;
 

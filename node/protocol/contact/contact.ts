@@ -121,7 +121,9 @@ export class Contact {
     this.members.advance(now);
     // Every false verdict costs two handshakes, and many nodes that share a machine cannot afford them.
     this.#detector.setSlowness(this.view.active === null ? slownessMs : recentSlownessMs);
-    this.#detector.advance(now, this.cadence.dueAt);
+    // Steps are far apart in a large lattice. A stall may have begun right after the last one.
+    const wasStalled = this.view.active !== null && now - this.cadence.dueAt > this.#knobs.usualLagMs;
+    this.#detector.advance(now, wasStalled ? -Infinity : this.cadence.dueAt);
   }
 
   /** Makes the acquaintance of a member; nothing happens if it is known. */
