@@ -66,7 +66,7 @@ describe('HttpLung behind a proxy', () => {
     // Greetings, probes, polls and exchanges look alike.
     expect(new Set(proxy.asked)).toEqual(new Set([`POST ${url}/api/lattice/sync as user:pass`]));
     expect(proxy.open()).toBe(1);
-    expect([lung.lung.answering, lung.lung.proxiesInUse()]).toEqual([1, [proxy.url]]);
+    expect([lung.lung.answering.length, lung.lung.proxiesInUse()]).toEqual([1, [proxy.url]]);
   });
 
   it('reaches nobody when the proxy swallows the requests, and logs the proxy without its password', async () => {
@@ -77,7 +77,7 @@ describe('HttpLung behind a proxy', () => {
       proxies: { http: through, https: null, exempt: [] },
     });
     await eventually(() => lung.warnings.length > 0);
-    expect([lung.lung.answering, lung.lung.proxiesInUse()]).toEqual([0, [url]]);
+    expect([lung.lung.answering.length, lung.lung.proxiesInUse()]).toEqual([0, [url]]);
   });
 
   it('connects directly to hosts in NO_PROXY', async () => {

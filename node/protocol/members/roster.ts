@@ -184,8 +184,9 @@ export class Roster {
   }
 
   /**
-   * With every tick: judges who is silent. @returns that this node runs again, its zone and its suspects, if they are
-   * news
+   * With every tick: judges who is silent.
+   *
+   * @returns that this node runs again, its zone and its suspects, if they are news
    */
   sweep(): readonly SignedRecord[] {
     const { self, replica, step, presence, suspicions, isPresumed, mayWrite } = this.#modules;
