@@ -75,6 +75,24 @@ describe('a lattice with bounded views', () => {
     expect(freshWriteEverywhere(world, hosts, world.now + 2_000)).toBe(true);
   });
 
+  it('stops asking passive members when the mesh carries again, although writes go on', () => {
+    const { world, hosts, first } = calm();
+    const writeFor = (seconds: number): number => {
+      const before = world.traffic.counts.ask.messages;
+      for (let second = 0; second < seconds; second += 1) {
+        expect(writeAndWait(world, first, 'majority').outcome).toMatchObject({ ok: true });
+        world.runTo(world.now + 1_000);
+      }
+      return world.traffic.counts.ask.messages - before;
+    };
+    world.rule = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
+    expect(writeFor(3)).toBeGreaterThan(MAJORITY);
+    world.rule = () => 'pass';
+    writeFor(8);
+    expect(allIn(hosts, 'P2P')).toBe(true);
+    expect(writeFor(2)).toBe(0);
+  });
+
   it('gives a majority to one side of a cut only, at once and after the rumours', () => {
     const { world, hosts, first, last } = calm();
     split(world, (host) => Number(host < 14));

@@ -178,6 +178,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       zonesOf: (ids) => zones.tally(ids).size,
       passive: {
         isThere: () => view.active !== null,
+        has: (id) => view.isPassive(id),
         count: () => members.counting,
         askable: presumed,
         invite: (id) => contact.invite(id),

@@ -28,6 +28,7 @@ export interface GossipModules {
   /** of a large lattice, in which most members have no link to this node */
   readonly passive: {
     isThere(): boolean;
+    has(id: NodeId): boolean;
     /** members that count, this one excluded */
     count(): number;
     /** those that are presumed to be up, and have a URL */
@@ -187,10 +188,12 @@ export class Gossip {
    * `spread`, so that its records ask for acknowledgements as they leave.
    */
   await({ request, need, zones, timeoutMs, result }: WaitingWrite): void {
-    const { step, self, ids, reach, isMember } = this.#modules;
+    const { step, self, ids, reach, passive, isMember } = this.#modules;
     this.#acks.open(request, { ...result, need, zones }, self, step.now, this.#patienceMs(timeoutMs));
     step.setTimer(`acks:${request}`, timeoutMs);
-    for (const id of ids()) if (isMember(id) && !reach.isLinked(id)) this.#acks.ask(id, request);
+    // The mesh reaches passive members. A question would keep them in contact, so that the next write asks them again.
+    for (const id of ids())
+      if (isMember(id) && !reach.isLinked(id) && !passive.has(id)) this.#acks.ask(id, request);
   }
 
   /** Answers a batch whose author waits until this node has it on its disk. @param refused how many are not taken */
