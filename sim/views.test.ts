@@ -113,6 +113,18 @@ describe('a lattice with bounded views', () => {
     expect(writeAndWait(world, last, 'majority').outcome).toMatchObject({ ok: true, acks: MAJORITY });
   });
 
+  it('keeps a dead member down while it is visited', () => {
+    const { world, hosts, first } = calm(17);
+    const living = hosts.slice(1);
+    first.kill();
+    expect(msUntil(world, () => areUnited(living), 15_000)).not.toBeNull();
+    const isVisited = ({ core }: Host): boolean =>
+      core.members().activeView?.includes(first.id) === false &&
+      core.peers().some(({ id }) => id === first.id);
+    expect(msUntil(world, () => living.some(isVisited), 300_000, 500)).not.toBeNull();
+    expect(living.map(({ core }) => core.members().reachable)).toEqual(Array(16).fill(16));
+  });
+
   it('joins two members that are cut off together, although they are not neighbours', () => {
     const { world, hosts, first } = calm();
     const far = hosts.find((host) => host !== first && !isNeighbour(first, host));

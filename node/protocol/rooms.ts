@@ -135,7 +135,8 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       stir,
       isKnown: (id) => contact.knows(id),
       isHeard,
-      mayAnswer: (id) => reach.mayAnswer(id),
+      // HTTP has a way to a member that is visited, even if the rumours say that it is down.
+      mayAnswer: (id) => reach.mayAnswer(id) && (view.active === null || !view.isDown(id) || isHeard(id)),
       hasOurTime: (id) => clock.isSharedBy(id),
       majorityOf: (count) => needOf('majority', count),
       mayWrite: () => mayWrite() && !reconciler.isHealing,
