@@ -12,8 +12,6 @@
  * two slow cores.
  */
 const FULL_RATE_NODES = 5;
-/** The status of a larger lattice names no more members than this, because its nodes keep bounded views. */
-const NAMED_MAX = 20;
 /** After an answer, the pause lasts this many times as long as the answer took. */
 const REST_PER_ANSWER = 4;
 
@@ -23,10 +21,7 @@ const REST_PER_ANSWER = 4;
  * @returns ms until the next question
  */
 export function pauseBetween(everyMs: number, nodes: number, tookMs: number): number {
-  return Math.max(
-    everyMs * Math.max(1, (nodes * Math.min(nodes, NAMED_MAX)) / FULL_RATE_NODES ** 2),
-    REST_PER_ANSWER * tookMs,
-  );
+  return Math.max(everyMs * Math.max(1, nodes / FULL_RATE_NODES) ** 2, REST_PER_ANSWER * tookMs);
 }
 
 /** @returns clients write and books are read once in so many beats: in each of five nodes, every fourth of twenty */
