@@ -22,6 +22,16 @@ function book(options: Partial<AddressOptions> = {}): AddressBook {
   return new AddressBook(OWN, () => 1, { ...OPTIONS, ...options });
 }
 
+describe('a place that changes hands while its last member is not wanted', () => {
+  it('is dialled without the id of that member', () => {
+    const isWanted = (peer: string | null): boolean => peer === OTHER;
+    const addresses = new AddressBook(OWN, () => 1, OPTIONS, nobody, isWanted);
+    addresses.add(`${A}/p2p/${PEER}`, 'found', 0);
+    addresses.add(`${A}/p2p/${OTHER}`, 'found', 1);
+    expect(addresses.takeDue(1, 1, nobody)).toMatchObject([{ text: A, peer: OTHER }]);
+  });
+});
+
 describe('an address', () => {
   it.each([
     ['/ip4/10.0.0.1/tcp/9000', '/ip4/10.0.0.1/tcp/9000', null],

@@ -132,7 +132,11 @@ export class AddressBook {
       known.freshAt = now;
       if (known.origin === 'told') known.origin = origin;
       // The place may have changed hands, and no dial would show it while its last member is not wanted.
-      if (known.peer === null || !this.#isWanted(known.peer)) known.peer = parsed.peer ?? peer ?? known.peer;
+      const said = parsed.peer ?? peer;
+      if (said === null || (known.peer !== null && this.#isWanted(known.peer))) return 'known';
+      // A dial of a text that names another member would fail.
+      if (known.origin !== 'fixed' && said !== known.peer) known.text = parsed.place;
+      known.peer = said;
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
