@@ -34,7 +34,7 @@ export const GATE: readonly { readonly scenario: Scenario; readonly quick: boole
 
 /** The last three compute their steps, so they are written in TypeScript. */
 const MORE = [
-  ...['bridge', 'clock-jump', 'crowd', 'dns-gone', 'loss'].map(shipped),
+  ...['bridge', 'clock-jump', 'crowd', 'dns-gone', 'far-sites', 'loss'].map(shipped),
   busyMachine,
   liar,
   random,

@@ -34,7 +34,7 @@ export const upgrade: FaultKind<typeof schema> = {
   trials: (names) => [{ name: 'upgrade', spec: { kind: 'upgrade', nodes: names, image: NEXT_IMAGE } }],
   worlds: {
     containers: {
-      by: 'The nodes restart one by one and keep their data. They change to another image, or to the current version.',
+      by: 'The nodes restart one by one and keep their data. They change from the previous version to the current one, or to an image that you name.',
       whyNot: ({ image }, { hasImage }) =>
         image === undefined || hasImage(image) ? null : say('unsupported.image', { image }),
       make: (spec, site) => {
@@ -43,7 +43,7 @@ export const upgrade: FaultKind<typeof schema> = {
       },
     },
     processes: {
-      by: 'The same, but only from the previous version.',
+      by: 'The same, but you cannot name an image.',
       whyNot: ({ image }) => (image === undefined ? null : say('unsupported.upgrade')),
       make: (spec, site) => fromPrevious(site.nodes.filter(({ name }) => spec.nodes.includes(name))),
     },

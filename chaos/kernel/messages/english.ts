@@ -110,6 +110,7 @@ export const ENGLISH = {
   'scenario.bridge': 'splits the nodes into two halves that share one node: writes still cross',
   'scenario.busy-machine': 'keeps the machine at a load of forty for a minute: all nodes converge afterwards',
   'scenario.clock-jump': 'moves the clock of one node two minutes ahead: the node gains no priority and loses no write',
+  'scenario.far-sites': 'puts 80 ms and 1 % loss between all nodes, and cuts one off: no write fails or is lost',
   'scenario.crowd': 'kills all nodes and restarts them at once: they reconnect without overloading each other',
   'scenario.disk-full': 'fills the disk of one node: it keeps every write that it acknowledged, and recovers',
   'scenario.dns-gone': 'takes name resolution from one node: existing connections keep working',

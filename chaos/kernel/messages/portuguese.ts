@@ -107,6 +107,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'scenario.bridge': 'divide os nós em duas metades com um nó em comum: as escritas ainda passam',
   'scenario.busy-machine': 'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
   'scenario.clock-jump': 'adianta em dois minutos o relógio de um nó: ele não ganha prioridade nem perde escritas',
+  'scenario.far-sites': 'põe 80 ms e 1 % de perda entre todos os nós e isola um: nenhuma escrita falha ou se perde',
   'scenario.crowd': 'derruba todos os nós e os reinicia juntos: eles se reconectam sem se sobrecarregar',
   'scenario.disk-full': 'enche o disco de um nó: ele mantém toda escrita que confirmou e se recupera',
   'scenario.dns-gone': 'tira de um nó a resolução de nomes: as conexões existentes continuam',
