@@ -28,7 +28,9 @@ const WRITE_SECONDS = 15;
 const REST_MS = 20_000;
 const IDLE_MS = 15_000;
 const UNITE_LIMIT_MS = 600_000;
+/** A look costs every node a few ms, so many nodes are asked less often. */
 const LOOK_EVERY_MS = 2_000;
+const LOOK_PER_NODE_MS = 80;
 
 const IDLE = 'idle, all nodes together';
 const MEMORY = 'resident memory, highest peak of a node';
@@ -43,6 +45,10 @@ export const scale: Suite = {
   options: {
     cluster: { value: 'containers', describe: 'containers, or processes (needs root and nftables)' },
     wave: { value: '5', describe: 'nodes that start together; the next ones wait until these are linked' },
+    suspicion: {
+      value: '1000',
+      describe: 'AETHEL_SUSPICION_MS of the nodes; the heartbeat is a quarter of it',
+    },
   },
   bars: [
     { what: IDLE, against: null, limit: { atMost: 100 } },
@@ -70,12 +76,16 @@ async function run({ n, say, options }: RunOptions): Promise<readonly Row[]> {
   if (n < 6 || n > 200) throw new UsageError('--n is from 6 to 200');
   const wave = Number(options['wave']);
   if (!Number.isInteger(wave) || wave < 2) throw new UsageError('--wave is a whole number, at least 2');
+  const suspicionMs = Number(options['suspicion']);
+  if (!Number.isInteger(suspicionMs / 4) || suspicionMs < 1_000 || suspicionMs > 20_000)
+    throw new UsageError('--suspicion is a multiple of 4, from 1000 to 20000');
+  const env = { AETHEL_SUSPICION_MS: `${suspicionMs}`, AETHEL_HEARTBEAT_INTERVAL_MS: `${suspicionMs / 4}` };
   const { signal, exitCode } = listenForInterrupts();
   const struck = Math.min(STRUCK, Math.floor(n / 3));
   const rows: Row[] = [];
   let fleet: Fleet | null = null;
   try {
-    fleet = await start({ nodes: n, minority: struck, signal });
+    fleet = await start({ nodes: n, minority: struck, env, signal });
     const [minority, majority] = [fleet.nodes.slice(0, struck), fleet.nodes.slice(struck)];
     const stage = {
       fleet,
@@ -196,7 +206,8 @@ async function unite(
     );
     return null;
   };
-  if ((await poll(look, { everyMs: LOOK_EVERY_MS, budgetMs: UNITE_LIMIT_MS, signal })) === null)
+  const everyMs = Math.max(LOOK_EVERY_MS, LOOK_PER_NODE_MS * nodes.length);
+  if ((await poll(look, { everyMs, budgetMs: UNITE_LIMIT_MS, signal })) === null)
     throw new Error(`the nodes did not unite within ${UNITE_LIMIT_MS / 1000} s`);
   return secondsSince(startedAt);
 }

@@ -11,9 +11,9 @@ import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from '.
 const NO_PROBES = { probes: false };
 const NODE_STATUS = 'cat "$(grep -l MainThread /proc/[0-9]*/status | head -n 1)"';
 
-export async function startContainers({ nodes: count, minority, signal }: FleetOptions): Promise<Fleet> {
+export async function startContainers({ nodes: count, minority, env, signal }: FleetOptions): Promise<Fleet> {
   const runId = `scale-${randomBytes(4).toString('hex')}`;
-  const cluster = breakable(await startContainerCluster({ nodes: 0, runId, signal }));
+  const cluster = breakable(await startContainerCluster({ nodes: 0, runId, env, signal }));
   const nodes = Array.from({ length: count }, (_, i): FleetNode => {
     const node = (): ContainerNode => {
       const made = cluster.nodes[i];

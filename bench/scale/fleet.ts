@@ -25,6 +25,8 @@ export interface Fleet {
 export interface FleetOptions {
   readonly nodes: number;
   readonly minority: number;
+  /** further settings of every node */
+  readonly env: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
 }
 

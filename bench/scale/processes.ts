@@ -19,7 +19,7 @@ import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from '.
 const GROUPS = { minority: 64_901, majority: 64_902 };
 const TABLE = `inet aethel_scale_${process.pid}`;
 
-export async function startProcesses({ nodes: count, minority, signal }: FleetOptions): Promise<Fleet> {
+export async function startProcesses({ nodes: count, minority, env, signal }: FleetOptions): Promise<Fleet> {
   if (spawnSync('nft', ['list', 'tables']).status !== 0)
     throw new WorldUnavailableError(
       'processes cannot be cut apart here',
@@ -31,12 +31,13 @@ export async function startProcesses({ nodes: count, minority, signal }: FleetOp
   const children = new Map<Place, ChildProcess>();
   const lifts: (() => Promise<number>)[] = [];
   const nodes = places.map((place, i): FleetNode => {
-    const others = places.filter((other) => other !== place);
     const gid = i < minority ? GROUPS.minority : GROUPS.majority;
     return {
       client: new LatticeClient(() => `http://127.0.0.1:${place.http}`, null, CLIENT_OPTIONS),
       start: async () => {
-        const child = startBundledNode(place, others, join(directory, `${i}`), {}, { gid });
+        // As the containers' DNS name does, the list names only nodes that were started.
+        const others = places.slice(0, Math.max(2, i, children.size)).filter((other) => other !== place);
+        const child = startBundledNode(place, others, join(directory, `${i}`), env, { gid });
         await once(child, 'spawn');
         children.set(place, child);
       },
