@@ -1,7 +1,5 @@
 # A lattice on several machines, with Docker Swarm. docs/SITES.md has the steps, ADR 56 the reasons.
 #
-#   openssl rand -hex 32 | docker secret create aethel-cluster-key -
-#   (umask 077; openssl rand -hex 32 > api.token) && docker secret create aethel-api-token api.token
 #   AETHEL_IMAGE=registry.example/aethel/node:0.1.0 docker stack deploy -c compose/stack.yml aethel
 #
 # `docker stack deploy` reads no `.env` and remembers nothing, so give it the same variables every time:
@@ -14,6 +12,9 @@
 #   AETHEL_KEY_SECRET             name of the secret with the cluster key (aethel-cluster-key)
 #   AETHEL_TOKEN_SECRET           name of the secret with the API token (aethel-api-token)
 #   AETHEL_MEMORY                 limit of each node (512M)
+#   AETHEL_API_READS, AETHEL_LOG_LEVEL   passed on to the nodes (token, info)
+#
+# Other settings of the nodes go into a second file, such as stack-tls.yml.
 services:
   node:
     image: ${AETHEL_IMAGE:?name the image of the node}
@@ -48,7 +49,8 @@ services:
     stop_grace_period: 10s
     # Swarm has one check for three purposes: an update waits for it, DNS lists only tasks that pass it, and a task that
     # fails it is replaced. So a node must be ready once, unless DNS lists nobody whom it could reach. From then on it
-    # only has to answer, because a restart does not help a node that is cut off.
+    # only has to answer, because a restart does not help a node that is cut off. Docker answers at once if it
+    # lists a task, and else asks the machine's resolver. So a look-up that takes too long also means nobody.
     healthcheck:
       test:
         - CMD

@@ -19,9 +19,15 @@ import {
   text,
 } from './values.ts';
 
-/** Variables of the set-up scripts and the chaos lab. They share the prefix and may be in the same environment. */
-export const TOOLING =
+const OF_SCRIPTS =
   /^AETHEL_(LAB|DOCKERD|DEBIAN|NPM)_|^AETHEL_(BASE_IMAGE|FAULTS_IMAGE|IMAGE|CA_BUNDLE|PORTS|TAG)$/;
+const OF_THE_STACK = /^AETHEL_(REPLICAS(_PER_MACHINE)?|PUBLISHED_PORT|ZONE_LETTERS|(KEY|TOKEN|TLS)_SECRET)$/;
+
+/**
+ * Variables of the set-up scripts, the chaos lab and compose/stack.yml. They share the prefix and may be in the same
+ * environment. Not `AETHEL_MEMORY`, which may be a misspelt `AETHEL_MEMORY_MAX`.
+ */
+export const TOOLING = new RegExp(`${OF_SCRIPTS.source}|${OF_THE_STACK.source}`);
 
 /** One field per variable. secrets.ts reads the secrets, because they may also come from a file. */
 const path = (): ReturnType<typeof text> => text(/^[^\0]{1,4096}$/, 'must be a path');
