@@ -153,7 +153,12 @@ export type CountBytes = (direction: 'in' | 'out', kind: TrafficKind, bytes: num
 export interface StoreBatch {
   readonly put: readonly { readonly slot: number; readonly bytes: Uint8Array }[];
   readonly remove: readonly number[];
-  readonly meta: StoreMeta;
+  readonly meta: BatchMeta;
+}
+
+export interface BatchMeta extends StoreMeta {
+  /** The knowledge is appended to that of the store, which has so many bytes. Default: it replaces that. */
+  readonly follows?: number;
 }
 
 export interface StoreMeta {
@@ -211,7 +216,7 @@ export interface KeptBatch {
   /** by slot */
   readonly put: ReadonlyMap<number, SignedRecord>;
   readonly remove: readonly number[];
-  readonly meta: StoreMeta;
+  readonly meta: BatchMeta;
 }
 
 /** Stores batches for the committer. */

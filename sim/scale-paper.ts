@@ -6,8 +6,9 @@ import { ByteWriter } from '../node/protocol/codec.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
 import { EVERYBODY_MAX, NEIGHBOURS_MAX } from '../node/protocol/contact/neighbours.ts';
 import { nodeIdOf } from '../node/protocol/ids.ts';
-import { encodeKnowledge } from '../node/protocol/state/knowledge.ts';
+import { KnowledgeLog, type KnowledgePiece } from '../node/protocol/state/knowledge-log.ts';
 import { VersionVector } from '../node/protocol/state/version-vector.ts';
+import { mean } from './scale-measure.ts';
 
 /**
  * Hops to the last node: the ball around a node holds at most 1 + d + d(d−1) + d(d−1)² + … nodes, so there are no
@@ -58,7 +59,7 @@ export function pollsPerSecond(linked: number, strangers: number): number {
 export interface MemberBytes {
   /** a version vector in a message, when every member has written without a hole */
   readonly vector: number;
-  /** what is stored with every commit: the vector, and the members' names */
+  /** what a commit with one record stores beside it, on average (knowledge-log.ts) */
   readonly knowledge: number;
 }
 
@@ -73,15 +74,29 @@ export function memberBytes(members: number): MemberBytes {
     return nodeIdOf(key);
   });
   for (const author of names) vector.add({ author, sequence: SEQUENCE });
-  return {
-    vector: vector.write(new ByteWriter(BYTES_MAX)).finish().length,
-    knowledge: encodeKnowledge({
+  const bytes = vector.write(new ByteWriter(BYTES_MAX)).finish().length;
+  const log = new KnowledgeLog();
+  const known = names.map((id) => ({ id, silentMs: 0, heardAtMs: 0 }));
+  const commit = (): KnowledgePiece => {
+    const seen = vector.clone();
+    return log.next({
       head: new Uint8Array(32),
       forgottenMs: 0,
-      vector,
-      members: names.map((id) => ({ id, silentMs: 0, heardAtMs: 0 })),
-    }).length,
+      vector: seen,
+      needed: seen,
+      members: known,
+      membersEdition: 0,
+    });
   };
+  // From one whole to the next.
+  const sizes = [commit().knowledge.length];
+  for (const author of [...names, ...names]) {
+    vector.add({ author, sequence: vector.last(author) + 1 });
+    const { knowledge, follows } = commit();
+    if (follows === undefined) break;
+    sizes.push(knowledge.length);
+  }
+  return { vector: bytes, knowledge: Math.round(mean(sizes)) };
 }
 
 /** A sequence of 2026: the time in µs of the author's start. */

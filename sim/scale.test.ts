@@ -44,9 +44,10 @@ it.each([
   expect(leastRounds(nodes, degree)).toBe(rounds);
 });
 
-it('knows the bytes of a vector and of what is stored, which grow with the members up to a limit', () => {
-  expect(memberBytes(1_000).vector / memberBytes(100).vector).toBeCloseTo(10, 1);
-  expect(memberBytes(10_000)).toEqual(memberBytes(4_096));
+it('knows that a vector grows with the members, and that what a commit stores does not', () => {
+  const [few, many] = [memberBytes(30), memberBytes(300)];
+  expect(many.vector / few.vector).toBeCloseTo(10, 0);
+  expect(many.knowledge / few.knowledge).toBeCloseTo(1, 1);
 });
 
 it('draws a straight line for a power law, and escapes what it is told', () => {

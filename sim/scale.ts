@@ -7,8 +7,9 @@ import { parseArgs } from 'node:util';
 import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
 import { renderChart, type Line } from './scale-chart.ts';
 import { measure, type Findings, type Trial } from './scale-measure.ts';
-import { beatsPerSecond, copiesOfBatch, leastRounds, memberBytes, pollsPerSecond } from './scale-paper.ts';
+import { beatsPerSecond, copiesOfBatch, leastRounds, pollsPerSecond } from './scale-paper.ts';
 import { one, table, whole, type Part, type Tell } from './scale-part.ts';
+import { rings } from './scale-rings.ts';
 import { churn, partition, views } from './scale-views.ts';
 
 const HELP = `Usage: npm run sim -- scale [options]
@@ -16,6 +17,7 @@ const HELP = `Usage: npm run sim -- scale [options]
 Measures large lattices in virtual time. Each part takes minutes, and the partition of 1,000 far longer.
 
   views       30 to 1,000 nodes with bounded views: links, idle traffic, a write, w=majority, a death
+  rings       30 to 10,000 nodes: the links that bounded views choose, and what a commit stores
   churn       100 nodes for an hour; every minute one leaves or dies, and a new one joins
   partition   1,000 nodes are cut into three, and heal
   meshes      10 to 10,000 nodes with fixed links: rounds, messages and bytes, with the formula beside each
@@ -30,6 +32,7 @@ Exit: 0 done, 2 a write was lost or the roots were unlike, 3 bad arguments.`;
 /** Each part measures lattices of at most so many nodes. */
 const PARTS: Readonly<Record<string, (most: number, tell: Tell) => Part>> = {
   views,
+  rings,
   churn,
   partition,
   meshes,
@@ -180,17 +183,6 @@ function renderTables(
         whole(Math.floor(trial.nodes / 2) + 1),
       ]),
     ),
-    '',
-    'What grows with the members, in bytes of real encodings, when every member has written:',
-    '',
-    table(
-      ['members', 'version vector in a message', 'stored with every commit'],
-      SIZES.map((members) => [
-        whole(members),
-        whole(memberBytes(members).vector),
-        whole(memberBytes(members).knowledge),
-      ]),
-    ),
   ].join('\n');
 }
 
@@ -207,17 +199,11 @@ function chartOf(meshes: readonly Findings[], alls: readonly Findings[]): string
     y: (found: Findings) => number,
     isPaper = false,
   ): Line => ({ name, isPaper, points: of.map((found) => ({ x: found.trial.nodes, y: y(found) })) });
-  const members: Line = {
-    name: 'KB per commit',
-    isPaper: true,
-    points: SIZES.map((nodes) => ({ x: nodes, y: memberBytes(nodes).knowledge / 1_000 })),
-  };
   return renderChart({
     title: 'What a lattice costs as it grows',
     description:
       'Over the number of nodes, both axes logarithmic: rounds grow slowly, messages per node and write and ' +
-      'heartbeats are flat, in a mesh and where all are linked; the bytes stored with every commit grow with ' +
-      'the members.',
+      'heartbeats are flat, in a mesh and where all are linked.',
     xName: 'nodes',
     yName: 'measured (dots) and on paper (dashes)',
     lines: [
@@ -226,7 +212,6 @@ function chartOf(meshes: readonly Findings[], alls: readonly Findings[]): string
       line('messages per node, write', meshes, ({ write, trial }) => write.batches / trial.nodes),
       line('heartbeats/s, mesh', meshes, ({ idle }) => idle.beats),
       line('heartbeats/s, all linked', alls, ({ idle }) => idle.beats),
-      members,
     ],
   });
 }

@@ -14,6 +14,7 @@ import {
   writeAndWait,
   type Lattice,
 } from './large.ts';
+import { ringCosts } from './scale-rings.ts';
 import { churn, partition, viewCosts } from './scale-views.ts';
 
 const NODES = 30;
@@ -29,6 +30,12 @@ describe('a lattice with bounded views', () => {
       expect(found.majority.acks).toBe(found.nodes / 2 + 1);
       expect(found.majority.asks).toBe(0);
       expect(found.deathMs).toBeLessThan(12_000);
+      // The tables above 1,000 nodes rest on this.
+      const computed = ringCosts(found.nodes);
+      expect(computed.links).toBe(found.links);
+      expect(Math.abs(computed.copies - found.copies)).toBeLessThan(0.3);
+      expect(found.hops / computed.hops).toBeGreaterThan(0.7);
+      expect(found.hops / computed.hops).toBeLessThan(1.4);
     }
   });
 

@@ -15,7 +15,7 @@ import type { Digest, NodeId } from './ids.ts';
 import { toEnd, type Pieces } from './pieces.ts';
 import type { ClockReport, MembersReport, ModeReport, PeerReport, ReadView, StateView } from './read-view.ts';
 import { makeRooms, type Rooms } from './rooms.ts';
-import { decodeKnowledge, type Knowledge } from './state/knowledge.ts';
+import { decodeKnowledge, type CurrentKnowledge } from './state/knowledge.ts';
 import type { SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { LoadedRecord } from './state/live-records.ts';
 import type { Session } from './sync/session.ts';
@@ -425,11 +425,11 @@ export class Core implements ReadView {
   }
 
   /** What was lost counts as seen until it has come back. */
-  knowledge(): Knowledge {
+  knowledge(): CurrentKnowledge {
     const vector = this.#replica.vector.clone();
     const { lost } = this.#reconciler;
     if (lost !== null) vector.join(lost);
-    return { ...this.#replica.remembered(vector), members: [...this.#contact.members.known()] };
+    return { ...this.#replica.remembered(vector), ...this.#contact.members.kept() };
   }
 
   peers(): readonly PeerReport[] {

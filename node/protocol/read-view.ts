@@ -7,7 +7,7 @@
 import type { SyncMode } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
 import type { LinkHealth } from './contact/detector.ts';
-import type { Knowledge } from './state/knowledge.ts';
+import type { CurrentKnowledge } from './state/knowledge.ts';
 import type { Replica } from './state/replica.ts';
 import type { Use } from './state/write.ts';
 import type { VersionVector } from './state/version-vector.ts';
@@ -32,7 +32,7 @@ export interface ReadView {
   /** The store lost records that have not come back. */
   readonly isHealing: boolean;
   /** What the store keeps beside the records: to be read when a commit begins, before the next step. */
-  knowledge(): Knowledge;
+  knowledge(): CurrentKnowledge;
 }
 
 /** The records, to be read. */

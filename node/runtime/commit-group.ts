@@ -2,6 +2,7 @@
 import type { KeptBatch, StoreMeta } from '../ports.ts';
 import type { Effect } from '../protocol/border.ts';
 import type { RecordId } from '../protocol/ids.ts';
+import type { KnowledgePiece } from '../protocol/state/knowledge-log.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 
 type Persist = Extract<Effect, { readonly type: 'persist' }>;
@@ -36,8 +37,8 @@ export class CommitGroup {
     for (const slot of remove) if (!this.#put.delete(slot)) this.#remove.add(slot);
   }
 
-  batch(knowledge: Uint8Array): KeptBatch {
-    return { put: this.#put, remove: [...this.#remove], meta: { ...this.#meta, knowledge } };
+  batch(knowledge: KnowledgePiece): KeptBatch {
+    return { put: this.#put, remove: [...this.#remove], meta: { ...this.#meta, ...knowledge } };
   }
 
   /** What lived of a key before this group; undefined when the group does not change the key. */

@@ -13,7 +13,7 @@ import type { Clock, Keeper, Logger } from '../ports.ts';
 import type { Effect, WriteRequest } from '../protocol/border.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
-import { encodeKnowledge } from '../protocol/state/knowledge.ts';
+import { KnowledgeLog, type KnowledgePiece } from '../protocol/state/knowledge-log.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { CommitGroup, type HeldEffect } from './commit-group.ts';
 import { Company, COMPANY_DEFAULTS, type CompanyOptions } from './company.ts';
@@ -75,6 +75,7 @@ export class Committer {
   /** writes that were stepped since the last commit began */
   #stepped = 0;
   readonly #company: Company;
+  readonly #knowledge = new KnowledgeLog();
   /** at the end of this turn */
   #isStepDue = false;
   /** ends the wait for company */
@@ -224,7 +225,7 @@ export class Committer {
       // than for its records.
       const state = group.held.some(({ type }) => type === 'reply') ? this.#state() : null;
       // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
-      const knowledge = encodeKnowledge(this.#modules.core.knowledge());
+      const knowledge = this.#knowledge.next(this.#modules.core.knowledge());
       if (!(await this.#commit(group, knowledge))) return this.#abandon();
       this.#durableState = state ?? (this.#gathering === null ? this.#state() : this.#durableState);
       if (stepped > 0) this.#company.expect(stepped + this.#writes.length);
@@ -270,7 +271,7 @@ export class Committer {
   }
 
   /** Tries until the store accepts the group. @returns false when it refuses and we stop */
-  async #commit(group: CommitGroup, knowledge: Uint8Array): Promise<boolean> {
+  async #commit(group: CommitGroup, knowledge: KnowledgePiece): Promise<boolean> {
     const { keeper, clock, logger, committed } = this.#modules;
     const batch = group.batch(knowledge);
     for (;;) {

@@ -64,7 +64,8 @@ export async function restore(
     knowledge: again.meta.knowledge && membersOnly(again.meta.knowledge),
   };
   await inTurns(unknowing.loading(vital, again.records, modules.clock.wallMs()), modules);
-  const seen = again.meta?.knowledge ? decodeKnowledge(again.meta.knowledge).vector : null;
+  const stored = again.meta?.knowledge ? decodeKnowledge(again.meta.knowledge) : null;
+  const seen = stored === null || stored.hasGap ? null : stored.vector;
   // What was collected is only kept as evidence, and members have it too.
   const lost = faults.filter(({ bytes }) => bytes === null || !isBuried(canonicalOf(bytes)));
   const loss = new Loss({ seen, sound: unknowing.state.vector.clone(), ...extentOf(lost) });

@@ -163,7 +163,8 @@ class PendingSize implements CommitSize {
       this.#slotMax = Math.max(this.#slotMax, slot);
     }
     for (const _slot of remove) this.scattered.push(0);
-    this.metaBytes = Math.max(this.metaBytes, META_BYTES_MAX + (meta.knowledge?.length ?? 0));
+    const knowledgeBytes = (meta.follows ?? 0) + (meta.knowledge?.length ?? 0);
+    this.metaBytes = Math.max(this.metaBytes, META_BYTES_MAX + knowledgeBytes);
     return () => {
       [this.appended.length, this.scattered.length] = before;
     };

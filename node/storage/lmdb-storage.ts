@@ -39,12 +39,12 @@ import { WritingInPlace } from './writing-in-place.ts';
 import { WritingThread, type WritingThreadModules } from './writing-thread.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
-const FORMAT = 'aethel-store/7';
+const FORMAT = 'aethel-store/8';
 /**
- * Opening such a store upgrades it. Version 6 kept a longer version vector, 5 no collected tombstones, 4 had no
- * commits; those before had no journal.
+ * Opening such a store upgrades it. Version 7 had no addenda in its knowledge, 6 kept a longer version vector, 5 no
+ * collected tombstones, 4 had no commits; those before had no journal.
  */
-const FORMATS_BEFORE = [2, 3, 4, 5, 6].map((version) => `aethel-store/${version}`);
+const FORMATS_BEFORE = [2, 3, 4, 5, 6, 7].map((version) => `aethel-store/${version}`);
 
 /**
  * The first entries of a store that has lost everything. Sequence and clock are those of a new node, which must not

@@ -18,7 +18,7 @@ import { FILE_NAME } from './lmdb-salvage.ts';
 import { OpenFile } from './open-file.ts';
 import { Preallocation, commitBytesMax, type CommitSize } from './preallocation.ts';
 import { seal, sealOf } from './seal.ts';
-import type { Described } from './store-meta.ts';
+import { metaAfter, type Described } from './store-meta.ts';
 import { difference, TALLY_ZERO, withoutRecord, withRecord, type Tally } from './tally.ts';
 
 /** What a load found missing. It stays in the tally until `mend`. */
@@ -205,7 +205,7 @@ export class LmdbWriter {
       }
       for (const { slot, bytes } of batch.put) set(slot, seal(slot, bytes));
       for (const slot of batch.remove) set(slot, null);
-      meta = batch.meta;
+      meta = metaAfter(meta, batch.meta);
     }
     tally = { ...tally, records: tally.records + missing };
     if (missing > 0) meta ??= { sequence: 0, wallMs: 0, counter: 0, knowledge: null };

@@ -5,6 +5,7 @@
 import type { Storage, StoreBatch, StoreFault, StoreMeta } from '../ports.ts';
 import { StorageCorruptError, StorageFailedError } from '../errors.ts';
 import { contentOf, seal, sealOf, unseal } from './seal.ts';
+import { metaAfter } from './store-meta.ts';
 import { difference, faultOfTally, TALLY_ZERO, withoutRecord, withRecord, type Tally } from './tally.ts';
 
 /** What survives the process. */
@@ -45,7 +46,7 @@ export class MemoryStorage implements Storage {
     if (this.#isClosed) throw closed();
     for (const { slot, bytes } of batch.put) this.#set(slot, seal(slot, bytes));
     for (const slot of batch.remove) this.#set(slot, null);
-    this.#disk.meta = { ...batch.meta };
+    this.#disk.meta = metaAfter(this.#disk.meta, batch.meta);
     // a disk takes a while: no caller may rely on continuing in the same turn
     await Promise.resolve();
   }

@@ -3,7 +3,7 @@
  *
  *   length of the text (uint32 big-endian) ++ JSON text ++ the caller's knowledge, opaque
  */
-import type { StoreMeta } from '../ports.ts';
+import type { BatchMeta, StoreMeta } from '../ports.ts';
 import type { Tally } from './tally.ts';
 
 export interface Described {
@@ -19,6 +19,13 @@ interface Text {
   readonly sum: number;
   /** false: there is none, which differs from knowledge of no bytes */
   readonly hasKnowledge: boolean;
+}
+
+/** The meta of a store after a batch. Knowledge that follows none is dropped, because nobody could read it. */
+export function metaAfter(before: StoreMeta | null, { follows, ...meta }: BatchMeta): StoreMeta {
+  if (follows === undefined) return meta;
+  const stored = before?.knowledge ?? null;
+  return { ...meta, knowledge: stored && Buffer.concat([stored, meta.knowledge ?? new Uint8Array(0)]) };
 }
 
 export function encodeDescribed({ meta, tally }: Described): Buffer {

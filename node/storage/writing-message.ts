@@ -2,7 +2,7 @@
  * The messages to and from the writing thread, each in one piece of memory that is transferred, not copied. Frames of
  * the journal have the same form. Numbers are little-endian; slots are f64.
  *
- *     u32 1, u32 epoch, u32 0, u32 0                the zeros were lists of drafts
+ *     u32 1, u32 epoch, u32 0 (it was a list of drafts), u32 bytes that the knowledge follows (0: it replaces)
  *     u32 records, u32 values, u32 removes, u32 bytes of knowledge + 1 (0: none)
  *     f64 sequence, f64 wallMs, f64 counter
  *     records × (slot, u32 length, canonical bytes)
@@ -12,7 +12,7 @@
  *
  * The answer is u32 0; or u32 1, u32 length and the failure as JSON text.
  */
-import type { KeptBatch, StoreBatch, StoreMeta } from '../ports.ts';
+import type { BatchMeta, KeptBatch, StoreBatch } from '../ports.ts';
 import { keptFormOf } from '../protocol/state/kept-record.ts';
 import { StorageFailedError } from '../errors.ts';
 
@@ -42,7 +42,7 @@ export function writeBatch(
   let bytes = HEAD_BYTES + 8 * remove.length + knowledge.length;
   for (const entry of [...records, ...values]) bytes += ENTRY_HEAD_BYTES + entry.bytes.length;
   const message = new Writer(memoryOf(bytes));
-  for (const number of [BATCH, epoch, 0, 0]) message.u32(number);
+  for (const number of [BATCH, epoch, 0, meta.follows ?? 0]) message.u32(number);
   for (const list of [records, values, remove]) message.u32(list.length);
   message.u32(meta.knowledge === null ? 0 : knowledge.length + 1);
   for (const number of [meta.sequence, meta.wallMs, meta.counter]) message.f64(number);
@@ -71,8 +71,8 @@ export function isKept(batch: KeptBatch | StoreBatch): batch is KeptBatch {
 /** A batch as the thread reads it. All bytes are copies. */
 export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readonly batch: StoreBatch } {
   const message = new Reader(memory);
-  const [kind, epoch, ...drafts] = times(4, () => message.u32());
-  if (kind !== BATCH || drafts.some((count) => count > 0)) throw new Error('a message that is no batch');
+  const [kind, epoch, drafts, follows = 0] = times(4, () => message.u32());
+  if (kind !== BATCH || drafts !== 0) throw new Error('a message that is no batch');
   const [records, values, removes] = times(3, () => message.u32()) as Numbers;
   const knowledgeBytes = message.u32();
   const [sequence, wallMs, counter] = times(3, () => message.f64()) as Numbers;
@@ -88,7 +88,7 @@ export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readon
   );
   const remove = times(removes, () => message.f64());
   const knowledge = knowledgeBytes === 0 ? null : Buffer.from(message.bytes(knowledgeBytes - 1));
-  const meta: StoreMeta = { sequence, wallMs, counter, knowledge };
+  const meta: BatchMeta = { sequence, wallMs, counter, knowledge, ...(follows > 0 && { follows }) };
   return { epoch: epoch ?? 0, batch: { put, remove, meta } };
 }
 

@@ -173,6 +173,26 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       }
     });
 
+    it('appends knowledge that follows, and replaces all with knowledge that does not', async () => {
+      const commit = (text: string, more: { readonly follows?: number } = {}): Promise<void> => {
+        const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: Buffer.from(text), ...more };
+        return storage.commit({ put: [], remove: [], meta });
+      };
+      const stored = async (): Promise<string> => {
+        await reopen();
+        return Buffer.from(storage.load().meta?.knowledge ?? []).toString();
+      };
+      await commit('one');
+      await commit(' two', { follows: 3 });
+      expect(await stored()).toBe('one two');
+      await commit(' three', { follows: 7 });
+      expect(await stored()).toBe('one two three');
+      await commit(' four', { follows: 13 });
+      await commit('new');
+      await commit('er', { follows: 3 });
+      expect(await stored()).toBe('newer');
+    });
+
     describe('of which a record is damaged and another one lost', () => {
       const value = 'a value that is long enough to be found in a file';
       beforeEach(async () => {

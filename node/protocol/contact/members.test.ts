@@ -24,6 +24,20 @@ describe('members', () => {
     expect(node.members.takeDue()).toBe(false);
   });
 
+  it('are stored anew when a long silence ends, but not for every heartbeat', () => {
+    const node = awake(options);
+    const edition = (): number => node.members.kept().membersEdition;
+    node.members.heard(ada, 5);
+    const met = edition();
+    node.pass(5 * MINUTE_MS, () => node.members.heard(ada, 6));
+    expect(edition()).toBe(met);
+    node.pass(5 * MINUTE_MS);
+    const silent = edition();
+    expect(silent).toBeGreaterThan(met);
+    node.members.heard(ada, 7);
+    expect(edition()).toBeGreaterThan(silent);
+  });
+
   it('stop counting after the absence time, not before, and count again when they are heard', () => {
     const node = awake(options);
     node.members.heard(ada, 5);

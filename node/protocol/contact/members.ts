@@ -52,6 +52,8 @@ export class Members {
   #resting: ReadonlyMap<NodeId, unknown> = new Map();
   #isSettled = false;
   #version = 0;
+  /** how often a silence had to be stored anew */
+  #notes = 0;
 
   constructor(options: MembersOptions) {
     this.#options = options;
@@ -77,7 +79,7 @@ export class Members {
     if (known === undefined) return this.#options.admission === 'open' ? this.#meet(id, wallMs) : undefined;
     // Others admitted it: the store learns that it was heard here too.
     if (known.heardAtMs === 0 && wallMs > 0) this.#noteChange();
-    known.heardAt = this.#awakeMs;
+    this.#endSilence(known);
     known.heardAtMs = wallMs;
     if (!known.counts) this.#setCounts(id, known, 'met');
   }
@@ -136,7 +138,7 @@ export class Members {
       const isAbsent = this.#silentMs(entry) > this.#options.absenceMs;
       // Nobody watches an absent member, so the lack of rumours about it says nothing.
       if (!isAbsent && isPresumed(id)) {
-        entry.heardAt = this.#awakeMs;
+        this.#endSilence(entry);
         if (!entry.counts) this.#setCounts(id, entry, 'met');
       }
       if (!entry.counts) continue;
@@ -175,6 +177,11 @@ export class Members {
       const { heardAtMs, counts } = entry;
       yield { id, silentMs: Math.round(this.#silentMs(entry)), heardAtMs, counts };
     }
+  }
+
+  /** What the store keeps. It need not be written again while the edition is the same. */
+  kept(): { readonly members: readonly KnownMember[]; readonly membersEdition: number } {
+    return { members: [...this.known()], membersEdition: this.#version + this.#notes };
   }
 
   /** Who of them is silent now, longest silent first. @param isHeard whether anything was heard of a member lately */
@@ -223,10 +230,20 @@ export class Members {
     this.#version += 1;
   }
 
+  /** The next commit stores that a long silence has ended. Else a restart would take the member for absent too soon. */
+  #endSilence(entry: Entry): void {
+    if (this.#silentMs(entry) >= this.#noteEveryMs) this.#notes += 1;
+    entry.heardAt = this.#awakeMs;
+  }
+
+  get #noteEveryMs(): number {
+    return Math.min(NOTE_EVERY_MS, this.#options.absenceMs / 8);
+  }
+
   /** Tells the store now and then how long members have been silent, so that a restart does not count from zero. */
   #noteSilence(): void {
     const { absenceMs, graceMs } = this.#options;
-    const everyMs = Math.min(NOTE_EVERY_MS, absenceMs / 8);
+    const everyMs = this.#noteEveryMs;
     if (this.#awakeMs - this.#notedAt < everyMs) return;
     this.#notedAt = this.#awakeMs;
     const endMs = Math.max(absenceMs, graceMs) + everyMs;
@@ -235,6 +252,7 @@ export class Members {
       if (Math.abs(silentMs - entry.notedMs) >= everyMs) this.#isDue = true;
     }
     if (!this.#isDue) return;
+    this.#notes += 1;
     for (const entry of this.#entries.values()) entry.notedMs = Math.min(this.#silentMs(entry), endMs);
   }
 

@@ -176,7 +176,8 @@ export class View {
   }
 }
 
-function feedersOf(self: Zoned, others: readonly Zoned[]): readonly NodeId[] {
+/** The members from which a node takes gossip. */
+export function feedersOf(self: Zoned, others: readonly Zoned[]): readonly NodeId[] {
   const near = others.filter(({ zone }) => zone === self.zone);
   if (near.length === 0) return [];
   const rings = (self.places[2] ?? 0) % 2 === 0 ? [0] : [0, 1];

@@ -4,6 +4,7 @@
  *     u8 version = 5, 32 hash of the own last commit, u48 stamp of the newest collected tombstone that is not kept
  *     the version vector, see `VersionVector.write`
  *     u16 members × (32 public key, u48 ms of silence, u48 when heard last, ms since the epoch)
+ *     addenda × (u48 number, 32 hash of the own last commit, a version vector of further dots); see knowledge-log.ts
  *
  * Version 4 had a longer form of the vector. Version 3 kept no collected tombstones. Version 2 had no hash. Version 1
  * had only the keys of the members.
@@ -38,6 +39,18 @@ export interface Knowledge {
   readonly members: readonly Member[];
 }
 
+/** The knowledge of a running node, with what it takes to tell what has changed. */
+export interface CurrentKnowledge extends Knowledge {
+  /** the dots of `vector` that a start might not learn from the records */
+  readonly needed: VersionVector;
+  /** see `Members.kept` */
+  readonly membersEdition: number;
+}
+
+export function encodeAddendum(number: number, head: Uint8Array, dots: VersionVector): Uint8Array {
+  return dots.write(new ByteWriter(BYTES_MAX).u48(number).bytes(head)).finish();
+}
+
 export function encodeKnowledge({ head, forgottenMs, vector, members }: Knowledge): Uint8Array {
   const writer = new ByteWriter(BYTES_MAX)
     .u8(VERSION)
@@ -55,12 +68,18 @@ export function encodeKnowledge({ head, forgottenMs, vector, members }: Knowledg
   return writer.finish();
 }
 
+export interface StoredKnowledge extends Knowledge {
+  readonly vector: VersionVector;
+  /** A damaged journal lost an addendum, so the vector does not show all that the store had. */
+  readonly hasGap: boolean;
+}
+
 /** @throws CodecError */
-export function decodeKnowledge(bytes: Uint8Array): Knowledge & { readonly vector: VersionVector } {
+export function decodeKnowledge(bytes: Uint8Array): StoredKnowledge {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   if (version < 1 || version > VERSION) throw new CodecError(`knowledge version ${version}`);
-  const head = version < 3 ? new Uint8Array(HASH_BYTES) : Uint8Array.from(reader.bytes(HASH_BYTES));
+  let head = version < 3 ? new Uint8Array(HASH_BYTES) : Uint8Array.from(reader.bytes(HASH_BYTES));
   const told = version < 4 ? MS_MAX : reader.u48();
   const forgottenMs = told === MS_MAX ? null : told;
   const vector = version < 5 ? VersionVector.readLong(reader) : VersionVector.read(reader);
@@ -70,8 +89,16 @@ export function decodeKnowledge(bytes: Uint8Array): Knowledge & { readonly vecto
     const isTold = version > 1;
     members.push({ id, silentMs: isTold ? reader.u48() : 0, heardAtMs: isTold ? reader.u48() : 0 });
   }
+  let hasGap = false;
+  for (let last: number | null = null; version === VERSION && reader.remaining > 0;) {
+    const number = reader.u48();
+    hasGap ||= last !== null && number > last + 1;
+    last = number;
+    head = Uint8Array.from(reader.bytes(HASH_BYTES));
+    vector.join(VersionVector.read(reader));
+  }
   reader.end();
-  return { head, forgottenMs, vector, members };
+  return { head, forgottenMs, vector, members, hasGap };
 }
 
 /**

@@ -26,7 +26,7 @@ import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { Bodies } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
 import { knows, mergeKey, SIBLINGS_FULL, SIBLINGS_MAX, replacedByExpiry, type Replaced } from './merge.ts';
-import type { Knowledge } from './knowledge.ts';
+import type { CurrentKnowledge, Knowledge } from './knowledge.ts';
 import type { TrieView } from './merkle.ts';
 import { OwnSequence } from './own-sequence.ts';
 import { mismatchOf } from './precondition.ts';
@@ -281,9 +281,9 @@ export class Replica {
   }
 
   /** What a store keeps of it beside the records. @param seen also what is lost for now */
-  remembered(seen: VersionVector): Pick<Knowledge, 'head' | 'forgottenMs' | 'vector'> {
-    const vector = rememberedOf(seen, (author) => this.#live.records.dots.countOf(author));
-    return { head: this.#log.head, forgottenMs: this.#live.graves.forgottenMs, vector };
+  remembered(seen: VersionVector): Omit<CurrentKnowledge, 'members' | 'membersEdition'> {
+    const dots = rememberedOf(seen, (author) => this.#live.records.dots.countOf(author));
+    return { head: this.#log.head, forgottenMs: this.#live.graves.forgottenMs, ...dots };
   }
 
   /** Of what was written before this step. */

@@ -140,6 +140,13 @@ export class VersionVector {
     return rest;
   }
 
+  /** The dots of some authors. */
+  ofAuthors(isWanted: (author: NodeId) => boolean): VersionVector {
+    const some = new VersionVector();
+    for (const [author, ranges] of this.#ranges) if (isWanted(author)) some.#put(author, [...ranges]);
+    return some;
+  }
+
   /** Whether the other vector has all dots of this one. */
   isWithin(other: VersionVector): boolean {
     if (other.#ranges === this.#ranges) return true;
