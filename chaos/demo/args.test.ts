@@ -48,6 +48,7 @@ describe('the command line of the demo', () => {
     [['--zones', '1']],
     [['--zones', '6']],
     [['--zones', '2', '--cluster', 'compose']],
+    [['--nodes', '51', '--cluster', 'containers']],
     [['--lang', 'fr']],
     [['--cluster', 'cloud']],
     [['--port', '65536']],

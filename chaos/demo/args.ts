@@ -29,6 +29,8 @@ export type DemoArgs =
 const NODES_MIN = 3;
 /** A node takes about 120 MB and a share of two cores. */
 const NODES_MAX = 10;
+/** Processes reach each other through forwarders of the demo, four for each pair. Containers need none. */
+const CONTAINERS_MAX = 50;
 const NODES_DEFAULT = 5;
 const PORT_MAX = 65_535;
 
@@ -61,8 +63,9 @@ export function parseDemoArgs(
   if (values.help === true) return { kind: 'help', language };
   const count = /^[0-9]{1,3}$/.test(nodes) ? Number(nodes) : Number.NaN;
   const show = values.once === true ? 'once' : values.terminal === true ? 'terminal' : 'page';
-  if (!(count >= NODES_MIN && count <= NODES_MAX))
-    return mistake(`--nodes ${nodes}: ${NODES_MIN}–${NODES_MAX}`, language);
+  const most = values.cluster === 'containers' && show === 'page' ? CONTAINERS_MAX : NODES_MAX;
+  if (!(count >= NODES_MIN && count <= most))
+    return mistake(`--nodes ${nodes}: ${NODES_MIN}–${most}`, language);
   const port =
     values.port === undefined ? null : Number(/^[0-9]{1,5}$/.test(values.port) ? values.port : 'NaN');
   if (port !== null && !(port <= PORT_MAX)) return mistake(`--port ${values.port}: 0–${PORT_MAX}`, language);

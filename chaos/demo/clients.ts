@@ -2,9 +2,7 @@
 import { LatticeClient } from '../worlds/client.ts';
 import type { ClusterNode } from '../kernel/cluster.ts';
 import type { Cluster } from '../faults/cluster.ts';
-
-/** A node that takes longer to answer counts as out of reach. */
-const ANSWER_TIMEOUT_MS = 2000;
+import { answerTimeoutMs } from './pace.ts';
 
 export class Clients {
   readonly #clients: ReadonlyMap<string, LatticeClient>;
@@ -13,7 +11,9 @@ export class Clients {
     this.#clients = new Map(
       cluster.nodes.map((node) => [
         node.name,
-        new LatticeClient(() => node.url, cluster.apiToken, { timeoutMs: ANSWER_TIMEOUT_MS }),
+        new LatticeClient(() => node.url, cluster.apiToken, {
+          timeoutMs: answerTimeoutMs(cluster.nodes.length),
+        }),
       ]),
     );
   }

@@ -23,6 +23,7 @@ export interface DemoWords {
   readonly starting: Readonly<Record<'processes' | 'containers', (nodes: number) => string>>;
   readonly adopting: string;
   readonly started: (seconds: string) => string;
+  readonly linked: (linked: number, nodes: number) => string;
   readonly portTaken: (wanted: number, port: number) => string;
   readonly open: (url: string) => string;
   readonly expectSteady: (others: number) => string;
@@ -57,7 +58,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
       '  npm run demo -- --cluster containers    runs the nodes in containers, which needs Docker',
       '  npm run demo -- --terminal     shows a scripted test in the terminal, and keeps the cluster running',
       '  npm run demo -- --once         the same, but ends after the verdict',
-      '  npm run demo -- --nodes 3      starts 3 to 10 nodes (default 5)',
+      '  npm run demo -- --nodes 3      starts 3 to 10 nodes (default 5); the page takes up to 50 containers',
       '  npm run demo -- --zones 3      spreads the nodes over zones',
       '  npm run demo -- --lang pt      en | pt (default: the system language)',
       '',
@@ -70,6 +71,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     },
     adopting: 'Looking for the nodes started by docker compose',
     started: (seconds) => `all nodes answer after ${seconds} s`,
+    linked: (linked, nodes) => `${linked} of ${nodes} nodes have their links`,
     portTaken: (wanted, port) => `Port ${wanted} is in use. Using ${port} instead.`,
     open: (url) => `The control room is open:  ${url}   (Ctrl-C ends it)`,
     expectSteady: (others) =>
@@ -118,7 +120,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
       '  npm run demo -- --cluster containers    executa os nós em contêineres, o que requer Docker',
       '  npm run demo -- --terminal     mostra um teste roteirizado no terminal e mantém o cluster ativo',
       '  npm run demo -- --once         o mesmo, mas termina após o veredito',
-      '  npm run demo -- --nodes 3      inicia de 3 a 10 nós (padrão: 5)',
+      '  npm run demo -- --nodes 3      inicia de 3 a 10 nós (padrão: 5); a página aceita até 50 contêineres',
       '  npm run demo -- --zones 3      distribui os nós por zonas',
       '  npm run demo -- --lang pt      en | pt (padrão: o idioma do sistema)',
       '',
@@ -131,6 +133,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     },
     adopting: 'Procurando os nós iniciados pelo docker compose',
     started: (seconds) => `todos os nós respondem após ${seconds} s`,
+    linked: (linked, nodes) => `${linked} de ${nodes} nós têm suas ligações`,
     portTaken: (wanted, port) => `A porta ${wanted} está em uso. Usando ${port}.`,
     open: (url) => `A sala de controle está aberta:  ${url}   (Ctrl-C encerra)`,
     expectSteady: (others) =>

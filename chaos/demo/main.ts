@@ -16,7 +16,9 @@ import { endProcess } from '../end-process.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
 import { Clients } from './clients.ts';
+import { gather } from './gathering.ts';
 import { listenForInterrupts } from './interrupt.ts';
+import { isCrowd, settingsFor } from './pace.ts';
 import { pause } from './patience.ts';
 import { openRoom } from './room/open.ts';
 import { Show } from './show.ts';
@@ -60,7 +62,11 @@ async function run(args: Run, words: DemoWords): Promise<number> {
     // While the nodes start, the page is built.
     const page = args.show === 'page' ? buildPage() : Promise.resolve(null);
     page.catch(() => undefined);
-    cluster = await start(args, (line) => show.tell(line));
+    cluster = await start(args, (line) => show.tell(line), interrupt.signal);
+    const { length } = cluster.nodes;
+    const tell = (linked: number): void => show.tell(words.linked(linked, length));
+    // The control room opens even if some are missing, and shows which.
+    if (args.cluster === 'containers' && isCrowd(length)) await gather(cluster, tell, interrupt.signal);
     interrupt.signal.throwIfAborted();
     show.result(words.started(seconds(Date.now() - show.startedAt)));
     exitCode =
@@ -75,12 +81,14 @@ async function run(args: Run, words: DemoWords): Promise<number> {
   return leftovers === 0 ? exitCode : Math.max(exitCode, EXIT_BROKEN);
 }
 
-async function start(args: Run, progress: (line: string) => void): Promise<Cluster> {
+async function start(args: Run, progress: (line: string) => void, signal: AbortSignal): Promise<Cluster> {
   const runId = `demo-${randomBytes(4).toString('hex')}`;
   switch (args.cluster) {
     case 'processes':
-    case 'containers':
-      return openCluster(args.cluster, { nodes: args.nodes, zones: args.zones, runId, progress });
+    case 'containers': {
+      const { nodes, zones } = args;
+      return openCluster(args.cluster, { nodes, zones, env: settingsFor(nodes), runId, progress, signal });
+    }
     case 'compose': {
       // Loaded only here, so that a start without Docker does not wait for it.
       const { adoptComposeCluster } = await import('../worlds/containers/adopted.ts');

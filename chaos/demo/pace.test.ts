@@ -1,4 +1,4 @@
-import { beatsPerRound, isTurnOf, pauseBetween, writersPerBeat } from './pace.ts';
+import { answerTimeoutMs, beatsPerRound, isTurnOf, pauseBetween, writersPerBeat } from './pace.ts';
 
 describe('what the demo asks of its nodes', () => {
   it.each([
@@ -12,6 +12,10 @@ describe('what the demo asks of its nodes', () => {
 
   it('keeps writes × nodes within what five nodes have', () => {
     expect([3, 5, 10, 20].map(writersPerBeat)).toEqual([3, 5, 2, 1]);
+  });
+
+  it('waits longer for an answer in a crowd', () => {
+    expect([3, 10, 20, 50].map(answerTimeoutMs)).toEqual([2000, 2000, 8000, 20_000]);
   });
 
   it('reads the books of many nodes less often', () => {

@@ -12,6 +12,12 @@
  * two slow cores.
  */
 const FULL_RATE_NODES = 5;
+/** The status of a larger lattice names no more members than this, because its nodes keep bounded views. */
+const NAMED_MAX = 20;
+/** A healthy node answers in some milliseconds; a client that waits longer asks another node. */
+const ANSWER_TIMEOUT_MS = 2000;
+/** Up to this many nodes answer in that time on two cores. */
+const QUICK_NODES_MAX = 10;
 /** After an answer, the pause lasts this many times as long as the answer took. */
 const REST_PER_ANSWER = 4;
 
@@ -21,7 +27,25 @@ const REST_PER_ANSWER = 4;
  * @returns ms until the next question
  */
 export function pauseBetween(everyMs: number, nodes: number, tookMs: number): number {
-  return Math.max(everyMs * Math.max(1, nodes / FULL_RATE_NODES) ** 2, REST_PER_ANSWER * tookMs);
+  return Math.max(
+    everyMs * Math.max(1, (nodes * Math.min(nodes, NAMED_MAX)) / FULL_RATE_NODES ** 2),
+    REST_PER_ANSWER * tookMs,
+  );
+}
+
+/** Whether so many nodes saturate a small machine whenever something happens. */
+export function isCrowd(nodes: number): boolean {
+  return nodes > QUICK_NODES_MAX;
+}
+
+/** Heartbeats are most of what an idle node costs. More than twenty nodes send a quarter as many (docs/SCALE.md). */
+export function settingsFor(nodes: number): Readonly<Record<string, string>> {
+  return nodes > NAMED_MAX ? { AETHEL_HEARTBEAT_INTERVAL_MS: '1000', AETHEL_SUSPICION_MS: '4000' } : {};
+}
+
+/** In a crowd, a client that gave up early and asked again would only add to the load: 20 s among fifty. */
+export function answerTimeoutMs(nodes: number): number {
+  return isCrowd(nodes) ? (ANSWER_TIMEOUT_MS * nodes) / FULL_RATE_NODES : ANSWER_TIMEOUT_MS;
 }
 
 /** @returns clients write and books are read once in so many beats: in each of five nodes, every fourth of twenty */

@@ -18,7 +18,10 @@ export interface DemoProcess {
   end(): Promise<string>;
 }
 
-export async function startDemo(args: readonly string[] = []): Promise<DemoProcess> {
+export async function startDemo(
+  args: readonly string[] = [],
+  budgetMs = START_BUDGET_MS,
+): Promise<DemoProcess> {
   const startedAt = performance.now();
   const child = spawn(process.execPath, [MAIN, '--port', '0', '--lang', 'en', ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -31,9 +34,9 @@ export async function startDemo(args: readonly string[] = []): Promise<DemoProce
       if (child.exitCode !== null) throw new Error(`the demo ended with ${child.exitCode}:\n${output}`);
       return /http:\/\/127\.0\.0\.1:\d+/.exec(output)?.[0] ?? null;
     },
-    { everyMs: 20, budgetMs: START_BUDGET_MS },
+    { everyMs: 20, budgetMs },
   );
-  if (url === null) throw new Error(`no link within ${START_BUDGET_MS} ms:\n${output}`);
+  if (url === null) throw new Error(`no link within ${budgetMs} ms:\n${output}`);
   return {
     url,
     startMs: performance.now() - startedAt,

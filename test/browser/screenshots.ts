@@ -1,7 +1,8 @@
 /**
  * `npm run demo:screenshots`: the pictures of docs/DEMO.md and its Portuguese twin, taken of real nodes while they are
  * broken and healed: English and dark, Portuguese and light, of the same moments. With `-- --containers`, it takes only
- * the picture of nodes in containers, which needs Docker. With `-- --zones`, it takes only that of zones.
+ * the picture of nodes in containers, which needs Docker. With `-- --zones`, it takes only that of zones. With
+ * `-- --fifty`, it takes only that of fifty containers, and prints how long the page's frames take.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -9,12 +10,16 @@ import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { launchChromium, NO_CHROMIUM } from './chromium.ts';
 import { startDemo } from './demo-process.ts';
+import { gapsBetweenFrames, tellFrames } from './frames.ts';
 import { withPalette } from './png.ts';
 
 const IMAGES = fileURLToPath(new URL('../../docs/img/', import.meta.url));
 const BUDGET = { timeout: 180_000 };
 const PROJECTOR = { width: 1280, height: 720 };
 const isOnContainers = process.argv.includes('--containers');
+const isCrowd = process.argv.includes('--fifty');
+const FIFTY = ['--cluster', 'containers', '--nodes', '50', '--zones', '3'];
+const LONG_BUDGET = { timeout: 900_000 };
 const hasZones = process.argv.includes('--zones');
 
 if (NO_CHROMIUM !== false) {
@@ -23,7 +28,9 @@ if (NO_CHROMIUM !== false) {
 } else {
   mkdirSync(IMAGES, { recursive: true });
   const onProcesses = hasZones ? ['--nodes', '6', '--zones', '3'] : [];
-  const demo = await startDemo(isOnContainers ? ['--cluster', 'containers', '--nodes', '3'] : onProcesses);
+  const demo = isCrowd
+    ? await startDemo(FIFTY, LONG_BUDGET.timeout)
+    : await startDemo(isOnContainers ? ['--cluster', 'containers', '--nodes', '3'] : onProcesses);
   const browser = await launchChromium();
   try {
     const [en, pt, phone] = await Promise.all([
@@ -32,9 +39,12 @@ if (NO_CHROMIUM !== false) {
       browser.newPage({ viewport: { width: 390, height: 844 } }),
     ]);
     await en.goto(`${demo.url}?lang=en&theme=dark`);
-    await pt.goto(`${demo.url}?lang=pt&theme=light`);
-    await phone.goto(`${demo.url}?lang=pt&theme=dark`);
-    if (isOnContainers) await tellOfContainers(en, pt);
+    if (!isCrowd) {
+      await pt.goto(`${demo.url}?lang=pt&theme=light`);
+      await phone.goto(`${demo.url}?lang=pt&theme=dark`);
+    }
+    if (isCrowd) await tellOfFifty(en);
+    else if (isOnContainers) await tellOfContainers(en, pt);
     else if (hasZones) await tellOfZones(en, pt);
     else await tell(en, pt, phone);
   } finally {
@@ -67,6 +77,24 @@ async function tellOfZones(en: Page, pt: Page): Promise<void> {
   await bothOf(en, pt, 'zones');
   await en.getByRole('button', { name: 'Heal all' }).click();
   await areOne();
+}
+
+/** Fifty real nodes in three zones. One is killed, and another one is selected. */
+async function tellOfFifty(page: Page): Promise<void> {
+  const areOne = (count: number): Promise<void> =>
+    page
+      .locator('[data-group="0"][data-mode="P2P"]')
+      .nth(count - 1)
+      .waitFor(LONG_BUDGET);
+  await areOne(50);
+  await page.locator('.target-list select').selectOption('node40');
+  await page.getByRole('button', { name: 'Kill', exact: true }).click();
+  await page.locator('.glyph.is-out').waitFor(LONG_BUDGET);
+  await page.locator('.target-list select').selectOption('node7');
+  await moreWrites(page, 16);
+  console.log(tellFrames(await gapsBetweenFrames(page, 10_000)));
+  await areOne(49);
+  await picture(page, 'fifty-en');
 }
 
 async function bothOf(en: Page, pt: Page, name: string): Promise<void> {

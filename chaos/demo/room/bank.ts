@@ -11,7 +11,7 @@ import type { Books, NodeBooks, RoomEvent, Transfer } from '../../../dashboard/r
 import { LatticeClient } from '../../worlds/client.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
-import { beatsPerRound, isTurnOf, pauseBetween } from '../pace.ts';
+import { answerTimeoutMs, beatsPerRound, isCrowd, isTurnOf, pauseBetween } from '../pace.ts';
 import { pause } from '../patience.ts';
 
 const ACCOUNTS = [
@@ -40,18 +40,14 @@ const BEAT_AT_MS = 150;
 const TRANSFERS_PER_BEAT = 4;
 /** When the beat has arrived everywhere. */
 const READ_AT_MS = 850;
-/** A healthy node answers in some milliseconds; a client that waits longer asks another node. */
-const ANSWER_TIMEOUT_MS = 2000;
+/** In a crowd, a client misses its turn while so many others still wait. Else retries would pile up without limit. */
+const WAITING_CLIENTS_MAX = 2;
 /** How long a client stays away from a node that did not answer; twice as long each time, up to the most. */
 const SHUN_MS = 2000;
 const SHUN_MOST_MS = 30_000;
 /** Where no node answers. */
 const TRY_AGAIN_MS = 250;
 const RECENT = 12;
-/**
- * A transfer counts as missing on a node once it was acknowledged elsewhere this long ago: before, it is on its way.
- */
-const LATE_MS = 2000;
 
 const ACCOUNT_PREFIX = 'bank/account/';
 const TRANSFER_PREFIX = 'bank/transfer/';
@@ -102,6 +98,8 @@ export class Bank {
   readonly #shunned = new Map<string, { readonly until: number; readonly forMs: number }>();
   #recent: readonly Transfer[] = [];
   #lastId = 0;
+  /** clients whose transfers are not all acknowledged yet */
+  #waiting = 0;
 
   constructor(cluster: Cluster, apply: (event: RoomEvent) => void) {
     this.#cluster = cluster;
@@ -109,7 +107,9 @@ export class Bank {
     this.#clients = new Map(
       cluster.nodes.map((node) => [
         node.name,
-        new LatticeClient(() => node.url, cluster.apiToken, { timeoutMs: ANSWER_TIMEOUT_MS }),
+        new LatticeClient(() => node.url, cluster.apiToken, {
+          timeoutMs: answerTimeoutMs(cluster.nodes.length),
+        }),
       ]),
     );
     this.#readers = new Map(cluster.nodes.map((node) => [node.name, new Reader()]));
@@ -172,8 +172,11 @@ export class Bank {
     while (!signal.aborted) {
       await pause(untilNext(BEAT_AT_MS), signal);
       if (!isTurnOf(nodes.indexOf(home), Math.floor(Date.now() / BEAT_MS), nodes.length)) continue;
+      if (isCrowd(nodes.length) && this.#waiting >= WAITING_CLIENTS_MAX) continue;
+      this.#waiting += 1;
       // At once: the node can make one commit of them.
       await Promise.all(Array.from({ length: TRANSFERS_PER_BEAT }, () => this.#transfer(home, signal)));
+      this.#waiting -= 1;
     }
   }
 
@@ -233,13 +236,14 @@ export class Bank {
     }
   }
 
+  /** A transfer counts as missing once it was acknowledged an answer's time-out ago. Before, it is on its way. */
   #books(): Books {
     return {
       accounts: ACCOUNTS,
       issued: issuedInAll(),
       acknowledged: this.#ledger.size,
       nodes: [...this.#readers].map(([name, reader]) =>
-        reader.books(name, this.#ledger, Date.now() - LATE_MS),
+        reader.books(name, this.#ledger, Date.now() - answerTimeoutMs(this.#readers.size)),
       ),
       recent: this.#recent,
     };

@@ -7,6 +7,7 @@ import type { FaultDeed, FaultView, Recovery, RoomEvent } from '../../../dashboa
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import type { Clients } from '../clients.ts';
+import { pauseBetween } from '../pace.ts';
 import { pause } from '../patience.ts';
 
 const LOOK_EVERY_MS = 50;
@@ -56,7 +57,7 @@ export class Recoveries {
         this.#running.delete(running.recovery.id);
         this.#apply({ type: 'recovery', at: until, recovery: { ...running.recovery, until } });
       }
-      await pause(LOOK_EVERY_MS, signal);
+      await pause(pauseBetween(LOOK_EVERY_MS, this.#cluster.nodes.length, 0), signal);
     }
   }
 

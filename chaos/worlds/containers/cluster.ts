@@ -58,6 +58,10 @@ export async function startContainerCluster(options: ClusterOptions): Promise<Co
   return cluster;
 }
 
+/** More nodes start in waves. Of fifty that started together on a busy machine, one did not answer in time. */
+const AT_ONCE_MAX = 20;
+const WAVE = 5;
+
 class DockerCluster implements ContainerSite {
   readonly world = 'containers';
   readonly runId: string;
@@ -114,7 +118,12 @@ class DockerCluster implements ContainerSite {
     await this.#key.create();
     if (this.#clocks !== null) await lendClocks(this.#engine, this.runId, this.#clocks);
     progress(`starting ${this.nodes.length} nodes`);
-    await startAll(this.nodes);
+    const wave = this.nodes.length > AT_ONCE_MAX ? WAVE : AT_ONCE_MAX;
+    for (let at = 0; at < this.nodes.length; at += wave) {
+      this.#options.signal?.throwIfAborted();
+      if (at > 0) progress(`${at} nodes answer`);
+      await startAll(this.nodes.slice(at, at + wave));
+    }
   }
 
   get equipment(): Equipment {
