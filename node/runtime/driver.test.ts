@@ -36,7 +36,7 @@ describe('the driver', () => {
   });
 
   it('answers no write before its known members are durable, because they count for w=', async () => {
-    const { driver, store } = make({ hasMet: false });
+    const { driver, store } = make({ members: 0 });
     linkPeer(driver);
     await store.asked(1);
     const { knowledge } = store.batches[0]?.meta ?? { knowledge: null };
@@ -369,6 +369,23 @@ describe('the driver', () => {
     expect(core.state.get('l')).toBeNull();
   });
 
+  it('leaves the store of a large lattice knowing every replaced write, mostly by addenda', async () => {
+    const storage = new MemoryStorage();
+    let wholes = 0;
+    const keep: Keeper['keep'] = (batch) => {
+      wholes += Number(batch.meta.follows === undefined);
+      return keeperOf(storage).keep(batch);
+    };
+    const { driver, core } = make({ keeper: { keep }, members: 40 });
+    for (let n = 1; n <= 60; n += 1) {
+      await driver.write([{ key: 'k', value: `${n}` }], null);
+      const stored = decodeKnowledge(storage.load().meta?.knowledge ?? new Uint8Array());
+      expect([stored.vector.count, stored.members.length, stored.hasGap]).toEqual([n, 40, false]);
+      expect(Buffer.from(stored.head)).toEqual(Buffer.from(core.knowledge().head));
+    }
+    expect(wholes).toBeLessThan(5);
+  });
+
   it('stores and tells nothing more once a commit has failed during a stop', async () => {
     const { driver, store, sent } = make();
     linkPeer(driver);
@@ -474,13 +491,13 @@ class HeldKeeper implements Keeper {
 
 interface MakeOptions {
   readonly keeper?: Keeper;
-  /** it knows the member of `linkPeer` from an earlier life. Default true: to meet one takes a commit. */
-  readonly hasMet?: boolean;
+  /** that it knows from an earlier life; the first is that of `linkPeer`. Default 1: to meet one takes a commit. */
+  readonly members?: number;
   readonly stepped?: () => void;
 }
 
 function make(options: MakeOptions = {}) {
-  const { keeper = new HeldKeeper(), hasMet = true, stepped } = options;
+  const { keeper = new HeldKeeper(), members = 1, stepped } = options;
   const identity = testIdentity(1);
   const core = new Core(
     {
@@ -491,7 +508,11 @@ function make(options: MakeOptions = {}) {
     },
     CORE_DEFAULTS,
   );
-  const met = hasMet ? [{ id: testIdentity(2).id, silentMs: 0, heardAtMs: 1 }] : [];
+  const met = Array.from({ length: members }, (_, n) => ({
+    id: testIdentity(n + 2).id,
+    silentMs: 0,
+    heardAtMs: 1,
+  }));
   const knowledge = encodeKnowledge({
     head: new Uint8Array(32),
     forgottenMs: 0,
