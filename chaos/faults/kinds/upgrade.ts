@@ -34,7 +34,7 @@ export const upgrade: FaultKind<typeof schema> = {
   trials: (names) => [{ name: 'upgrade', spec: { kind: 'upgrade', nodes: names, image: NEXT_IMAGE } }],
   worlds: {
     containers: {
-      by: 'The nodes restart one by one and keep their data. They change from the previous version to the current one, or to an image that you name.',
+      by: 'The nodes restart one by one with their data, from the previous version to this one or to a named image.',
       whyNot: ({ image }, { hasImage }) =>
         image === undefined || hasImage(image) ? null : say('unsupported.image', { image }),
       make: (spec, site) => {
