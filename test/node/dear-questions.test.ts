@@ -53,7 +53,10 @@ describe('a member that asks for everything without end', () => {
       }));
       expect((await talk(`${victim.url}/api/lattice/state`, 'POST', { entries })).status).toBe(200);
     }
-    await soon('all are linked', async () => (await reached(victim.url)) === 2);
+    // The attack must be the only disturbance, so no node may still be linking or catching up.
+    await soon('all are linked, and have all records', async () =>
+      (await Promise.all(cluster.nodes.map(({ url }) => isSettled(url)))).every(Boolean),
+    );
     const key = Buffer.from(readFileSync(join(cluster.directory, 'cluster.key'), 'latin1'), 'hex');
     const liar = await SealedMember.meet(victim.url, memberKeyOf(key).psk, testIdentity(99));
     const calm = (await victim.logs()).length;
@@ -72,7 +75,9 @@ describe('a member that asks for everything without end', () => {
     await Promise.all(attack);
 
     expect(asked).toBeGreaterThan(AT_ONCE);
-    expect([...seen]).toEqual(['200 P2P P2P P2P']);
+    const logs = seen.size > 1 ? await Promise.all(cluster.nodes.map((node) => node.logs())) : [];
+    const why = logs.map((log) => log.split('\n').filter((line) => /P2P|STALL/.test(line)));
+    expect({ seen: [...seen], why }).toEqual({ seen: ['200 P2P P2P P2P'], why: [] });
     expect(await reached(victim.url)).toBe(2);
     const stalls = [...(await victim.logs()).slice(calm).matchAll(/\[STALL\] (\d+) ms/g)].map(([, ms]) =>
       Number(ms),
@@ -88,6 +93,11 @@ async function stateOf(nodes: ProcessSite['nodes']): Promise<string> {
   return [...ready.map(({ status }) => status), ...told.map(({ body }) => body['sync_mode'])].join(' ');
 }
 
+async function isSettled(url: string): Promise<boolean> {
+  const { body } = await talk(`${url}/api/lattice/p2p/status`);
+  return body['sync_mode'] === 'P2P' && body['state_size'] === RECORDS && (await reached(url)) === 2;
+}
+
 /** Members that it reaches over P2P. */
 async function reached(url: string): Promise<number> {
   const { body } = await talk(`${url}/api/lattice/p2p/status`);
@@ -96,6 +106,6 @@ async function reached(url: string): Promise<number> {
 }
 
 async function soon(what: string, claim: () => Promise<boolean>): Promise<void> {
-  const held = await poll(async () => ((await claim()) ? true : null), { everyMs: 100, budgetMs: 15_000 });
+  const held = await poll(async () => ((await claim()) ? true : null), { everyMs: 100, budgetMs: 30_000 });
   if (held === null) throw new Error(`never: ${what}`);
 }
