@@ -56,25 +56,17 @@ export function pollsPerSecond(linked: number, strangers: number): number {
   return (slow * 1_000) / warmPollMs + (cutOff * 1_000) / (eagerWaitMs + eagerGapMs);
 }
 
-export interface MemberBytes {
-  /** a version vector in a message, when every member has written without a hole */
-  readonly vector: number;
-  /** what a commit with one record stores beside it, on average (knowledge-log.ts) */
-  readonly knowledge: number;
-}
-
 const BYTES_MAX = 16_777_216;
 
-/** Of a cluster in which every member has written: real encodings, not estimates. */
-export function memberBytes(members: number): MemberBytes {
-  const vector = new VersionVector();
-  const names = Array.from({ length: members }, (_, i) => {
-    const key = Buffer.alloc(32);
-    key.writeUInt32BE(i + 1);
-    return nodeIdOf(key);
-  });
-  for (const author of names) vector.add({ author, sequence: SEQUENCE });
-  const bytes = vector.write(new ByteWriter(BYTES_MAX)).finish().length;
+/** Bytes of a version vector in a message, when every member has written without a hole. */
+export function vectorBytes(members: number): number {
+  return vectorOf(members).write(new ByteWriter(BYTES_MAX)).finish().length;
+}
+
+/** Bytes that a commit with one record stores beside it, on average (knowledge-log.ts). */
+export function knowledgeBytes(members: number): number {
+  const vector = vectorOf(members);
+  const names = vector.authors();
   const log = new KnowledgeLog();
   const known = names.map((id) => ({ id, silentMs: 0, heardAtMs: 0 }));
   const commit = (): KnowledgePiece => {
@@ -96,7 +88,17 @@ export function memberBytes(members: number): MemberBytes {
     if (follows === undefined) break;
     sizes.push(knowledge.length);
   }
-  return { vector: bytes, knowledge: Math.round(mean(sizes)) };
+  return Math.round(mean(sizes));
+}
+
+function vectorOf(members: number): VersionVector {
+  const vector = new VersionVector();
+  for (let n = 1; n <= members; n += 1) {
+    const key = Buffer.alloc(32);
+    key.writeUInt32BE(n);
+    vector.add({ author: nodeIdOf(key), sequence: SEQUENCE });
+  }
+  return vector;
 }
 
 /** A sequence of 2026: the time in µs of the author's start. */

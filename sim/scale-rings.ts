@@ -8,7 +8,7 @@ import { feedersOf } from '../node/protocol/contact/view.ts';
 import { nodeIdOf, type NodeId } from '../node/protocol/ids.ts';
 import { renderChart } from './scale-chart.ts';
 import { mean } from './scale-measure.ts';
-import { memberBytes } from './scale-paper.ts';
+import { knowledgeBytes, vectorBytes } from './scale-paper.ts';
 import { one, table, whole, type Part, type Tell } from './scale-part.ts';
 
 const SIZES = [30, 100, 300, 1_000, 3_000, 10_000];
@@ -26,7 +26,7 @@ export interface RingCosts {
 export function rings(most: number, tell: Tell): Part {
   const costs = SIZES.filter((nodes) => nodes <= Math.max(most, 30)).map((nodes) => {
     tell(`${nodes} nodes`);
-    return { nodes, ...ringCosts(nodes), ...memberBytes(nodes) };
+    return { nodes, ...ringCosts(nodes), knowledge: knowledgeBytes(nodes), vector: vectorBytes(nodes) };
   });
   const rows = [
     ['links of a node', 'links'],

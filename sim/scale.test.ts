@@ -1,7 +1,14 @@
 /** What is measured agrees with what is on paper, and the plot shows it. */
 import { renderChart } from './scale-chart.ts';
 import { measure } from './scale-measure.ts';
-import { beatsPerSecond, copiesOfBatch, leastRounds, memberBytes, pollsPerSecond } from './scale-paper.ts';
+import {
+  beatsPerSecond,
+  copiesOfBatch,
+  knowledgeBytes,
+  leastRounds,
+  pollsPerSecond,
+  vectorBytes,
+} from './scale-paper.ts';
 
 const TRIAL = { nodes: 30, degree: 6, seed: 3, warmUpMs: 7_500, idleMs: 2_000, busyMs: 530, writes: 5 };
 
@@ -44,10 +51,13 @@ it.each([
   expect(leastRounds(nodes, degree)).toBe(rounds);
 });
 
-it('knows that a vector grows with the members, and that what a commit stores does not', () => {
-  const [few, many] = [memberBytes(30), memberBytes(300)];
-  expect(many.vector / few.vector).toBeCloseTo(10, 0);
-  expect(many.knowledge / few.knowledge).toBeCloseTo(1, 1);
+it('knows the bytes of a vector, which grow with the members up to a limit', () => {
+  expect(vectorBytes(1_000) / vectorBytes(100)).toBeCloseTo(10, 1);
+  expect(vectorBytes(10_000)).toEqual(vectorBytes(4_096));
+});
+
+it('knows that what a commit stores does not grow with the members', () => {
+  expect(knowledgeBytes(300) / knowledgeBytes(30)).toBeCloseTo(1, 1);
 });
 
 it('draws a straight line for a power law, and escapes what it is told', () => {
