@@ -18,6 +18,8 @@ const NAMED_MAX = 20;
 const ANSWER_TIMEOUT_MS = 2000;
 /** Up to this many nodes answer in that time on two cores. */
 const QUICK_NODES_MAX = 10;
+/** Up to this many nodes keep their default heartbeats. */
+const USUAL_HEARTBEATS_MAX = 20;
 /** After an answer, the pause lasts this many times as long as the answer took. */
 const REST_PER_ANSWER = 4;
 
@@ -40,7 +42,9 @@ export function isCrowd(nodes: number): boolean {
 
 /** Heartbeats are most of what an idle node costs. More than twenty nodes send a quarter as many (docs/SCALE.md). */
 export function settingsFor(nodes: number): Readonly<Record<string, string>> {
-  return nodes > NAMED_MAX ? { AETHEL_HEARTBEAT_INTERVAL_MS: '1000', AETHEL_SUSPICION_MS: '4000' } : {};
+  return nodes > USUAL_HEARTBEATS_MAX
+    ? { AETHEL_HEARTBEAT_INTERVAL_MS: '1000', AETHEL_SUSPICION_MS: '4000' }
+    : {};
 }
 
 /** In a crowd, a client that gave up early and asked again would only add to the load: 20 s among fifty. */

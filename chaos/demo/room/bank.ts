@@ -8,9 +8,10 @@
  */
 import { z } from 'zod';
 import type { Books, NodeBooks, RoomEvent, Transfer } from '../../../dashboard/room/model.ts';
-import { LatticeClient } from '../../worlds/client.ts';
+import type { LatticeClient } from '../../worlds/client.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
+import { Clients } from '../clients.ts';
 import { answerTimeoutMs, beatsPerRound, isCrowd, isTurnOf, pauseBetween } from '../pace.ts';
 import { pause } from '../patience.ts';
 
@@ -91,7 +92,7 @@ export interface Audit {
 export class Bank {
   readonly #cluster: Cluster;
   readonly #apply: (event: RoomEvent) => void;
-  readonly #clients: ReadonlyMap<string, LatticeClient>;
+  readonly #clients: Clients;
   /** by number: what was acknowledged, and must be everywhere in the end */
   readonly #ledger = new Map<number, Acknowledged>();
   readonly #readers: ReadonlyMap<string, Reader>;
@@ -104,14 +105,7 @@ export class Bank {
   constructor(cluster: Cluster, apply: (event: RoomEvent) => void) {
     this.#cluster = cluster;
     this.#apply = apply;
-    this.#clients = new Map(
-      cluster.nodes.map((node) => [
-        node.name,
-        new LatticeClient(() => node.url, cluster.apiToken, {
-          timeoutMs: answerTimeoutMs(cluster.nodes.length),
-        }),
-      ]),
-    );
+    this.#clients = new Clients(cluster);
     this.#readers = new Map(cluster.nodes.map((node) => [node.name, new Reader()]));
   }
 
@@ -126,7 +120,7 @@ export class Bank {
       ...this.#cluster.nodes.map((home) => this.#transferAgainAndAgain(home, signal)),
       this.#readAgainAndAgain(signal),
     ]);
-    for (const client of this.#clients.values()) client.close();
+    this.#clients.close();
   }
 
   /** A node that was started again may have other entries than before: its books are read from the beginning. */
@@ -142,7 +136,7 @@ export class Bank {
     const books = await Promise.all(
       nodes.map(async (node) => {
         const reader = new Reader();
-        await reader.read(this.#client(node));
+        await reader.read(this.#clients.to(node));
         for (const [id, { fact, via }] of ledger)
           if (via.state === 'running' ? !reader.holds(id, fact) : reader.contradicts(id, fact)) wrong += 1;
         return reader.books(node.name, ledger, Date.now());
@@ -157,7 +151,7 @@ export class Bank {
       while (!signal.aborted) {
         const [node] = this.#cluster.nodes.filter(({ state }) => state === 'running');
         if (node !== undefined) {
-          const { outcome } = await this.#client(node).put(`${ACCOUNT_PREFIX}${account}`, {
+          const { outcome } = await this.#clients.to(node).put(`${ACCOUNT_PREFIX}${account}`, {
             issued: ISSUED_EACH,
           });
           if (outcome === 'ok') break;
@@ -186,7 +180,7 @@ export class Bank {
     const fact = drawTransfer();
     for (let retries = 0; !signal.aborted; retries += 1) {
       const node = this.#choose(home, retries);
-      const { outcome } = await this.#client(node).put(keyOf(id), fact);
+      const { outcome } = await this.#clients.to(node).put(keyOf(id), fact);
       const at = Date.now();
       const isAcknowledged = outcome === 'ok';
       this.#apply({
@@ -225,7 +219,7 @@ export class Bank {
           if (node.state !== 'running') return;
           await this.#readers
             .get(node.name)
-            ?.read(this.#client(node))
+            ?.read(this.#clients.to(node))
             .catch(() => undefined);
         }),
       );
@@ -247,12 +241,6 @@ export class Bank {
       ),
       recent: this.#recent,
     };
-  }
-
-  #client(node: ClusterNode): LatticeClient {
-    const client = this.#clients.get(node.name);
-    if (client === undefined) throw new RangeError(`${node.name} is not of this cluster`);
-    return client;
   }
 }
 
