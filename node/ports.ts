@@ -7,7 +7,7 @@ import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from '
 import type { DatedEvent, LinkState, LungName, SyncMode } from './protocol/events.ts';
 import type { Digest, NodeId } from './protocol/ids.ts';
 import type { ZoneReport } from './protocol/read-view.ts';
-import type { Verdict } from './protocol/members/certificate.ts';
+import type { MemberVerdict } from './protocol/members/certificate.ts';
 import type { LogEnd } from './protocol/state/author-log.ts';
 import type { KeyRange, Walk } from './protocol/state/key-range.ts';
 import type { SignedRecord, VerifiedRecord } from './protocol/state/record.ts';
@@ -469,7 +469,7 @@ export interface LatticeApi {
    * Without an operator's key: this node signs what it is told about members, and acts on it. Resolves as `certify`
    * does
    */
-  judge(verdict: Verdict): Promise<{ ok: true } | { ok: false; reason: string }>;
+  judge(verdict: MemberVerdict): Promise<{ ok: true } | { ok: false; reason: string }>;
   /**
    * This node leaves the cluster for good and ends. Resolves when most others have its data, or with why it stays
    */

@@ -16,7 +16,7 @@ import { Core } from '../node/protocol/core.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
-import type { Verdict } from '../node/protocol/members/certificate.ts';
+import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
 import type { Rest } from '../node/protocol/members/rest.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
@@ -249,7 +249,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   /** Its operator tells it something about other members. */
-  judge(verdict: Verdict): void {
+  judge(verdict: MemberVerdict): void {
     const writes = [{ request: this.#next++, entries: [], precondition: null, acks: null, verdict }];
     this.receive(() => this.step({ type: 'write', writes }));
   }

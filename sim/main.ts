@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { HELP, parseCommand, type Command } from './cli.ts';
 import { draw } from './draw.ts';
-import { run, type RunReport, type Verdict } from './run.ts';
+import { run, type RunReport, type SimVerdict } from './run.ts';
 import { describeStep, type Schedule } from './schedule.ts';
 import { heal } from './heal.ts';
 import { liars } from './liars.ts';
@@ -14,7 +14,7 @@ import { scale } from './scale.ts';
 import { shrink } from './shrink.ts';
 import { swarm, type SeedResult } from './swarm.ts';
 
-const EXIT: Readonly<Record<Verdict, number>> = { pass: 0, liveness: 1, safety: 2, broken: 4 };
+const EXIT: Readonly<Record<SimVerdict, number>> = { pass: 0, liveness: 1, safety: 2, broken: 4 };
 const USAGE = 3;
 const INTERRUPTED = 130;
 const PROGRESS_EVERY_MS = 5_000;

@@ -14,11 +14,11 @@ import { statsOf, type RunStats } from './stats.ts';
 import { topologyOf } from './topology.ts';
 import { World } from './world.ts';
 
-export type Verdict = 'pass' | Violation['kind'];
+export type SimVerdict = 'pass' | Violation['kind'];
 
 export interface RunReport {
   readonly seed: number;
-  readonly verdict: Verdict;
+  readonly verdict: SimVerdict;
   readonly violations: readonly Violation[];
   /** unique facts */
   readonly acknowledged: number;

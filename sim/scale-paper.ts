@@ -4,11 +4,12 @@
  */
 import { ByteWriter } from '../node/protocol/codec.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
-import { EVERYBODY_MAX, NEIGHBOURS_MAX } from '../node/protocol/contact/neighbours.ts';
+import { NEIGHBOURS_MAX } from '../node/protocol/contact/neighbours.ts';
 import { nodeIdOf } from '../node/protocol/ids.ts';
 import { KnowledgeLog, type KnowledgePiece } from '../node/protocol/state/knowledge-log.ts';
 import { VersionVector } from '../node/protocol/state/version-vector.ts';
 import { mean } from './scale-measure.ts';
+import { EVERYBODY_MAX } from '../node/protocol/contact/knobs.ts';
 
 /**
  * Hops to the last node: the ball around a node holds at most 1 + d + d(d−1) + d(d−1)² + … nodes, so there are no

@@ -5,7 +5,7 @@
 import { Worker } from 'node:worker_threads';
 import type { Wishes } from './draw.ts';
 import type { Promised } from './checks.ts';
-import type { Verdict } from './run.ts';
+import type { SimVerdict } from './run.ts';
 
 export interface SwarmOptions {
   readonly from: number;
@@ -19,7 +19,7 @@ export interface SwarmOptions {
 /** One seed, as short as a thousand of them a minute need it. */
 export interface SeedResult {
   readonly seed: number;
-  readonly verdict: Verdict;
+  readonly verdict: SimVerdict;
   readonly promise: Promised | null;
   readonly text: string | null;
   readonly traceHash: string;

@@ -8,7 +8,7 @@
 import type { LatticeEvent, LungName } from './events.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
 import type { Digest, NodeId } from './ids.ts';
-import type { Verdict } from './members/certificate.ts';
+import type { MemberVerdict } from './members/certificate.ts';
 import type { Rest } from './members/rest.ts';
 import type { Loss } from './state/loss.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './state/record.ts';
@@ -114,7 +114,7 @@ export interface WriteRequest {
   /** instead of the entries: this node signs that it stops, see members/rest.ts */
   readonly parting?: Rest;
   /** instead of the entries: what this node was told to say about others, see members/register.ts */
-  readonly verdict?: Verdict;
+  readonly verdict?: MemberVerdict;
   /** instead of the entries: where this node's audit log ends, see members/audit-end.ts */
   readonly auditEnd?: string;
 }

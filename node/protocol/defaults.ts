@@ -2,9 +2,9 @@
  * What a core is made of, and its knobs as they are unless somebody says otherwise. Each knob is documented in its
  * room.
  */
-import type { DetectorOptions } from './contact/detector.ts';
+import { DETECTOR_DEFAULTS, type DetectorOptions } from './contact/knobs.ts';
 import type { NodeId } from './ids.ts';
-import type { ModeOptions } from './mode/mode.ts';
+import { MODE_DEFAULTS, type ModeOptions } from './mode/knobs.ts';
 import { POLICY_DEFAULTS, type Policy } from './policy.ts';
 import type { BodyReader } from './state/memory/bodies.ts';
 import type { AtHand } from './state/memory/packed-records.ts';
@@ -48,15 +48,8 @@ export interface Kept {
 
 export const CORE_DEFAULTS: CoreOptions = {
   policy: POLICY_DEFAULTS,
-  detector: {
-    suspicionMs: 1_000,
-    suspectMs: 600,
-    restingSuspectMs: 700,
-    httpFreshMs: 3_000,
-    httpWarmMs: 25_000,
-    attentiveStepMs: 400,
-  },
-  mode: { returnAfterMs: 300, returnMaxMs: 5_000, steadyMs: 5_000 },
+  detector: DETECTOR_DEFAULTS,
+  mode: MODE_DEFAULTS,
   aheadMaxMs: 60_000,
   sketch: SKETCH_DEFAULTS,
 };

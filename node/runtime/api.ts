@@ -27,7 +27,7 @@ import type {
 } from '../ports.ts';
 import type { Held } from '../protocol/backup/format.ts';
 import type { AckDemand, Precondition, WriteEntry } from '../protocol/border.ts';
-import { readCertificate, type Verdict } from '../protocol/members/certificate.ts';
+import { readCertificate, type MemberVerdict } from '../protocol/members/certificate.ts';
 import { describeClock } from '../protocol/upkeep/own-clock.ts';
 import type { DatedEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -182,7 +182,7 @@ export class Api implements LatticeApi {
     return { ok: false, reason: 'The operator signed something newer before, or its clock is wrong.' };
   }
 
-  async judge(verdict: Verdict): ReturnType<LatticeApi['judge']> {
+  async judge(verdict: MemberVerdict): ReturnType<LatticeApi['judge']> {
     const { driver, identity, surroundings, healing } = this.#modules;
     healing.assertOver();
     if (surroundings.operator !== null)

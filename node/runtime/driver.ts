@@ -20,7 +20,7 @@ import { CodecError } from '../protocol/codec.ts';
 import type { Core } from '../protocol/core.ts';
 import type { LatticeEvent, LungName } from '../protocol/events.ts';
 import { encodeAcknowledgement, encodeBatch, encodeRelayed } from '../protocol/gossip/batch.ts';
-import type { Verdict } from '../protocol/members/certificate.ts';
+import type { MemberVerdict } from '../protocol/members/certificate.ts';
 import type { Rest } from '../protocol/members/rest.ts';
 import { encodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf, type SyncReply } from '../protocol/sync/messages.ts';
@@ -138,7 +138,7 @@ export class Driver {
   }
 
   /** Signs what this node was told about others. */
-  judge(verdict: Verdict): Promise<WriteAnswer> {
+  judge(verdict: MemberVerdict): Promise<WriteAnswer> {
     return this.#write({ entries: [], precondition: null, acks: null, verdict });
   }
 

@@ -57,7 +57,7 @@ export interface VerifyingThreadsModules {
   readonly program?: URL;
 }
 
-type Verdict = VerifiedRecord | null;
+type SignatureVerdict = VerifiedRecord | null;
 
 interface Batch {
   readonly signed: readonly Signed[];
@@ -91,7 +91,7 @@ export class VerifyingThreads implements Verifier {
     return this.#hasWoken;
   }
 
-  verify(records: readonly SignedRecord[], told: (verdicts: readonly Verdict[]) => void): void {
+  verify(records: readonly SignedRecord[], told: (verdicts: readonly SignatureVerdict[]) => void): void {
     const { signed, of } = signaturesOf(records);
     const isGenuine = signed.map((one) => this.#genuine.has(one));
     const unknown = signed.filter((_one, at) => isGenuine[at] === false);

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { nodeIdOf, type NodeId } from '../ids.ts';
-import { BRIDGES, zonedNeighboursOf, type Zoned } from './bridges.ts';
-import { EVERYBODY_MAX, neighboursOf, placesOf } from './neighbours.ts';
+import { zonedNeighboursOf, type Zoned } from './bridges.ts';
+import { BRIDGES, EVERYBODY_MAX } from './knobs.ts';
+import { neighboursOf, placesOf } from './neighbours.ts';
 import { volume } from '../../../test/support/volume.ts';
 
 const RUNS = { numRuns: volume(10, 100) };

@@ -7,10 +7,8 @@
  * more zone here.
  */
 import type { NodeId } from '../ids.ts';
-import { EVERYBODY_MAX, neighboursOf, placesOf, type Placed } from './neighbours.ts';
-
-/** Pairs between two zones. With two, one failure or one liar leaves a bridge. Each costs up to 8 beats a second. */
-export const BRIDGES = 2;
+import { BRIDGES, EVERYBODY_MAX } from './knobs.ts';
+import { neighboursOf, placesOf, type Placed } from './neighbours.ts';
 
 export interface Zoned extends Placed {
   readonly zone: string | null;

@@ -13,8 +13,8 @@ import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import { Cadence } from './cadence.ts';
-import { Detector, type DetectorOptions, type LinkHealth, type Transition } from './detector.ts';
-import type { ContactKnobs } from './knobs.ts';
+import { Detector, type LinkHealth, type Transition } from './detector.ts';
+import { GUEST_SLOWNESS, type ContactKnobs, type DetectorOptions } from './knobs.ts';
 import { Links } from './links.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { Polls } from './polls.ts';
@@ -45,9 +45,6 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
   readonly tell: (id: NodeId) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'vector'>;
   readonly followers: Followers;
 }
-
-/** The time limit of an exchange grows so fast with the slowness of this node (lungs/pace.ts). */
-const GUEST_SLOWNESS = 8;
 
 type Of<T extends Input['type']> = Input & { readonly type: T };
 

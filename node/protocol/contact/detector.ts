@@ -10,32 +10,14 @@
  */
 import type { LinkState, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
-
-export interface DetectorOptions {
-  /**
-   * Silence after which a P2P link is dead, in ms of attentive time. Default 1000, four heartbeats. Measured: no false
-   * alarm with both cores saturated (longest gap 363 ms). Raising it delays failover one to one.
-   */
-  readonly suspicionMs: number;
-  /**
-   * Silence after which a P2P link is suspect, in ms. Default 600: two heartbeats lost. A suspect is asked over HTTP at
-   * once, so that this lung is warm when the verdict comes. Between the heartbeat interval and `suspicionMs`.
-   */
-  readonly suspectMs: number;
-  /** The same for a resting member, in ms. Default 700: one heartbeat of 500 ms, 200 ms late. */
-  readonly restingSuspectMs: number;
-  /**
-   * How long an HTTP answer proves a member alive that gossip does not reach, in ms. Default 3000: three held polls.
-   */
-  readonly httpFreshMs: number;
-  /** The same for a member that gossip reaches, in ms. Default 25000: two and a half warm polls. */
-  readonly httpWarmMs: number;
-  /**
-   * Longest time between two steps that counts as attentive if no step was due, in ms. Default 400: a tick and a usual
-   * scheduling delay.
-   */
-  readonly attentiveStepMs: number;
-}
+import {
+  FAILURES_TO_DEAD,
+  PATIENCE_OF_SLOWNESS,
+  ROUND_TRIPS_FOR_AN_ANSWER,
+  ROUND_TRIPS_KEPT,
+  USUALLY_LATE_MS,
+  type DetectorOptions,
+} from './knobs.ts';
 
 export interface Transition {
   readonly peer: NodeId;
@@ -74,25 +56,6 @@ export interface StrayPatience {
   readonly p2p: number;
   readonly http: number;
 }
-
-const FAILURES_TO_DEAD = 2;
-/**
- * Slow timers lengthen the permitted silence by this factor: a peer on the same machine waits as long as we do, once to
- * read and once to send, and so does everything between.
- */
-const PATIENCE_OF_SLOWNESS = 4;
-/**
- * A step that was due may come this late, in ms; later is a stall. 113 was measured with both cores saturated. It must
- * stay below the time from suspect to dead.
- */
-const USUALLY_LATE_MS = 150;
-/** A distant member may answer this many times later than its usual round trip. A guess. */
-const ROUND_TRIPS_FOR_AN_ANSWER = 3;
-/**
- * Round trips remembered per member. A guess: enough to bridge the sessions after a heal, few enough to follow a new
- * route.
- */
-const ROUND_TRIPS_KEPT = 8;
 
 const NEVER: LinkHealth = { state: 'unknown', heardAt: null, rttMs: null };
 

@@ -156,3 +156,121 @@ export const CONTACT_DEFAULTS: ContactKnobs = {
   absenceMs: 7 * 86_400_000,
   restMs: 30_000,
 };
+
+// ── detector.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface DetectorOptions {
+  /**
+   * Silence after which a P2P link is dead, in ms of attentive time. Default 1000, four heartbeats. Measured: no false
+   * alarm with both cores saturated (longest gap 363 ms). Raising it delays failover one to one.
+   */
+  readonly suspicionMs: number;
+  /**
+   * Silence after which a P2P link is suspect, in ms. Default 600: two heartbeats lost. A suspect is asked over HTTP at
+   * once, so that this lung is warm when the verdict comes. Between the heartbeat interval and `suspicionMs`.
+   */
+  readonly suspectMs: number;
+  /** The same for a resting member, in ms. Default 700: one heartbeat of 500 ms, 200 ms late. */
+  readonly restingSuspectMs: number;
+  /**
+   * How long an HTTP answer proves a member alive that gossip does not reach, in ms. Default 3000: three held polls.
+   */
+  readonly httpFreshMs: number;
+  /** The same for a member that gossip reaches, in ms. Default 25000: two and a half warm polls. */
+  readonly httpWarmMs: number;
+  /**
+   * Longest time between two steps that counts as attentive if no step was due, in ms. Default 400: a tick and a usual
+   * scheduling delay.
+   */
+  readonly attentiveStepMs: number;
+}
+
+export const DETECTOR_DEFAULTS: DetectorOptions = {
+  suspicionMs: 1_000,
+  suspectMs: 600,
+  restingSuspectMs: 700,
+  httpFreshMs: 3_000,
+  httpWarmMs: 25_000,
+  attentiveStepMs: 400,
+};
+
+/** Failed polls in a row after which a link is dead. One failure may be a connection that was just closed. */
+export const FAILURES_TO_DEAD = 2;
+/**
+ * Slow timers lengthen the permitted silence by this factor: a peer on the same machine waits as long as we do, once to
+ * read and once to send, and so does everything between.
+ */
+export const PATIENCE_OF_SLOWNESS = 4;
+/**
+ * A step that was due may come this late, in ms; later is a stall. 113 was measured with both cores saturated. It must
+ * stay below the time from suspect to dead.
+ */
+export const USUALLY_LATE_MS = CONTACT_DEFAULTS.usualLagMs;
+/** A distant member may answer this many times later than its usual round trip. A guess. */
+export const ROUND_TRIPS_FOR_AN_ANSWER = 3;
+/**
+ * Round trips remembered per member. A guess: enough to bridge the sessions after a heal, few enough to follow a new
+ * route.
+ */
+export const ROUND_TRIPS_KEPT = 8;
+
+// ── neighbours.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** A node watches two neighbours on each ring. Each further ring costs it the heartbeats of two members. */
+export const RINGS = 3;
+/** With this many other members or fewer, everybody watches everybody, which finds a returning member soonest. */
+export const EVERYBODY_MAX = 8;
+
+// ── bridges.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Pairs between two zones. With two, one failure or one liar leaves a bridge. Each costs up to 8 beats a second. */
+export const BRIDGES = 2;
+
+// ── links.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Names remembered to which no lung has a way. Default 256: members that only ask us, from behind a firewall. Whoever
+ * has the cluster key can invent names, and each costs some KiB and a line of the status.
+ */
+export const STRANGERS_MAX = 256;
+
+// ── members.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Longest time between two steps during which the node counts as awake, ms. One minute, above the longest heartbeat
+ * interval that can be configured.
+ */
+export const AWAKE_STEP_MAX_MS = 60_000;
+/** Least time between two looks at silence, ms. A guess: a second is nothing among minutes. */
+export const SWEEP_EVERY_MS = 1_000;
+/**
+ * Least time between two such reports to the store, ms: one flush a minute, and only while a member is silent. A
+ * restart forgets at most this much silence.
+ */
+export const NOTE_EVERY_MS = 60_000;
+/**
+ * Members remembered, silent ones included: as many as a store keeps (knowledge.ts), 16 times the largest cluster
+ * tried.
+ */
+export const MEMBERS_MAX = 4_096;
+
+// ── contact.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** The time limit of an exchange grows so fast with the slowness of this node (lungs/pace.ts). */
+export const GUEST_SLOWNESS = 8;
+
+// ── polls.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** A slow node waits this many times its own slowness between polls: all members that it polls are probably as slow. */
+export const GAP_SLOWNESS = 4;
+/**
+ * Two members that gossip connects take turns: each polls an interval after it heard the other over HTTP, and waits so
+ * many times as long after its own poll. Above the jitter of both.
+ */
+export const OTHERS_TURN = 1.25;
+/** Doublings after which the delay of a retry is beyond any maximum. */
+export const DOUBLINGS_MAX = 16;
+/** By this share of its interval a poll comes earlier or later: a warm one, that of a member in turn, and a retry. */
+export const WARM_JITTER = 0.1;
+export const STRAY_JITTER = 0.1;
+export const RETRY_JITTER = 0.2;

@@ -4,6 +4,7 @@
  */
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
+import { STRANGERS_MAX } from './knobs.ts';
 
 interface Known {
   readonly isUp: Record<LungName, boolean>;
@@ -12,12 +13,6 @@ interface Known {
   /** last evidence over any lung */
   heardAt: number;
 }
-
-/**
- * Names remembered to which no lung has a way. Default 256: members that only ask us, from behind a firewall. Whoever
- * has the cluster key can invent names, and each costs some KiB and a line of the status.
- */
-const STRANGERS_MAX = 256;
 
 /** All times are ms, monotonic. */
 export class Links {

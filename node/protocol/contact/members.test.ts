@@ -1,6 +1,7 @@
 /** Whom `w=` counts: silence in waking time, kept over restarts, whatever clocks say. */
 import { nodeIdOf, type NodeId } from '../ids.ts';
-import { Members, MEMBERS_MAX, type MembersOptions } from './members.ts';
+import { MEMBERS_MAX } from './knobs.ts';
+import { Members, type MembersOptions } from './members.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

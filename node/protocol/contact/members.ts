@@ -9,6 +9,7 @@
 import type { Counting, CountingReason } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { AbsentMember } from '../read-view.ts';
+import { AWAKE_STEP_MAX_MS, MEMBERS_MAX, NOTE_EVERY_MS, SWEEP_EVERY_MS } from './knobs.ts';
 
 /** As the store keeps it. */
 export interface KnownMember {
@@ -266,24 +267,3 @@ export class Members {
     return this.#awakeMs - heardAt;
   }
 }
-
-/**
- * Longest time between two steps during which the node counts as awake, ms. One minute, above the longest heartbeat
- * interval that can be configured.
- */
-const AWAKE_STEP_MAX_MS = 60_000;
-
-/** Least time between two looks at silence, ms. A guess: a second is nothing among minutes. */
-const SWEEP_EVERY_MS = 1_000;
-
-/**
- * Least time between two such reports to the store, ms: one flush a minute, and only while a member is silent. A
- * restart forgets at most this much silence.
- */
-const NOTE_EVERY_MS = 60_000;
-
-/**
- * Members remembered, silent ones included: as many as a store keeps (knowledge.ts), 16 times the largest cluster
- * tried.
- */
-export const MEMBERS_MAX = 4_096;

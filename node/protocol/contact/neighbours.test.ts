@@ -1,5 +1,6 @@
 import type { NodeId } from '../ids.ts';
-import { EVERYBODY_MAX, NEIGHBOURS_MAX, neighboursOf, placesOf, type Placed } from './neighbours.ts';
+import { EVERYBODY_MAX } from './knobs.ts';
+import { NEIGHBOURS_MAX, neighboursOf, placesOf, type Placed } from './neighbours.ts';
 
 describe('neighbours', () => {
   it('are all others in a small cluster', () => {

@@ -10,11 +10,7 @@
  * @see Suresh et al.: Stable and Consistent Membership at Scale with Rapid, USENIX ATC 2018, section 4.1
  */
 import type { NodeId } from '../ids.ts';
-
-const RINGS = 3;
-
-/** With this many other members or fewer, everybody watches everybody, which finds a returning member soonest. */
-export const EVERYBODY_MAX = 8;
+import { EVERYBODY_MAX, RINGS } from './knobs.ts';
 
 /** Neighbours in a larger lattice. */
 export const NEIGHBOURS_MAX = 2 * RINGS;

@@ -6,7 +6,15 @@ import type { TimerName } from '../border.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import { jitter, type Step } from '../step.ts';
 import type { Detector } from './detector.ts';
-import type { ContactKnobs } from './knobs.ts';
+import {
+  DOUBLINGS_MAX,
+  GAP_SLOWNESS,
+  OTHERS_TURN,
+  RETRY_JITTER,
+  STRAY_JITTER,
+  WARM_JITTER,
+  type ContactKnobs,
+} from './knobs.ts';
 import type { Links } from './links.ts';
 import { NEIGHBOURS_MAX } from './neighbours.ts';
 import type { Reach } from './reach.ts';
@@ -29,20 +37,6 @@ export interface PollsModules {
   readonly reach: Reach;
   readonly root: () => Digest;
 }
-
-/** A slow node waits this many times its own slowness between polls: all members that it polls are probably as slow. */
-const GAP_SLOWNESS = 4;
-/**
- * Two members that gossip connects take turns: each polls an interval after it heard the other over HTTP, and waits so
- * many times as long after its own poll. Above the jitter of both.
- */
-const OTHERS_TURN = 1.25;
-/** Doublings after which the delay of a retry is beyond any maximum. */
-const DOUBLINGS_MAX = 16;
-/** By this share of its interval a poll comes earlier or later: a warm one, that of a member in turn, and a retry. */
-const WARM_JITTER = 0.1;
-const STRAY_JITTER = 0.1;
-const RETRY_JITTER = 0.2;
 
 export class Polls {
   readonly #modules: PollsModules;

@@ -16,9 +16,9 @@ import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import { zonedNeighboursOf } from './bridges.ts';
 import type { Detector } from './detector.ts';
-import type { ContactKnobs } from './knobs.ts';
+import { EVERYBODY_MAX, type ContactKnobs } from './knobs.ts';
 import type { Links } from './links.ts';
-import { EVERYBODY_MAX, placesOf, type Placed, type Places } from './neighbours.ts';
+import { placesOf, type Placed, type Places } from './neighbours.ts';
 import type { View } from './view.ts';
 
 interface Watched extends Placed {

@@ -6,26 +6,7 @@
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { countThatFits } from './batch.ts';
-
-export interface AckQuestionsOptions {
-  /** Bytes of records in one question; default 512 KiB, half of what a lung carries in one message. */
-  readonly batchBytesMax: number;
-  /**
-   * Records waiting per member. Default 20000. Beyond it the member is not asked for the write, whose own time limit
-   * ends it.
-   */
-  readonly waitingMax: number;
-  /** Pause after a failed question, in ms. Default 100, doubling to `restMaxMs`, default 2000. */
-  readonly restMs: number;
-  readonly restMaxMs: number;
-}
-
-export const ACK_QUESTIONS_DEFAULTS: AckQuestionsOptions = {
-  batchBytesMax: 524_288,
-  waitingMax: 20_000,
-  restMs: 100,
-  restMaxMs: 2_000,
-};
+import type { AckQuestionsOptions } from './knobs.ts';
 
 /** What may go to a member in one question. */
 export interface AckFreight {

@@ -1,5 +1,6 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { Acks, PATIENCE_MS } from './acks.ts';
+import { Acks } from './acks.ts';
+import { ACK_PATIENCE_MS } from './knobs.ts';
 
 const [author, near, far] = [1, 2, 3].map(testIdentity) as [Identity, Identity, Identity];
 const SELF = author.id;
@@ -31,10 +32,10 @@ describe('writes that gossip brings to the members', () => {
     const records = write(1, 2);
     const number = acks.publish(records) ?? 0;
     expect(acks.acknowledged(near.id, number, false)).toEqual([]);
-    acks.askLate(near.id, PATIENCE_MS - 1);
+    acks.askLate(near.id, ACK_PATIENCE_MS - 1);
     expect(acks.questions.next(near.id, 0, ROOMY)).toBeNull();
-    acks.askLate(near.id, PATIENCE_MS);
-    acks.askLate(near.id, PATIENCE_MS + 1);
+    acks.askLate(near.id, ACK_PATIENCE_MS);
+    acks.askLate(near.id, ACK_PATIENCE_MS + 1);
     expect(acks.questions.next(near.id, 0, ROOMY)).toEqual(records);
     expect(acks.answered(near.id)).toHaveLength(1);
   });

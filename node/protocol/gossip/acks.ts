@@ -6,13 +6,8 @@
 import type { NodeId, RecordId } from '../ids.ts';
 import type { WriteOutcome } from '../border.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { ACK_QUESTIONS_DEFAULTS, AckQuestions } from './ack-questions.ts';
-
-/**
- * How long a member that gossip reaches may take until it is asked, in ms. A guess: the worst p99 of a write on a
- * machine in full use was 114. Raising it delays writes whose gossip was lost.
- */
-export const PATIENCE_MS = 400;
+import { AckQuestions } from './ack-questions.ts';
+import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './knobs.ts';
 
 export interface Waiting {
   /** members that must have it, this one included */
@@ -85,7 +80,7 @@ export class Acks {
     { need, zones, written, records }: Pick<Waiting, 'need' | 'zones' | 'written' | 'records'>,
     self: NodeId,
     now: number,
-    patienceMs = PATIENCE_MS,
+    patienceMs = ACK_PATIENCE_MS,
   ): void {
     this.#waiting.set(request, {
       need,
@@ -165,10 +160,10 @@ export class Acks {
     }
   }
 
-  /** Writes that are late, each at most once in `PATIENCE_MS`. */
+  /** Writes that are late, each at most once in `ACK_PATIENCE_MS`. */
   takeLate(now: number): readonly (readonly [request: number, Waiting])[] {
     const late = [...this.#waiting].filter(([, { inviteAt }]) => inviteAt <= now);
-    for (const [, waiting] of late) waiting.inviteAt = now + PATIENCE_MS;
+    for (const [, waiting] of late) waiting.inviteAt = now + ACK_PATIENCE_MS;
     return late;
   }
 

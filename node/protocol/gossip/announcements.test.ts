@@ -1,5 +1,6 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { Announcements, ANNOUNCEMENTS_DEFAULTS } from './announcements.ts';
+import { Announcements } from './announcements.ts';
+import { ANNOUNCEMENTS_DEFAULTS } from './knobs.ts';
 
 const author = testIdentity(1);
 const RECORDS = [1, 2, 3].map((sequence) => testRecord({ author, sequence, key: `k${sequence}` }));

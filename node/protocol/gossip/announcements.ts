@@ -4,23 +4,7 @@
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-
-export interface AnnouncementsOptions {
-  /** Records that wait at most, and their bytes; beyond, others reconcile for themselves. Default 1000, and 1 MiB. */
-  readonly waitingMax: number;
-  readonly waitingBytesMax: number;
-  /**
-   * Longest wait in ms, the mean is half of it. Default 60: gossip takes a few ms, so of twenty members one or two
-   * announce.
-   */
-  readonly spreadMs: number;
-}
-
-export const ANNOUNCEMENTS_DEFAULTS: AnnouncementsOptions = {
-  waitingMax: 1_000,
-  waitingBytesMax: 1_048_576,
-  spreadMs: 60,
-};
+import type { AnnouncementsOptions } from './knobs.ts';
 
 export class Announcements {
   readonly #options: AnnouncementsOptions;

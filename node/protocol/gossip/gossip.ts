@@ -8,13 +8,19 @@ import { isAcknowledgement, type Acknowledge } from '../state/acknowledgement.ts
 import type { SignedRecord } from '../state/record.ts';
 import type { Written } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import { Announcements, ANNOUNCEMENTS_DEFAULTS } from './announcements.ts';
-import { Acks, PATIENCE_MS, type Done, type ZonesOf } from './acks.ts';
+import { Announcements } from './announcements.ts';
+import { Acks, type Done, type ZonesOf } from './acks.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
-import type { GossipKnobs } from './knobs.ts';
-import { Pushes, PUSHES_DEFAULTS } from './pushes.ts';
+import {
+  ACK_PATIENCE_MS,
+  ANNOUNCEMENTS_DEFAULTS,
+  PUSHES_DEFAULTS,
+  RUMORS_DEFAULTS,
+  type GossipKnobs,
+} from './knobs.ts';
+import { Pushes } from './pushes.ts';
 import { Relays } from './relays.ts';
-import { Rumors, RUMORS_DEFAULTS } from './rumors.ts';
+import { Rumors } from './rumors.ts';
 
 export interface GossipModules {
   readonly step: Step;
@@ -252,7 +258,7 @@ export class Gossip {
   /** How long a write with this time limit waits for the acknowledgements of gossip before members are asked. */
   #patienceMs(timeoutMs: number): number {
     const { step, reach, passive } = this.#modules;
-    if (!passive.isThere()) return PATIENCE_MS;
+    if (!passive.isThere()) return ACK_PATIENCE_MS;
     if (!reach.mayUse('p2p') || !reach.reachesOthers(null)) return 0;
     return Math.min(step.patienceMs(this.#knobs.relayPatienceMs), timeoutMs / 2);
   }

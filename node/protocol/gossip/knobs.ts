@@ -1,6 +1,4 @@
-/**
- * How far fresh records are carried at once. Sizes and queues stand beside their code: rumors.ts, pushes.ts, acks.ts.
- */
+/** All knobs of this room: how far and how fast fresh records are carried, and how many may wait. */
 
 export interface GossipKnobs {
   /**
@@ -31,3 +29,112 @@ export const GOSSIP_DEFAULTS: GossipKnobs = {
   relayGatherMs: 5,
   relayPatienceMs: 1_000,
 };
+
+// ── rumors.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface RumorsOptions {
+  /**
+   * While all members together write no more than this in 100 ms, there is no gap. Default 11: 100 writes a second.
+   * Raising it makes a client that writes alone wait longer, because all nodes of a busy machine work on each of its
+   * writes.
+   */
+  readonly calmRecords: number;
+  /** Each further record in 100 ms makes the gap so much longer. Default 1.5 ms: 20 ms at 250 writes a second. */
+  readonly recordGapMs: number;
+  /** Longest gap, in ms. Default 50; 100 saved nothing more. Raising it adds latency under load. */
+  readonly gapMsMax: number;
+  /** Gap behind a full batch, in ms: nothing is gained by waiting longer. Default 20. */
+  readonly fullGapMs: number;
+  /** Bytes of records in one batch; default 256 KiB. */
+  readonly batchBytesMax: number;
+  /** Records that wait at most; beyond, the oldest are left to anti-entropy. Default 20000. */
+  readonly waitingMax: number;
+  /**
+   * Their bytes at most; default 8 MiB, as gossip's own buffer for a member. Writes of 60 KB outrun a busy machine's
+   * gossip.
+   */
+  readonly waitingBytesMax: number;
+}
+
+export const RUMORS_DEFAULTS: RumorsOptions = {
+  calmRecords: 11,
+  recordGapMs: 1.5,
+  gapMsMax: 50,
+  fullGapMs: 20,
+  batchBytesMax: 262_144,
+  waitingMax: 20_000,
+  waitingBytesMax: 8_388_608,
+};
+/** Long enough to tell 100 writes a second from 150, and short enough to follow a burst. */
+export const RECENT_MS = 100;
+
+// ── pushes.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface PushesOptions {
+  /** Bytes of records in one push; default 512 KiB, half of what a lung carries in one message. */
+  readonly batchBytesMax: number;
+  /** Records waiting per member; default 5000. */
+  readonly waitingMax: number;
+  /** Their bytes at most; default 4 MiB. */
+  readonly waitingBytesMax: number;
+}
+
+export const PUSHES_DEFAULTS: PushesOptions = {
+  batchBytesMax: 524_288,
+  waitingMax: 5_000,
+  waitingBytesMax: 4_194_304,
+};
+
+// ── announcements.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface AnnouncementsOptions {
+  /** Records that wait at most, and their bytes; beyond, others reconcile for themselves. Default 1000, and 1 MiB. */
+  readonly waitingMax: number;
+  readonly waitingBytesMax: number;
+  /**
+   * Longest wait in ms, the mean is half of it. Default 60: gossip takes a few ms, so of twenty members one or two
+   * announce.
+   */
+  readonly spreadMs: number;
+}
+
+export const ANNOUNCEMENTS_DEFAULTS: AnnouncementsOptions = {
+  waitingMax: 1_000,
+  waitingBytesMax: 1_048_576,
+  spreadMs: 60,
+};
+
+// ── ack-questions.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface AckQuestionsOptions {
+  /** Bytes of records in one question; default 512 KiB, half of what a lung carries in one message. */
+  readonly batchBytesMax: number;
+  /**
+   * Records waiting per member. Default 20000. Beyond it the member is not asked for the write, whose own time limit
+   * ends it.
+   */
+  readonly waitingMax: number;
+  /** Pause after a failed question, in ms. Default 100, doubling to `restMaxMs`, default 2000. */
+  readonly restMs: number;
+  readonly restMaxMs: number;
+}
+
+export const ACK_QUESTIONS_DEFAULTS: AckQuestionsOptions = {
+  batchBytesMax: 524_288,
+  waitingMax: 20_000,
+  restMs: 100,
+  restMaxMs: 2_000,
+};
+
+// ── acks.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * How long a member that gossip reaches may take until it is asked, in ms. A guess: the worst p99 of a write on a
+ * machine in full use was 114. Raising it delays writes whose gossip was lost.
+ */
+export const ACK_PATIENCE_MS = 400;
+
+// ── relays.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Batches whose way is remembered. A guess: an author has one or two under way. */
+export const WAYS_MAX = 1_024;

@@ -5,22 +5,8 @@
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
+import type { PushesOptions } from './knobs.ts';
 import { WaitingRecords } from './waiting.ts';
-
-export interface PushesOptions {
-  /** Bytes of records in one push; default 512 KiB, half of what a lung carries in one message. */
-  readonly batchBytesMax: number;
-  /** Records waiting per member; default 5000. */
-  readonly waitingMax: number;
-  /** Their bytes at most; default 4 MiB. */
-  readonly waitingBytesMax: number;
-}
-
-export const PUSHES_DEFAULTS: PushesOptions = {
-  batchBytesMax: 524_288,
-  waitingMax: 5_000,
-  waitingBytesMax: 4_194_304,
-};
 
 interface Lane {
   readonly waiting: WaitingRecords;

@@ -7,6 +7,7 @@
  */
 import type { NodeId } from '../ids.ts';
 import { RELAYED_MAX, type Awaited, type Relayed, type SignedBy } from './batch.ts';
+import { WAYS_MAX } from './knobs.ts';
 
 interface Way extends Awaited {
   /** who sent us the batch; null: it is still being verified here */
@@ -16,8 +17,6 @@ interface Way extends Awaited {
   readonly counts: Map<NodeId, number>;
 }
 
-/** Batches whose way is remembered. A guess: an author has one or two under way. */
-const WAYS_MAX = 1_024;
 /** Acknowledgements that may wait for a batch that has not arrived here. */
 const EARLY_MAX = RELAYED_MAX;
 

@@ -1,5 +1,6 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { Rumors, RUMORS_DEFAULTS } from './rumors.ts';
+import { RUMORS_DEFAULTS } from './knobs.ts';
+import { Rumors } from './rumors.ts';
 
 const author = testIdentity(1);
 const OPTIONS = { ...RUMORS_DEFAULTS, calmRecords: 11, recordGapMs: 1.5, gapMsMax: 50, fullGapMs: 20 };

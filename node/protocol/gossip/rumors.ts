@@ -4,45 +4,9 @@
  * sends few messages.
  */
 import type { SignedRecord } from '../state/record.ts';
+import { RECENT_MS, type RumorsOptions } from './knobs.ts';
 import { RecentCount } from './recent-count.ts';
 import { WaitingRecords } from './waiting.ts';
-
-export interface RumorsOptions {
-  /**
-   * While all members together write no more than this in 100 ms, there is no gap. Default 11: 100 writes a second.
-   * Raising it makes a client that writes alone wait longer, because all nodes of a busy machine work on each of its
-   * writes.
-   */
-  readonly calmRecords: number;
-  /** Each further record in 100 ms makes the gap so much longer. Default 1.5 ms: 20 ms at 250 writes a second. */
-  readonly recordGapMs: number;
-  /** Longest gap, in ms. Default 50; 100 saved nothing more. Raising it adds latency under load. */
-  readonly gapMsMax: number;
-  /** Gap behind a full batch, in ms: nothing is gained by waiting longer. Default 20. */
-  readonly fullGapMs: number;
-  /** Bytes of records in one batch; default 256 KiB. */
-  readonly batchBytesMax: number;
-  /** Records that wait at most; beyond, the oldest are left to anti-entropy. Default 20000. */
-  readonly waitingMax: number;
-  /**
-   * Their bytes at most; default 8 MiB, as gossip's own buffer for a member. Writes of 60 KB outrun a busy machine's
-   * gossip.
-   */
-  readonly waitingBytesMax: number;
-}
-
-export const RUMORS_DEFAULTS: RumorsOptions = {
-  calmRecords: 11,
-  recordGapMs: 1.5,
-  gapMsMax: 50,
-  fullGapMs: 20,
-  batchBytesMax: 262_144,
-  waitingMax: 20_000,
-  waitingBytesMax: 8_388_608,
-};
-
-/** Long enough to tell 100 writes a second from 150, and short enough to follow a burst. */
-const RECENT_MS = 100;
 
 export class Rumors {
   readonly #options: RumorsOptions;

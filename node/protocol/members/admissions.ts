@@ -1,11 +1,6 @@
 /** How fast a node admits newcomers, and when it is its turn. */
 import type { NodeId } from '../ids.ts';
-import type { MembersKnobs } from './knobs.ts';
-
-/** Newcomers whose turn is awaited, at most. */
-const WAITING_MAX = 64;
-/** For so long at least, a newcomer keeps its place among them. A guess: one behind a firewall asks every 10 s. */
-const KEPT_MS = 30_000;
+import { KEPT_MS, WAITING_MAX, type MembersKnobs } from './knobs.ts';
 
 export class Admissions {
   readonly #knobs: MembersKnobs;

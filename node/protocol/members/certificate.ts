@@ -31,7 +31,7 @@ export const CERTIFICATE = '{"version":1,"roles":["replica"],"until":null}';
 export type Word = 'admit' | 'revoke' | 'forget';
 
 /** What a member was told to say. */
-export interface Verdict {
+export interface MemberVerdict {
   readonly word: Word;
   readonly about: readonly NodeId[];
 }

@@ -5,9 +5,7 @@
  * Somebody who was not admitted can write certificates too, but no way leads from this node to them.
  */
 import type { NodeId } from '../ids.ts';
-
-/** So many times the members that are there may have been members once. More are not looked at. A guess. */
-const LEFT_TIMES = 4;
+import { LEFT_TIMES } from './knobs.ts';
 
 /**
  * @param admitted whom each node admitted

@@ -69,3 +69,37 @@ export const MEMBERS_DEFAULTS: MembersKnobs = {
   refuteOneEveryMs: 30_000,
   refuteWithinMs: 5_000,
 };
+
+// ── admissions.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Newcomers whose turn is awaited, at most. */
+export const WAITING_MAX = 64;
+/** For so long at least, a newcomer keeps its place among them. A guess: one behind a firewall asks every 10 s. */
+export const KEPT_MS = 30_000;
+
+// ── roster.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * A member is named in a warning if it has admitted so many that nobody has heard. A guess: nodes that start together
+ * admit each other, and hear each other soon.
+ */
+export const SUSPICIOUS_MIN = 3;
+/** Least time between two events about refused newcomers, ms. */
+export const TELL_EVERY_MS = 60_000;
+
+// ── circle.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** So many times the members that are there may have been members once. More are not looked at. A guess. */
+export const LEFT_TIMES = 4;
+
+// ── outsiders.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** ms until the connections end. Gossip takes a few; the budget for a lost connection is 1.5 s. A guess. */
+export const FAREWELL_MS = 300;
+
+// ── suspicions.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Watchers that must agree. One alone may lie, or may have a broken path. */
+export const CONFIRMATIONS = 2;
+/** A member that refutes and stays silent is suspected again after twice the time, up to 2^8 times: 8.5 minutes. */
+export const DOUBLINGS_MAX = 8;

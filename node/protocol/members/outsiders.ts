@@ -8,6 +8,7 @@
 import type { Input } from '../border.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
+import { FAREWELL_MS } from './knobs.ts';
 
 type Link = Extract<Input, { readonly type: 'link' }>;
 
@@ -22,9 +23,6 @@ export interface OutsidersModules {
   /** the next step comes soon */
   readonly stir: () => void;
 }
-
-/** ms until the connections end. Gossip takes a few; the budget for a lost connection is 1.5 s. A guess. */
-const FAREWELL_MS = 300;
 
 type Spoken = Extract<Input, { readonly peer: NodeId }>;
 

@@ -9,7 +9,7 @@ import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { WriteEntry } from '../state/write.ts';
 import { certificateKey, isValid, partiesOf, verdictEntry, verdictIn } from './certificate.ts';
-import type { Verdict, Word } from './certificate.ts';
+import type { MemberVerdict, Word } from './certificate.ts';
 import { circleOf } from './circle.ts';
 import type { MembersKnobs } from './knobs.ts';
 import { restingAt, restOf, type Rest } from './rest.ts';
@@ -113,7 +113,7 @@ export class Register {
    * @param wasHeard whether this node ever heard a member. Such members stay on the list although only a revoked one
    *   had admitted them; invented ones do not
    */
-  entriesOf({ word, about }: Verdict, wasHeard: (id: NodeId) => boolean): readonly WriteEntry[] {
+  entriesOf({ word, about }: MemberVerdict, wasHeard: (id: NodeId) => boolean): readonly WriteEntry[] {
     const { self } = this.#modules;
     const entries = about.map((id) => verdictEntry(self, id, word));
     if (word !== 'revoke') return entries;

@@ -14,7 +14,7 @@ import type { WriteEntry } from '../state/write.ts';
 import { Admissions } from './admissions.ts';
 import { auditEndEntry } from './audit-end.ts';
 import { verdictEntry } from './certificate.ts';
-import type { MembersKnobs } from './knobs.ts';
+import { SUSPICIOUS_MIN, TELL_EVERY_MS, type MembersKnobs } from './knobs.ts';
 import { Outsiders, type OutsidersModules } from './outsiders.ts';
 import { Register, type Admitter } from './register.ts';
 import { restEntry } from './rest.ts';
@@ -63,11 +63,7 @@ export interface RosterModules extends OutsidersModules {
   readonly mayWrite: () => boolean;
 }
 
-/** A guess: nodes that start together admit each other, and hear each other soon. */
-const SUSPICIOUS_MIN = 3;
 const NOTHING: readonly SignedRecord[] = [];
-/** Least time between two events about refused newcomers, ms. */
-const TELL_EVERY_MS = 60_000;
 
 export class Roster {
   readonly zones: Zones;

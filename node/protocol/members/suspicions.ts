@@ -15,7 +15,7 @@ import type { NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import type { MembersKnobs } from './knobs.ts';
+import { CONFIRMATIONS, DOUBLINGS_MAX, type MembersKnobs } from './knobs.ts';
 import { SUSPECTS_MAX, suspectsEntry, suspectsIn, watcherAt, type Suspects } from './suspects.ts';
 
 export interface SuspicionsModules {
@@ -50,12 +50,8 @@ interface Mark {
   readonly wasAlone: boolean;
 }
 
-/** Watchers that must agree. One alone may lie, or may have a broken path. */
-const CONFIRMATIONS = 2;
 /** A watcher signs nothing if so many others have. One more than needed, because one of them may withdraw. */
 const SUSPICIONS_ENOUGH = CONFIRMATIONS + 1;
-/** A member that refutes and stays silent is suspected again after twice the time, up to 2^8 times: 8.5 minutes. */
-const DOUBLINGS_MAX = 8;
 
 export class Suspicions {
   readonly #modules: SuspicionsModules;

@@ -1,14 +1,8 @@
 /** The mode now, since when, and what the last switch was. The table in mode.ts decides; this only remembers. */
 import type { ModeReport } from '../read-view.ts';
 import type { Step } from '../step.ts';
-import {
-  INITIAL_MODE,
-  isSteady,
-  nextMode,
-  type ModeEvidence,
-  type ModeOptions,
-  type ModeState,
-} from './mode.ts';
+import type { ModeOptions } from './knobs.ts';
+import { INITIAL_MODE, isSteady, nextMode, type ModeEvidence, type ModeState } from './mode.ts';
 
 export type ModeSwitch = NonNullable<ModeReport['lastSwitch']>;
 

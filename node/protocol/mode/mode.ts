@@ -11,20 +11,7 @@
  * not carry, the mode is NONE.
  */
 import type { SyncMode } from '../events.ts';
-
-export interface ModeOptions {
-  /**
-   * How long gossip must reach somebody before the mode returns to P2P, in ms. Default 300, a bit more than one
-   * heartbeat. A guess.
-   */
-  readonly returnAfterMs: number;
-  /**
-   * Longest such wait for a lung that flickers, in ms. Default 5000: HTTP carries meanwhile, so waiting loses nothing.
-   */
-  readonly returnMaxMs: number;
-  /** P2P that carried for this long did not flicker, in ms. Default 5000. */
-  readonly steadyMs: number;
-}
+import type { ModeOptions } from './knobs.ts';
 
 export interface ModeEvidence {
   /** members that gossip reaches now */

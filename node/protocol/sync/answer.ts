@@ -9,38 +9,8 @@ import type { ShortId } from '../state/sketch/short-id.ts';
 import { Sketch } from '../state/sketch/sketch.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { pageOf } from './delta.ts';
-import {
-  isPush,
-  PULL_BYTES_MAX,
-  type Difference,
-  type Offered,
-  type SyncReply,
-  type SyncRequest,
-} from './messages.ts';
-
-export interface AnswerOptions {
-  /**
-   * A subtree with fewer keys is answered with its record ids at once. Default 32, two buckets of the trie: saves a
-   * round trip.
-   */
-  readonly idsBelowKeys: number;
-  /** Ids and digests of one reply; default 8192, i.e. 256 KiB. */
-  readonly hashesMax: number;
-  /** Bytes of records in one reply; default 3.5 MiB, which leaves room for a long vector in what a lung carries. */
-  readonly recordBytesMax: number;
-  /** Records in one reply; default 10,000, as many as one message may have. A node looks up fewer at once. */
-  readonly recordsMax: number;
-  /** Ranges above which our vector is not sent. Default 4096, about 20 KiB. */
-  readonly rangesMax: number;
-}
-
-export const ANSWER_DEFAULTS: AnswerOptions = {
-  idsBelowKeys: 32,
-  hashesMax: 8_192,
-  recordBytesMax: PULL_BYTES_MAX,
-  recordsMax: WRITTEN_MAX,
-  rangesMax: 4_096,
-};
+import type { AnswerOptions } from './knobs.ts';
+import { isPush, type Difference, type Offered, type SyncReply, type SyncRequest } from './messages.ts';
 
 /**
  * @param offered what became of the records that came with the request, and what signs that those of a push are here

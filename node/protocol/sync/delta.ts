@@ -15,24 +15,8 @@ import type { Replica } from '../state/replica.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { Freight } from './freight.ts';
+import type { DeltaLimits } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
-
-export interface DeltaLimits {
-  /**
-   * Bytes of records pushed in one request. Default 512 KiB, about 2,000 records: the peer verifies them before it
-   * answers.
-   */
-  readonly pushBytesMax: number;
-  /** Records pushed in one request. Default 2048: looking them up takes up to 30 ms. */
-  readonly pushRecordsMax: number;
-  /**
-   * Passes in one session. Default 3. Both sides go on writing, and later writes belong to the next session; else a
-   * session would last as long as the load.
-   */
-  readonly passesMax: number;
-  /** Ranges above which our vector is too long to send. Default 4096, about 20 KiB in every request. */
-  readonly rangesMax: number;
-}
 
 /** What was settled with one peer since it was met; forgotten when one of the two restarts. */
 export class Settled {

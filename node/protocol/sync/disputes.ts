@@ -5,12 +5,7 @@
  */
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
-
-/** A proof comes with the next session at the latest. */
-const PATIENCE_MS = 2_000;
-/** A member that goes on is reported so often. */
-const REPORT_EVERY_MS = 60_000;
-const KEYS_NAMED = 10;
+import { DISPUTE_PATIENCE_MS, KEYS_NAMED, REPORT_EVERY_MS } from './knobs.ts';
 
 export class Disputes {
   readonly #step: Step;
@@ -29,7 +24,7 @@ export class Disputes {
       return;
     }
     this.#since ??= now;
-    if (now - this.#since < PATIENCE_MS || now - this.#toldAt < REPORT_EVERY_MS) return;
+    if (now - this.#since < DISPUTE_PATIENCE_MS || now - this.#toldAt < REPORT_EVERY_MS) return;
     this.#toldAt = now;
     this.#step.emit({ type: 'disputed', peer, records: keys.length, keys: keys.slice(0, KEYS_NAMED) });
   }

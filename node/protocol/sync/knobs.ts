@@ -1,4 +1,9 @@
-/** When a session starts. What it may carry stands beside the code that carries it: session.ts, answer.ts, loads.ts. */
+/**
+ * All knobs of this room: when a session starts, and what it may carry. The limits of the wire format are no knobs;
+ * they stand in messages.ts and codec.ts.
+ */
+import { WRITTEN_MAX } from '../record-list.ts';
+import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
 
 export interface SyncKnobs {
   /**
@@ -72,3 +77,131 @@ export const SYNC_DEFAULTS: SyncKnobs = {
   sessionsMax: 3,
   questionsMax: 256,
 };
+
+// ── reconciler.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** The pause after a failed session is shorter or longer by up to this share. A guess. */
+export const SESSION_JITTER = 0.3;
+/**
+ * Ranges of our version vector up to which a heartbeat carries it: 3 KiB with as many authors, about 250 bytes with
+ * five.
+ */
+export const BEACON_RANGES_MAX = 64;
+
+// ── answer.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface AnswerOptions {
+  /**
+   * A subtree with fewer keys is answered with its record ids at once. Default 32, two buckets of the trie: saves a
+   * round trip.
+   */
+  readonly idsBelowKeys: number;
+  /** Ids and digests of one reply; default 8192, i.e. 256 KiB. */
+  readonly hashesMax: number;
+  /** Bytes of records in one reply; default 3.5 MiB, which leaves room for a long vector in what a lung carries. */
+  readonly recordBytesMax: number;
+  /** Records in one reply; default 10,000, as many as one message may have. A node looks up fewer at once. */
+  readonly recordsMax: number;
+  /** Ranges above which our vector is not sent. Default 4096, about 20 KiB. */
+  readonly rangesMax: number;
+}
+
+export const ANSWER_DEFAULTS: AnswerOptions = {
+  idsBelowKeys: 32,
+  hashesMax: 8_192,
+  recordBytesMax: PULL_BYTES_MAX,
+  recordsMax: WRITTEN_MAX,
+  rangesMax: 4_096,
+};
+
+// ── delta.ts, transfers.ts ───────────────────────────────────────────────────────────────────────────────────────────
+
+export interface DeltaLimits {
+  /**
+   * Bytes of records pushed in one request. Default 512 KiB, about 2,000 records: the peer verifies them before it
+   * answers.
+   */
+  readonly pushBytesMax: number;
+  /** Records pushed in one request. Default 2048: looking them up takes up to 30 ms. */
+  readonly pushRecordsMax: number;
+  /**
+   * Passes in one session. Default 3. Both sides go on writing, and later writes belong to the next session; else a
+   * session would last as long as the load.
+   */
+  readonly passesMax: number;
+  /** Ranges above which our vector is too long to send. Default 4096, about 20 KiB in every request. */
+  readonly rangesMax: number;
+}
+
+export interface TransferLimits {
+  /** Ids wanted in one transfer; default 8192, a request of 256 KiB. */
+  readonly wantMax: number;
+  /**
+   * Bytes of records pushed in one transfer. Default 512 KiB, about 2,000 records: the peer verifies them before it
+   * answers.
+   */
+  readonly pushBytesMax: number;
+}
+
+// ── session.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface SessionOptions extends DeltaLimits, TransferLimits {
+  /** Subtrees in one question; default 256, a request of 10 KiB. */
+  readonly subtreesMax: number;
+  /** A delta of more dots than this, and more than what lives here, is called a snapshot. Default 1000. */
+  readonly snapshotMin: number;
+  /** Round trips after which a session ends. Default 4096. Limits what a lying peer can cost. */
+  readonly roundTripsMax: number;
+}
+
+export const SESSION_DEFAULTS: SessionOptions = {
+  pushBytesMax: PUSH_BYTES_MAX,
+  pushRecordsMax: 2_048,
+  passesMax: 3,
+  rangesMax: ANSWER_DEFAULTS.rangesMax,
+  wantMax: 8_192,
+  subtreesMax: 256,
+  snapshotMin: 1_000,
+  roundTripsMax: 4_096,
+};
+/** More are not announced to others (`announceMax`), so they need not be remembered. */
+export const LEARNT_MAX = 100;
+
+// ── shares.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Bytes of the first page where others have the same records: about 60 records, so that a silent member is noticed
+ * soon. Each further page may be so many times as large.
+ */
+export const FIRST_PAGE_BYTES = 16_384;
+export const PAGE_GROWTH = 8;
+
+// ── symbols.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** If the first cells do not decode, half as many again are asked for, at least this many. */
+export const MORE_MIN = 16;
+
+// ── loads.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Any line carries 64 KiB within the time of an exchange. */
+export const LINE_MIN = 65_536;
+/** Fits a record of the usual size. A guess: no proxy is known to take less. */
+export const LOAD_MIN = 4_096;
+/** How long smaller messages are used before larger ones are tried again, in ms; it doubles up to the maximum. */
+export const HOLD_MIN_MS = 60_000;
+export const HOLD_MAX_MS = 600_000;
+/**
+ * A single record counts as too large after this many cuts in a row over at least this time: by then a lung that is cut
+ * itself is dead.
+ */
+export const SINGLE_CUTS = 3;
+export const SINGLE_CUTS_MS = 2_000;
+
+// ── disputes.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** A proof comes with the next session at the latest. */
+export const DISPUTE_PATIENCE_MS = 2_000;
+/** A member that goes on is reported so often. */
+export const REPORT_EVERY_MS = 60_000;
+/** Keys that one report names. */
+export const KEYS_NAMED = 10;

@@ -9,6 +9,7 @@
  *
  * A single record that does not pass is left out while the size is held, so that the others go on.
  */
+import { HOLD_MAX_MS, HOLD_MIN_MS, LINE_MIN, LOAD_MIN, SINGLE_CUTS, SINGLE_CUTS_MS } from './knobs.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
 
 /** What was sent in one message: bytes of records, and how many. */
@@ -28,19 +29,6 @@ export interface Limited {
   readonly bytes: number;
   readonly isRecord: boolean;
 }
-
-/** Any line carries 64 KiB within the time of an exchange. */
-const LINE_MIN = 65_536;
-/** Fits a record of the usual size. A guess: no proxy is known to take less. */
-const LOAD_MIN = 4_096;
-const HOLD_MIN_MS = 60_000;
-const HOLD_MAX_MS = 600_000;
-/**
- * A single record counts as too large after this many cuts in a row over at least this time: by then a lung that is cut
- * itself is dead.
- */
-const SINGLE_CUTS = 3;
-const SINGLE_CUTS_MS = 2_000;
 
 export class Loads {
   #pull = PULL_BYTES_MAX;

@@ -18,9 +18,9 @@ import { Settled } from './delta.ts';
 import { Disputes } from './disputes.ts';
 import type { Exchanges } from './exchanges.ts';
 import { Flow } from './flow.ts';
-import type { SyncKnobs } from './knobs.ts';
+import { BEACON_RANGES_MAX, SESSION_DEFAULTS, SESSION_JITTER, type SyncKnobs } from './knobs.ts';
 import type { SyncReply } from './messages.ts';
-import { Session, SESSION_DEFAULTS } from './session.ts';
+import { Session } from './session.ts';
 import { Shares, type Task } from './shares.ts';
 
 /** A member's state as it told us, and our schedule with it. Times are ms, monotonic. */
@@ -75,12 +75,6 @@ export interface ReconcilerModules {
   readonly stretch: () => number;
 }
 
-const SESSION_JITTER = 0.3;
-/**
- * Ranges of our version vector up to which a heartbeat carries it: 3 KiB with as many authors, about 250 bytes with
- * five.
- */
-const BEACON_RANGES_MAX = 64;
 const NO_DOTS = new VersionVector();
 
 export class Reconciler {

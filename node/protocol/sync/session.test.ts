@@ -4,12 +4,13 @@ import { trustStored, type VerifiedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS, type ReplicaOptions } from '../state/replica.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { answer, ANSWER_DEFAULTS, type AnswerOptions } from './answer.ts';
+import { answer } from './answer.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest } from './codec.ts';
 import { Settled, WHOLE_SHARE } from './delta.ts';
 import { ALL_FREIGHT } from './freight.ts';
+import { ANSWER_DEFAULTS, SESSION_DEFAULTS, type AnswerOptions, type SessionOptions } from './knobs.ts';
 import { recordsOf, type Offered, type SyncReply, type SyncRequest } from './messages.ts';
-import { Session, SESSION_DEFAULTS, type SessionOptions, type SessionStart } from './session.ts';
+import { Session, type SessionStart } from './session.ts';
 
 const NOW = 1_767_225_600_000;
 const PEER = 'peer' as NodeId;

@@ -15,33 +15,13 @@ import type { Digest, NodeId } from '../ids.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { ANSWER_DEFAULTS } from './answer.ts';
-import { Delta, type DeltaLimits, type Settled, type Share } from './delta.ts';
+import { Delta, type Settled, type Share } from './delta.ts';
 import { Descent } from './descent.ts';
 import type { Freight } from './freight.ts';
-import { PUSH_BYTES_MAX, type SyncReply, type SyncRequest } from './messages.ts';
+import { LEARNT_MAX, type SessionOptions } from './knobs.ts';
+import type { SyncReply, SyncRequest } from './messages.ts';
 import { Symbols } from './symbols.ts';
-import { Transfers, type TransferLimits } from './transfers.ts';
-
-export interface SessionOptions extends DeltaLimits, TransferLimits {
-  /** Subtrees in one question; default 256, a request of 10 KiB. */
-  readonly subtreesMax: number;
-  /** A delta of more dots than this, and more than what lives here, is called a snapshot. Default 1000. */
-  readonly snapshotMin: number;
-  /** Round trips after which a session ends. Default 4096. Limits what a lying peer can cost. */
-  readonly roundTripsMax: number;
-}
-
-export const SESSION_DEFAULTS: SessionOptions = {
-  pushBytesMax: PUSH_BYTES_MAX,
-  pushRecordsMax: 2_048,
-  passesMax: 3,
-  rangesMax: ANSWER_DEFAULTS.rangesMax,
-  wantMax: 8_192,
-  subtreesMax: 256,
-  snapshotMin: 1_000,
-  roundTripsMax: 4_096,
-};
+import { Transfers } from './transfers.ts';
 
 /** What is known of the peer before the first question. */
 export interface SessionStart {
@@ -59,8 +39,6 @@ export interface SessionStart {
 }
 
 const NO_DOTS = new VersionVector();
-/** More are not announced to others (`announceMax`), so they need not be remembered. */
-const LEARNT_MAX = 100;
 
 /** A rung taken, and why. */
 interface Step {

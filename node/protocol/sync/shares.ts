@@ -12,7 +12,7 @@ import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
 import type { Settled, Share } from './delta.ts';
-import type { SyncKnobs } from './knobs.ts';
+import { FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncKnobs } from './knobs.ts';
 import type { Session } from './session.ts';
 
 export interface SharesModules {
@@ -47,13 +47,6 @@ export interface Partner {
  *   either    little is lacking, or we do not know: one of the two begins
  */
 export type Task = 'fetch' | 'leave' | 'wait' | 'either';
-
-/**
- * Bytes of the first page where others have the same records: about 60 records, so that a silent member is noticed
- * soon. Each further page may be so many times as large.
- */
-const FIRST_PAGE_BYTES = 16_384;
-const PAGE_GROWTH = 8;
 
 export class Shares {
   readonly #modules: SharesModules;

@@ -12,11 +12,9 @@ import type { Digest } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import { CELL_BYTES } from '../state/sketch/coded-symbols.ts';
 import { Decoder } from '../state/sketch/decoder.ts';
+import { MORE_MIN } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import type { Transfers } from './transfers.ts';
-
-/** If the first cells do not decode, half as many again are asked for, at least this many. */
-const MORE_MIN = 16;
 
 export class Symbols {
   readonly #transfers: Transfers;

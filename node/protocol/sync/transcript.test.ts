@@ -10,12 +10,13 @@ import { decodeRecord, type VerifiedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { testCommits, testIdentity, testRecord } from '../../../test/support/records.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { answer, ANSWER_DEFAULTS } from './answer.ts';
+import { answer } from './answer.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest } from './codec.ts';
 import { Settled, WHOLE_SHARE } from './delta.ts';
 import { ALL_FREIGHT } from './freight.ts';
+import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from './knobs.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
-import { Session, SESSION_DEFAULTS } from './session.ts';
+import { Session } from './session.ts';
 
 interface Transcript {
   readonly name: string;

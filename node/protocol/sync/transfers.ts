@@ -11,17 +11,8 @@ import { RECORD_LIMITS, type SignedRecord } from '../state/record.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
 import { takeRecords } from './answer.ts';
 import { ALL_FREIGHT, type Freight } from './freight.ts';
+import type { TransferLimits } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
-
-export interface TransferLimits {
-  /** Ids wanted in one transfer; default 8192, a request of 256 KiB. */
-  readonly wantMax: number;
-  /**
-   * Bytes of records pushed in one transfer. Default 512 KiB, about 2,000 records: the peer verifies them before it
-   * answers.
-   */
-  readonly pushBytesMax: number;
-}
 
 export class Transfers {
   readonly #limits: TransferLimits;

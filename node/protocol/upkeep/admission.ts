@@ -11,6 +11,7 @@ import { isInPlace } from '../state/reserved.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
 import type { Crowds } from './crowds.ts';
+import { AUTHORS_MAX } from './knobs.ts';
 import type { Refusals } from './refusals.ts';
 
 export interface Admitted {
@@ -21,12 +22,6 @@ export interface Admitted {
   /** positions of those that had been replaced here before, ascending */
   readonly covered: readonly number[];
 }
-
-/**
- * Authors of which a node knows records. Default 16,384: four times the members that it remembers. An author takes some
- * 300 bytes.
- */
-const AUTHORS_MAX = 16_384;
 
 export class Admission {
   readonly #step: Step;

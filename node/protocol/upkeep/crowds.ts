@@ -9,13 +9,7 @@ import { SIBLINGS_MAX } from '../state/merge.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-
-/** Longest wait, ms. Default 500: gossip takes some 20. Raising it makes a crowded key refuse siblings for longer. */
-const WAIT_MAX_MS = 500;
-/** Keys watched at once. Others are noted when their next sibling comes. */
-const KEYS_MAX = 10_000;
-/** Settled in one tick: about 10 ms. */
-const SETTLED_MAX = 100;
+import { CROWD_WAIT_MAX_MS, CROWDED_KEYS_MAX, SETTLED_MAX } from './knobs.ts';
 
 export interface CrowdsModules {
   readonly step: Step;
@@ -36,9 +30,9 @@ export class Crowds {
 
   /** @param live records of this key */
   note(key: string, live: number): void {
-    if (live <= SIBLINGS_MAX || this.#dueAt.has(key) || this.#dueAt.size >= KEYS_MAX) return;
+    if (live <= SIBLINGS_MAX || this.#dueAt.has(key) || this.#dueAt.size >= CROWDED_KEYS_MAX) return;
     const { step, rng } = this.#modules;
-    this.#dueAt.set(key, step.now + rng() * WAIT_MAX_MS);
+    this.#dueAt.set(key, step.now + rng() * CROWD_WAIT_MAX_MS);
   }
 
   /** @returns own records, to be spread as writes */

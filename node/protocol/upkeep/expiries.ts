@@ -11,13 +11,7 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
-
-/** Default 1000 ms: two ticks of a resting node. Raising it keeps the keys of a dead author for longer. */
-const TURN_MS = 1_000;
-/** Nobody waits for more turns, however many members a liar invents. A guess. */
-const TURNS_MAX = 16;
-/** Ended in one tick: 25 ms, measured on a busy machine. Raising it delays heartbeats. */
-const ENDED_MAX = 200;
+import { EXPIRED_MAX, EXPIRY_TURN_MS, EXPIRY_TURNS_MAX } from './knobs.ts';
 
 export interface ExpiriesModules {
   readonly step: Step;
@@ -60,11 +54,11 @@ export class Expiries {
     if (agreed === null) return [];
     // A clock that is ahead ends nothing early.
     const nowMs = Math.min(step.wallMs, agreed);
-    const waitMs = this.#turn() * TURN_MS;
+    const waitMs = this.#turn() * EXPIRY_TURN_MS;
     // After a start much may be overdue, and all members would end all of it at once.
     const othersMs = step.now - (this.#ableSince ?? 0) < waitMs ? -Infinity : nowMs - waitMs;
     const tombstones: SignedRecord[] = [];
-    for (let left = ENDED_MAX; left > 0; left--) {
+    for (let left = EXPIRED_MAX; left > 0; left--) {
       const due = own.takeDue(nowMs) ?? others.takeDue(othersMs);
       if (due === null) break;
       const tombstone = replica.expire(due, step.wallMs);
@@ -76,6 +70,6 @@ export class Expiries {
   /** From 1. */
   #turn(): number {
     const { self, heard } = this.#modules;
-    return Math.min(TURNS_MAX, 1 + heard().filter((id) => id < self).length);
+    return Math.min(EXPIRY_TURNS_MAX, 1 + heard().filter((id) => id < self).length);
   }
 }

@@ -1,4 +1,4 @@
-/** How the state is kept in order: stamps, tombstones. */
+/** All knobs of this room: what may come in, and when clocks are judged, tombstones collected and values expired. */
 
 export interface UpkeepKnobs {
   /** A peer's word on the time counts for this long. Default 30000 ms. */
@@ -47,3 +47,43 @@ export const UPKEEP_DEFAULTS: UpkeepKnobs = {
   wholeMs: 60_000,
   collectMax: 500,
 };
+
+// ── admission.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Authors of which a node knows records. Default 16,384: four times the members that it remembers. An author takes some
+ * 300 bytes.
+ */
+export const AUTHORS_MAX = 16_384;
+
+// ── refusals.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Records remembered, about 20 MB. Beyond it they are refused each time they come. */
+export const REFUSED_MAX = 100_000;
+/** Authors of such records, as far as they are remembered: a liar can invent any number. */
+export const REFUSED_AUTHORS_MAX = 4_096;
+
+// ── crowds.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Longest wait, ms. Default 500: gossip takes some 20. Raising it makes a crowded key refuse siblings for longer. */
+export const CROWD_WAIT_MAX_MS = 500;
+/** Keys watched at once. Others are noted when their next sibling comes. */
+export const CROWDED_KEYS_MAX = 10_000;
+/** Settled in one tick: about 10 ms. */
+export const SETTLED_MAX = 100;
+
+// ── repair.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Records asked for at once: 2 MiB at most. */
+export const REPAIR_WANTED_MAX = 32;
+/** Pause after every member was asked in vain. A guess: the members that have the records may be away for long. */
+export const REPAIR_PAUSE_MS = 5_000;
+
+// ── expiries.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Default 1000 ms: two ticks of a resting node. Raising it keeps the keys of a dead author for longer. */
+export const EXPIRY_TURN_MS = 1_000;
+/** Nobody waits for more turns, however many members a liar invents. A guess. */
+export const EXPIRY_TURNS_MAX = 16;
+/** Ended in one tick: 25 ms, measured on a busy machine. Raising it delays heartbeats. */
+export const EXPIRED_MAX = 200;

@@ -7,12 +7,7 @@ import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
 import { VersionVector } from '../state/version-vector.ts';
-
-/** Records remembered, about 20 MB. Beyond it they are refused each time they come. */
-const KEPT_MAX = 100_000;
-
-/** Authors of such records, as far as they are remembered: a liar can invent any number. */
-const AUTHORS_MAX = 4_096;
+import { REFUSED_AUTHORS_MAX, REFUSED_MAX } from './knobs.ts';
 
 interface Refused {
   readonly record: Pick<SignedRecord, 'dot'>;
@@ -62,7 +57,7 @@ export class Refusals {
   /** There is no room for it. @returns whether it is new */
   noteCrowdedOut(record: SignedRecord, short: ShortId): boolean {
     const isNew = !this.#crowdedOut.has(record.dot);
-    if (this.#crowdedOut.authorCount < AUTHORS_MAX || this.#crowdedOut.last(record.dot.author) > 0) {
+    if (this.#crowdedOut.authorCount < REFUSED_AUTHORS_MAX || this.#crowdedOut.last(record.dot.author) > 0) {
       this.#crowdedOut.add(record.dot);
       this.#dots.add(record.dot);
     }
@@ -85,7 +80,7 @@ export class Refusals {
 
   #note({ id, dot }: SignedRecord, short: ShortId, from: number): boolean {
     if (this.#refused.has(id)) return false;
-    if (this.#refused.size >= KEPT_MAX) return true;
+    if (this.#refused.size >= REFUSED_MAX) return true;
     this.#refused.set(id, { record: { dot }, short, from });
     this.#shorts.add(short);
     this.#dots.add(dot);

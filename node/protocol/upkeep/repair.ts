@@ -6,11 +6,7 @@ import type { LungName } from '../events.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import type { Bodies } from '../state/memory/bodies.ts';
 import type { Step } from '../step.ts';
-
-/** Records asked for at once: 2 MiB at most. */
-const WANTED_MAX = 32;
-/** Pause after every member was asked in vain. A guess: the members that have the records may be away for long. */
-const PAUSE_MS = 5_000;
+import { REPAIR_PAUSE_MS, REPAIR_WANTED_MAX } from './knobs.ts';
 
 export interface RepairModules {
   readonly step: Step;
@@ -46,10 +42,10 @@ export class Repair {
       this.#asked.add(id);
       this.#isAsking = true;
       this.#lostBefore = lost.length;
-      return exchanges.fetch(id, lung, lost.slice(0, WANTED_MAX));
+      return exchanges.fetch(id, lung, lost.slice(0, REPAIR_WANTED_MAX));
     }
     this.#asked.clear();
-    this.#notBefore = step.now + PAUSE_MS;
+    this.#notBefore = step.now + REPAIR_PAUSE_MS;
   }
 
   /** The member has answered, or will not. Records that it sent are merged already. */

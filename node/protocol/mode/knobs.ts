@@ -1,0 +1,17 @@
+/** All knobs of this room: how long gossip must work before the mode returns to P2P. */
+
+export interface ModeOptions {
+  /**
+   * How long gossip must reach somebody before the mode returns to P2P, in ms. Default 300, a bit more than one
+   * heartbeat. A guess.
+   */
+  readonly returnAfterMs: number;
+  /**
+   * Longest such wait for a lung that flickers, in ms. Default 5000: HTTP carries meanwhile, so waiting loses nothing.
+   */
+  readonly returnMaxMs: number;
+  /** P2P that carried for this long did not flicker, in ms. Default 5000. */
+  readonly steadyMs: number;
+}
+
+export const MODE_DEFAULTS: ModeOptions = { returnAfterMs: 300, returnMaxMs: 5_000, steadyMs: 5_000 };
