@@ -334,3 +334,31 @@ export class HttpProblem extends Error {
     return this.#extraText === '' ? text : `${text.slice(0, -1)},${this.#extraText}}`;
   }
 }
+
+// ---- commands -------------------------------------------------------------------------------------------------------
+
+/** The command cannot do its work. The message is one line for people. */
+export class CommandError extends Error {
+  override readonly name = 'CommandError';
+  readonly exitCode: number;
+
+  constructor(message: string, exitCode: number = EXIT.config, options?: ErrorOptions) {
+    super(message, options);
+    this.exitCode = exitCode;
+  }
+}
+
+/** The node has answered, with a status that is no success. */
+export class RefusedError extends CommandError {
+  readonly status: number;
+
+  constructor(message: string, status: number) {
+    super(message, EXIT.refused);
+    this.status = status;
+  }
+}
+
+/** For people, of whatever was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -17,7 +17,7 @@ import { afterAwakeMs } from './awake-timer.ts';
 import { connectionsFor, shortOfDescriptors } from './descriptors.ts';
 import { endProcess } from './end-process.ts';
 import type { Config } from './config.ts';
-import { ConfigError, EXIT, lineOf, StartError } from './errors.ts';
+import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
 import { inTurn, loadCompose } from './load.ts';
 import { changesKeys, planReload, withSecretsOf } from './reload.ts';
 
@@ -167,10 +167,6 @@ function fail(code: number, message: string): void {
 /** What is not a StartError comes from the state directory too: the system's own errors. */
 function exitCodeOf(error: unknown): number {
   return error instanceof StartError ? error.exitCode : EXIT.store;
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 // A node starts without loading the parser of commands.

@@ -2,10 +2,9 @@
 import { join } from 'node:path';
 import { readFileSync } from 'node:fs';
 import { codeOf } from '../config/values.ts';
-import { EXIT } from '../errors.ts';
+import { CommandError, EXIT } from '../errors.ts';
 import type { EntriesResponse } from '../http/schemas.ts';
 import { AUDIT_FILE, checkAuditLog } from '../observe/audit-log.ts';
-import { CommandError } from './command-error.ts';
 import type { Call, Command } from './command.ts';
 import { statusOf } from './node-commands.ts';
 import { settingOf } from './settings.ts';

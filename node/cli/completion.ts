@@ -2,8 +2,7 @@
  * `completion`: a script that lets the shell complete commands and options. It holds all words, because starting
  * `aethel` at each press of the key would take a noticeable time.
  */
-import { EXIT } from '../errors.ts';
-import { CommandError } from './command-error.ts';
+import { CommandError, EXIT } from '../errors.ts';
 import type { Command } from './command.ts';
 import { optionsOf } from './program.ts';
 

@@ -5,10 +5,9 @@
 import { existsSync, statfsSync } from 'node:fs';
 import { disk } from '../config/exposure.ts';
 import { inspectConfig } from '../config.ts';
-import { EXIT, lineOf } from '../errors.ts';
+import { EXIT, lineOf, messageOf } from '../errors.ts';
 import type { ReadyResponse, StatusResponse } from '../http/schemas.ts';
 import { VERSION } from '../version.ts';
-import { messageOf } from './command-error.ts';
 import type { Command } from './command.ts';
 import type { NodeClient } from './node-client.ts';
 import { statusOf } from './node-commands.ts';

@@ -4,11 +4,9 @@ import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BackupDraft } from '../backup/draft.ts';
-import { EXIT } from '../errors.ts';
+import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
 import { BackupReader } from '../protocol/backup/format.ts';
-import { CommandError, messageOf } from './command-error.ts';
 import type { Call } from './command.ts';
-import { RefusedError } from './node-client.ts';
 
 const BACKUP = '/api/lattice/backup';
 /** The pauses between them are 1, 2, … 7 s. Together that is long enough for a node to start again. */

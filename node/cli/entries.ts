@@ -9,8 +9,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { codeOf } from '../config/values.ts';
-import { EXIT } from '../errors.ts';
-import { CommandError } from './command-error.ts';
+import { CommandError, EXIT } from '../errors.ts';
 import type { Call, Command } from './command.ts';
 import { membersOf } from './raw-json.ts';
 import { pagesOf } from './whole-state.ts';

@@ -5,8 +5,7 @@
 import { once } from 'node:events';
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
-import { EXIT } from '../errors.ts';
-import { CommandError, messageOf } from './command-error.ts';
+import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
 
 export interface Answer {
   readonly status: number;
@@ -25,16 +24,6 @@ export interface Question {
 
 /** A write may wait for up to 60 s for other members. */
 const SILENCE_MAX_MS = 65_000;
-
-/** The node has answered, with a status that is no success. */
-export class RefusedError extends CommandError {
-  readonly status: number;
-
-  constructor(message: string, status: number) {
-    super(message, EXIT.refused);
-    this.status = status;
-  }
-}
 
 export class NodeClient {
   /** without a slash at the end */

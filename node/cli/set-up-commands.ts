@@ -3,13 +3,12 @@ import { makeTokenFile } from '../api-token.ts';
 import { checkConfig } from '../config/check.ts';
 import { disk } from '../config/exposure.ts';
 import { inspectConfig } from '../config.ts';
-import { EXIT } from '../errors.ts';
+import { CommandError, EXIT } from '../errors.ts';
 import { changeKey, type KeyStep } from '../key-change.ts';
 import { makeKeyFile } from '../keygen.ts';
 import { certify, initOperator } from '../operator.ts';
 import type { Word } from '../protocol/members/certificate.ts';
 import { runToken } from '../token-command.ts';
-import { CommandError } from './command-error.ts';
 import type { Call, Command } from './command.ts';
 
 const OPERATOR: readonly [string, string] = ['--operator <dir>', 'the directory of the operator’s key'];

@@ -8,8 +8,7 @@ import { readFileSync } from 'node:fs';
 import { inspectConfig } from '../config.ts';
 import { disk } from '../config/exposure.ts';
 import { codeOf } from '../config/values.ts';
-import { EXIT, lineOf } from '../errors.ts';
-import { CommandError } from './command-error.ts';
+import { CommandError, EXIT, lineOf } from '../errors.ts';
 import type { Command } from './command.ts';
 import { NodeClient } from './node-client.ts';
 

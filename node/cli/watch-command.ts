@@ -1,10 +1,10 @@
 /** `watch`: prints changes of keys as they come, and goes on after a lost connection. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventsOf, type ServerSentEvent } from '../../client/server-sent-events.ts';
-import { CommandError } from './command-error.ts';
 import type { Call, Command } from './command.ts';
 import { shown, visible } from './entries.ts';
 import { membersOf } from './raw-json.ts';
+import { CommandError } from '../errors.ts';
 
 export const WATCH_COMMAND: Command = {
   name: 'watch',

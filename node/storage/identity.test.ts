@@ -2,6 +2,7 @@ import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { useDirectory } from '../../test/support/directory.ts';
 import { loadOrCreateIdentity } from './identity.ts';
+import { IdentityError } from '../errors.ts';
 
 describe('the identity of a node', () => {
   let parent: string;
@@ -37,7 +38,7 @@ describe('the identity of a node', () => {
     const file = join(dir, 'identity.key');
     await writeFile(file, 'short');
     await expect(loadOrCreateIdentity(dir)).rejects.toMatchObject({
-      name: 'IdentityError',
+      constructor: IdentityError,
       code: 'SIZE',
       file,
     });
@@ -46,7 +47,7 @@ describe('the identity of a node', () => {
 
   it('is not replaced when it was lost, and the error says what to do', async () => {
     const loaded = loadOrCreateIdentity(dir, { mayCreate: false });
-    await expect(loaded).rejects.toMatchObject({ name: 'IdentityError', code: 'GONE' });
+    await expect(loaded).rejects.toMatchObject({ constructor: IdentityError, code: 'GONE' });
     await expect(loaded).rejects.toThrow(/identity\.key: is missing.*restore it.*accept-loss/);
     const made = await loadOrCreateIdentity(dir);
     expect((await loadOrCreateIdentity(dir, { mayCreate: false })).id).toBe(made.id);
@@ -55,6 +56,6 @@ describe('the identity of a node', () => {
   it('names the file and the reason when the disk refuses', async () => {
     await writeFile(join(parent, 'file'), '');
     const loaded = loadOrCreateIdentity(join(parent, 'file'));
-    await expect(loaded).rejects.toMatchObject({ name: 'IdentityError', code: 'ENOTDIR' });
+    await expect(loaded).rejects.toMatchObject({ constructor: IdentityError, code: 'ENOTDIR' });
   });
 });

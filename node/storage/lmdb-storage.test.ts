@@ -10,6 +10,12 @@ import { LmdbFile, type PageFault } from './lmdb-file.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
 import { volume } from '../../test/support/volume.ts';
 import { useDirectory } from '../../test/support/directory.ts';
+import {
+  StorageCorruptError,
+  StorageFailedError,
+  StorageFormatError,
+  StorageLockedError,
+} from '../errors.ts';
 
 const WITHOUT_ROOM = fileURLToPath(new URL('../../test/support/storage-full.ts', import.meta.url));
 const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));
@@ -63,7 +69,7 @@ describe('LmdbStorage', () => {
     const lines = createInterface({ input: child.stdout });
     await once(lines, 'line');
     const refused = LmdbStorage.open(dir);
-    await expect(refused).rejects.toMatchObject({ name: 'StorageLockedError', code: 'LOCKED' });
+    await expect(refused).rejects.toMatchObject({ constructor: StorageLockedError, code: 'LOCKED' });
     child.kill('SIGKILL');
     await once(child, 'exit');
     const storage = await LmdbStorage.open(dir);
@@ -99,7 +105,7 @@ describe('LmdbStorage', () => {
     await db.close();
     const opened = LmdbStorage.open(dir);
     await expect(opened).rejects.toMatchObject({
-      name: 'StorageFormatError',
+      constructor: StorageFormatError,
       message: expect.stringMatching(/aethel-store\/99.*aethel-store\/8/),
     });
   });
@@ -130,7 +136,10 @@ describe('LmdbStorage', () => {
     await storage.close();
     const file = join(dir, 'data.mdb');
     await writeFile(file, change(await readFile(file)));
-    await expect(LmdbStorage.open(dir)).rejects.toMatchObject({ name: 'StorageCorruptError', slot: null });
+    await expect(LmdbStorage.open(dir)).rejects.toMatchObject({
+      constructor: StorageCorruptError,
+      slot: null,
+    });
   });
 
   describe('whose file is damaged', () => {
@@ -184,7 +193,7 @@ describe('LmdbStorage', () => {
         const damaged = change();
         await writeFile(file, damaged);
         await expect(LmdbStorage.open(dir)).rejects.toMatchObject({
-          name: 'StorageCorruptError',
+          constructor: StorageCorruptError,
           message: expect.stringMatching(/slots above 9\d\d and below 10\d\d/),
         });
         expect((await readFile(file)).equals(damaged)).toBe(true);
@@ -202,7 +211,7 @@ describe('LmdbStorage', () => {
         // the loss is still known at the next start, which has nothing to salvage
         const again = await LmdbStorage.open(dir);
         expect(() => [...again.load().records]).toThrow(
-          expect.objectContaining({ name: 'StorageCorruptError' }),
+          expect.objectContaining({ constructor: StorageCorruptError }),
         );
         await again.close();
       },
@@ -214,7 +223,7 @@ describe('LmdbStorage', () => {
         const short = whole.subarray(0, Math.floor(whole.length * share));
         await writeFile(file, short);
         await expect(LmdbStorage.open(dir)).rejects.toMatchObject({
-          name: 'StorageCorruptError',
+          constructor: StorageCorruptError,
           slot: null,
         });
 
@@ -242,7 +251,7 @@ describe('LmdbStorage', () => {
       await writeFile(file, spoiled);
       const opened = LmdbStorage.open(dir);
       await expect(opened).rejects.toMatchObject({
-        name: 'StorageCorruptError',
+        constructor: StorageCorruptError,
         message: expect.stringContaining('are not consecutive'),
       });
     });
@@ -268,7 +277,7 @@ describe('LmdbStorage', () => {
             await storage.close();
           }
         } catch (error) {
-          expect(error).toMatchObject({ name: 'StorageCorruptError' });
+          expect(error).toMatchObject({ constructor: StorageCorruptError });
         }
       }
       // old copies of pages and free space
@@ -282,7 +291,7 @@ describe('LmdbStorage', () => {
       // the owner keeps its file, under the same directory another one is put in place
       await rename(join(parent, 'spoiled'), file);
       await expect(LmdbStorage.open(dir, { salvage: true })).rejects.toMatchObject({
-        name: 'StorageLockedError',
+        constructor: StorageLockedError,
       });
       await storage.close();
     });
@@ -314,7 +323,7 @@ describe('LmdbStorage', () => {
   it('names the error when the directory cannot be created', async () => {
     await writeFile(join(parent, 'file'), '');
     await expect(LmdbStorage.open(join(parent, 'file', 'state'))).rejects.toMatchObject({
-      name: 'StorageFailedError',
+      constructor: StorageFailedError,
       code: 'ENOTDIR',
     });
   });

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { takeSlot, type Slot } from './slots.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { itInFull } from '../../test/support/volume.ts';
+import { StorageFailedError } from '../errors.ts';
 
 const TAKER = fileURLToPath(new URL('../../test/support/slot-taker.ts', import.meta.url));
 
@@ -106,7 +107,7 @@ describe('slots', () => {
   it('need a directory that can be created', async () => {
     writeFileSync(join(parent, 'file'), '');
     const taken = takeSlot({ dir: join(parent, 'file'), place: null });
-    await expect(taken).rejects.toMatchObject({ name: 'StorageFailedError' });
+    await expect(taken).rejects.toMatchObject({ constructor: StorageFailedError });
   });
 
   itInFull(

@@ -4,6 +4,7 @@
  */
 import { poll } from '../../chaos/kernel/poll.ts';
 import type { Storage, StoreBatch, StoreFault } from '../../node/ports.ts';
+import { StorageCorruptError, StorageFailedError } from '../../node/errors.ts';
 
 export interface StorageWorld {
   /** Opens the store over what earlier ones left. */
@@ -142,7 +143,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       const before = storage.commit(batch(1, { 1: 'one' }));
       const closing = storage.close();
       const after = storage.commit(batch(2, { 2: 'two' }));
-      await expect(after).rejects.toMatchObject({ name: 'StorageFailedError', code: 'CLOSED' });
+      await expect(after).rejects.toMatchObject({ constructor: StorageFailedError, code: 'CLOSED' });
       await before;
       await closing;
       expect(() => storage.load()).toThrow(expect.objectContaining({ code: 'CLOSED' }));
@@ -157,7 +158,9 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       await storage.close();
       await world.damage(5, Buffer.from(value));
       storage = await world.open();
-      expect(() => dump(storage)).toThrow(expect.objectContaining({ name: 'StorageCorruptError', slot: 5 }));
+      expect(() => dump(storage)).toThrow(
+        expect.objectContaining({ constructor: StorageCorruptError, slot: 5 }),
+      );
     });
 
     it('keeps its knowledge, tells none from empty, and has none after the restart of a new store', async () => {
@@ -254,7 +257,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       await world.lose(4);
       storage = await world.open();
       expect(() => dump(storage)).toThrow(
-        expect.objectContaining({ name: 'StorageCorruptError', slot: null }),
+        expect.objectContaining({ constructor: StorageCorruptError, slot: null }),
       );
     });
   });
