@@ -2,13 +2,19 @@
 const TESTS = '\\.test\\.ts$';
 const room = (name) => `^node/${name}/`;
 /** The layers of the lab, from the ground up: each imports only what stands before it. */
-const LAB = ['kernel', 'worlds', 'faults', 'history', 'player', 'checkers', 'scenarios'];
-const ABOVE = ['trials', 'reports', 'pack', 'runner', 'targets', 'canaries', 'liars', 'adversaries', 'demo'];
-const layers = LAB.map((layer, i) => ({
+const LAB = ['kernel', 'worlds', 'faults', 'history', 'player', 'checkers', 'scenarios', 'reports', 'runner'];
+/** What a command does with these layers. The same holds for them, but they may use the files of the command line. */
+const USES = ['canaries', 'targets', 'pack', 'liars', 'adversaries', 'trials', 'demo'];
+const layers = [...LAB, ...USES].slice(0, -1).map((layer, i) => ({
   name: `chaos-${layer}-stands-below`,
   severity: 'error',
   from: { path: `^chaos/${layer}/`, pathNot: TESTS },
-  to: { path: `^chaos/((${[...LAB.slice(i + 1), ...ABOVE].join('|')})/|[^/]+$)` },
+  to: {
+    path: [
+      `^chaos/(${[...LAB, ...USES].slice(i + 1).join('|')})/`,
+      ...(LAB.includes(layer) ? ['^chaos/[^/]+$'] : []),
+    ],
+  },
 }));
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {

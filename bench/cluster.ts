@@ -3,7 +3,7 @@
  * on this machine, in turns. README.md says how it measures and what an acknowledged write means for each.
  */
 import { spawnSync } from 'node:child_process';
-import { listenForInterrupts } from '../chaos/demo/interrupt.ts';
+import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { startAethel } from './cluster/aethel.ts';
 import { startBare } from './cluster/bare.ts';

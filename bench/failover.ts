@@ -10,8 +10,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { World } from '../chaos/kernel/cluster.ts';
 import { openCluster } from '../chaos/faults/cluster.ts';
 import type { Cluster } from '../chaos/faults/cluster.ts';
-import { BUDGETS_MS } from '../chaos/player/budgets.ts';
-import { listenForInterrupts } from '../chaos/demo/interrupt.ts';
+import { BUDGETS_MS, IDLE_BUDGET_PERCENT } from '../chaos/player/budgets.ts';
+import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { saturate } from './failover-busy.ts';
 import { blackHoleOfDefaults } from './failover-defaults.ts';
 import type { DefaultsTimes } from './failover-defaults.ts';
@@ -63,8 +63,8 @@ export const failover: Suite = {
     },
   },
   bars: [
-    atMost(`${READABLE}, p50`, 20),
-    atMost(`${READABLE}, p99`, 100),
+    atMost(`${READABLE}, p50`, BUDGETS_MS.gossipMedian),
+    atMost(`${READABLE}, p99`, BUDGETS_MS.gossip),
     ...dropped('black-hole'),
     ...dropped('one-way'),
     atMost('kill → noticed by all others, p99', BUDGETS_MS.noticed),
@@ -72,9 +72,9 @@ export const failover: Suite = {
     atMost('both-cut lifted → P2P and equal roots, p99', BUDGETS_MS.recovery),
     atMost(SWITCHES, 0),
     atMost('false switches, in all rounds', 0),
-    atMost('start → HTTP answers, p99', 500),
-    atMost('start → P2P ready, p99', 1_500),
-    atMost(IDLE, 1),
+    atMost('start → HTTP answers, p99', BUDGETS_MS.httpAfterStart),
+    atMost('start → P2P ready, p99', BUDGETS_MS.p2pAfterStart),
+    atMost(IDLE, IDLE_BUDGET_PERCENT),
   ],
   run,
 };

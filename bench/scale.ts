@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { quantile } from '../chaos/checkers/quantile.ts';
-import { listenForInterrupts } from '../chaos/demo/interrupt.ts';
+import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { poll } from '../chaos/kernel/poll.ts';
 import { isLinkedWithAll } from '../chaos/worlds/linked.ts';
 import { startAll } from '../chaos/worlds/start-all.ts';

@@ -12,12 +12,13 @@ import { VersionVector } from '../node/protocol/state/version-vector.ts';
 import { Replica, REPLICA_DEFAULTS } from '../node/protocol/state/replica.ts';
 import { signRecord, type SignedRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
 import { identityFromSeed, SEED_BYTES } from '../node/protocol/state/signature.ts';
-import { answer, ANSWER_DEFAULTS } from '../node/protocol/sync/answer.ts';
+import { answer } from '../node/protocol/sync/answer.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest } from '../node/protocol/sync/codec.ts';
 import { Settled, WHOLE_SHARE } from '../node/protocol/sync/delta.ts';
 import { ALL_FREIGHT } from '../node/protocol/sync/freight.ts';
 import { recordsOf, type Offered, type SyncReply, type SyncRequest } from '../node/protocol/sync/messages.ts';
-import { Session, SESSION_DEFAULTS } from '../node/protocol/sync/session.ts';
+import { Session } from '../node/protocol/sync/session.ts';
+import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from '../node/protocol/sync/knobs.ts';
 
 export const MEMBERS = 5;
 export const SALT = hash('sha256', 'bench', 'buffer');

@@ -6,7 +6,7 @@ import { makeScratchDirectory } from './worlds/processes/run-file.ts';
 import { tryLabDeath } from './trials/lab-death.ts';
 import { clean } from './clean.ts';
 
-const FAKE = fileURLToPath(new URL('./worlds/testing/fake-node.ts', import.meta.url));
+const FAKE = fileURLToPath(new URL('../test/support/lab/fake-node.ts', import.meta.url));
 
 describe('a lab that is killed in the middle of its faults', () => {
   it.each(['guardian', 'lease'] as const)(

@@ -5,6 +5,7 @@ import { performAdversaries } from './adversaries/command.ts';
 import { CANARIES } from './canaries/canaries.ts';
 import { hunt } from './canaries/hunt.ts';
 import { UsageError } from '../sim/usage-error.ts';
+import { renderHunt, renderOutcome } from './canaries/text.ts';
 import { usageOf } from './cli.ts';
 import type {
   CanariesCommand,
@@ -14,14 +15,14 @@ import type {
   RunCommand,
   ShrinkCommand,
 } from './cli.ts';
-import { diagnose } from './doctor.ts';
+import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
 import { renderComparison } from './reports/compare.ts';
 import { renderPlan } from './reports/plan.ts';
 import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
-import { renderGate, renderHunt, renderOutcome, told } from './reports/text.ts';
+import { renderGate, told } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
 import { scenarioOfRun } from './runner/its-scenario.ts';
 import { findRun, newRunId, readOrder, readResults } from './runner/run-directory.ts';

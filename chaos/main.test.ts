@@ -76,7 +76,7 @@ describe('npm run chaos', () => {
     async () => {
       const cwd = newDirectory();
       await extract({
-        file: fileURLToPath(new URL('pack/testing/before-messages.tar.gz', import.meta.url)),
+        file: fileURLToPath(new URL('../test/support/lab/before-messages.tar.gz', import.meta.url)),
         cwd,
       });
       expect(await chaos('replay', cwd, '--plan')).toMatchObject({ code: 0, errors: '' });

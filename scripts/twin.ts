@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { LatticeClient } from '../chaos/worlds/client.ts';
 import { poll } from '../chaos/kernel/poll.ts';
-import { listenForInterrupts } from '../chaos/demo/interrupt.ts';
+import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { renderLine } from '../dashboard/table.ts';
 import { emptyView, reduce } from '../dashboard/view.ts';
 import { IdentityResponse } from '../node/http/schemas.ts';

@@ -15,10 +15,10 @@ import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
 import { assembleStack, startStack } from '../../node/lungs/p2p/stack.ts';
 import type { Stack, Stream } from '../../node/lungs/p2p/types.ts';
 import { RecentCount } from '../../node/protocol/gossip/recent-count.ts';
-import { RUMORS_DEFAULTS } from '../../node/protocol/gossip/rumors.ts';
 import { isNodeId, publicKeyOf } from '../../node/protocol/ids.ts';
 import { identityFromSeed, SIGNATURE_BYTES, verifySignature } from '../../node/protocol/state/signature.ts';
 import { Journal } from '../../node/storage/journal.ts';
+import { RUMORS_DEFAULTS } from '../../node/protocol/gossip/knobs.ts';
 
 export interface BarePlace {
   readonly number: number;

@@ -2,7 +2,7 @@
  * Compares rates of writes that differ by a few percent. That needs many short turns, in changing order. Connections
  * last through all turns, so handshakes do not count.
  */
-import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
+import { listenForInterrupts } from '../../chaos/kernel/interrupt.ts';
 import { InterruptedError, type Row, type RunOptions } from '../suite.ts';
 import { memberOf, type Contender } from './contender.ts';
 import { Ground } from './ground.ts';

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { breakable } from '../../chaos/faults/cluster.ts';
 import { split } from '../../chaos/faults/grudges.ts';
+import { hold } from '../../chaos/player/hold.ts';
 import { LatticeClient } from '../../chaos/worlds/client.ts';
 import { startContainerCluster } from '../../chaos/worlds/containers/cluster.ts';
 import type { ContainerNode } from '../../chaos/worlds/containers/node.ts';
@@ -34,10 +35,10 @@ export async function startContainers({ nodes: count, minority, env, signal }: F
       const names = cluster.nodes.map(({ name }) => name);
       const grudges = split(names, [names.slice(0, minority), names.slice(minority)]);
       const fault = cluster.fault({ kind: 'partition', grudges, scope: 'both', how: 'drop' });
-      await fault.inject(NO_PROBES);
+      let dropped = 0;
+      const { end } = await hold(fault, (evidence) => ({ dropped } = evidence), NO_PROBES);
       return async () => {
-        const { dropped } = await fault.evidence(NO_PROBES);
-        await fault.lift();
+        if (!(await end()).evidence.ok) throw new Error('the cut is still in force');
         return dropped;
       };
     },

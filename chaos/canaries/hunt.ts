@@ -4,12 +4,12 @@
  */
 import { fileURLToPath } from 'node:url';
 import type { Verdict } from '../kernel/verdict.ts';
-import type { Run } from '../runner/leave.ts';
 import { makeRunDirectory, newRunId, writeJson, FILES } from '../runner/run-directory.ts';
 import { run } from '../runner/run.ts';
 import { SCENARIOS } from '../scenarios/index.ts';
 import { CANARY_VARIABLE } from './canaries.ts';
 import type { Canary } from './canaries.ts';
+import type { Run } from '../reports/results.ts';
 
 export interface HuntOptions {
   readonly canaries: readonly Canary[];

@@ -8,8 +8,8 @@ import { carried } from './carried.ts';
 import { conflictsSurfaced } from './conflicts.ts';
 import { modeHonesty } from './mode-honesty.ts';
 import { monotonicReads } from './monotonic-reads.ts';
-import { judge } from './testing/judge.ts';
-import { NODES, Story } from './testing/story.ts';
+import { judge } from '../../test/support/lab/judge.ts';
+import { NODES, Story } from '../../test/support/lab/story.ts';
 
 const CUT_AT = 1_000;
 const LIFTED_AT = 10_000;

@@ -5,8 +5,8 @@ import type { HistoryLine } from '../history/line.ts';
 import type { RecordId } from '../../node/protocol/ids.ts';
 import { pathOf } from '../../node/protocol/state/merkle.ts';
 import { MerkleTrie } from '../../node/protocol/state/memory/merkle-trie.ts';
-import { judge } from './testing/judge.ts';
-import { NODES, Story } from './testing/story.ts';
+import { judge } from '../../test/support/lab/judge.ts';
+import { NODES, Story } from '../../test/support/lab/story.ts';
 
 /** Healed, a fresh write, and its end. */
 function healed(): Story {

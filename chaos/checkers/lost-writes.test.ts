@@ -1,7 +1,7 @@
 import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
 import { lostWrites } from './lost-writes.ts';
-import { judge } from './testing/judge.ts';
-import { NODES, Story } from './testing/story.ts';
+import { judge } from '../../test/support/lab/judge.ts';
+import { NODES, Story } from '../../test/support/lab/story.ts';
 
 /** Facts of all nodes, seen everywhere, there in the end. */
 function told(): Story {

@@ -1,6 +1,6 @@
 import { membersOnly } from './members-only.ts';
-import { judge } from './testing/judge.ts';
-import { NODES } from './testing/story.ts';
+import { judge } from '../../test/support/lab/judge.ts';
+import { NODES } from '../../test/support/lab/story.ts';
 
 const tries = (status: number) =>
   NODES.map((node) => ({ type: 'intrusion', at: 5, node, what: 'a forged question', status }) as const);

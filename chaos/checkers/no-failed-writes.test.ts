@@ -1,6 +1,6 @@
 import type { HistoryLine } from '../history/line.ts';
 import { noFailedWrites } from './no-failed-writes.ts';
-import { judge } from './testing/judge.ts';
+import { judge } from '../../test/support/lab/judge.ts';
 
 const WRITES: readonly HistoryLine[] = Array.from({ length: 20 }, (_, i) => i + 1).flatMap(
   (op): readonly HistoryLine[] => [

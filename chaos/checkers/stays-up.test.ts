@@ -1,6 +1,6 @@
 import type { HistoryLine } from '../history/line.ts';
 import { staysUp } from './stays-up.ts';
-import { judge } from './testing/judge.ts';
+import { judge } from '../../test/support/lab/judge.ts';
 
 const STEADY: HistoryLine = { type: 'mark', at: 1_000, mark: 'steady', node: '' };
 

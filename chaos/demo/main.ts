@@ -17,7 +17,7 @@ import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
 import { Clients } from './clients.ts';
 import { gather } from './gathering.ts';
-import { listenForInterrupts } from './interrupt.ts';
+import { listenForInterrupts } from '../kernel/interrupt.ts';
 import { isCrowd, settingsFor } from './pace.ts';
 import { pause } from './patience.ts';
 import { openRoom } from './room/open.ts';

@@ -5,28 +5,18 @@
 import { renderLine, renderTable } from '../../dashboard/table.ts';
 import type { ClusterView } from '../../dashboard/view.ts';
 import type { Language } from '../../dashboard/language.ts';
+import { terminalOf, type Output, type Terminal } from '../kernel/terminal.ts';
 
-export interface Output {
-  readonly isTTY?: boolean;
-  readonly columns?: number;
-  write(text: string): unknown;
-}
-
-export interface ScreenOptions {
+export interface ScreenOptions extends Terminal {
   readonly language: Language;
-  /** the cursor may be moved */
-  readonly live: boolean;
-  readonly colours: boolean;
 }
 
-/** Finds out what this output supports, by the conventions of NO_COLOR (no-color.org) and TERM. */
 export function screenOptions(
   output: Output,
   env: Readonly<Record<string, string | undefined>>,
   language: Language,
 ): ScreenOptions {
-  const live = output.isTTY === true && env['TERM'] !== 'dumb';
-  return { language, live, colours: live && (env['NO_COLOR'] ?? '') === '' };
+  return { language, ...terminalOf(output, env) };
 }
 
 const COLUMNS_DEFAULT = 100;

@@ -124,8 +124,8 @@ async function killOneNode(stage: Stage, victim: ClusterNode, other: ClusterNode
       stage.announce(stage.words.restart(victim.name));
     },
     lifted: async (at) => {
-      const isBack = async () => usesP2p(stage, victim) && (await hasKey(stage, victim, missed));
-      const caughtUp = await patiently(stage, isBack);
+      const hasCaughtUp = async () => usesP2p(stage, victim) && (await hasKey(stage, victim, missed));
+      const caughtUp = await patiently(stage, hasCaughtUp);
       timed(stage, 'caughtUp', caughtUp === null ? null : Date.now() - at);
     },
   });

@@ -23,6 +23,8 @@ export interface Breaking<Spec> {
   readonly effect: Effect;
   /** absent: nothing that every cluster does not have */
   readonly needs?: Need;
+  /** Whether the cluster must start with the previous version. Default: no. */
+  startsOld?(spec: Spec): boolean;
   /** what proves that it took effect, as sentences for the docs */
   readonly proof: string;
   /** Every variant that must take effect and heal, for a cluster of at least three nodes. */

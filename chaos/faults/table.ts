@@ -1,4 +1,4 @@
-/** The table of faults in docs/CHAOS.md. `node chaos/faults/table.ts` prints it; a test holds the two equal. */
+/** The table of faults in docs/CHAOS.md. `npm run docs` writes it there; a test holds the two equal. */
 import { english } from '../kernel/messages/message.ts';
 import { KINDS } from './registry.ts';
 
@@ -16,5 +16,3 @@ export function faultTable(): string {
     ...rows.map((cells) => `| ${cells.join(' | ')} |`),
   ].join('\n');
 }
-
-if (import.meta.main) console.log(faultTable());

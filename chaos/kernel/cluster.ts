@@ -109,7 +109,7 @@ export interface ClusterOptions {
   readonly died?: (death: Death) => void;
   /** told what the clean-up came to, where the start fails */
   readonly cleanedUp?: (report: CloseReport) => void;
-  /** AETHEL_ZONE of the first nodes, in their order. None where not given */
+  /** The zones of the first nodes, in their order. None where not given */
   readonly zones?: readonly string[];
   /** further environment for every node, over the cluster's own */
   readonly env?: Readonly<Record<string, string>>;

@@ -15,7 +15,7 @@ if (!hasCosign) process.stderr.write('no cosign here: no foreign verifier checks
 
   beforeEach(async () => {
     pack = path.join(newDirectory(), 'pack.tar.gz');
-    copyFileSync(new URL('testing/before-messages.tar.gz', import.meta.url), pack);
+    copyFileSync(new URL('../../test/support/lab/before-messages.tar.gz', import.meta.url), pack);
     for (const name of ['packer', 'tester']) {
       const verified = await verifyPack(pack, null);
       attest(pack, verified, verified.attestation, keyOf(name));

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { noticeOf } from '../../scripts/licences.ts';
-import { sampleResults } from '../reports/testing/sample.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { provenanceOf } from './provenance.ts';
 import { LISTS, sbomOf } from './sbom.ts';
 

@@ -25,7 +25,8 @@ import { brokenEarly, judgeHistory } from '../targets/judges/jury.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/run-directory.ts';
 import { scenarioOfRun } from '../runner/its-scenario.ts';
 import { contradictionsOfWorld } from '../runner/its-world.ts';
-import { readTrouble, verdictOf } from '../runner/verdict.ts';
+import { verdictOf } from '../runner/verdict.ts';
+import { readTrouble } from '../reports/trouble.ts';
 
 export interface Judgement {
   /** as written down */

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { GateResults } from '../reports/results.ts';
-import { sampleResults } from '../reports/testing/sample.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { leaveReports } from '../runner/leave.ts';
 import { FILES, writeJson } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';

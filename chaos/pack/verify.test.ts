@@ -4,11 +4,11 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { dsse } from '@sigstore/core';
-import { Story, NODES } from '../checkers/testing/story.ts';
+import { Story, NODES } from '../../test/support/lab/story.ts';
 import type { GateResults, Results } from '../reports/results.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { readProof, writeCheck } from '../reports/stored.ts';
-import { sampleProofs, sampleResults } from '../reports/testing/sample.ts';
+import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
 import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../runner/verdict.ts';
 import { mapValues } from '../targets/project.ts';
@@ -208,7 +208,7 @@ describe('a pack that is judged again', () => {
 });
 
 describe('the pack of an older lab, whose results have texts only', () => {
-  const old = fileURLToPath(new URL('testing/before-messages.tar.gz', import.meta.url));
+  const old = fileURLToPath(new URL('../../test/support/lab/before-messages.tar.gz', import.meta.url));
 
   it('still comes out as it was packed, and as the first form of the statement says', async () => {
     const { manifest, runs, attestation } = await verifyPack(old, null);

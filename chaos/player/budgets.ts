@@ -1,7 +1,11 @@
 /**
- * The time budgets of DESIGN section 8 that runs and benches are held against, in ms. Each is a p99 on a quiet machine.
+ * The budgets of DESIGN section 8 that runs and benches are held against. Times are in ms, and each is a p99 on a quiet
+ * machine unless its name says otherwise.
  */
 export const BUDGETS_MS = {
+  /** a write is acknowledged on one node → it is readable on all */
+  gossip: 100,
+  gossipMedian: 20,
   /** one lung of a node is cut → it says so and uses the other */
   failover: 1_500,
   /** until a new write is readable on the other nodes, whatever happens to one lung */
@@ -10,4 +14,11 @@ export const BUDGETS_MS = {
   recovery: 2_000,
   /** a node is killed → all others count it as gone */
   noticed: 300,
+  /** a node is started → it answers over HTTP */
+  httpAfterStart: 500,
+  /** a node is started → P2P is ready */
+  p2pAfterStart: 1_500,
 } as const;
+
+/** What a node with nothing to do may take, in % of a core. */
+export const IDLE_BUDGET_PERCENT = 1;

@@ -15,7 +15,7 @@ import { LimitExceededError, ScenarioUnsupportedError } from './stage.ts';
 import { onStage } from './on-stage.ts';
 import { playSchedule } from './play.ts';
 import type { Step } from './schedule.ts';
-import { NODES, scheduleOf } from './testing/small.ts';
+import { NODES, scheduleOf } from '../../test/support/lab/small-schedule.ts';
 
 function kill(id: number, at: number, holdMs: number): Step {
   return { id, at, holdMs, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } };

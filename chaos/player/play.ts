@@ -255,12 +255,12 @@ async function recover(play: Play, { recoveryBudgetMs }: Schedule, healedAt: num
   const { members, observer, history } = play;
   await play.facts.pause();
   const fresh = await writeFresh(play, members);
-  const isBack = (name: string): boolean => {
+  const saysP2p = (name: string): boolean => {
     const latest = observer.latest(name);
     return latest !== null && latest.at > healedAt && latest.status.sync_mode === 'P2P';
   };
   const [backAt, equalAt] = await Promise.all([
-    until(play, say('wait.p2p-mode'), RETURN_LIMIT_MS, () => members.every(({ node }) => isBack(node.name))),
+    until(play, say('wait.p2p-mode'), RETURN_LIMIT_MS, () => members.every(({ node }) => saysP2p(node.name))),
     untilEqual(play, fresh),
   ]);
   const recoveredAt = history.add({ type: 'mark', mark: 'recovered', node: '' }, Math.max(backAt, equalAt));

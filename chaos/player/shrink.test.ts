@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { Schedule } from './schedule.ts';
 import type { Step } from './schedule.ts';
 import { shrinkSchedule } from './shrink.ts';
-import { scheduleOf } from './testing/small.ts';
+import { scheduleOf } from '../../test/support/lab/small-schedule.ts';
 
 function kill(id: number, holdMs: number): Step {
   return { id, at: id * 1_000, holdMs, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } };

@@ -7,7 +7,7 @@ import { Verdict } from '../kernel/verdict.ts';
 import { courseOf } from './activities.ts';
 import { journalOf } from './journal.ts';
 import type { Results } from './results.ts';
-import { sampleProofs, sampleResults, sampleTimeline } from './testing/sample.ts';
+import { sampleProofs, sampleResults, sampleTimeline } from '../../test/support/lab/sample-results.ts';
 import { sendTrace, traceOf } from './trace.ts';
 
 const course = (change: Partial<Results> = {}) =>

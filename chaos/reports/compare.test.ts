@@ -1,5 +1,5 @@
 import { renderComparison } from './compare.ts';
-import { sampleResults } from './testing/sample.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
 
 describe('runs side by side', () => {
   const sample = sampleResults();

@@ -1,5 +1,5 @@
 import { renderJunit } from './junit.ts';
-import { sampleProofs, sampleResults } from './testing/sample.ts';
+import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
 
 const HOSTILE = '</testcase><script>alert(1)</script> & "\'\u0000\ud800 ]]>';
 

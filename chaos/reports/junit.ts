@@ -1,5 +1,7 @@
 /** Results as JUnit XML for CI systems: one suite per run, one case per claim and per check of a fault. */
+import { Phrasebook } from './phrasebook.ts';
 import type { Proof, Results } from './results.ts';
+import { readTrouble } from './trouble.ts';
 
 export interface Judged {
   readonly results: Results;
@@ -82,9 +84,10 @@ function casesOfRun(results: Results, others: readonly Case[]): readonly Case[] 
 
 function casesOfLab(results: Results): readonly Case[] {
   const texts = [...results.troubles, ...results.cleanUp.leftovers.map((what) => `left behind: ${what}`)];
+  const book = new Phrasebook(results.messages);
   const troubles = texts.map((text): Case => ({
     name: 'the lab',
-    outcome: text.startsWith('unsupported: ') ? 'skipped' : 'error',
+    outcome: readTrouble(text, book).kind === 'unsupported' ? 'skipped' : 'error',
     text,
   }));
   return results.interrupted

@@ -1,5 +1,5 @@
 import { Progress } from './progress.ts';
-import { sampleResults } from './testing/sample.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
 
 describe('progress', () => {
   it('is plain lines where nobody looks at a terminal', () => {

@@ -3,10 +3,9 @@
  * plain lines.
  */
 import { stripVTControlCharacters } from 'node:util';
-import { screenOptions } from '../demo/screen.ts';
-import type { Output } from '../demo/screen.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import type { Results } from './results.ts';
+import { terminalOf, type Output } from '../kernel/terminal.ts';
 
 const COLUMNS_DEFAULT = 100;
 
@@ -28,7 +27,7 @@ export class Progress {
   readonly #startedAt = performance.now();
 
   constructor(output: Output, env: Readonly<Record<string, string | undefined>>) {
-    const { live, colours } = screenOptions(output, env, 'en');
+    const { live, colours } = terminalOf(output, env);
     this.#output = output;
     this.#live = live;
     this.#colours = colours;

@@ -182,3 +182,10 @@ export function toldByGate(
 ): GateResults['runs'][number] {
   return { scenario, directory, verdict, reasons, tookMs, acknowledged: writes.ok };
 }
+
+/** What a run left: its results, the evidence of its faults, and where its files are. */
+export interface Run {
+  readonly results: Results;
+  readonly proofs: readonly Proof[];
+  readonly directory: string;
+}

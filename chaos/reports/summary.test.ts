@@ -1,5 +1,5 @@
 import { renderSummary } from './summary.ts';
-import { sampleResults } from './testing/sample.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
 
 describe('the summary of a CI job', () => {
   const text = renderSummary({

@@ -1,9 +1,6 @@
 /** Results as plain text, for a terminal or a CI log. */
-import type { Hunt, Outcome } from '../canaries/hunt.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import type { Gate } from '../runner/gate.ts';
-import type { Run } from '../runner/leave.ts';
-import type { Results } from './results.ts';
+import type { GateResults, Results, Run } from './results.ts';
 
 /** Prints the result of a run. @returns its exit code */
 export function told(run: Run): number {
@@ -78,7 +75,13 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
 }
 
 /** The runs of a gate as one table, and its verdict. */
-export function renderGate({ results, directory }: Gate): string {
+export function renderGate({
+  results,
+  directory,
+}: {
+  readonly results: GateResults;
+  readonly directory: string;
+}): string {
   const lines = [
     '',
     ...table(
@@ -103,44 +106,6 @@ export function renderGate({ results, directory }: Gate): string {
   return `${lines.join('\n')}\n`;
 }
 
-function count({ runs }: Gate['results'], verdict: Results['verdict']): number {
+function count({ runs }: GateResults, verdict: Results['verdict']): number {
   return runs.filter((run) => run.verdict === verdict).length;
-}
-
-/** The outcome of one canary, or of a control run without sabotage. */
-export function renderOutcome({
-  canary,
-  scenario,
-  isRight,
-  failed,
-  verdict,
-  reason,
-  tookMs,
-}: Outcome): string {
-  const seconds = `${(tookMs / 1000).toFixed(0)} s`;
-  if (canary === null)
-    return `${scenario} without sabotage: ${isRight ? 'passes' : `does not pass, ${verdict}: ${reason}`}, ${seconds}`;
-  if (isRight) return `${canary}: caught by ${failed.join(', ')}, ${seconds}`;
-  return `${canary}: SURVIVES ${scenario}, ${verdict}${reason === '' ? '' : `: ${reason}`}, ${seconds}`;
-}
-
-/** Which sabotaged nodes were caught, and by which checkers. */
-export function renderHunt({ outcomes, directory }: Hunt): string {
-  const canaries = outcomes.filter(({ canary }) => canary !== null);
-  const caught = canaries.filter(({ isRight }) => isRight).length;
-  const lines = [
-    '',
-    ...table(
-      ['canary', 'scenario', '', 'failed'],
-      outcomes.map(({ canary, scenario, isRight, failed, verdict }) => [
-        canary ?? '(without sabotage)',
-        scenario,
-        canary === null ? verdict : isRight ? 'caught' : `SURVIVES (${verdict})`,
-        failed.join(', '),
-      ]),
-    ),
-    `report: ${directory}`,
-    `mutation score: ${caught} of ${canaries.length} caught`,
-  ];
-  return `${lines.join('\n')}\n`;
 }

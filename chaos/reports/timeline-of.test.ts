@@ -1,6 +1,6 @@
 import { valueAt } from './timeline.ts';
 import { TimelineOf } from './timeline-of.ts';
-import { Story, NODES } from '../checkers/testing/story.ts';
+import { Story, NODES } from '../../test/support/lab/story.ts';
 import { isolate } from '../faults/grudges.ts';
 
 function timelineOf(story: Story) {

@@ -1,5 +1,5 @@
 import { say } from '../kernel/messages/message.ts';
-import { sampleResults } from '../reports/testing/sample.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { contradictionsOfWorld } from './its-world.ts';
 
 const { environment } = sampleResults();

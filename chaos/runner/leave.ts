@@ -8,7 +8,7 @@ import { journalOf } from '../reports/journal.ts';
 import { renderJunit } from '../reports/junit.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { VERSION } from '../reports/results.ts';
-import type { Environment, EvidenceFile, Order, Proof, Results } from '../reports/results.ts';
+import type { Environment, EvidenceFile, Order, Results, Run } from '../reports/results.ts';
 import { writeCheck, writeMeasurement, writeProof } from '../reports/stored.ts';
 import type { Proven } from '../reports/stored.ts';
 import type { Band, Timeline } from '../reports/timeline.ts';
@@ -18,7 +18,7 @@ import type { Measurement } from '../player/stage.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { FILES, writeJson } from './run-directory.ts';
 import { verdictOf } from './verdict.ts';
-import type { Trouble } from './verdict.ts';
+import type { Trouble } from '../reports/trouble.ts';
 
 export interface Ending {
   readonly nodes: readonly string[];
@@ -34,13 +34,6 @@ export interface Ending {
   readonly strikes: number;
   readonly timeline: Timeline;
   readonly ended: 'played' | 'early' | 'interrupted';
-}
-
-/** A finished run and its directory. */
-export interface Run {
-  readonly results: Results;
-  readonly proofs: readonly Proof[];
-  readonly directory: string;
 }
 
 interface Happened extends Omit<Ending, 'schedule' | 'timeline'> {

@@ -24,17 +24,16 @@ import { LimitExceededError, ScenarioUnsupportedError } from '../player/stage.ts
 import type { Measurement, Stage } from '../player/stage.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { renderReport } from '../reports/html/run-report.ts';
-import { VERSION } from '../reports/results.ts';
+import { VERSION, type Run } from '../reports/results.ts';
 import type { Order } from '../reports/results.ts';
 import type { Proven } from '../reports/stored.ts';
 import { TimelineOf } from '../reports/timeline-of.ts';
 import type { Schedule } from '../player/schedule.ts';
 import { describeEnvironment } from './environment.ts';
 import { leaveReports } from './leave.ts';
-import type { Ending, Run } from './leave.ts';
-import { trouble } from './verdict.ts';
-import type { Trouble } from './verdict.ts';
+import type { Ending } from './leave.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
+import { trouble, type Trouble } from '../reports/trouble.ts';
 
 export interface RunOptions {
   readonly scenario: Scenario;

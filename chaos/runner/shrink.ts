@@ -1,9 +1,9 @@
 /** Finds the fewest and shortest steps of a failed run's schedule with which the same checker still fails. */
 import { shrinkSchedule } from '../player/shrink.ts';
 import type { Schedule } from '../player/schedule.ts';
-import type { Run } from './leave.ts';
 import { run } from './run.ts';
 import type { RunOptions } from './run.ts';
+import type { Run } from '../reports/results.ts';
 
 export interface ShrinkRunOptions extends RunOptions {
   readonly schedule: Schedule;

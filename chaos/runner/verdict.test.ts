@@ -1,6 +1,7 @@
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import { trouble, verdictOf, worstOf } from './verdict.ts';
+import { verdictOf, worstOf } from './verdict.ts';
 import type { Findings } from './verdict.ts';
+import { trouble } from '../reports/trouble.ts';
 
 const good: Findings = {
   checks: [{ checker: 'well', claim: 'all is well', verdict: 'pass', detail: '', violations: [] }],

@@ -6,8 +6,8 @@ import type { CheckResult } from '../checkers/checker.ts';
 import { say } from '../kernel/messages/message.ts';
 import type { Spoken } from '../kernel/messages/message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
-import type { Phrasebook } from '../reports/phrasebook.ts';
 import type { Proven } from '../reports/stored.ts';
+import type { Trouble, TroubleKind } from '../reports/trouble.ts';
 
 export interface Findings {
   readonly checks: readonly CheckResult[];
@@ -17,24 +17,6 @@ export interface Findings {
   /** faults that were injected, by the history */
   readonly strikes: number;
   readonly interrupted: boolean;
-}
-
-const TROUBLES = ['harness', 'unsupported', 'inconclusive'] as const;
-type TroubleKind = (typeof TROUBLES)[number];
-
-/** Something that kept the scenario from being played to its end, other than the nodes. */
-export interface Trouble {
-  readonly kind: TroubleKind;
-  readonly said: Spoken;
-}
-
-export function trouble(kind: TroubleKind, what: Spoken): Trouble {
-  return { kind, said: say(`trouble.${kind}`, { what }) };
-}
-
-/** @param text as results.json has it: `harness: …`, `unsupported: …` or `inconclusive: …` */
-export function readTrouble(text: string, book: Phrasebook): Trouble {
-  return { kind: TROUBLES.find((kind) => text.startsWith(`${kind}: `)) ?? 'harness', said: book.read(text) };
 }
 
 export function verdictOf(findings: Findings): {

@@ -4,7 +4,6 @@
  */
 import type { Fault } from '../kernel/fault.ts';
 import { english } from '../kernel/messages/message.ts';
-import type { Run } from '../runner/leave.ts';
 import type { Adapter } from './adapter-types.ts';
 import { Experiment } from './experiment.ts';
 import type { ClaimName } from './experiment.ts';
@@ -12,6 +11,7 @@ import { mapValues } from './project.ts';
 import type { ExperimentOptions } from './run.ts';
 import { servesClients } from './target.ts';
 import type { Target } from './target.ts';
+import type { Run } from '../reports/results.ts';
 
 export interface Canary {
   readonly name: string;

@@ -12,7 +12,7 @@ import { comparedWith } from './gate.ts';
 import type { Line } from './history.ts';
 import { judgeHistory } from './judges/jury.ts';
 import { ask, Probe } from './probe.ts';
-import { sampleResults } from '../reports/testing/sample.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
 
 const ADAPTER = adapterOf(
   Operations.parse({

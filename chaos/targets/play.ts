@@ -78,13 +78,13 @@ export class Play {
       await this.#require(START_LIMIT_MS, 'no request succeeds', this.#whyNotServing(now()));
       await this.#mark('steady');
       const limitMs = Math.max(RECOVERY_LIMIT_MS, recovery === false ? 0 : recovery);
-      let isBack = true;
+      let hasRecovered = true;
       for (const [id, step] of steps.entries()) {
         await delay(step.after, null, { signal });
-        if (!(isBack = await this.#strike(step, id, limitMs))) break;
+        if (!(hasRecovered = await this.#strike(step, id, limitMs))) break;
       }
       await delay(AFTERMATH_MS, null, { signal });
-      if (isBack) await this.#awaitRestarts(limitMs);
+      if (hasRecovered) await this.#awaitRestarts(limitMs);
       await this.#mark('end');
     } finally {
       await this.#clients.stop();
@@ -136,7 +136,7 @@ export class Play {
       prove({ what: say(what, { id, kind: say(`fault.${kind}`) }), at: now(), evidence });
     progress(`#${id} ${kind} of ${nodes.join(', ')}: ${fault.means}`);
     let begunAt = 0;
-    let isBack = false;
+    let hasRecovered = false;
     const held = (share: number): Promise<null> =>
       delay(Math.max(0, begunAt + share * lastsMs - now()), null, { signal });
     const gone = await strike(fault, {
@@ -155,13 +155,21 @@ export class Play {
           recoveryLimitMs,
           async () => (await this.#whyNotReady()) ?? whyNotServing(),
         );
-        isBack = trouble === null;
-        if (!isBack) progress(`#${id} no recovery: ${trouble}`);
-        record({ type: 'fault', id, kind, nodes, begunAt, liftedAt, recoveredAt: isBack ? now() : null });
+        hasRecovered = trouble === null;
+        if (!hasRecovered) progress(`#${id} no recovery: ${trouble}`);
+        record({
+          type: 'fault',
+          id,
+          kind,
+          nodes,
+          begunAt,
+          liftedAt,
+          recoveredAt: hasRecovered ? now() : null,
+        });
       },
     });
     proof('proof.gone', gone);
-    return isBack;
+    return hasRecovered;
   }
 
   /** The nodes that clients use, in the order of the seed. If asked for, the leader comes first. */

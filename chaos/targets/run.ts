@@ -7,10 +7,7 @@ import { FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
 import type { Proven } from '../reports/stored.ts';
 import { describeEnvironment } from '../runner/environment.ts';
 import { leaveReports } from '../runner/leave.ts';
-import type { Run } from '../runner/leave.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../runner/run-directory.ts';
-import { trouble } from '../runner/verdict.ts';
-import type { Trouble } from '../runner/verdict.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
 import { ensureFaultsImage } from '../worlds/containers/image.ts';
 import { TargetCluster } from './cluster.ts';
@@ -23,6 +20,8 @@ import type { PlayModules } from './play.ts';
 import { bandsOf, renderTargetReport } from './report.ts';
 import { scaled } from './target.ts';
 import type { Target } from './target.ts';
+import type { Run } from '../reports/results.ts';
+import { trouble, type Trouble } from '../reports/trouble.ts';
 
 export interface ExperimentOptions extends Pick<PlayModules, 'tamper'> {
   readonly target: Target;

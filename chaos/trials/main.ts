@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util';
 import { openCluster } from '../faults/cluster.ts';
 import { NodeStartError, WorldUnavailableError } from '../kernel/cluster.ts';
 import type { World } from '../kernel/cluster.ts';
-import { listenForInterrupts } from '../demo/interrupt.ts';
+import { listenForInterrupts } from '../kernel/interrupt.ts';
 import { endProcess } from '../end-process.ts';
 import { onTrialGround } from './trial-ground.ts';
 import type { Outcome } from './trial-ground.ts';

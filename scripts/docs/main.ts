@@ -7,12 +7,13 @@
  *   - log messages that OPERATIONS quotes are in the node's source;
  *   - no line of prose or code is above 120 characters.
  *
- * `npm run docs` first writes docs/HTTP.md.
+ * `npm run docs` first writes docs/HTTP.md and the table of faults in docs/CHAOS.md.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { faultTable } from '../../chaos/faults/table.ts';
 import { httpPage } from './http-page.ts';
 import { deadLinks, goneFiles } from './links.ts';
 import { mapProblems } from './map.ts';
@@ -21,12 +22,17 @@ import { wideLines } from './widths.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const HTTP_PAGE = 'docs/HTTP.md';
+const CHAOS_PAGE = 'docs/CHAOS.md';
+const FAULT_TABLE = /^\| fault \|.*(\n\|.*)*/m;
 const MAP = 'docs/ARCHITECTURE.md';
 const QUOTING = ['docs/OPERATIONS.md', 'docs/OPERATIONS.pt-BR.md'];
 const EXIT_FAILED = 1;
 
 const files = projectFiles();
-if (process.argv.includes('--write')) writeFileSync(path.join(ROOT, HTTP_PAGE), httpPage());
+if (process.argv.includes('--write')) {
+  writeFileSync(path.join(ROOT, HTTP_PAGE), httpPage());
+  writeFileSync(path.join(ROOT, CHAOS_PAGE), read(CHAOS_PAGE).replace(FAULT_TABLE, faultTable));
+}
 const problems = [
   ...(read(HTTP_PAGE) === httpPage() ? [] : [`${HTTP_PAGE} is not current: run npm run docs`]),
   ...deadLinks(files, read),

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
+import { listenForInterrupts } from '../../chaos/kernel/interrupt.ts';
 import { EXIT, Tally } from '../secondday/tally.ts';
 import { REPOSITORY, withRunner, type Runner } from './runner.ts';
 

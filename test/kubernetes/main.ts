@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Command } from 'commander';
-import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
+import { listenForInterrupts } from '../../chaos/kernel/interrupt.ts';
 import { EXIT, Tally } from '../secondday/tally.ts';
 import { hasMicromamba } from '../support/conda.ts';
 import { checkAdmission } from './admission.ts';

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { connectEngine } from '../../chaos/worlds/containers/engine.ts';
 import { ensureNodeImage, NODE_IMAGE } from '../../chaos/worlds/containers/image.ts';
-import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
+import { listenForInterrupts } from '../../chaos/kernel/interrupt.ts';
 import { Checkout, type CheckoutOptions } from './checkout.ts';
 import { docker, linesOf } from './docker.ts';
 import { play } from './story.ts';

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { listenForInterrupts } from '../../chaos/demo/interrupt.ts';
+import { listenForInterrupts } from '../../chaos/kernel/interrupt.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { connectEngine } from '../../chaos/worlds/containers/engine.ts';
 import { ensureNodeImage, NODE_IMAGE } from '../../chaos/worlds/containers/image.ts';

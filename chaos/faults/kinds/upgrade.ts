@@ -30,11 +30,12 @@ const STARTED = 'Aethel Lattice node';
 export const upgrade: FaultKind<typeof schema> = {
   schema,
   effect: 'restarted',
+  startsOld: ({ image }) => image === undefined,
   proof: 'The nodes run the other image, or their logs show the change of version. They answer.',
   trials: (names) => [{ name: 'upgrade', spec: { kind: 'upgrade', nodes: names, image: NEXT_IMAGE } }],
   worlds: {
     containers: {
-      by: 'The nodes restart one by one with their data, from the previous version to this one or to a named image.',
+      by: 'The nodes are upgraded one by one and keep their data. They get this version, or an image that you name.',
       whyNot: ({ image }, { hasImage }) =>
         image === undefined || hasImage(image) ? null : say('unsupported.image', { image }),
       make: (spec, site) => {

@@ -1,4 +1,4 @@
-import { sampleResults } from '../testing/sample.ts';
+import { sampleResults } from '../../../test/support/lab/sample-results.ts';
 import { renderGateReport } from './gate-report.ts';
 
 const { environment } = sampleResults();

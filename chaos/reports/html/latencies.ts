@@ -5,13 +5,12 @@ import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { clockOf, round, ticksOf } from './scale.ts';
 import { svgBoth } from './bilingual.ts';
+import { BUDGETS_MS } from '../../player/budgets.ts';
 
 const TOP = 10;
 const HEIGHT = 150;
 const BOTTOM = TOP + HEIGHT;
 const DECADES = [1, 10, 100, 1_000, 10_000];
-/** the gossip budget, p99 (DESIGN section 8) */
-const GOSSIP_BUDGET_MS = 100;
 /** pixels per cell; each cell has one dot, however many writes are in it */
 const CELL = 3;
 
@@ -60,10 +59,10 @@ export function renderLatencies(timeline: Timeline): Markup {
       class="budget"
       x1="${scale.left}"
       x2="${scale.right}"
-      y1="${y(GOSSIP_BUDGET_MS)}"
-      y2="${y(GOSSIP_BUDGET_MS)}"
+      y1="${y(BUDGETS_MS.gossip)}"
+      y2="${y(BUDGETS_MS.gossip)}"
     />
-    <text class="budget" x="${scale.right - 4}" y="${y(GOSSIP_BUDGET_MS) - 4}">
+    <text class="budget" x="${scale.right - 4}" y="${y(BUDGETS_MS.gossip) - 4}">
       ${svgBoth('gossip budget p99, 100 ms', 'meta do gossip p99, 100 ms')}
     </text>
     ${[...cells.values()].map(

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
-import { sampleProofs, sampleResults, sampleTimeline } from '../testing/sample.ts';
+import { sampleProofs, sampleResults, sampleTimeline } from '../../../test/support/lab/sample-results.ts';
 import { renderReport } from './run-report.ts';
 import { volume } from '../../../test/support/volume.ts';
 

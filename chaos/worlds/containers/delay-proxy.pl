@@ -1,6 +1,6 @@
-# Passes connections on, later: the lab's latency in a container, where the kernel need not have netem. It runs in the side
-# container of one node, in that node's network namespace; nftables leads the node's own connections here, one port per
-# target. What is said arrives in its order. It ends by itself when the lease of its table has run out, or the table has gone.
+# A proxy that delays data: the lab's latency in a container, where the kernel may lack netem. It runs in the side
+# container of one node, in that node's network namespace. nftables leads the node's own connections here, one port per
+# target. Data keeps its order. The proxy ends when the lease of its table has run out, or the table is gone.
 #
 #   perl delay-proxy.pl TABLE COUNT_FILE (LISTEN_PORT HOST PORT MS JITTER_MS)...
 #
@@ -21,7 +21,7 @@ my $TICK_S = 0.25;
 # LAB_MARK of nft.ts: the proxy's own connections must not be redirected to it.
 my ($SO_MARK, $LAB_MARK) = (36, 0xae7);
 
-# Debian's smallest perl has no clock finer than a second: gettimeofday by its number, as the kernel of each machine has it.
+# Debian's smallest perl has no clock finer than a second, so this calls gettimeofday by its system call number.
 my $GETTIMEOFDAY = { x86_64 => 96, aarch64 => 169 }->{ (POSIX::uname())[4] } // die "no clock is known here\n";
 
 my ($table, $count_file, @words) = @ARGV;
@@ -30,8 +30,9 @@ my (%listeners, %lanes, $delayed, $written);
 $delayed = 0;
 $written = -1;
 while (my ($listen, $host, $port, $ms, $jitter) = splice @words, 0, 5) {
-  my $server = IO::Socket::INET->new(LocalAddr => '127.0.0.1', LocalPort => $listen, Listen => 128, ReuseAddr => 1, Blocking => 0)
-    or die "cannot listen on $listen: $!\n";
+  my $server = IO::Socket::INET->new(
+    LocalAddr => '127.0.0.1', LocalPort => $listen, Listen => 128, ReuseAddr => 1, Blocking => 0,
+  ) or die "cannot listen on $listen: $!\n";
   $listeners{$server} = { socket => $server, host => $host, port => $port, ms => $ms, jitter => $jitter };
 }
 STDOUT->autoflush(1);

@@ -18,7 +18,7 @@ import { NodeStartError } from '../../kernel/cluster.ts';
 import type { Death } from '../../kernel/cluster.ts';
 import { poll } from '../../kernel/poll.ts';
 
-const FAKE = fileURLToPath(new URL('../testing/fake-node.ts', import.meta.url));
+const FAKE = fileURLToPath(new URL('../../../test/support/lab/fake-node.ts', import.meta.url));
 
 /** A probe of a cut link is kept back as well; here it is the nodes' own traffic that counts. */
 const UNPROBED = { probes: false };
@@ -212,7 +212,7 @@ describe('a process cluster whose nodes end at once', () => {
     const attempt = startProcessCluster({
       nodes: 1,
       runId,
-      main: path.resolve('chaos/worlds/testing/missing.ts'),
+      main: path.resolve('test/support/lab/missing.ts'),
     });
     await expect(attempt).rejects.toThrow(NodeStartError);
     await expect(attempt).rejects.toMatchObject({

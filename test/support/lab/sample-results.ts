@@ -1,7 +1,7 @@
 /** A small finished run, one of everything, for the tests of the reports. */
-import { say } from '../../kernel/messages/message.ts';
-import type { Proof, Results } from '../results.ts';
-import type { Timeline } from '../timeline.ts';
+import { say } from '../../../chaos/kernel/messages/message.ts';
+import type { Proof, Results } from '../../../chaos/reports/results.ts';
+import type { Timeline } from '../../../chaos/reports/timeline.ts';
 
 export function sampleResults(): Results {
   return {

@@ -1,7 +1,7 @@
 /** One checker's finding on a made-up history, in English. */
-import type { HistoryLine } from '../../history/line.ts';
-import { english } from '../../kernel/messages/message.ts';
-import type { Checker, Finding } from '../checker.ts';
+import type { HistoryLine } from '../../../chaos/history/line.ts';
+import { english } from '../../../chaos/kernel/messages/message.ts';
+import type { Checker, Finding } from '../../../chaos/checkers/checker.ts';
 
 interface Told extends Pick<Finding, 'verdict' | 'numbers'> {
   readonly detail: string;

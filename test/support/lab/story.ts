@@ -4,9 +4,9 @@ import type { RecordId } from '../../../node/protocol/ids.ts';
 import { pathOf } from '../../../node/protocol/state/merkle.ts';
 import { MerkleTrie } from '../../../node/protocol/state/memory/merkle-trie.ts';
 import type { SyncMode } from '../../../node/protocol/events.ts';
-import type { FaultSpec } from '../../faults/registry.ts';
-import type { HistoryLine, LineOf } from '../../history/line.ts';
-import { versionOf } from '../operations.ts';
+import type { FaultSpec } from '../../../chaos/faults/registry.ts';
+import type { HistoryLine, LineOf } from '../../../chaos/history/line.ts';
+import { versionOf } from '../../../chaos/checkers/operations.ts';
 
 export const NODES = ['a', 'b', 'c'];
 const ANSWER_MS = 5;

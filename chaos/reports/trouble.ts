@@ -1,0 +1,23 @@
+/** What kept a scenario from being played to its end, other than the nodes. */
+import { say, type Spoken } from '../kernel/messages/message.ts';
+import type { Phrasebook } from './phrasebook.ts';
+
+const TROUBLES = ['harness', 'unsupported', 'inconclusive'] as const;
+export type TroubleKind = (typeof TROUBLES)[number];
+
+export interface Trouble {
+  readonly kind: TroubleKind;
+  readonly said: Spoken;
+}
+
+export function trouble(kind: TroubleKind, what: Spoken): Trouble {
+  return { kind, said: say(`trouble.${kind}`, { what }) };
+}
+
+/** @param text as results.json has it. Files from before the message codes name the kind in front of the text */
+export function readTrouble(text: string, book: Phrasebook): Trouble {
+  const said = book.read(text);
+  const isOf = (kind: TroubleKind): boolean =>
+    typeof said === 'string' ? said.startsWith(`${kind}: `) : said.code === `trouble.${kind}`;
+  return { kind: TROUBLES.find(isOf) ?? 'harness', said };
+}
