@@ -5,7 +5,7 @@
 import type { Cluster } from '../faults/cluster.ts';
 import { isLinkedWithAll } from '../worlds/linked.ts';
 import { Clients } from './clients.ts';
-import { pause } from './patience.ts';
+import { until } from './patience.ts';
 
 const LOOK_EVERY_MS = 10_000;
 /** Fifty nodes took 10 s each on two cores. */
@@ -28,10 +28,10 @@ export async function gather(
   };
   // Closing ends the questions that are under way.
   signal.addEventListener('abort', () => clients.close(), { once: true });
-  const endsAt = performance.now() + nodes.length * BUDGET_PER_NODE_MS;
   try {
-    while (!signal.aborted && performance.now() < endsAt && !(await areLinked()))
-      await pause(LOOK_EVERY_MS, signal);
+    await until(areLinked, { everyMs: LOOK_EVERY_MS, budgetMs: nodes.length * BUDGET_PER_NODE_MS, signal });
+  } catch (error) {
+    if (!signal.aborted) throw error;
   } finally {
     clients.close();
   }

@@ -1,7 +1,7 @@
 /** Two ways to wait: until something is true, with the time it took; or for a fixed time, which an abort cuts short. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { poll } from '../kernel/poll.ts';
 import type { PollOptions } from '../kernel/poll.ts';
+import { MACHINE_TIME } from '../kernel/time.ts';
 
 /** @returns ms until `holds` was true, null when the budget ended first. Throws the signal's reason when aborted. */
 export async function until(
@@ -13,6 +13,6 @@ export async function until(
 }
 
 /** Ends early when aborted, without an error, because the loops that use it check the signal themselves. */
-export async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  await sleep(ms, undefined, { signal }).catch(() => undefined);
+export function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return MACHINE_TIME.wait(ms, signal);
 }

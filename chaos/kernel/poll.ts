@@ -23,6 +23,6 @@ export async function poll<T>(ask: () => Promise<T | null>, options: PollOptions
     const answer = await ask();
     if (answer !== null) return answer;
     if (time.now() >= deadline) return null;
-    await time.wait(options.everyMs);
+    await time.wait(options.everyMs, options.signal);
   }
 }

@@ -9,11 +9,12 @@ export interface Time {
   now(): number;
   /** ms since the epoch */
   epochMs(): number;
-  wait(ms: number): Promise<void>;
+  /** @param signal ends the wait early, without an error. Virtual time may ignore it: waiting costs nothing there */
+  wait(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
 export const MACHINE_TIME: Time = {
   now: () => performance.now(),
   epochMs: () => Date.now(),
-  wait: (ms) => delay(ms),
+  wait: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
 };
