@@ -42,6 +42,7 @@ export function renderBars(judged: readonly Judged[]): string {
 }
 
 export function verdictOf(suite: string, judged: readonly Judged[]): string {
+  if (judged.length === 0) return `bench ${suite}: this part has no bars`;
   const missed = judged.filter(({ isMet }) => !isMet);
   if (missed.length === 0) return `bench ${suite}: all ${judged.length} bars met`;
   const names = missed.map(

@@ -26,6 +26,10 @@ describe('bench', () => {
     expect(verdictOf('s', judged)).toMatch(isMet ? /all 1 bars met/ : /1 of 1 bars missed: /);
   });
 
+  it('does not call a part without bars a success', () => {
+    expect(verdictOf('s', [])).toBe('bench s: this part has no bars');
+  });
+
   it('does not pass over a bar for something that was not measured', () => {
     expect(() => judge([{ what: 'reads', against: null, limit: { atLeast: 1 } }], [insert])).toThrow(
       RangeError,

@@ -35,10 +35,11 @@ export async function startContainers({ nodes: count, minority, env, signal }: F
       const names = cluster.nodes.map(({ name }) => name);
       const grudges = split(names, [names.slice(0, minority), names.slice(minority)]);
       const fault = cluster.fault({ kind: 'partition', grudges, scope: 'both', how: 'drop' });
-      let dropped = 0;
+      let dropped: number | null = null;
       const { end } = await hold(fault, (evidence) => ({ dropped } = evidence), NO_PROBES);
       return async () => {
-        if (!(await end()).evidence.ok) throw new Error('the cut is still in force');
+        await end();
+        if (dropped === null) throw new Error('the counters of the cut could not be read');
         return dropped;
       };
     },
