@@ -253,6 +253,12 @@ describe('invalid values', () => {
     expect(problemsOf({ AETHEL_COLOUR_OF_MOON: '1' })[0]?.problem).not.toContain('did you mean');
   });
 
+  it("leave out the variables of the stack's file, which may be in the same environment", () => {
+    const ofTheStack = { AETHEL_REPLICAS: '9', AETHEL_PUBLISHED_PORT: '80', AETHEL_KEY_SECRET: 'name' };
+    const problems = problemsOf({ ...ofTheStack, AETHEL_MEMORY: '1g' });
+    expect(problems.map(({ name }) => name)).toEqual(['AETHEL_MEMORY']);
+  });
+
   it('never show a secret', () => {
     const secret = 'hunter2';
     const error = errorOf({ AETHEL_CLUSTER_KEY: secret, AETHEL_API_TOKEN: `${secret} ${secret} ${secret}` });

@@ -4,6 +4,7 @@ import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
+import { KnowledgeLog } from '../protocol/state/knowledge-log.ts';
 import { encodeKnowledge } from '../protocol/state/knowledge.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { restore } from './restore.ts';
@@ -38,20 +39,34 @@ describe('a restore', () => {
     const knowledge = encodeKnowledge({ head: new Uint8Array(32), forgottenMs: 0, vector, members });
     const meta = { sequence: 1, wallMs: 0, counter: 0, knowledge };
     await storage.commit({ put: [{ slot: 1, bytes: keptForm(recordOf(1)) }], remove: [], meta });
-    const damaged: Storage = {
-      load: (fault) => {
-        fault?.({ slot: 1, records: 1, detail: 'a flipped bit', bytes: null });
-        return { meta: storage.load().meta, records: [] };
-      },
-      read: (slot) => storage.read(slot),
-      commit: (batch) => storage.commit(batch),
-      mend: () => storage.mend(),
-      close: () => storage.close(),
-    };
-    const modules = { storage: damaged, newCore, clock: clockOf(0), turn: async () => undefined };
-    const { core } = await restore(modules, { ...options, isAlone: false });
+    const { core } = await restoreDamaged(storage);
     expect(core.state.vector.count).toBe(0);
     expect(core.members()).toMatchObject({ counted: 2, absent: [{ silentMs: 7, heardAtMs: 8 }] });
+  });
+
+  it.each([
+    ['trusts its version vector if all addenda are there', [0, 1, 2], 3],
+    ['does not trust its version vector if the journal lost an addendum', [0, 2], undefined],
+  ])('of a damaged store %s', async (_, kept, seen) => {
+    const log = new KnowledgeLog();
+    const vector = new VersionVector();
+    const members = Array.from({ length: 40 }, (_one, n) => ({
+      id: testIdentity(n + 2).id,
+      silentMs: 0,
+      heardAtMs: 0,
+    }));
+    const pieces = [1, 2, 3].map((n) => {
+      vector.add(recordOf(n).dot);
+      const dots = { vector: vector.clone(), needed: vector.clone() };
+      return log.next({ head: new Uint8Array(32), forgottenMs: 0, ...dots, members, membersEdition: 0 })
+        .knowledge;
+    });
+    const storage = new MemoryStorage();
+    const knowledge = Buffer.concat(pieces.filter((_piece, n) => kept.includes(n)));
+    await storage.commit({ put: [], remove: [], meta: { sequence: 3, wallMs: 0, counter: 0, knowledge } });
+    const { loss } = await restoreDamaged(storage);
+    expect(loss).not.toBeNull();
+    expect(loss?.seen?.count).toBe(seen);
   });
 
   it('does not pause for a store that loads at once', async () => {
@@ -60,6 +75,22 @@ describe('a restore', () => {
     await restore({ storage, newCore, clock: clockOf(0), turn }, options);
   });
 });
+
+/** As if the store had lost its only record. */
+function restoreDamaged(storage: MemoryStorage): ReturnType<typeof restore> {
+  const damaged: Storage = {
+    load: (fault) => {
+      fault?.({ slot: 1, records: 1, detail: 'a flipped bit', bytes: null });
+      return { meta: storage.load().meta, records: [] };
+    },
+    read: (slot) => storage.read(slot),
+    commit: (batch) => storage.commit(batch),
+    mend: () => storage.mend(),
+    close: () => storage.close(),
+  };
+  const modules = { storage: damaged, newCore, clock: clockOf(0), turn: async () => undefined };
+  return restore(modules, { ...options, isAlone: false });
+}
 
 async function storageWith(count: number): Promise<MemoryStorage> {
   const storage = new MemoryStorage();
