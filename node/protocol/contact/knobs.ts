@@ -244,7 +244,7 @@ export const AWAKE_STEP_MAX_MS = 60_000;
 /** Least time between two looks at silence, ms. A guess: a second is nothing among minutes. */
 export const SWEEP_EVERY_MS = 1_000;
 /**
- * Least time between two such reports to the store, ms: one flush a minute, and only while a member is silent. A
+ * Least time between two reports of silence to the store, ms: one flush a minute, and only while a member is silent. A
  * restart forgets at most this much silence.
  */
 export const NOTE_EVERY_MS = 60_000;

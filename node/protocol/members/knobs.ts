@@ -11,7 +11,7 @@ export interface MembersKnobs {
   readonly operator: NodeId | null;
   /** The zone of this node, see zones.ts. Default null: it has none, and signs nothing about it. */
   readonly zone: string | null;
-  /** Members on the list, this node included. Default 4096, as many as a store remembers (`contact/members.ts`). */
+  /** Members on the list, this node included. Default 4096, as many as a store remembers (`contact/knobs.ts`). */
   readonly membersMax: number;
   /**
    * For so long after it met the first one, a node admits whoever it meets. Default 10000 ms: nodes that start together
