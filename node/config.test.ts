@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { CODE_POINT } from '../test/support/code-point.ts';
 import { CLUSTER_KEY as KEY, OTHER_CLUSTER_KEY } from '../test/support/cluster-keys.ts';
 import { inspectConfig, loadConfig } from './config.ts';
 import { ConfigError, lineOf } from './errors.ts';
@@ -460,15 +461,15 @@ it('never throws anything but ConfigError', () => {
       'constructor',
     ),
     fc.string().map((rest) => `AETHEL_${rest}`),
-    fc.string({ unit: 'binary' }),
+    fc.string({ unit: CODE_POINT }),
   );
   const value = fc.oneof(
-    fc.string({ unit: 'binary' }),
+    fc.string({ unit: CODE_POINT }),
     fc.constantFrom('http://[', '/ip4//tcp/', '%', 'http://a:99999'),
     fc.webUrl(),
   );
   fc.assert(
-    fc.property(fc.array(fc.tuple(name, value)), fc.string({ unit: 'binary' }), (pairs, file) => {
+    fc.property(fc.array(fc.tuple(name, value)), fc.string({ unit: CODE_POINT }), (pairs, file) => {
       try {
         loadConfig(Object.fromEntries(pairs), { ...reading({}), read: () => Buffer.from(file) });
       } catch (error) {

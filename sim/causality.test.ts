@@ -9,7 +9,7 @@ import { allIn, haveEqualRoots, startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 import { volume } from '../test/support/volume.ts';
 
-const SEEDS = volume(8, 40);
+const SEEDS = volume(4, 40);
 const COLLECTED_WITHIN_MS = 20_000;
 
 describe('tombstones', () => {

@@ -1,5 +1,6 @@
 import dotenv from 'dotenv';
 import fc from 'fast-check';
+import { CODE_POINT } from '../../test/support/code-point.ts';
 import { readEnvFile, type EnvFile } from './env-file.ts';
 import { volume } from '../../test/support/volume.ts';
 
@@ -216,7 +217,7 @@ it('agrees with dotenv about every file without a problem', () => {
 
 it('never throws and never repeats a value', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 200 }), fc.string({ unit: 'binary' }), (bytes, around) => {
+    fc.property(fc.uint8Array({ maxLength: 200 }), fc.string({ unit: CODE_POINT }), (bytes, around) => {
       readEnvFile(bytes, { known, isSecret });
       const file = read(`${around}\nAETHEL_API_TOKEN${around}hunter2hunter2${around}\n${around}`);
       expect(told(file)).not.toContain('hunter2hunter2');

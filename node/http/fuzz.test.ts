@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { CODE_POINT } from '../../test/support/code-point.ts';
 import { createApp } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
@@ -95,9 +96,9 @@ const json = fc.oneof(
   fc.json(),
   fc.jsonValue().map((value) => JSON.stringify({ value })),
   fc
-    .array(fc.record({ key: fc.string({ unit: 'binary', maxLength: 5 }), value: fc.jsonValue() }))
+    .array(fc.record({ key: fc.string({ unit: CODE_POINT, maxLength: 5 }), value: fc.jsonValue() }))
     .map((entries) => JSON.stringify({ entries })),
-  fc.string({ unit: 'binary' }),
+  fc.string({ unit: CODE_POINT }),
 );
 const body = fc.oneof(json, fc.uint8Array({ maxLength: 50 }), fc.constant(undefined));
 const headers = fc.dictionary(
@@ -162,7 +163,7 @@ it('returns every accepted value exactly', async () => {
   const value = fc.jsonValue({ maxDepth: 4 });
   await fc.assert(
     fc.asyncProperty(
-      fc.string({ unit: 'binary', minLength: 1, maxLength: 40 }),
+      fc.string({ unit: CODE_POINT, minLength: 1, maxLength: 40 }),
       value,
       async (key, wanted) => {
         fc.pre(key.isWellFormed() && key !== '.' && key !== '..');

@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { CODE_POINT } from '../../test/support/code-point.ts';
 import { parseJsonExactly } from './json.ts';
 import { volume } from '../../test/support/volume.ts';
 
@@ -77,7 +78,7 @@ const name = fc.record({
 });
 const leaf = fc
   .oneof(
-    fc.string({ unit: 'binary' }).map((text) => JSON.stringify(text)),
+    fc.string({ unit: CODE_POINT }).map((text) => JSON.stringify(text)),
     fc.constantFrom('null', 'true', 'false', '""', '"a\\":{"', '0', '-0', '-0.0', '1.50', '1E2', '-12e-3'),
     fc.integer().map(String),
   )

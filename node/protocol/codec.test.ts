@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { CODE_POINT } from '../../test/support/code-point.ts';
 import { ByteReader, ByteWriter, CodecError } from './codec.ts';
 
 describe('codec', () => {
@@ -10,7 +11,7 @@ describe('codec', () => {
         fc.integer({ min: 0, max: 0xffff_ffff }),
         fc.integer({ min: 0, max: 2 ** 48 - 1 }),
         fc.maxSafeNat(),
-        fc.string({ unit: 'binary' }),
+        fc.string({ unit: CODE_POINT }),
         fc.uint8Array(),
         fc.uint8Array({ minLength: 32, maxLength: 32 }),
         (u8, u16, u32, u48, u64, text, block, digest) => {

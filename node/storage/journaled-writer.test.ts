@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { volume } from '../../test/support/volume.ts';
 import { openStore } from '../../test/support/open-store.ts';
 import type { StoreBatch } from '../ports.ts';
 import { useDirectory } from '../../test/support/directory.ts';
@@ -122,11 +123,13 @@ describe('a store with a journal', () => {
 
   it('creates the journal for the owner alone, at its full size', async () => {
     const storage = await openStore(dir, 'thread');
-    for (let n = 1; n <= 2_000; n += 1) await storage.commit(batch(n, 1_500));
+    // In full, they are more than the journal holds.
+    const commits = volume(300, 2_000);
+    for (let n = 1; n <= commits; n += 1) await storage.commit(batch(n, 1_500));
     await storage.close();
     const { size, mode } = await stat(join(dir, 'journal'));
     expect(size).toBe(2 * 1_048_576);
     expect(mode & 0o777).toBe(0o600);
-    expect((await found()).sequence).toBe(2_000);
+    expect((await found()).sequence).toBe(commits);
   }, 60_000);
 });

@@ -8,7 +8,7 @@ import { open } from 'lmdb';
 import { IN_FLIGHT, WRITERS } from '../../test/support/open-store.ts';
 import { LmdbFile, type PageFault } from './lmdb-file.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
-import { volume } from '../../test/support/volume.ts';
+import { itInFull, volume } from '../../test/support/volume.ts';
 import { useDirectory } from '../../test/support/directory.ts';
 import {
   StorageCorruptError,
@@ -19,12 +19,12 @@ import {
 
 const WITHOUT_ROOM = fileURLToPath(new URL('../../test/support/storage-full.ts', import.meta.url));
 const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));
-const KILLS = volume(4, 20);
+const KILLS = volume(2, 20);
 /** Flipped bits, each in a file of its own. */
 const FLIPS = volume(30, 120);
 const TRANSACTIONS = volume(150, 600);
-/** Below some 1,500 commits the file never reaches its limit. */
-const COMMITS_WITHOUT_ROOM = volume(1_800, 3_500);
+/** Below some 1,500 commits the file never reaches its limit, so there is no quick version. */
+const COMMITS_WITHOUT_ROOM = 3_500;
 const META = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
 
 describe('LmdbStorage', () => {
@@ -353,7 +353,7 @@ describe('LmdbStorage', () => {
     },
   );
 
-  it.each(WRITERS.slice(0, volume(1, WRITERS.length)))(
+  itInFull.each(WRITERS)(
     'lives through thousands of commits that find no room, of which LMDB would die, written by %s',
     async (writtenBy) => {
       const args = [

@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
+import { CODE_POINT } from '../../../test/support/code-point.ts';
 import type { RecordId } from '../ids.ts';
 import { mergeKey } from './merge.ts';
 import { pathOf } from './merkle.ts';
@@ -118,7 +119,7 @@ describe('proof document', () => {
     const shapes = fc.record(
       {
         version: fc.constant(1),
-        key: fc.string({ unit: 'binary' }),
+        key: fc.string({ unit: CODE_POINT }),
         root: fc.constant('0'.repeat(64)),
         timestamp: fc.oneof(fc.nat(), fc.double()),
         peer_id: fc.constantFrom<string>(ada.id, '', 'x'),

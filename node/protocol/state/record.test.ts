@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
+import { CODE_POINT } from '../../../test/support/code-point.ts';
 import { CodecError } from '../codec.ts';
 import {
   decodeRecord,
@@ -186,7 +187,7 @@ function hex(bytes: Uint8Array): string {
 function legalFields(): fc.Arbitrary<LatticeRecord> {
   const sequence = fc.integer({ min: 2, max: Number.MAX_SAFE_INTEGER });
   return fc.record({
-    key: fc.string({ unit: 'binary', minLength: 1, maxLength: 60 }),
+    key: fc.string({ unit: CODE_POINT, minLength: 1, maxLength: 60 }),
     value: fc.option(fc.json()),
     dot: sequence.map((n): Dot => ({ author: ada.id, sequence: n })),
     context: fc

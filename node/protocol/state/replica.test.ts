@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { CODE_POINT } from '../../../test/support/code-point.ts';
 import { toEnd } from '../pieces.ts';
 import { compareStamps } from './clock.ts';
 import { CodecError } from '../codec.ts';
@@ -322,7 +323,7 @@ describe('replica', () => {
   it('lists keys by their UTF-8 bytes, page by page', () => {
     fc.assert(
       fc.property(
-        fc.uniqueArray(fc.string({ unit: 'binary', minLength: 1, maxLength: 3 })),
+        fc.uniqueArray(fc.string({ unit: CODE_POINT, minLength: 1, maxLength: 3 })),
         fc.integer({ min: 1, max: 5 }),
         (keys, limit) => {
           const replica = replicaOf(ada);
