@@ -5,6 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import os from 'node:os';
 import { parseArgs } from 'node:util';
+import { errorMessage } from '../chaos/kernel/error-message.ts';
 import { WorldUnavailableError } from '../chaos/kernel/cluster.ts';
 import { endProcess } from '../chaos/end-process.ts';
 import { readBaseline, saveBaseline } from './baseline.ts';
@@ -153,7 +154,7 @@ function parse(argv: readonly string[]) {
       },
     });
   } catch (error) {
-    throw new UsageError(`${error instanceof Error ? error.message : String(error)} (try --help)`);
+    throw new UsageError(`${errorMessage(error)} (try --help)`);
   }
 }
 

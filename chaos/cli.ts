@@ -1,5 +1,6 @@
 /** The command line of the lab: text in, a command or one clear sentence out. */
 import { parseArgs } from 'node:util';
+import { errorMessage } from './kernel/error-message.ts';
 import type { AdversariesOptions } from './adversaries/command.ts';
 import type { LabWorld } from './kernel/cluster.ts';
 import { UsageError } from '../sim/usage-error.ts';
@@ -429,9 +430,7 @@ function parsed(args: readonly string[]) {
   try {
     return parseArgs({ args: [...args], allowPositionals: true, strict: true, options: OPTIONS });
   } catch (error) {
-    const [sentence = 'bad arguments'] = (error instanceof Error ? error.message : String(error)).split(
-      /\. |\n/,
-    );
+    const [sentence = 'bad arguments'] = errorMessage(error).split(/\. |\n/);
     throw new UsageError(sentence, { cause: error });
   }
 }

@@ -1,5 +1,6 @@
 /** The demo's command line: pure, so that every mistake in it can be tested. */
 import { parseArgs } from 'node:util';
+import { errorMessage } from '../kernel/error-message.ts';
 import { languageOf } from '../../dashboard/language.ts';
 import type { Language } from '../../dashboard/language.ts';
 
@@ -55,7 +56,7 @@ export function parseDemoArgs(
   try {
     ({ values } = parseArgs({ args: [...argv], options: OPTIONS, strict: true, allowPositionals: false }));
   } catch (error) {
-    return mistake(error instanceof Error ? error.message : String(error));
+    return mistake(errorMessage(error));
   }
   const { lang, nodes = String(NODES_DEFAULT) } = values;
   if (lang !== undefined && lang !== 'en' && lang !== 'pt') return mistake(`--lang ${lang}: en | pt`);

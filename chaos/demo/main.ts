@@ -6,6 +6,7 @@
  * However it ends (verdict, error, Ctrl-C), it closes its cluster first. If it is killed, the nodes end by themselves.
  */
 import { randomBytes } from 'node:crypto';
+import { errorMessage } from '../kernel/error-message.ts';
 import { seconds } from '../../dashboard/table.ts';
 import { buildPage } from '../../dashboard/build.ts';
 import type { PageFiles } from '../../dashboard/build.ts';
@@ -187,7 +188,7 @@ function invitation(cluster: Cluster, words: DemoWords): readonly string[] {
 
 function reasonOf(error: unknown): string {
   if (error instanceof NodeStartError) return `${error.message}\n${error.detail}`;
-  return error instanceof Error ? error.message : String(error);
+  return errorMessage(error);
 }
 
 /** @returns how many things could not be removed */

@@ -20,6 +20,7 @@ import { finished } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { Parser } from 'tar';
 import type { ReadEntry } from 'tar';
+import { errorMessage } from '../kernel/error-message.ts';
 import { fingerprintOf } from './key.ts';
 import { Manifest, MANIFEST, MANIFEST_BYTES_MAX, PACK_BYTES_MAX } from './manifest.ts';
 import type { PackedFile } from './manifest.ts';
@@ -207,9 +208,7 @@ function jsonOf(bytes: Buffer): unknown {
 /** An archive from outside may make the library throw anything. That is a refusal, not a crash. */
 function refusal(error: unknown): PackRefusedError {
   if (error instanceof PackRefusedError) return error;
-  return new PackRefusedError(
-    `no readable archive: ${error instanceof Error ? error.message : String(error)}`,
-  );
+  return new PackRefusedError(`no readable archive: ${errorMessage(error)}`);
 }
 
 function drained(stream: EventEmitter): Promise<void> {

@@ -1,4 +1,5 @@
 /** Tells whether the node or the fault is at fault when a step of a fault fails. */
+import { errorMessage } from '../kernel/error-message.ts';
 import { NodeStartError } from '../kernel/cluster.ts';
 import { FaultError } from '../kernel/fault.ts';
 import type { Fault } from '../kernel/fault.ts';
@@ -29,6 +30,6 @@ async function blamed<T>(happening: Promise<T>): Promise<T> {
     if (error instanceof NodeStartError)
       throw new LimitExceededError(say('wait.restart', { node: error.node }), START_LIMIT_MS, error.message);
     if (error instanceof FaultError) throw error;
-    throw new FaultError(error instanceof Error ? error.message : String(error), { cause: error });
+    throw new FaultError(errorMessage(error), { cause: error });
   }
 }

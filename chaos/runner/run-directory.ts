@@ -7,6 +7,7 @@ import path from 'node:path';
 import { randomInt } from 'node:crypto';
 import { z } from 'zod';
 import type { ZodType } from 'zod';
+import { errorMessage } from '../kernel/error-message.ts';
 import { EvidenceFile, GateResults, Order, Results } from '../reports/results.ts';
 
 export const FILES = {
@@ -40,7 +41,7 @@ export function makeRunDirectory(resultsIn: string, runId: string): string {
   try {
     mkdirSync(directory, { recursive: true });
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = errorMessage(cause);
     throw new ResultsUnwritableError(`no place for reports: ${why}`, { cause });
   }
   const link = path.join(resultsIn, LATEST);
@@ -101,7 +102,7 @@ function readAs<T>(schema: ZodType<T>, directory: string, name: string): T {
   try {
     found = JSON.parse(readFileSync(file, 'utf8'));
   } catch (error) {
-    throw new RunUnreadableError(`${file}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new RunUnreadableError(`${file}: ${errorMessage(error)}`);
   }
   const parsed = schema.safeParse(found);
   if (parsed.success) return parsed.data;

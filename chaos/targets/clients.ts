@@ -9,6 +9,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
+import { errorMessage } from '../kernel/error-message.ts';
 import type { Adapter, Asked, Call } from './adapter-types.ts';
 import { COMMON_ACCOUNT, isRead } from './history.ts';
 import type { LineOf, Operation } from './history.ts';
@@ -188,7 +189,7 @@ export class Clients {
       (error: unknown) => ({
         // What changes nothing has certainly not happened if it has no answer.
         outcome: isRead(asking) || asking.f === 'probe' ? ('fail' as const) : ('info' as const),
-        reason: (error instanceof Error ? error.message : String(error)).slice(0, 250),
+        reason: errorMessage(error).slice(0, 250),
       }),
     );
     const operation = {

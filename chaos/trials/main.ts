@@ -5,6 +5,7 @@
  *
  * Exit codes: see HELP.
  */
+import { errorMessage } from '../kernel/error-message.ts';
 import { english } from '../kernel/messages/message.ts';
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
@@ -145,7 +146,7 @@ function readArguments() {
       },
     }).values;
   } catch (error) {
-    return refuse(error instanceof Error ? error.message : String(error));
+    return refuse(errorMessage(error));
   }
 }
 

@@ -2,6 +2,7 @@
  * Tries one fault after the other on a cluster while clients write. Each fault must take effect, and be gone
  * afterwards, within a time limit.
  */
+import { errorMessage } from '../kernel/error-message.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
 import type { Cluster } from '../faults/cluster.ts';
 import { isolate } from '../faults/grudges.ts';
@@ -109,7 +110,7 @@ export class TrialGround {
       const heals = phase(gone);
       return { state: bites.ok && heals.ok ? 'proven' : 'failed', reason: fault.means, bites, heals };
     } catch (error) {
-      const what = error instanceof Error ? error.message : String(error);
+      const what = errorMessage(error);
       return { state: 'failed', reason: what, bites, heals: NOT_TRIED };
     }
   }

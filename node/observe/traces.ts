@@ -14,6 +14,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import axios from 'axios';
+import { messageOf } from '../errors.ts';
 import type { Clock, Keeper, Logger, WriteAnswer } from '../ports.ts';
 import type { NodeId, RecordId } from '../protocol/ids.ts';
 import { VERSION } from '../version.ts';
@@ -178,7 +179,7 @@ export class Traces {
     const { clock, logger } = this.#modules;
     if (clock.monotonicMs() - this.#toldAt < TELL_EVERY_MS) return;
     this.#toldAt = clock.monotonicMs();
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     logger.warn('traces are lost, because their receiver does not take them', {
       url: this.#options.url,
       spans,

@@ -3,6 +3,7 @@
  * limited time; if that fails the node is up without it. A stop ends writes first, and everything acknowledged is
  * durable.
  */
+import { messageOf } from '../errors.ts';
 import type { Logger, Lung, Storage } from '../ports.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { Discovery } from './discovery.ts';
@@ -142,7 +143,7 @@ export class Lifecycle {
       this.#p2pError = codeOf(error);
       this.#modules.logger.warn(`P2P failed to start: ${this.#p2pError}`, {
         tag: 'STARTUP',
-        error: error instanceof Error ? error.message : String(error),
+        error: messageOf(error),
       });
       this.#say('STARTUP', 'HTTP carries the data; the node retries P2P in the background');
       this.#lung('p2p', 'down', this.#p2pError);

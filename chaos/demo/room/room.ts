@@ -2,6 +2,7 @@
  * The control room behind the page: it watches a cluster, lets the bank use it, and carries out the commands of the
  * page. Every event goes through `apply`, so the room and its pages build their views from the same events.
  */
+import { errorMessage } from '../../kernel/error-message.ts';
 import type { Command } from '../../../dashboard/room/commands.ts';
 import type { ConflictView, RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
 import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
@@ -263,7 +264,7 @@ export class Room {
   }
 
   #trouble(error: unknown): void {
-    const detail = error instanceof Error ? error.message : String(error);
+    const detail = errorMessage(error);
     this.apply({ type: 'fact', at: Date.now(), fact: { type: 'trouble', detail } });
   }
 

@@ -6,6 +6,7 @@ import http from 'node:http';
 import { once } from 'node:events';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
+import { errorMessage } from '../../kernel/error-message.ts';
 import { Command } from '../../../dashboard/room/commands.ts';
 import type { PageFiles } from '../../../dashboard/build.ts';
 import type { Feed } from './feed.ts';
@@ -109,7 +110,7 @@ export function roomApp(
       return;
     }
     const status = statusOf(error);
-    problem(response, status, status < 500 ? 'Bad request' : 'The lab failed', messageOf(error));
+    problem(response, status, status < 500 ? 'Bad request' : 'The lab failed', errorMessage(error));
   });
   return app;
 }
@@ -159,8 +160,4 @@ function problem(response: Response, status: number, title: string, detail: stri
 function statusOf(error: unknown): number {
   const status = typeof error === 'object' && error !== null && 'status' in error ? error.status : 500;
   return typeof status === 'number' && status >= 400 && status < 500 ? status : 500;
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -3,6 +3,7 @@
  * it. Then it acts, measures, lets people look, and gives its verdict. A step fails if its claim did not hold in time,
  * or if a request of a client failed that should not have. It is inconclusive if its fault was not proven.
  */
+import { errorMessage } from '../../kernel/error-message.ts';
 import { TOUR_STEPS } from '../../../dashboard/room/model.ts';
 import type {
   RoomEvent,
@@ -83,7 +84,7 @@ export class Tour {
       const outcome = await this.#act(name, signal).catch((error: unknown): Outcome => ({
         state: 'inconclusive',
         tookMs: null,
-        detail: { type: 'trouble', text: error instanceof Error ? error.message : String(error) },
+        detail: { type: 'trouble', text: errorMessage(error) },
       }));
       if (signal.aborted) {
         this.#change(name, { state: 'skipped' });

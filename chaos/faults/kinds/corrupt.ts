@@ -3,6 +3,7 @@
  * starts again. It may repair itself or refuse to start; the evidence says which. If a node does not run when the fault
  * is lifted, its file is restored.
  */
+import { errorMessage } from '../../kernel/error-message.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
@@ -59,7 +60,7 @@ export function damagedStore({ how, seed }: Pick<Corrupt, 'how' | 'seed'>, node:
       damage = await node.damageStore(how, seed);
       refusal = null;
       await node.start().catch((error: unknown) => {
-        refusal = error instanceof Error ? error.message : String(error);
+        refusal = errorMessage(error);
       });
     },
     bites: async () => [told(node.name, how, damage), await outcome(node, refusal)],

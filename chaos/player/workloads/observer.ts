@@ -1,6 +1,7 @@
 /**
  * Polls the status of every running node and records every change. Failover times are read from these records.
  */
+import { errorMessage } from '../../kernel/error-message.ts';
 import type { StatusResponse } from '../../../node/http/schemas.ts';
 import type { NodeClient } from '../../worlds/client.ts';
 import type { Time } from '../../kernel/time.ts';
@@ -117,7 +118,7 @@ export class Observer {
       this.#latest.set(name, observation);
       return observation;
     } catch (error) {
-      return error instanceof Error ? error.message : String(error);
+      return errorMessage(error);
     }
   }
 }
