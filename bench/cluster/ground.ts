@@ -5,6 +5,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
+/** A server that is being killed may still create a file. */
+const REMOVAL_RETRIES = 3;
+
 export class Ground {
   readonly directory = mkdtempSync(join(tmpdir(), 'aethel-cluster-'));
   readonly signal: AbortSignal;
@@ -14,6 +17,7 @@ export class Ground {
   constructor(signal: AbortSignal) {
     this.signal = signal;
     signal.addEventListener('abort', () => void this.#end());
+    process.once('exit', this.#sweep);
   }
 
   /** Takes a server over. */
@@ -24,8 +28,15 @@ export class Ground {
 
   async close(): Promise<void> {
     await this.#end();
-    rmSync(this.directory, { recursive: true, force: true });
+    process.off('exit', this.#sweep);
+    this.#sweep();
   }
+
+  /** Also runs when an uncaught error ends the benchmark, so it cannot wait. */
+  readonly #sweep = (): void => {
+    for (const server of this.#servers) server.kill('SIGKILL');
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: REMOVAL_RETRIES });
+  };
 
   async #end(): Promise<void> {
     await Promise.all(

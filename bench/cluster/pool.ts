@@ -35,7 +35,7 @@ export class Pool<Request, Answer> {
 
   /** @throws when the connection breaks before the answer */
   async ask(request: Request): Promise<Answer> {
-    const connection = this.#idle.pop() ?? (await this.#open());
+    const connection = this.#takeIdle() ?? (await this.#open());
     const answer = await connection.ask(request);
     this.#idle.push(connection);
     return answer;
@@ -44,6 +44,13 @@ export class Pool<Request, Answer> {
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#all) connection.close();
+  }
+
+  /** Servers close connections that were idle for long. */
+  #takeIdle(): Connection<Request, Answer> | undefined {
+    let connection = this.#idle.pop();
+    while (connection?.isClosed === true) connection = this.#idle.pop();
+    return connection;
   }
 
   async #open(): Promise<Connection<Request, Answer>> {
@@ -82,8 +89,12 @@ class Connection<Request, Answer> {
     socket.write(protocol.greet(this.#number));
   }
 
+  get isClosed(): boolean {
+    return !this.#socket.writable;
+  }
+
   async ask(request: Request): Promise<Answer> {
-    if (this.#socket.destroyed) throw new Error('the server closed the connection');
+    if (this.isClosed) throw new Error('the server closed the connection');
     this.#waiting = Promise.withResolvers();
     this.#socket.write(this.#protocol.write(request, this.#number));
     return this.#waiting.promise;
