@@ -8,6 +8,7 @@ import { UsageError } from '../sim/usage-error.ts';
 import { startAethel } from './cluster/aethel.ts';
 import { startBare } from './cluster/bare.ts';
 import type { Contender } from './cluster/contender.ts';
+import { DELTA_BAR, deltaRow } from './cluster/delta.ts';
 import { startEtcd } from './cluster/etcd.ts';
 import { FIGURES, Results } from './cluster/figures.ts';
 import { Ground } from './cluster/ground.ts';
@@ -19,7 +20,9 @@ import { SNAPSHOT_BARS, snapshotRows } from './sync-snapshot.ts';
 
 /** Measured in turns, round after round, by the names that `--only` takes. */
 const IN_ROUNDS = { one, spread, alone, readable } as const;
-const PARTS: readonly string[] = ['idle', ...Object.keys(IN_ROUNDS), 'gap', 'snapshot'];
+const PARTS: readonly string[] = ['idle', ...Object.keys(IN_ROUNDS), 'gap', 'delta', 'snapshot'];
+/** These start no cluster. */
+const OWN_PARTS: readonly string[] = ['delta', 'snapshot'];
 const ALL = 'all';
 /** Only when asked for: it is no comparison. */
 const PROFILE = 'profile';
@@ -38,6 +41,7 @@ export const cluster: Suite = {
   options: { only: { value: ALL, describe: `one part of it: ${PARTS.join(', ')}; or profile, or floor` } },
   bars: [
     ...Object.values(FIGURES).flatMap(({ what, bar }) => (bar === undefined ? [] : [{ what, ...bar }])),
+    DELTA_BAR,
     ...SNAPSHOT_BARS,
   ],
   leavesOut: (what, { only }) => only !== ALL && only !== partOf(what),
@@ -45,6 +49,7 @@ export const cluster: Suite = {
 };
 
 function partOf(what: string): string {
+  if (what === DELTA_BAR.what) return 'delta';
   return Object.values(FIGURES).find((figure) => figure.what === what)?.part ?? 'snapshot';
 }
 
@@ -61,11 +66,16 @@ async function run({ n, say, note, options }: RunOptions): Promise<readonly Row[
   const { signal, exitCode } = listenForInterrupts();
   try {
     if (only === PROFILE) return await profileRows(say, signal);
-    const compared =
-      only === 'snapshot' ? [] : await compare({ parts, isFloor, rounds: n, say, note, signal });
-    if (!parts.includes('snapshot')) return compared;
+    const rows: Row[] = [];
+    if (!OWN_PARTS.includes(only))
+      rows.push(...(await compare({ parts, isFloor, rounds: n, say, note, signal })));
+    if (parts.includes('delta')) {
+      say('a delta is merged');
+      rows.push(await deltaRow());
+    }
+    if (!parts.includes('snapshot')) return rows;
     const taken = await snapshotRows(SNAPSHOT_RECORDS, { rounds: 1, say, signal });
-    return [...compared, ...taken.filter(({ what }) => SNAPSHOT_BARS.some((bar) => bar.what === what))];
+    return [...rows, ...taken.filter(({ what }) => SNAPSHOT_BARS.some((bar) => bar.what === what))];
   } catch (error) {
     if (signal.aborted) throw new InterruptedError(exitCode());
     throw error;

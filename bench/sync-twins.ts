@@ -161,7 +161,7 @@ function recordOf(n: number): VerifiedRecord {
   return signRecord({ key: digest.slice(0, 20), value, dot, context: [], stamp }, () => SIGNATURE);
 }
 
-function replicaOf(records: readonly VerifiedRecord[]): Replica {
+export function replicaOf(records: readonly VerifiedRecord[]): Replica {
   const replica = new Replica({ self: PEER, sign: () => SIGNATURE, sketchSalt: SALT }, REPLICA_DEFAULTS);
   const stored = records.map(({ bytes }, i) => ({ slot: i + 1, bytes }));
   toEnd(replica.loading(null, stored, null, WALL_MS));
@@ -169,7 +169,7 @@ function replicaOf(records: readonly VerifiedRecord[]): Replica {
 }
 
 /** Stands for the check of signatures as well. */
-function addTo(replica: Replica, records: readonly SignedRecord[]): Offered {
+export function addTo(replica: Replica, records: readonly SignedRecord[]): Offered {
   const covered: number[] = [];
   for (const [position, record] of records.entries())
     if (replica.merge(record as VerifiedRecord, WALL_MS + 10_000_000) === 'covered') covered.push(position);
