@@ -306,7 +306,11 @@ export class HttpProblem extends Error {
     detail: string,
     { headers = {}, extra = {}, extraText = '' }: ProblemExtras = {},
   ) {
+    // Nobody reads the stack of a problem, and capturing it costs as much as the rest of the answer.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(detail);
+    Error.stackTraceLimit = stackTraceLimit;
     this.slug = slug;
     this.headers = headers;
     this.#extra = extra;

@@ -20,7 +20,7 @@ import { etag, ifMatch, ifNoneMatch, includes, preconditionOf, weakTagsNote } fr
 import { Replays } from './idempotency.ts';
 import type { ExactJson } from './json.ts';
 import { HttpProblem } from '../errors.ts';
-import { describeIssues } from './problems.ts';
+import { describeIssues, sendProblem } from './problems.ts';
 import { hasQuery, parseQuery } from './query.ts';
 import type { PlainHandler, RouteContext } from './route-context.ts';
 import { BatchRequest, EntryQuery, Key, PutRequest } from './schemas.ts';
@@ -46,7 +46,8 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       const noneMatch = ifNoneMatch(request);
       const show = (entry: ReadEntry | null, proof: ProofDocument | null): void => {
         const extraText = proof === null ? '' : proofText(proof);
-        if (entry === null || entry.value === null) throw absent(entry, extraText);
+        // A miss is as common as a hit, and throwing is slow.
+        if (entry === null || entry.value === null) return sendProblem(response, absent(entry, extraText));
         if (match !== null && !includes(match, entry.version)) throw unmatched(request, entry.version);
         // The proof changes with the root, so the key's version cannot be the ETag of this answer.
         if (proof !== null) return sendJson(response, 200, entryResponseText(entry, extraText));
