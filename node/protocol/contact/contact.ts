@@ -41,6 +41,8 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
   readonly mode: ReachModules['mode'];
   readonly root: () => Digest;
   readonly zoneOf: (id: NodeId) => string | null;
+  /** fresh records come unasked */
+  readonly isFed: () => boolean;
   /** what a heartbeat says of our state */
   readonly tell: (id: NodeId) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'vector'>;
   readonly followers: Followers;
@@ -79,7 +81,8 @@ export class Contact {
       { step, mode, nextDoubtMs: () => detector.nextDoubtMs, isLarge: () => view.active !== null },
       knobs,
     );
-    this.#polls = new Polls({ step, rng, links, detector, watch, reach, root }, knobs);
+    const delayMs = (): number => this.pollDelayMs;
+    this.#polls = new Polls({ step, rng, links, detector, watch, reach, root, delayMs }, knobs);
   }
 
   /** Known members, in order of first acquaintance. */
@@ -252,6 +255,16 @@ export class Contact {
    */
   noteUnlike(unlikeMs: number): void {
     if (!this.#isCrowd || unlikeMs > 2 * this.#knobs.restBeatMs) this.cadence.stir();
+  }
+
+  /**
+   * How much later than usual polls tell of a new root, in ms. There is no delay if this node may depend on them: when
+   * nobody sends it records, or when some member's records have to be relayed.
+   */
+  get pollDelayMs(): number {
+    if (this.#isCrowd || !this.#modules.isFed()) return 0;
+    for (const id of this.#links.ids()) if (!this.reach.mayAnswer(id)) return 0;
+    return this.#knobs.pushedDelayMs;
   }
 
   get #isCrowd(): boolean {

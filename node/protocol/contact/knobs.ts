@@ -55,6 +55,11 @@ export interface ContactKnobs {
   /** Least time between two such polls of one member. Default 50 ms. */
   readonly eagerGapMs: number;
   /**
+   * The gap is so much longer while authors send their records to this node themselves, so that polls only find what
+   * got lost. Default 250 ms (ADR 70). Raising it delays lost records; lowering it costs requests.
+   */
+  readonly pushedDelayMs: number;
+  /**
    * First delay after a failed poll, doubling to `retryMaxMs`, ±20 %. Default 250 … 1000 ms: the recovery budget is 2
    * s.
    */
@@ -139,6 +144,7 @@ export const CONTACT_DEFAULTS: ContactKnobs = {
   strayPollShare: 4,
   eagerWaitMs: 1_000,
   eagerGapMs: 50,
+  pushedDelayMs: 250,
   retryMinMs: 250,
   retryMaxMs: 1_000,
   pollLostMs: 10_000,

@@ -1,6 +1,6 @@
 /**
  * HTTP polls: one under way per member. A member that gossip reaches is polled now and then, to keep the lung warm; one
- * that it does not reach holds each poll until its root changes, and is polled again at once.
+ * that it does not reach holds each poll until its root changes, and is polled again soon.
  */
 import type { TimerName } from '../border.ts';
 import type { Digest, NodeId } from '../ids.ts';
@@ -36,6 +36,8 @@ export interface PollsModules {
   readonly watch: Watch;
   readonly reach: Reach;
   readonly root: () => Digest;
+  /** added to the gap between two polls of a member that gossip does not reach, in ms */
+  readonly delayMs: () => number;
 }
 
 export class Polls {
@@ -109,8 +111,9 @@ export class Polls {
     else if (!reach.isAssisted(id)) {
       delayMs = jitter(turns * warmPollMs, WARM_JITTER, rng);
       polled.warmAt = step.now + delayMs;
-    } else if (failures === 0) delayMs = Math.min(eagerGapMs + GAP_SLOWNESS * step.slownessMs, retryMaxMs);
-    else {
+    } else if (failures === 0) {
+      delayMs = Math.min(eagerGapMs + this.#modules.delayMs() + GAP_SLOWNESS * step.slownessMs, retryMaxMs);
+    } else {
       const retryMs = retryMinMs * 2 ** Math.min(failures - 1, DOUBLINGS_MAX);
       delayMs = jitter(Math.min(retryMs, retryMaxMs), RETRY_JITTER, rng);
     }

@@ -14,6 +14,7 @@ import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
 import {
   ACK_PATIENCE_MS,
   ANNOUNCEMENTS_DEFAULTS,
+  FED_MS,
   PUSHES_DEFAULTS,
   RUMORS_DEFAULTS,
   type GossipKnobs,
@@ -94,6 +95,8 @@ export class Gossip {
   readonly #relays: Relays;
   /** pushed since the last tick although gossip carries */
   #hedged = { records: 0, members: new Set<NodeId>() };
+  /** ms, monotonic */
+  #fedAt = Number.NEGATIVE_INFINITY;
 
   constructor(modules: GossipModules, knobs: GossipKnobs) {
     this.#modules = modules;
@@ -113,6 +116,11 @@ export class Gossip {
     return this.#acks.isIdle;
   }
 
+  /** Gossip or a push brought a fresh record lately. */
+  get isFed(): boolean {
+    return this.#modules.step.now - this.#fedAt < FED_MS;
+  }
+
   /**
    * Gossip relays its own messages. What a push brought is announced by gossip, as what a session brought is
    * (`announce`); members that gossip misses poll for it.
@@ -122,6 +130,7 @@ export class Gossip {
   spread(records: readonly SignedRecord[], cause: Cause, from: NodeId | null): void {
     const { reach, exchanges, ids } = this.#modules;
     const { announceMax, pushFanoutMax } = this.#knobs;
+    if (cause === 'gossip' || cause === 'push') this.#fedAt = this.#modules.step.now;
     const isAnnounced = cause === 'write' || (cause === 'push' && records.length <= announceMax);
     if (isAnnounced && reach.mayUse('p2p') && reach.reachesOthers(from)) {
       this.#rumors.offer(records, this.#modules.step.now);

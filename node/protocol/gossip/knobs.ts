@@ -30,6 +30,9 @@ export const GOSSIP_DEFAULTS: GossipKnobs = {
   relayPatienceMs: 1_000,
 };
 
+/** How long a record that came unasked shows that others will come so too, in ms. A guess: two held polls. */
+export const FED_MS = 2_000;
+
 // ── rumors.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface RumorsOptions {

@@ -71,6 +71,8 @@ export interface ReconcilerModules {
   readonly noteUnlike: (unlikeMs: number) => void;
   /** how much later than usual heartbeats tell of a new root, in ms */
   readonly beatDelayMs: () => number;
+  /** the same for polls */
+  readonly pollDelayMs: () => number;
   /** how many times longer than usual gossip takes: 1 where all members are linked */
   readonly stretch: () => number;
 }
@@ -319,13 +321,13 @@ export class Reconciler {
   #isDue(id: NodeId, peer: Counterpart, unlikeSince: number): boolean {
     const { now } = this.#modules.step;
     const { settleAssistedMs, flowMaxMs, sessionsMax } = this.#knobs;
-    const { reach, replica, beatDelayMs, stretch } = this.#modules;
+    const { reach, replica, beatDelayMs, pollDelayMs, stretch } = this.#modules;
     const settleMs = stretch() * this.#knobs.settleMs + beatDelayMs();
     const times = { now, unlikeSince, settleMs, flowMaxMs: stretch() * flowMaxMs };
     const isCarried = peer.flow.carries(times, replica.vector, peer.settled.seen);
     const isAssisted = reach.isAssisted(id);
     if (isCarried && !peer.isUrgent && !isAssisted && !this.isHealing) return false;
-    const patienceMs = peer.isUrgent ? 0 : isAssisted ? settleAssistedMs : settleMs;
+    const patienceMs = peer.isUrgent ? 0 : isAssisted ? settleAssistedMs + pollDelayMs() : settleMs;
     if (now - unlikeSince < patienceMs || now < peer.notBefore) return false;
     return !this.#sessions.has(id) && this.#sessions.size < sessionsMax;
   }
