@@ -114,7 +114,8 @@ describe('a wrong clock', () => {
     expect(values(hosts)).toEqual(['1', '1', '1']);
     pass(world, 55_000);
     expect(values(hosts)).toEqual([null, null, null]);
-    expect(haveEqualRoots(hosts)).toBe(true);
+    // At about this time they collect the tombstone, each by its own clock.
+    expect(world.runUntil(() => haveEqualRoots(hosts), world.now + 2_000)).toBe(true);
   });
 
   it.each([false, true])(

@@ -238,6 +238,8 @@ export class P2pLung {
     if (!works) return this.#dialLater(number, this.#options.redialMs * (0.8 + 0.4 * world.rng()));
     this.linked(peer);
     this.#dialled.add(number);
+    // The link itself may have changed the view.
+    if (!this.#wants(number)) this.#trimLater();
     peer.receive(() => peer.p2p.linked(this.#self));
   }
 
