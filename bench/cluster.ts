@@ -71,7 +71,7 @@ async function run({ n, say, note, options }: RunOptions): Promise<readonly Row[
       rows.push(...(await compare({ parts, isFloor, rounds: n, say, note, signal })));
     if (parts.includes('delta')) {
       say('a delta is merged');
-      rows.push(await deltaRow());
+      rows.push(await deltaRow(signal));
     }
     if (!parts.includes('snapshot')) return rows;
     const taken = await snapshotRows(SNAPSHOT_RECORDS, { rounds: 1, say, signal });

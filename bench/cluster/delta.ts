@@ -3,6 +3,7 @@
  * thread, without network or disk. The same records are measured twice: in commits, and with a signature each, as they
  * were before ADR 30. Nodes still read both forms.
  */
+import { setImmediate } from 'node:timers/promises';
 import { ByteReader, ByteWriter } from '../../node/protocol/codec.ts';
 import { readRecords, writeRecords } from '../../node/protocol/record-list.ts';
 import {
@@ -26,13 +27,18 @@ const MESSAGE_BYTES_MAX = 4_194_304;
 
 export const DELTA_BAR: Bar = { what: WHAT, against: BEFORE, limit: { atLeast: 5 } };
 
-export async function deltaRow(): Promise<Row> {
+export async function deltaRow(signal: AbortSignal): Promise<Row> {
   const author = identityFromSeed(new Uint8Array(SEED_BYTES).fill(7));
   const sign = (bytes: Uint8Array): Uint8Array => author.sign(bytes);
   const records = [...recordsOf(author, RECORDS, sign)];
   const inCommits = messageOf(records);
   const oneByOne = messageOf(records.map((record) => signRecord(record, sign)));
-  const ms = await takeTurns({ ours: () => merge(inCommits), before: () => merge(oneByOne) }, ROUNDS);
+  const round = (message: Uint8Array) => async (): Promise<number> => {
+    // Lets Ctrl-C in.
+    await setImmediate(undefined, { signal });
+    return merge(message);
+  };
+  const ms = await takeTurns({ ours: round(inCommits), before: round(oneByOne) }, ROUNDS);
   return { what: WHAT, unit: 'ms', better: 'lower', ours: ms.ours, peers: { [BEFORE]: ms.before } };
 }
 
