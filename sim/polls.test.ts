@@ -1,6 +1,7 @@
 /** What the second lung asks while writes flow (ADR 70). */
 import type { LungName } from '../node/protocol/events.ts';
-import { startHosts } from './cluster.ts';
+import { allIn, startHosts } from './cluster.ts';
+import type { Host } from './host.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const NODES = 5;
@@ -10,44 +11,74 @@ const LOOK_EVERY_MS = 5;
 
 type IsCut = (from: number, to: number, lung: LungName) => boolean;
 
+const withoutP2p: IsCut = (_from, _to, lung) => lung === 'p2p';
+const oneWithoutP2p: IsCut = (from, to, lung) => lung === 'p2p' && from * to === 0;
+
 describe('while writes flow', () => {
   it('a node without P2P is polled less often than records are pushed, and writes arrive at once', () => {
-    const { polls, asks, longestMs } = flow((from, to, lung) => lung === 'p2p' && from * to === 0);
+    const { polls, asks, longestMs } = flow(cutCluster(oneWithoutP2p));
     expect(polls).toBeLessThan(asks);
     expect(longestMs).toBeLessThanOrEqual(20);
+  });
+
+  it('no session starts for a root that is only out of date', () => {
+    const pushes = WRITES * (NODES - 1);
+    expect(flow(cutCluster(withoutP2p)).asks).toBeLessThan(1.02 * pushes);
   });
 
   it('records that no author can push are relayed without the longer gap between polls', () => {
     // Two members in the middle stand between the two ends.
     const side = (host: number): number => Math.min(host, 3);
-    const { longestMs } = flow((from, to, lung) => lung === 'p2p' || Math.abs(side(from) - side(to)) > 1);
-    expect(longestMs).toBeLessThan(700);
+    const chain = cutCluster((from, to, lung) => lung === 'p2p' || Math.abs(side(from) - side(to)) > 1);
+    expect(flow(chain).longestMs).toBeLessThan(700);
   });
 
   it('a member that nobody can dial fetches the writes of the others without that gap', () => {
-    const { longestMs } = flow(
-      (_from, _to, lung) => lung === 'p2p',
-      (host) => host === 0,
-    );
-    expect(longestMs).toBeLessThan(300);
+    expect(flow(cutCluster(withoutP2p, (host) => host === 0)).longestMs).toBeLessThan(300);
+  });
+
+  it('HTTP takes over in time for a node that P2P no longer reaches, although it can still send', () => {
+    const cluster = cutCluster(() => false);
+    flow(cluster);
+    cluster.world.rule = (_from, to, lung) => (lung === 'p2p' && to === 0 ? 'drop' : 'pass');
+    expect(flow(cluster).longestMs).toBeLessThan(1_000);
+  });
+
+  it.each([0, 1, 2, 3])('a node that loses HTTP too says NONE within 1.5 s (seed %i)', (seed) => {
+    const cluster = cutCluster(withoutP2p, undefined, seed);
+    const { world, hosts } = cluster;
+    flow(cluster);
+    world.rule = () => 'drop';
+    expect(world.runUntil(() => allIn(hosts, 'NONE'), world.now + 1_500)).toBe(true);
   });
 });
 
-/** Cuts, waits until all have noticed, and then writes to the nodes in turn. */
-function flow(isCut: IsCut, isDeaf: (host: number) => boolean = () => false) {
-  const world = new World({ ...WORLD_DEFAULTS, seed: 1 });
-  const hosts = startHosts(world, 1, NODES);
+interface Cluster {
+  readonly world: World;
+  readonly hosts: readonly Host[];
+}
+
+/** Cuts, and waits until all have noticed. */
+function cutCluster(isCut: IsCut, isDeaf: World['isDeaf'] = () => false, seed = 1): Cluster {
+  const world = new World({ ...WORLD_DEFAULTS, seed });
+  const hosts = startHosts(world, seed, NODES);
   world.runTo(3_000);
   world.rule = (from, to, lung) => (isCut(from, to, lung) ? 'drop' : 'pass');
   world.isDeaf = isDeaf;
   world.runTo(9_000);
+  return { world, hosts };
+}
+
+/** Writes to the nodes in turn. @returns the requests meanwhile, and the longest time until all had a write */
+function flow({ world, hosts }: Cluster) {
   const { poll, ask } = structuredClone(world.traffic.counts);
   const unseen = new Map<string, number>();
   let longestMs = 0;
   for (let ms = 0; ms < WRITES * WRITE_EVERY_MS; ms += LOOK_EVERY_MS) {
     if (ms % WRITE_EVERY_MS === 0) {
-      hosts[(ms / WRITE_EVERY_MS) % NODES]?.write([{ key: `k${ms}`, value: '1' }], () => undefined);
-      unseen.set(`k${ms}`, world.now);
+      const key = `k${world.now}`;
+      hosts[(ms / WRITE_EVERY_MS) % NODES]?.write([{ key, value: '1' }], () => undefined);
+      unseen.set(key, world.now);
     }
     world.runTo(world.now + LOOK_EVERY_MS);
     for (const [key, writtenAt] of unseen) {

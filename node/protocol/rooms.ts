@@ -245,7 +245,8 @@ function followersIn(
       for (const room of [reconciler, exchanges, questions, gossip, clock]) room.forget(id);
     },
     changed: ({ peer: id, lung, from, to }) => {
-      const { contact, exchanges, reconciler } = rooms();
+      const { contact, exchanges, reconciler, gossip } = rooms();
+      gossip.doubtFeed();
       if (from === 'dead') exchanges.renew(id, lung);
       // A session over a lung in doubt is given up if another lung is in none; if not, it may yet end.
       const better = to === 'alive' ? null : contact.reach.lungFor(id);

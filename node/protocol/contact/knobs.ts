@@ -56,7 +56,7 @@ export interface ContactKnobs {
   readonly eagerGapMs: number;
   /**
    * The gap is so much longer while authors send their records to this node themselves, so that polls only find what
-   * got lost. Default 250 ms (ADR 70). Raising it delays lost records; lowering it costs requests.
+   * got lost. Default 250 ms, below `eagerWaitMs` (ADR 70). Raising it delays lost records.
    */
   readonly pushedDelayMs: number;
   /**

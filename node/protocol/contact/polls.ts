@@ -75,7 +75,8 @@ export class Polls {
     // A member that was silent lately must answer at once: whether it answers is the question.
     const isFresh = heardAt !== null && step.now - heardAt < 2 * eagerWaitMs;
     const isHeld = mayHold && isFresh && state === 'alive' && reach.isAssisted(id);
-    const waitMs = isHeld ? eagerWaitMs : 0;
+    // Gap and hold together take no longer than usual, so silence is noticed as soon.
+    const waitMs = isHeld ? eagerWaitMs - this.#modules.delayMs() : 0;
     step.setTimer(polled.timer, null);
     detector.asked(id, waitMs);
     step.say({ type: 'poll', peer: id, root: root(), waitMs });

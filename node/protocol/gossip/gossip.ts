@@ -121,6 +121,11 @@ export class Gossip {
     return this.#modules.step.now - this.#fedAt < FED_MS;
   }
 
+  /** The health of a member changed: records may no longer come as they did. */
+  doubtFeed(): void {
+    this.#fedAt = Number.NEGATIVE_INFINITY;
+  }
+
   /**
    * Gossip relays its own messages. What a push brought is announced by gossip, as what a session brought is
    * (`announce`); members that gossip misses poll for it.
