@@ -35,7 +35,7 @@ export const upgrade: FaultKind<typeof schema> = {
   trials: (names) => [{ name: 'upgrade', spec: { kind: 'upgrade', nodes: names, image: NEXT_IMAGE } }],
   worlds: {
     containers: {
-      by: 'The nodes are upgraded one by one and keep their data. They get your checkout, or an image that you name.',
+      by: 'The nodes are upgraded one by one and keep their data. The new version is your checkout, or another image.',
       whyNot: ({ image }, { hasImage }) =>
         image === undefined || hasImage(image) ? null : say('unsupported.image', { image }),
       make: (spec, site) => {
