@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { MemoryStorage, newMemoryDisk } from '../storage/memory-storage.ts';
+import { MemoryStorage, newMemoryDisk } from '../../test/support/memory-storage.ts';
 import type { Clock, Keeper, KeptBatch, Lung, LungEffect, Storage } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';

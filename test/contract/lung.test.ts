@@ -1,6 +1,6 @@
 /** The lungs that deal in links, gossip and beats, against the contract. */
-import { MemoryLung } from '../../node/lungs/memory/memory-lung.ts';
-import { MemoryNetwork } from '../../node/lungs/memory/memory-network.ts';
+import { MemoryLung } from '../support/memory-lung.ts';
+import { MemoryNetwork } from '../support/memory-network.ts';
 import { P2pLung } from '../../node/lungs/p2p/p2p-lung.ts';
 import { beaconOf, identityFrom, realClock, Recorded, silentLogger, timersEnded } from './lung-kit.ts';
 import { describeLung } from './lung.ts';

@@ -5,7 +5,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import type { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
-import { MemoryStorage, newMemoryDisk } from '../../node/storage/memory-storage.ts';
+import { MemoryStorage, newMemoryDisk } from '../support/memory-storage.ts';
 import { openStore, WRITERS } from '../support/open-store.ts';
 import { describeStorage, type StorageWorld } from './storage.ts';
 import { newDirectory } from '../support/directory.ts';

@@ -2,8 +2,8 @@
  * An in-process network for tests. Lungs find each other by id, all messages have one delay, and a cut drops them
  * silently, like a firewall. Time comes from the injected clock, so a test with a manual clock is exact and repeatable.
  */
-import type { Clock } from '../../ports.ts';
-import type { NodeId } from '../../protocol/ids.ts';
+import type { Clock } from '../../node/ports.ts';
+import type { NodeId } from '../../node/protocol/ids.ts';
 
 export interface MemoryNetworkOptions {
   /** ms one way. Default 1 */

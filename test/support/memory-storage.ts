@@ -1,12 +1,19 @@
 /**
- * The in-memory twin of the durable store, for tests and simulated nodes: same contract, same errors. Its "disk"
+ * The in-memory twin of the durable store, for tests: same contract, same errors. Its "disk"
  * outlives the store, so that tests can restart a node.
  */
-import type { Storage, StoreBatch, StoreFault, StoreMeta } from '../ports.ts';
-import { StorageCorruptError, StorageFailedError } from '../errors.ts';
-import { contentOf, seal, sealOf, unseal } from './seal.ts';
-import { metaAfter } from './store-meta.ts';
-import { difference, faultOfTally, TALLY_ZERO, withoutRecord, withRecord, type Tally } from './tally.ts';
+import type { Storage, StoreBatch, StoreFault, StoreMeta } from '../../node/ports.ts';
+import { StorageCorruptError, StorageFailedError } from '../../node/errors.ts';
+import { contentOf, seal, sealOf, unseal } from '../../node/storage/seal.ts';
+import { metaAfter } from '../../node/storage/store-meta.ts';
+import {
+  difference,
+  faultOfTally,
+  TALLY_ZERO,
+  withoutRecord,
+  withRecord,
+  type Tally,
+} from '../../node/storage/tally.ts';
 
 /** What survives the process. */
 export interface MemoryDisk {

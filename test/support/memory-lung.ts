@@ -2,11 +2,11 @@
  * A lung without a network, for tests of everything above lungs. It can stand in for either lung: all effects work
  * under both names. A link is up once both ends can hear each other. A cut leaves it up until `reset`, like a real one.
  */
-import { EXCHANGE_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../ports.ts';
-import type { Lung, LungEffect, LungEvent, LungSink } from '../../ports.ts';
-import type { Beacon } from '../../protocol/border.ts';
-import type { LungName } from '../../protocol/events.ts';
-import type { Digest, NodeId } from '../../protocol/ids.ts';
+import { EXCHANGE_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../node/ports.ts';
+import type { Lung, LungEffect, LungEvent, LungSink } from '../../node/ports.ts';
+import type { Beacon } from '../../node/protocol/border.ts';
+import type { LungName } from '../../node/protocol/events.ts';
+import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import type { MemoryNetwork } from './memory-network.ts';
 
 export interface MemoryLungModules {
