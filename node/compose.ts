@@ -49,7 +49,7 @@ export interface Outside {
   readonly server: HttpServer;
   /** the tokens in force; a reload may change them */
   readonly tokens: () => Pick<Config['api'], 'token' | 'tokens'>;
-  /** the files with secrets, of which a reload may name others */
+  /** the paths of the files with secrets; a reload may change them */
   readonly secretFiles: readonly (() => string | null)[];
   readonly onSecretChange: () => void;
   /** ends the process, as SIGTERM does */
@@ -102,7 +102,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
   const emit = (event: LatticeEvent): void => {
     events.publish(event);
     healing.observe(event);
-    // What carries HTTP again may carry P2P too.
+    // If HTTP reaches the peer again, P2P may work again too.
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
       p2p?.current.healed(event.peer);
   };
@@ -149,7 +149,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     p2pReached: () =>
       p2p === null ? null : core.peers().filter((peer) => peer.p2p.state === 'alive').length,
     httpReached: () => {
-      // Passive members are rarely asked, so their last answer is old news.
+      // Passive members are rarely asked, so their last answer is stale.
       const { activeView } = core.members();
       return http.answering.filter((peer) => activeView?.includes(peer) ?? true).length;
     },
@@ -187,7 +187,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
   const audit = new AuditLog(join(config.stateDir, AUDIT_FILE), {
     identity,
     logger,
-    // A node that cannot write now tells it with the next action.
+    // If the node cannot write now, it publishes the end of the log with the next action.
     ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
     noted: (action) => metrics.observeAudit(action),
   });
@@ -262,6 +262,7 @@ interface AppParts extends Pick<Outside, 'logger' | 'tokens'> {
 function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
   const { api, metrics, logger, tokens, traces, audit } = parts;
   const { http, holders, memberKeys } = lungs;
+  const hasOperator = config.operator !== null;
   return createApp(
     {
       api,
@@ -281,9 +282,9 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
           holders,
           sign: (bytes) => identity.sign(bytes),
         },
-        { hasOperator: config.operator !== null },
+        { hasOperator },
       ),
-      isExtensions: isMembersRequest,
+      isExtensions: (request) => isMembersRequest(request, hasOperator),
       isForMember: (response) => askerOf(response) !== null,
       audit: (action) => audit.note(action),
       ...(traces !== null && { began: (request) => traces.began(request) }),

@@ -37,15 +37,15 @@ export interface AppModules {
   /** mounted before the routes, after the security headers */
   readonly extensions?: readonly RequestHandler[];
   /**
-   * tells which requests the extensions handle. All others may go past Express. Default: with extensions, every request
+   * tells which requests the extensions handle. All others may bypass Express. Default: with extensions, every request
    * goes through Express.
    */
   readonly isExtensions?: (request: IncomingMessage) => boolean;
-  /** tells which answers go to a member, whom an extension has authenticated; default: none */
+  /** tells which answers go to a member that an extension has authenticated; default: none */
   readonly isForMember?: (response: Response) => boolean;
-  /** hears of each request before it is answered; default: nobody */
+  /** called before each request is answered, except for those of members; default: none */
   readonly began?: (request: IncomingMessage) => void;
-  /** notes what operators did; default: nobody does */
+  /** records the actions of operators; default: none */
   readonly audit?: (action: OperatorAction) => void;
 }
 
@@ -54,13 +54,13 @@ export interface AppOptions {
   readonly apiToken: string | null;
   /** tokens with rights of their own, also read on each call; null or left out: there is no list of them */
   readonly apiTokens?: ApiTokens | null;
-  /** without any token, everybody may write, and not only this machine */
+  /** if no token is configured, any client may write, not just those on this machine */
   readonly insecure: boolean;
   /** whether reads need a token, too; default false */
   readonly closedReads?: boolean;
   /** the same for metrics; default: as `closedReads` */
   readonly closedMetrics?: boolean;
-  /** host names under which clients reach this node, beside addresses and private names; default none */
+  /** host names under which clients reach this node, in addition to IP addresses and private names; default none */
   readonly hostNames?: readonly string[];
   /** at most KEY_BYTES_MAX, which is also the default */
   readonly keyBytesMax?: number;
@@ -111,7 +111,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     closedMetrics: options.closedMetrics ?? closedReads,
     hostNames: options.hostNames ?? [],
   });
-  /** On every way to a route. */
+  /** Runs before a route, whether or not the request goes through Express. */
   const guard: Guard = (request, path) => {
     modules.began?.(request);
     const isRead = request.method === 'GET' || request.method === 'HEAD';
@@ -173,20 +173,14 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
       logger: modules.logger,
       isExtensions,
     }),
-    // An extension handles it, so a signature was claimed. A wrong one is refused and does not count.
-    isMembers: (request: IncomingMessage) =>
-      isMemberCall(request) && modules.isExtensions?.(request) === true,
+    // An extension handles only requests that claim to come from a member, and must refuse false claims.
+    isMembers: (request: IncomingMessage) => modules.isExtensions?.(request) === true,
   });
 }
 
-/** Calls that members make. Their signature is checked before they are answered. */
-function isMemberCall({ method, url = '' }: IncomingMessage): boolean {
-  return method === 'GET' || url.startsWith('/api/lattice/sync');
-}
-
 /**
- * Paths are matched exactly, without a trailing slash and in their case. So no key can match the route of the whole
- * state.
+ * Paths are matched exactly: case-sensitively, and without an optional trailing slash. So no key can match the route of
+ * the whole state.
  */
 function newRouter(): Router {
   return express.Router({ strict: true, caseSensitive: true });

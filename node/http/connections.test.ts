@@ -145,6 +145,13 @@ async function start(connections: NonNullable<HttpServerOptions['connections']>)
       api: new FakeLattice(),
       metricsText: async () => '',
       logger,
+      // Like the route that unseals requests, this one replaces the headers.
+      extensions: [
+        (request, _response, next) => {
+          request.headers = { host: request.headers.host };
+          next();
+        },
+      ],
       isExtensions: ({ headers }) => headers['aethel-mac'] !== undefined,
     },
     { apiToken: null, insecure: true },

@@ -1,13 +1,13 @@
 /**
- * Decides who keeps a connection when more clients come than there is room for. A client is not known before it sends a
+ * Decides which connections stay open when there are too many. A client is not known before it sends a
  * request, so every connection is accepted first:
  *
- *   room      a connection beyond the limits replaces the one that has been idle longest, of the address with the most
+ *   room      a connection over the limit replaces the longest-idle one of the address with the most connections
  *   reserve   if none is idle, it gets a reserved place. There only health, readiness, status and requests of members
  *             are served; everything else is answered with 503
  *   members   a connection on which a member was answered keeps its place while it is idle
  *
- * Each address has a limit of its own, so that others find room however busy its connections are.
+ * Each address has a limit of its own, so that one busy address cannot lock the others out.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -39,6 +39,8 @@ interface Connection {
   readonly address: string;
   /** the answer to its latest request, also after it was sent */
   response: ServerResponse | null;
+  /** whether the last request claimed to come from a member. Asked early, because unsealing rewrites the request */
+  isMembers: boolean;
   /** a counter that grows with each request and each new connection */
   usedAt: number;
 }
@@ -75,17 +77,23 @@ export class Connections {
 
   opened(socket: Socket): void {
     const address = addressGroup(socket.remoteAddress ?? '');
-    const connection: Connection = { socket, address, response: null, usedAt: this.#nextUse() };
+    const connection: Connection = {
+      socket,
+      address,
+      response: null,
+      isMembers: false,
+      usedAt: this.#nextUse(),
+    };
     socket.once('close', () => this.#remove(connection));
     if (this.#hasRoom(address) || this.#makeRoom(address)) this.#place(connection);
     else this.#placeInReserve(connection);
     this.#all.set(socket, connection);
   }
 
-  /** It speaks TLS: requests come from another socket. */
+  /** The connection completed its TLS handshake, so its requests now arrive on the TLS socket. */
   secured(raw: Socket, socket: Socket): void {
     const connection = this.#all.get(raw);
-    // It made room for another one during the handshake.
+    // The connection was evicted during the handshake.
     if (connection === undefined) return void socket.destroy();
     this.#all.delete(raw);
     connection.socket = socket;
@@ -97,6 +105,7 @@ export class Connections {
     const connection = this.#all.get(request.socket);
     if (connection === undefined) return true;
     connection.response = response;
+    connection.isMembers = this.#isMembers(request);
     connection.usedAt = this.#nextUse();
     if (this.#reserve.size === 0 || !this.#reserve.has(connection)) return true;
     if (this.#hasRoom(connection.address)) {
@@ -104,7 +113,7 @@ export class Connections {
       this.#place(connection);
       return true;
     }
-    return this.#isVital(request) || this.#isMembers(request);
+    return this.#isVital(request) || connection.isMembers;
   }
 
   #nextUse(): number {
@@ -181,10 +190,10 @@ export class Connections {
     return idlest;
   }
 
-  #isIdle({ response }: Connection): boolean {
+  #isIdle({ response, isMembers }: Connection): boolean {
     if (response === null) return true;
     if (!response.writableFinished && !response.destroyed) return false;
-    return response.statusCode >= 400 || !this.#isMembers(response.req);
+    return response.statusCode >= 400 || !isMembers;
   }
 }
 

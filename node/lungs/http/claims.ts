@@ -1,6 +1,6 @@
 /**
- * What a request says about its sender. Members of the version before sign their requests with a key derived from the
- * cluster's (member.ts). Only a request with a valid MAC is accepted as a member's.
+ * What a request says about its sender. Members on the previous version sign their requests with a key derived from the
+ * cluster key (member.ts). Only a request with a valid MAC is accepted as a member's.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Request } from 'express';
@@ -33,12 +33,18 @@ export interface Claim {
   readonly key: MemberKey;
 }
 
-/** Whether a request may come from a member. Only its answer shows whether that is true. */
-export function isMembersRequest(request: IncomingMessage): boolean {
-  return (request.method === 'POST' && request.url === SYNC_PATH) || claimsMembership(request);
+/**
+ * Whether `memberRoutes` will either authenticate this request as a member's or refuse it. Such a request needs no TLS
+ * and may use reserved connections, so this must be false for every request that those routes pass on unchecked.
+ *
+ * @param hasOperator then no route checks a MAC
+ */
+export function isMembersRequest(request: IncomingMessage, hasOperator: boolean): boolean {
+  if (request.method === 'POST') return request.url === SYNC_PATH;
+  return !hasOperator && request.method === 'GET' && claimsMembership(request);
 }
 
-/** Whether a request claims to come from a member of the version before. */
+/** Whether a request claims to come from a member on the previous version. */
 export function claimsMembership(request: IncomingMessage): boolean {
   return request.headers[MAC_HEADER] !== undefined;
 }

@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import { request as httpRequest } from 'node:http';
+import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import fc from 'fast-check';
 import { EXCHANGE_BYTES_MAX } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
+import { isMembersRequest } from './claims.ts';
 import { answerMac, digestOf, memberKeyOf, requestMac, type MemberKey } from './member.ts';
 import {
   clockOff,
@@ -98,6 +99,23 @@ describe('the routes that answer members', () => {
     expect([read.status, read.headers['aethel-mac']]).toEqual([200, undefined]);
     expect(strict.events).toEqual([]);
   });
+
+  it.each([false, true])(
+    'are the only requests that count as a member’s (operator: %s)',
+    async (hasOperator) => {
+      const server = await world.server({ hasOperator });
+      const headers = { 'aethel-mac': 'forged' };
+      const unchecked: string[] = [];
+      for (const method of ['GET', 'HEAD', 'PUT', 'POST']) {
+        for (const url of [STATE, SYNC, `${SYNC}/switch`, `${SYNC}?x`]) {
+          const { status } = await fetch(server.url + url, { method, headers });
+          const request = { method, url, headers } as unknown as IncomingMessage;
+          if (isMembersRequest(request, hasOperator) !== (status === 401)) unchecked.push(`${method} ${url}`);
+        }
+      }
+      expect(unchecked).toEqual([]);
+    },
+  );
 
   it('send the number of records behind a state to members only', async () => {
     const counting = await world.server({ counted: () => 42 });
