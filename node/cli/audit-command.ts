@@ -1,4 +1,4 @@
-/** `audit`: prints what operators did with a node, and checks that nothing was changed or taken out. */
+/** `audit`: prints what operators did with a node, and checks that nothing was changed or removed. */
 import { join } from 'node:path';
 import { readFileSync } from 'node:fs';
 import { codeOf } from '../config/values.ts';
@@ -27,13 +27,17 @@ async function audit(call: Call): Promise<number> {
   const status = given === undefined ? await statusOf(call.node()) : null;
   const file = given ?? fileOf(status?.slot ?? null);
   const text = readFile(file);
-  const { problems, last, lines } = checkAuditLog(file);
+  const { problems, last, lines, signers } = checkAuditLog(file);
   const remembered = status === null ? null : await endOf(call, status.peer_id);
   const found = [...problems];
   if (remembered !== null && remembered !== last && !isBehind(text, remembered))
-    found.push('the last lines are missing: the cluster remembers another end of this log');
+    found.push('the last lines are missing: the cluster recorded a different last line');
+  // The last line covers all others by their hashes.
+  if (remembered !== null && lines > 0 && signers.at(-1) !== status?.peer_id)
+    found.push('the last line is not signed by this node');
   await write(text);
-  if (!isJson) warn(found.length === 0 ? `${lines} lines, all genuine` : found.join('\n'));
+  const signed = lines === 0 ? '' : `, signed by ${signers.join(' and ')}`;
+  if (!isJson) warn(found.length === 0 ? `${lines} lines, all genuine${signed}` : found.join('\n'));
   return found.length === 0 ? EXIT.ok : EXIT.no;
 }
 
@@ -43,7 +47,7 @@ function isBehind(text: string, remembered: string): boolean {
   return previous.some((line) => line.includes(`"previous":"${remembered}"`));
 }
 
-/** @returns the hash of the last line, as the node told the cluster; null: it told nothing */
+/** @returns the hash of the last line, as the node published it to the cluster; null: none was published */
 async function endOf({ node }: Call, peerId: string): Promise<string | null> {
   const prefix = encodeURIComponent(`\0aethel/${peerId}/audit`);
   const { text } = await node().ask(`/api/lattice/state?entries=1&reserved=1&prefix=${prefix}`);

@@ -1,6 +1,6 @@
 /**
- * `GET /api/lattice/backup`: the whole state as a file. It is written as fast as the client reads, one at a time.
- * `POST /api/lattice/restores`: notes in the log that somebody takes the cluster back.
+ * `GET /api/lattice/backup`: the whole state as a file. One backup runs at a time, as fast as the client reads.
+ * `POST /api/lattice/restores`: logs that an operator is restoring the cluster from a backup.
  */
 import { once } from 'node:events';
 import type { Response, Router } from 'express';
@@ -53,7 +53,7 @@ export function backupRoutes(
       const body = RestoreRequest.safeParse(value);
       if (!body.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(body.error.issues)}`);
       audit(request, by, 'restore', body.data);
-      logger.warn('an operator takes the cluster back to a backup', {
+      logger.warn('an operator is restoring the cluster from a backup', {
         ...body.data,
         from: request.socket.remoteAddress,
       });
@@ -75,7 +75,7 @@ export function backupRoutes(
         if (gone.signal.aborted || closing.aborted) break;
         if (!response.write(piece)) await once(response, 'drain', { signal: gone.signal });
       }
-      // A backup that is cut off has no end, so every reader notices.
+      // A truncated backup lacks its end marker, so every reader detects it.
       if (closing.aborted) response.destroy();
       else response.end();
     } catch (error) {
@@ -85,7 +85,7 @@ export function backupRoutes(
   }
 }
 
-/** A name that is no author's matches no record. */
+/** Author names are not validated: an unknown one just matches no record. */
 function heldIn(text: string | undefined): Held {
   const pairs = text?.split(',').map((pair) => pair.split(':')) ?? [];
   return new Map(pairs.map(([author, sequence]) => [author as NodeId, Number(sequence)]));

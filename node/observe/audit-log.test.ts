@@ -16,7 +16,7 @@ it('is one chain over restarts, and members know where it ends', async () => {
   await noted('p2p', 'http');
   await noted('auto');
   const report = checkAuditLog(file);
-  expect(report).toEqual({ lines: 3, problems: [], last: ends.at(-1), node: identity.id });
+  expect(report).toEqual({ lines: 3, problems: [], last: ends.at(-1), signers: [identity.id] });
   expect(readFileSync(file, 'utf8')).toMatch(/"action":"switch","by":"anna","from":"192\.0\.2\.7"/);
 });
 
@@ -27,12 +27,25 @@ it.each<[string, (lines: readonly string[]) => readonly string[], readonly strin
     ['line 2', 'before line 3'],
   ],
   ['a missing line', ([a = '', , c = '']) => [a, c], ['lines are missing before line 2']],
-  ['lines in another order', ([a = '', b = '', c = '']) => [b, a, c], ['before line 2', 'before line 3']],
+  ['missing first lines', (lines) => lines.slice(1), ['lines are missing before line 1']],
+  [
+    'lines in another order',
+    ([a = '', b = '', c = '']) => [b, a, c],
+    ['before line 1', 'before line 2', 'before line 3'],
+  ],
   ['a line that was cut off', ([a = '', b = '', c = '']) => [a, b, c.slice(0, 99)], ['line 3 was changed']],
 ])('finds %s', async (_what, change, problems) => {
   await noted('p2p', 'http', 'auto');
   writeFileSync(file, `${change(readFileSync(file, 'utf8').trimEnd().split('\n')).join('\n')}\n`);
   expect(checkAuditLog(file).problems).toEqual(problems.map((one) => expect.stringContaining(one)));
+});
+
+it('may continue the previous file', async () => {
+  await noted('p2p', 'http');
+  const [first, second] = readFileSync(file, 'utf8').split('\n');
+  writeFileSync(`${file}.1`, `${first}\n`);
+  writeFileSync(file, `${second}\n`);
+  expect(checkAuditLog(file).problems).toEqual([]);
 });
 
 it('without its last line, has another end than members remember', async () => {

@@ -4,8 +4,8 @@
  *     {"at":"2026-12-23T08:00:00.000Z","action":"switch","by":"billing","from":"192.0.2.7","detail":{"mode":"http"},
  *      "node":"12D3KooW…","previous":"<SHA-256 of the line before, hex>","signature":"<base64>"}
  *
- * The node signs all that stands before `,"signature"`. Each line names the one before, and members keep the hash of
- * the last one, so lines can neither be changed nor taken out unnoticed. Writing happens beside the request.
+ * The node signs everything before `,"signature"`. Each line has the hash of the previous one, and members keep the
+ * hash of the last one, so no line can be changed or removed unnoticed. Requests do not wait for the write.
  */
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, statSync } from 'node:fs';
@@ -21,11 +21,11 @@ export interface AuditLogModules {
   readonly logger: Pick<Logger, 'error'>;
   /** tells members where the log ends now */
   readonly ends: (last: string) => void;
-  /** hears of each action */
+  /** called for each action */
   readonly noted?: (action: OperatorAction) => void;
 }
 
-/** A guess: some ten thousand actions. The file before is kept as well. */
+/** A guess: some ten thousand actions. The previous file is kept as well. */
 const BYTES_MAX = 16_777_216;
 const DOMAIN = 'aethel/audit/v1\n';
 const NOTHING = '0'.repeat(64);
@@ -87,24 +87,32 @@ export interface AuditReport {
   readonly problems: readonly string[];
   /** hash of the last line; null: there is none */
   readonly last: string | null;
-  /** whoever signed it; null: nobody */
-  readonly node: string | null;
+  /** the nodes that signed the lines, in that order. There are several if the node lost its identity */
+  readonly signers: readonly string[];
 }
 
-/** Checks a file offline: the signature of each line, and that none is missing between two. */
+/**
+ * Checks a file offline: the signature of each line, and that none is missing before it. The first line may continue
+ * the previous file, `<file>.1`. Anybody can sign a log with a key of their own, so the caller must look at `signers`.
+ */
 export function checkAuditLog(file: string): AuditReport {
   const lines = linesOf(file);
   const problems: string[] = [];
-  let node: string | null = null;
+  const signers: string[] = [];
   for (const [i, line] of lines.entries()) {
     const found = signerOf(line);
     if (found === null) problems.push(`line ${i + 1} was changed, or is not complete`);
-    else if (i > 0 && found.previous !== hashOf(lines[i - 1]))
+    else if (i === 0 ? !isStart(found.previous, file) : found.previous !== hashOf(lines[i - 1]))
       problems.push(`lines are missing before line ${i + 1}`);
-    node = found?.node ?? node;
+    if (found !== null && found.node !== signers.at(-1)) signers.push(found.node);
   }
   const last = lines.length === 0 ? null : hashOf(lines.at(-1));
-  return { lines: lines.length, problems, last, node };
+  return { lines: lines.length, problems, last, signers };
+}
+
+/** Whether a line with this `previous` may be the first of the file. */
+function isStart(previous: string, file: string): boolean {
+  return previous === NOTHING || previous === hashOf(linesOf(`${file}.1`).at(-1));
 }
 
 /** @returns null when the signature is not that of the node it names */

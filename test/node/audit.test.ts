@@ -1,6 +1,8 @@
 /** What an operator does with a real node is in its audit log, and the command finds out if somebody shortens it. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { AuditLog } from '../../node/observe/audit-log.ts';
+import { testIdentity } from '../support/records.ts';
 import { runToken } from '../../node/token-command.ts';
 import { newDirectory } from '../support/directory.ts';
 import { NodeProcess, startedNode, until } from '../support/node-process.ts';
@@ -51,7 +53,13 @@ it(
       expect.stringContaining('"action":"switch","by":"anna","from":"127.0.0.1"'),
     ]);
 
-    writeFileSync(file, `${readFileSync(file, 'utf8').split('\n')[0]}\n`);
+    const genuine = readFileSync(file, 'utf8');
+    const forger = new AuditLog(file, { identity: testIdentity(1), logger: console, ends: () => undefined });
+    forger.note({ action: 'switch', by: 'anna', from: null, detail: { mode: 'p2p' } });
+    await forger.close();
+    expect(await audit()).toEqual([7, expect.stringContaining('the last line is not signed by this node')]);
+
+    writeFileSync(file, `${genuine.split('\n')[0]}\n`);
     expect(await audit()).toEqual([7, expect.stringContaining('the last lines are missing')]);
   },
   3 * BUDGET_MS,
