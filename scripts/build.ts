@@ -1,5 +1,5 @@
 /**
- * `npm run build [DIRECTORY [--library]]`: bundles one node into dist/. That directory runs anywhere with the pinned
+ * `npm run build -- [DIRECTORY] [--library]`: bundles one node into dist/. That directory runs anywhere with the pinned
  * Node.
  *
  *   aethel-node.mjs     the program, and beside it the chunks that it loads later (node/load.ts)
@@ -23,12 +23,15 @@ import {
 } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import type { Metafile, Plugin } from 'esbuild';
 import { noticeOf } from './licences.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-const DIST = path.resolve(process.argv[2] ?? path.join(ROOT, 'dist'));
+const USAGE = 'usage: npm run build -- [DIRECTORY] [--library]';
+const EXIT_USAGE = 2;
+const { dist: DIST, isLibrary } = readArguments();
 const NATIVE = ['fs-native-extensions', 'lmdb', 'sodium-native'];
 /** The folder of this platform's prebuilt binaries, as prebuildify names it. */
 const PREBUILT = `${process.platform}-${process.arch}`;
@@ -50,8 +53,8 @@ const required: Plugin = {
 };
 
 /**
- * Tables that packages bring for what no node does: decoding bodies in East Asian charsets, and guessing the type of
- * uploaded files. V8 keeps all source text in memory.
+ * Drops the tables that packages ship for features that a node never uses: decoding bodies in East Asian charsets, and
+ * guessing the type of uploaded files. V8 keeps all source text in memory.
  */
 const unused: Plugin = {
   name: 'unused',
@@ -69,7 +72,7 @@ const bundled = [
   // A thread starts from a file of its own, beside the program.
   await bundle('verifying-worker', 'node/signing/verifying-worker.ts'),
   await bundle('writing-worker', 'node/storage/writing-worker.ts'),
-  ...(process.argv.includes('--library') ? [await bundle('create-node', 'node/create-node.ts')] : []),
+  ...(isLibrary ? [await bundle('create-node', 'node/create-node.ts')] : []),
 ];
 // The image links to it as `aethel`.
 chmodSync(path.join(DIST, 'aethel-node.mjs'), 0o755);
@@ -92,7 +95,7 @@ async function bundle(name: string, source: string): Promise<Metafile> {
     outdir: DIST,
     outExtension: { '.js': '.mjs' },
     bundle: true,
-    // A module that is imported late stays out of what must load before the first answer.
+    // Dynamically imported modules get their own chunks, so they do not delay the first answer.
     splitting: true,
     platform: 'node',
     format: 'esm',
@@ -119,8 +122,8 @@ async function bundle(name: string, source: string): Promise<Metafile> {
 }
 
 /**
- * V8 needs two bytes for each character of a source that has a single one beyond Latin. esbuild leaves some in regular
- * expressions.
+ * V8 stores a source with two bytes per character if any character is outside Latin-1. esbuild leaves such characters
+ * in regular expressions.
  */
 function toAscii(file: string): void {
   const source = readFileSync(file, 'utf8');
@@ -131,7 +134,7 @@ function toAscii(file: string): void {
   if (escaped !== source) writeFileSync(file, escaped);
 }
 
-/** The directories of the installed packages that a bundle has code of. */
+/** The directories of the installed packages whose code is in a bundle. */
 function packagesIn({ inputs }: Metafile): readonly string[] {
   const directories = Object.keys(inputs).map((file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0]);
   return [...new Set(directories)].filter((name) => name !== undefined).map((name) => path.join(ROOT, name));
@@ -167,9 +170,30 @@ function locate(name: string, importer: string): string | null {
 /** Leaves out nested packages, which are copied on their own, other platforms' binaries, and C sources. */
 function isWanted(file: string): boolean {
   const [top, second] = file.split(path.sep);
-  // Some packages bring the settings of their authors' editors.
+  // Some packages ship their authors' editor settings.
   if (top?.startsWith('.') === true) return false;
   if (top === 'node_modules' || top === 'deps' || top === 'dependencies' || top === 'src') return false;
   if (top === 'prebuilds' && second !== undefined) return second === PREBUILT;
   return !file.endsWith('.map') && !file.endsWith('.md') && !file.endsWith('.c');
+}
+
+/** Exits on `--help` and on bad arguments. A build empties its directory, so that may hold only an earlier build. */
+function readArguments(): { readonly dist: string; readonly isLibrary: boolean } {
+  const { values, positionals } = parseArgs({ strict: false });
+  const { help, library, ...unknown } = values;
+  if (help === true) {
+    console.log(USAGE);
+    process.exit(0);
+  }
+  if (positionals.length > 1 || Object.keys(unknown).length > 0) refuse(USAGE);
+  const dist = path.resolve(positionals[0] ?? path.join(ROOT, 'dist'));
+  const found = existsSync(dist) ? readdirSync(dist) : [];
+  if (found.length > 0 && !found.includes('aethel-node.mjs'))
+    refuse(`${dist} is not empty and holds no earlier build. Name another directory.`);
+  return { dist, isLibrary: library === true };
+}
+
+function refuse(message: string): never {
+  console.error(message);
+  process.exit(EXIT_USAGE);
 }

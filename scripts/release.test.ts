@@ -35,9 +35,11 @@ await second.stop();
 
 it('is reproducible, says what is in it, and runs where only Node is', async () => {
   const [out, again, home] = [newDirectory(), newDirectory(), newDirectory()];
+  writeFileSync(join(out, 'notes.txt'), 'mine');
   await run('node', ['scripts/release.ts', '--draft', '--out', out], { cwd: ROOT });
   await run('node', ['scripts/release.ts', '--draft', '--out', again], { cwd: ROOT });
   const read = (name: string): string => readFileSync(join(out, name), 'utf8');
+  expect(read('notes.txt')).toBe('mine');
   const sums = read('SHA256SUMS');
   expect(readFileSync(join(again, 'SHA256SUMS'), 'utf8')).toBe(sums);
 

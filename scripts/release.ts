@@ -1,5 +1,5 @@
 /**
- * `npm run release [-- --out DIRECTORY] [--draft]`: what a release consists of, in release/ or elsewhere. The same
+ * `npm run release [-- --out DIRECTORY] [--draft]`: builds the files of a release, in release/ by default. The same
  * commit gives the same bytes on every machine with the same platform. A draft may be built from files that are not
  * committed.
  *
@@ -17,7 +17,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-/** Source maps name the sources relative to here, so it must not depend on the machine. */
+/** Source maps use paths relative to this directory, so its place must be the same on every machine. */
 const PACKAGE = path.join(ROOT, '.release');
 const BUILD_TYPE = 'https://slsa.dev/provenance/v1#npm-run-release';
 
@@ -46,7 +46,6 @@ if (changed !== '' && values.draft !== true) {
 const manifest = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as Manifest;
 const [commit = '', committedAt = ''] = run('git', 'log', '-1', '--format=%H %cI').trim().split(' ');
 
-rmSync(out, { recursive: true, force: true });
 mkdirSync(out, { recursive: true });
 const names = [packNode(), writeSbom()];
 names.push(writeProvenance(names));
@@ -54,7 +53,7 @@ writeFileSync(path.join(out, 'SHA256SUMS'), names.map((name) => `${digestOf(name
 console.log(`${manifest.name} ${manifest.version} from ${commit} in ${out}:`);
 console.log(readFileSync(path.join(out, 'SHA256SUMS'), 'utf8').trimEnd());
 
-/** The bundle as an npm package. Its native packages travel inside, so installing it fetches nothing. */
+/** The bundle as an npm package. It includes its native packages, so installing it fetches nothing. */
 function packNode(): string {
   try {
     run(process.execPath, 'scripts/build.ts', PACKAGE, '--library');
@@ -86,7 +85,7 @@ function packNode(): string {
   }
 }
 
-/** The types of the library's one function stand in its own file. */
+/** Keeps only create-node.d.ts, which holds all the types of the library's one function. */
 function declareTypes(): void {
   const all = path.join(PACKAGE, 'types');
   const options = [
