@@ -1,4 +1,4 @@
-/** `watch`: prints changes of keys as they come, and goes on after a lost connection. */
+/** `watch`: prints changes of keys as they happen, and resumes after a lost connection. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventsOf, type ServerSentEvent } from '../../client/server-sent-events.ts';
 import type { Call, Command } from './command.ts';
@@ -16,14 +16,14 @@ export const WATCH_COMMAND: Command = {
   ],
   help:
     'Prints put or delete, a tab and the key. After another tab, put has the value as JSON, and delete has ' +
-    '`expired` if its time had come. `snapshot` means that everything is printed anew, because some changes were ' +
+    '`expired` if the value expired. `snapshot` means that everything is printed again, because some changes were ' +
     'missed. With --json, each line is the JSON of one event.',
   examples: ['aethel watch --prefix orders/', 'aethel watch --all --json | jq .key'],
   run: watch,
 };
 
 const PAUSE_MS = 1_000;
-/** The node sends a sign of life every 15 s. */
+/** The node sends a keep-alive every 15 s. */
 const SILENCE_MAX_MS = 45_000;
 
 async function watch(call: Call): Promise<undefined> {
@@ -34,11 +34,9 @@ async function watch(call: Call): Promise<undefined> {
   for (let isFirst = true; ; isFirst = false) {
     const from = cursor === '' ? '' : `&from=${encodeURIComponent(cursor)}`;
     try {
-      // Refusals are told in full, which only `ask` does.
-      if (isFirst) await node().ask(`/api/lattice/watch?${(under + from).slice(1)}`, { method: 'HEAD' });
       const question = { silenceMaxMs: SILENCE_MAX_MS };
       const response = await node().open(`/api/lattice/watch?${(under + from).slice(1)}`, question);
-      // The connection has its own limit on silence.
+      // The connection has its own idle timeout.
       for await (const event of eventsOf(ReadableStream.from(response), (arrival) => arrival)) {
         cursor = event.id;
         await tell(event, call);

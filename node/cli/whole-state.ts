@@ -9,9 +9,9 @@ const PAGE_ENTRIES = 1000;
 const STATUS_NOT_FOUND = 404;
 
 export interface Listed {
-  /** of the query, for every page: `&prefix=…` */
+  /** query parameters for every page: `&prefix=…` */
   readonly filter?: string;
-  /** of the query, for the first page: `&after=…` */
+  /** query parameters for the first page: `&after=…` */
   readonly start?: string;
   /** entries of all pages together; default: all */
   readonly limit?: number;
@@ -45,7 +45,7 @@ export async function* entriesOf(node: NodeClient): AsyncGenerator<Entry, void, 
     }
 }
 
-/** Writes all entries or none. One that is to be deleted may be gone already. */
+/** Writes all entries in one batch, or key by key if a key that is to be deleted is already gone. */
 export async function writeEntries(node: NodeClient, entries: readonly Entry[]): Promise<void> {
   const items = entries.map(({ key, value }) => {
     if (value === null) return `{"key":${JSON.stringify(key)},"delete":true}`;
@@ -56,9 +56,6 @@ export async function writeEntries(node: NodeClient, entries: readonly Entry[]):
   const body = `{"entries":[${items.join(',')}]}`;
   const { status } = await node.ask(STATE, { method: 'POST', body, expected: [STATUS_NOT_FOUND] });
   if (status !== STATUS_NOT_FOUND) return;
-  // Somebody has deleted one of them meanwhile, and that refuses the whole batch.
-  for (const { key } of entries) {
-    const path = `${STATE}/${encodeURIComponent(key)}`;
-    await node.ask(path, { method: 'DELETE', expected: [STATUS_NOT_FOUND] });
-  }
+  // One of the keys was deleted in the meantime, so the node rejected the whole batch.
+  if (entries.length > 1) for (const entry of entries) await writeEntries(node, [entry]);
 }

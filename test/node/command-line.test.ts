@@ -80,6 +80,11 @@ it('watches keys, also over a restart of the node, until it is told to stop', as
   await once(watch, 'exit');
 }, 200_000);
 
+it('says why the node refuses a watch', () => {
+  const { status, stderr } = aethel(['watch', '--prefix', 'x'.repeat(600)]);
+  expect([status, String(stderr)]).toEqual([6, expect.stringMatching(/refused \(400\): .*prefix/)]);
+});
+
 it('shows what a node says about itself', () => {
   expect(textOf(['status'])).toMatch(/^peer id +12D3KooW\w+$/m);
   expect(JSON.parse(textOf(['status', '--json']))).toMatchObject({ success: true, sync_mode: 'NONE' });
