@@ -96,6 +96,14 @@ describe('an honest mode', () => {
     expect(judge(modeHonesty, story.inOrder()).verdict).toBe('pass');
   });
 
+  it('expects NONE from a node whose forced lung is cut', () => {
+    const story = cutOff();
+    story.lines.unshift({ type: 'force', at: 0, node: 'a', mode: 'P2P' });
+    expect(judge(modeHonesty, story.inOrder()).verdict).toBe('fail');
+    const none = story.changed('status', (line) => (line.mode === 'HTTP' ? { ...line, mode: 'NONE' } : line));
+    expect(judge(modeHonesty, none).verdict).toBe('pass');
+  });
+
   it('is not known where no node had to leave P2P, or one never told its mode', () => {
     const calm = cutOff().changed('fault', () => null);
     expect(

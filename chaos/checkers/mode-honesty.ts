@@ -1,7 +1,7 @@
 /**
  * P3: the mode is honest. The faults in force determine what a node should report: P2P while it reaches any other node
- * over P2P, else HTTP while it reaches one over HTTP, else NONE; a forced lung while that reaches one, else NONE. The
- * checker splits the run into spans in which the expected mode does not change, and demands:
+ * over P2P, else HTTP while it reaches one over HTTP, else NONE. A node with a forced lung reports that lung while it
+ * reaches a node over it, else NONE. The checker splits the run into spans with one expected mode, and demands:
  *
  * - within a span that is long enough, the node comes to report the expected mode, and then keeps it;
  * - at no time does a node report a lung on which it counts no live peer itself.
@@ -124,7 +124,10 @@ class ModeHonesty implements Judge {
       return answers.includes(true) ? true : answers.includes(null) ? null : false;
     };
     const forced = this.#forces.findLast((force) => force.node === node && force.at <= middle)?.mode ?? null;
-    if (forced !== null) return reaches(forced === 'P2P' ? 'p2p' : 'http') === true ? forced : null;
+    if (forced !== null) {
+      const isReached = reaches(forced === 'P2P' ? 'p2p' : 'http');
+      return isReached === null ? null : isReached ? forced : 'NONE';
+    }
     const [p2p, http] = [reaches('p2p'), reaches('http')];
     if (p2p === true) return 'P2P';
     if (p2p === null || http === null) return null;
