@@ -6,7 +6,7 @@ export interface Adversary {
   readonly name: string;
   /** the attack, in one sentence */
   readonly tries: string;
-  /** only an operator admits members (`AETHEL_OPERATOR_KEY`); default false: whoever has the cluster key is one */
+  /** only an operator admits members (`AETHEL_OPERATOR_KEY`); default false: the cluster key is enough */
   readonly hasOperator?: boolean;
   /** Removes the defence from the honest nodes. Then the attack must do harm, or it proves nothing. */
   readonly weakness: readonly Edit[];

@@ -14,7 +14,7 @@ export const AGAINST_KEYS: readonly Adversary[] = [
   {
     name: 'locks',
     tries:
-      'A member writes a key in place of 255 invented authors, so that the next write is one author too many.',
+      'A member writes a key whose context names 255 invented authors, so that the next write has too many.',
     weakness: [{ seam: 'shorten-context', code: () => '' }],
     async attack(arena) {
       await arena.joinLiar('locks');

@@ -1,4 +1,4 @@
-/** Adversaries that want to count more than once, or after their time. */
+/** Adversaries that try to count as several members, or to go on counting after they are removed. */
 import type { Adversary } from './adversary.ts';
 import { copyOf, Harm, HONEST, replaceState, type Answer, type Arena } from './arena.ts';
 
@@ -30,7 +30,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
   },
   {
     name: 'leaves-inventions',
-    tries: 'A member admits 100 nodes that do not exist, and they shall still count after it is revoked.',
+    tries: 'A member admits 100 nodes that do not exist, so that they still count after it is revoked.',
     weakness: [
       {
         seam: 'keep-orphans',
@@ -39,7 +39,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
     ],
     async attack(arena) {
       const { peer_id: id } = await arena.status(await arena.joinLiar('invents-members'));
-      // Without an operator they count until then: SECURITY.md, "Known gaps".
+      // Without an operator, the invented members count until the liar is revoked: SECURITY.md, "Known gaps".
       for (const node of arena.honest)
         await arena.until(
           `${node.name} counts them`,
@@ -56,7 +56,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
   {
     name: 'wrong-clocks',
     tries: 'Four nodes with the cluster key outvote the clocks of three members.',
-    weakness: [{ seam: 'clock-votes', code: (it) => it.replace('mayJudge(id)', 'true') }],
+    weakness: [{ seam: 'clock-votes', code: () => '' }],
     async attack(arena) {
       for (let n = 0; n < WRONG_CLOCKS; n += 1)
         await arena.join({ program: 'chaos/liars/ahead.ts', env: {} });
@@ -94,7 +94,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
   },
   {
     name: 'vanishes',
-    tries: 'One member leaves and another one is destroyed and forgotten, and both shall still count.',
+    tries: 'One member leaves and another is destroyed and forgotten. Neither may count afterwards.',
     weakness: [{ seam: 'dismiss-members', code: () => '' }],
     async attack(arena) {
       const [leaving, destroyed] = [await arena.join(), await arena.join()];

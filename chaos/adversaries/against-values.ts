@@ -4,11 +4,11 @@ import type { LabNode } from '../worlds/lab-node.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, Harm, replaceState, restart, STATE, type Arena } from './arena.ts';
 
-/** Longer than absent members count when a damaged node asks who has its root (30 s). */
+/** Longer than the 30 s for which absent members still count when a damaged node asks who has its root. */
 const ALONE_MS = 35_000;
 /** Tombstones are collected 10 to 20 s after all members have them. */
 const COLLECTED_MS = 60_000;
-/** Four nodes take 4,200 authors in 12 s of processor time, on two cores that they may share with other tests. */
+/** Four nodes need 12 s of CPU time for 4,200 authors, on two cores that they may share with other tests. */
 const FLOOD_MS = 90_000;
 const INVENTED_AUTHORS = 4_200;
 
@@ -130,7 +130,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
   },
 ];
 
-/** The node has kept its values and reports the lie. */
+/** Waits until the node reports the lie, and checks that it keeps its values. */
 function untilDisputed(arena: Arena, node: LabNode): Promise<void> {
   return arena.until(`${node.name} reports the lie`, async () => {
     await arena.demandAllValues(node);

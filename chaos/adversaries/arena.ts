@@ -18,7 +18,7 @@ const ENTRIES = Array.from({ length: 100 }, (_, n) => ({
 
 const LOG_BYTES_MAX = 1_000_000;
 const MEMORY_BYTES_MAX = 400_000_000;
-/** The dearest flood takes 3 s. Before ADR 38, one took 54 s. */
+/** The most expensive flood takes 3 s. Before ADR 38, one took 54 s. */
 const FLOOD_CPU_MS_MAX = 15_000;
 /** For a step that takes a second on an idle machine. */
 const STEP_MS = 20_000;
@@ -103,7 +103,7 @@ export class Arena {
       signal: this.#signal,
       validateStatus: () => true,
     });
-    // The error of axios would print the token.
+    // Replace axios's error, which would print the token.
     const response = await asked.catch((error: Error) => {
       this.#signal.throwIfAborted();
       throw new Harm(`${node.name} does not answer ${method} ${path}: ${error.message}`);
@@ -159,12 +159,12 @@ export class Arena {
       });
   }
 
-  /** Waits for what honest nodes promise. @throws Harm */
+  /** Waits for a condition that honest nodes guarantee. @throws Harm */
   async demand(what: string, claim: Claim, budgetMs = STEP_MS): Promise<void> {
     if (!(await this.#comesTrue(claim, budgetMs))) throw new Harm(`not true: ${what}`);
   }
 
-  /** Watches what must never happen. @throws Harm */
+  /** Checks for `forMs` that a condition never becomes true. @throws Harm */
   async forbid(what: string, claim: Claim, forMs: number): Promise<void> {
     if (await this.#comesTrue(claim, forMs)) throw new Harm(what);
   }
@@ -223,13 +223,13 @@ export async function restart(node: LabNode): Promise<void> {
   await node.start();
 }
 
-/** Unlike the time that passes, this does not depend on what else the machine does. @param cpuMs before the flood */
+/** Checks CPU time, which unlike wall time does not depend on the machine's load. @param cpuMs before the flood */
 export async function demandCheap(node: LabNode, cpuMs: number): Promise<void> {
   const usedMs = Math.round((await node.cpuMs()) - cpuMs);
   if (usedMs > FLOOD_CPU_MS_MAX) throw new Harm(`the flood cost ${node.name} ${usedMs} ms of processor time`);
 }
 
-/** A copy of its whole state directory, for which it is stopped. It must be small: it passes a command line. */
+/** Stops the node, copies its state directory and restarts it. The copy must be small enough for a command line. */
 export async function copyOf(node: LabNode): Promise<string> {
   await node.stop();
   const copy = await node.onState('tar czf - . | base64');
@@ -237,7 +237,7 @@ export async function copyOf(node: LabNode): Promise<string> {
   return copy;
 }
 
-/** Stops it and replaces its state directory. @param copy null: leaves the directory empty */
+/** Stops the node and replaces its state directory. @param copy null: leaves the directory empty */
 export async function replaceState(node: LabNode, copy: string | null): Promise<void> {
   await node.stop();
   await node.onState('find . -mindepth 1 -delete');

@@ -23,7 +23,7 @@ export async function performAdversaries(options: AdversariesOptions, signal: Ab
   const adversaries = ADVERSARIES.filter(({ name }) => name.includes(only ?? ''));
   if (adversaries.length === 0) throw new UsageError(`no adversary has ${only} in its name`);
   const wanted = isWeakened ? 'harmed' : 'withstood';
-  // It does not become `latest`: there is nothing in it to replay or pack.
+  // This directory does not become `latest`: there is nothing in it to replay or pack.
   const directory = path.resolve(options.results, `adversaries-${newRunId()}`);
   mkdirSync(directory, { recursive: true });
   const progress = new Progress(process.stdout, process.env);

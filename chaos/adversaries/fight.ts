@@ -13,7 +13,7 @@ export interface FightOptions {
   /** the honest nodes lack their defence against this adversary; processes only */
   readonly isWeakened: boolean;
   readonly signal: AbortSignal;
-  /** what is started as an honest node, in processes; the product's own main where not given */
+  /** the program that honest nodes run, processes only; default: the real one */
   readonly main?: string;
   readonly progress?: (line: string) => void;
 }
@@ -23,7 +23,7 @@ export interface Fight {
   readonly end: 'withstood' | 'harmed' | 'unproven';
   /** empty if it was withstood */
   readonly reason: string;
-  /** by node; only of a fight that was not withstood */
+  /** by node; empty if the attack was withstood */
   readonly logs: Readonly<Record<string, string>>;
 }
 

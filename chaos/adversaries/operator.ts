@@ -1,4 +1,4 @@
-/** An operator whose key lies on no node. It uses the node's own commands. */
+/** An operator whose key is not on any node. It uses the node's own commands. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

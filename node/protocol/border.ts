@@ -1,8 +1,8 @@
 /**
- * The whole border of the pure core: what goes in (`Input`) and what comes out (`Effect`).
+ * The complete interface of the pure core: what goes in (`Input`) and what comes out (`Effect`).
  *
  * The caller's duties, in order, for the effects of each step: make every `persist` durable, then perform the rest in
- * the order given. A commit also stores what the node knows beside its records (`ReadView.knowledge`), as of the
+ * the order given. A commit also stores what the node knows besides its records (`ReadView.knowledge`), as of the
  * commit's last step. Records in an input must have been verified (the brand says so); the core checks everything else.
  */
 import type { LatticeEvent, LungName } from './events.ts';
@@ -30,11 +30,11 @@ export interface Now {
   readonly wallMs: number;
   /** ms since some start; never goes back */
   readonly monotonicMs: number;
-  /** how late this process' timers were lately, ms; absent: never */
+  /** recent timer lag of this process, ms; absent: no lag */
   readonly lagMs?: number;
 }
 
-/** What a node says of itself with every heartbeat and in every poll. */
+/** What a node reports about itself with every heartbeat and in every poll. */
 export interface Beacon {
   readonly root: Digest;
   /** live records, tombstones and siblings included */
@@ -43,20 +43,20 @@ export interface Beacon {
   readonly wallMs: number | null;
   /** it watches us, so it wants to hear our heartbeats */
   readonly isWatching: boolean;
-  /** it rests: its heartbeats are further apart */
+  /** the sender is resting: its heartbeats are further apart */
   readonly isResting: boolean;
-  /** its store lost records that have not come back: it vouches for nothing. Default false */
+  /** the sender's store lost records and has not recovered them, so it cannot vouch for any state. Default false */
   readonly isHealing?: boolean;
   /** it gets gossip from others, so we need not forward any to it. Default false */
   readonly isLazy?: boolean;
-  /** what it has seen; null if the lung does not carry it, the roots are equal, or it is too long */
+  /** the sender's version vector; null if the lung does not carry it, the roots are equal, or it is too long */
   readonly vector: VersionVector | null;
 }
 
 /** How many members, this one included, must have a write on disk before it is answered. */
 export interface AckDemand {
   readonly need: number | 'majority' | 'all';
-  /** in how many zones they must stand; at most `need`. Absent: anywhere */
+  /** how many zones those members must span; at most `need`. Absent: anywhere */
   readonly zones?: number;
   readonly timeoutMs: number;
 }
@@ -74,10 +74,10 @@ export type WriteOutcome =
       readonly reason: 'acks';
       readonly acks: number;
       readonly need: number;
-      /** where zones were asked for: in how many the members stand that have it */
+      /** only if zones were requested: how many zones have the write */
       readonly zones?: { readonly have: number; readonly need: number };
     }
-  /** not written: members of fewer zones can be reached than were asked for; both lists are sorted */
+  /** not written: fewer zones are reachable than were requested; both lists are sorted */
   | {
       readonly ok: false;
       readonly reason: 'zones';
@@ -89,7 +89,7 @@ export type WriteOutcome =
   | { readonly ok: false; readonly reason: 'members'; readonly reachable: number; readonly need: number }
   /** not written: this node's clock is too far from its peers' */
   | { readonly ok: false; readonly reason: 'clock'; readonly detail: string }
-  /** not written: the operator has not admitted this node, so nobody would take it */
+  /** not written: the operator has not admitted this node, so no member would accept the write */
   | { readonly ok: false; readonly reason: 'outsider' }
   /** not written: an older live process has this node's identity */
   | { readonly ok: false; readonly reason: 'twin'; readonly detail: string }
@@ -100,7 +100,7 @@ export type WriteOutcome =
   /** invalid entries: a limit, a lone surrogate */
   | { readonly ok: false; readonly reason: 'invalid'; readonly detail: string };
 
-/** One alarm per name; setting it again replaces it. */
+/** One timer per name; setting it again replaces it. */
 export type TimerName = 'tick' | 'beat' | 'gossip' | `poll:${string}` | `acks:${number}`;
 
 /** Its entries are written all or none. */
@@ -113,16 +113,16 @@ export interface WriteRequest {
   readonly acks: AckDemand | null;
   /** instead of the entries: this node signs that it stops, see members/rest.ts */
   readonly parting?: Rest;
-  /** instead of the entries: what this node was told to say about others, see members/register.ts */
+  /** instead of the entries: an admission or removal of other nodes to sign, see members/register.ts */
   readonly verdict?: MemberVerdict;
   /** instead of the entries: where this node's audit log ends, see members/audit-end.ts */
   readonly auditEnd?: string;
 }
 
 export type Input =
-  /** first of all; `loss`: what the store lost, null: nothing */
+  /** always the first input; `loss`: what the store lost, null: nothing */
   | { readonly type: 'start'; readonly loss: Loss | null }
-  /** what the store lost has come back, and the store forgot the loss */
+  /** the lost records are recovered, and the store has cleared its note of the loss */
   | { readonly type: 'healed' }
   | { readonly type: 'timer'; readonly timer: TimerName }
   | { readonly type: 'lung'; readonly lung: LungName; readonly state: 'up' | 'down'; readonly reason: string }
@@ -140,13 +140,13 @@ export type Input =
       /** round trip in ms where one was measured */
       readonly rttMs: number | null;
       readonly beacon: Beacon | null;
-      /** its wall clock where it came without a beacon, ms since the epoch */
+      /** the peer's wall clock if it came without a beacon, ms since the epoch */
       readonly wallMs?: number;
-      /** its own key signed what was heard. Default: over P2P it did, over HTTP not */
+      /** the peer's own key signed the message. Default: true over P2P, false over HTTP */
       readonly isProven?: boolean;
     }
   | { readonly type: 'silent'; readonly peer: NodeId; readonly lung: LungName; readonly reason: string }
-  /** in the order in which they count */
+  /** in the order in which they are applied */
   | { readonly type: 'write'; readonly writes: readonly WriteRequest[] }
   | {
       readonly type: 'gossip';
@@ -159,7 +159,7 @@ export type Input =
   | ({ readonly type: 'acknowledged'; readonly peer: NodeId } & BatchAcknowledgement)
   /** this member passes on acknowledgements of others */
   | ({ readonly type: 'relayed'; readonly peer: NodeId } & Relayed)
-  /** a question of this member has come; its records are still being verified, but for these */
+  /** a request from this member has arrived and is still being verified; `records` are those verified so far */
   | {
       readonly type: 'asking';
       readonly peer: NodeId;
@@ -172,7 +172,7 @@ export type Input =
       readonly lung: LungName;
       readonly exchange: number;
       readonly message: SyncRequest<VerifiedRecord>;
-      /** records that the answer may have; default: as many as fit into a message */
+      /** the most records in the answer; default: as many as fit into a message */
       readonly recordsMax?: number;
     }
   /**
@@ -199,7 +199,7 @@ export type Input =
       readonly lung: LungName;
       readonly exchange: number;
       readonly reason: string;
-      /** whether its size may be why; absent: nothing says so */
+      /** whether the message's size may have caused the failure; absent: no sign of that */
       readonly doubt?: SizeDoubt;
     }
   /**
@@ -222,7 +222,7 @@ export type Effect =
       readonly type: 'persist';
       readonly put: readonly StoredRecord[];
       readonly remove: readonly number[];
-      /** each key of which a record came or went, with what lived of it before this step */
+      /** each key that gained or lost a record, with its live records before this step */
       readonly before: ReadonlyMap<string, readonly SignedRecord[]>;
       /** last sequence this node used, and the greatest stamp it has seen: durable before use */
       readonly sequence: number;
@@ -241,13 +241,13 @@ export type Effect =
   | ({ readonly type: 'acknowledge'; readonly peer: NodeId } & BatchAcknowledgement)
   /** acknowledgements on their way to the author of a batch, over P2P; this node's own may be among them */
   | ({ readonly type: 'relay'; readonly peer: NodeId } & Relayed)
-  /** the P2P lung shall link with these members only; null: with all */
+  /** the P2P lung must link with these members only; null: with all */
   | { readonly type: 'view'; readonly peers: readonly NodeId[] | null }
   /** a heartbeat on the direct stream of a P2P link */
   | { readonly type: 'beat'; readonly peer: NodeId; readonly beacon: Beacon }
   /**
    * a conditional poll over HTTP: `heard` when it answers, `silent` when it does not; answers early when the peer's
-   * root leaves `root`
+   * root differs from `root`
    */
   | { readonly type: 'poll'; readonly peer: NodeId; readonly root: Digest; readonly waitMs: number }
   | {
@@ -258,7 +258,7 @@ export type Effect =
       readonly message: SyncRequest;
     }
   | { readonly type: 'answer'; readonly exchange: number; readonly message: SyncReply }
-  /** give up a P2P connection that has gone silent; the lung dials anew on its own schedule */
+  /** give up a P2P connection that has gone silent; the lung redials on its own schedule */
   | { readonly type: 'reset'; readonly peer: NodeId; readonly lung: LungName }
   | { readonly type: 'timer'; readonly timer: TimerName; readonly afterMs: number | null }
   | { readonly type: 'emit'; readonly event: LatticeEvent };

@@ -1,9 +1,9 @@
 /**
- * Bytes, written and read with bounds: big-endian numbers, fixed runs, length-prefixed texts and blocks.
+ * Bounds-checked binary encoding: big-endian numbers, fixed runs, length-prefixed texts and blocks.
  *
  * Everything that crosses a wire or is signed is built from these. One value has one encoding: numbers have a fixed
- * width, text is strict UTF-8, and a reader must end exactly at the end. Whatever is wrong is a `CodecError`, so that
- * a border needs to catch one class only.
+ * width, text is strict UTF-8, and a reader must end exactly at the end. Every error is a `CodecError`, so callers need
+ * to catch only one class.
  */
 
 export class CodecError extends Error {
@@ -19,7 +19,7 @@ export class CodecError extends Error {
 
 const U48_MAX = 2 ** 48 - 1;
 const HEX_32 = /^[0-9a-f]{64}$/;
-/** `ignoreBOM` keeps a leading U+FEFF as it is; dropping it would give two encodings one text. */
+/** `ignoreBOM` keeps a leading U+FEFF as it is; dropping it would let two encodings decode to the same text. */
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export class ByteWriter {
@@ -71,7 +71,7 @@ export class ByteWriter {
 
   /** A safe integer in as few bytes as it needs, seven bits each, lowest first (LEB128). */
   varint(value: number): this {
-    if (!Number.isSafeInteger(value) || value < 0) throw new CodecError(`${value} is no integer from 0`);
+    if (!Number.isSafeInteger(value) || value < 0) throw new CodecError(`${value} is not an integer >= 0`);
     let bytes = 1;
     for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes += 1;
     let at = this.#reserve(bytes);
@@ -81,7 +81,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** The bytes as they are; the reader must know their number. */
+  /** The bytes as they are; the reader must know the length. */
   bytes(value: Uint8Array): this {
     const at = this.#reserve(value.length);
     this.#buffer.set(value, at);
@@ -96,29 +96,29 @@ export class ByteWriter {
     return this;
   }
 
-  /** Text of at most 65535 bytes of UTF-8 behind its u16 length. */
+  /** A u16 length, then at most 65535 bytes of UTF-8. */
   text16(value: string): this {
     const bytes = utf8(value);
     return this.u16(bytes).#text(value, bytes);
   }
 
-  /** Text behind its u32 length in bytes. */
+  /** A u32 length in bytes, then the text. */
   text32(value: string): this {
     const bytes = utf8(value);
     return this.u32(bytes).#text(value, bytes);
   }
 
-  /** Bytes behind their u32 length. */
+  /** A u32 length, then the bytes. */
   block32(value: Uint8Array): this {
     return this.u32(value.length).bytes(value);
   }
 
-  /** Bytes behind their length as a varint. */
+  /** A varint length, then the bytes. */
   block(value: Uint8Array): this {
     return this.varint(value.length).bytes(value);
   }
 
-  /** What was written, in memory that nobody else writes to. */
+  /** Returns a copy of the bytes written. */
   finish(): Uint8Array {
     const bytes = Buffer.allocUnsafe(this.#length);
     this.#buffer.copy(bytes, 0, 0, this.#length);
@@ -133,7 +133,7 @@ export class ByteWriter {
 
   #claim(width: number, value: number, max: number): number {
     if (!Number.isSafeInteger(value) || value < 0 || value > max) {
-      throw new CodecError(`${value} is no integer from 0 to ${max}`);
+      throw new CodecError(`${value} is not an integer from 0 to ${max}`);
     }
     return this.#reserve(width);
   }
@@ -153,7 +153,7 @@ export class ByteWriter {
   }
 }
 
-/** Counts what a `ByteWriter` would write, for whoever wants the size of a message only. */
+/** Counts what a `ByteWriter` would write, for callers that need only a message's size. */
 export class ByteCounter extends ByteWriter {
   #count = 0;
 
@@ -257,7 +257,7 @@ export class ByteReader {
     return value;
   }
 
-  /** @throws CodecError also where fewer bytes would have said the same */
+  /** @throws CodecError also if the encoding is longer than necessary */
   varint(): number {
     let value = 0;
     for (let scale = 1; ; scale *= 0x80) {
@@ -275,7 +275,7 @@ export class ByteReader {
     return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + at, length);
   }
 
-  /** Copies the next bytes, which are still to be read. */
+  /** Copies the next bytes without consuming them. */
   copyAhead(length: number, target: Buffer, to: number): void {
     const at = this.#take(length);
     this.#at = at;
@@ -312,7 +312,7 @@ export class ByteReader {
     return this.bytes(length);
   }
 
-  /** Nothing may be left. */
+  /** Throws if any bytes are left. */
   end(): void {
     if (this.remaining > 0) throw new CodecError(`${this.remaining} bytes too many`);
   }
@@ -321,7 +321,7 @@ export class ByteReader {
     if (length > bytesMax) throw new CodecError(`text of ${length} bytes, at most ${bytesMax}`);
     const at = this.#take(length);
     const text = this.#buffer.toString('utf8', at, at + length);
-    // What is no UTF-8 becomes this character, which a text may also have.
+    // Invalid UTF-8 decodes to U+FFFD, but valid text may contain that character too.
     if (!text.includes('\ufffd')) return text;
     try {
       return strictUtf8.decode(this.#buffer.subarray(at, at + length));
@@ -339,13 +339,13 @@ export class ByteReader {
   }
 }
 
-/** Length in UTF-8. A lone surrogate has none: it would be replaced silently. */
+/** Length in UTF-8. Throws on a lone surrogate, which encoding would replace silently. */
 function utf8(text: string): number {
   if (!text.isWellFormed()) throw new CodecError('text with a lone surrogate');
   return Buffer.byteLength(text, 'utf8');
 }
 
-/** @returns what `make` returns, or what is wrong with the values that it was to encode */
+/** @returns the result of `make`, or an `invalid` result if it throws a `CodecError` */
 export function orInvalid<T>(make: () => T): T | { ok: false; reason: 'invalid'; detail: string } {
   try {
     return make();

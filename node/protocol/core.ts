@@ -2,8 +2,8 @@
  * The core of one node: `step(input, now): readonly Effect[]`. Pure: time, randomness and signatures are passed in,
  * everything that touches the world goes out as data. The border is `border.ts`; the caller's duties are in README.md.
  *
- * This file only routes: it says which room hears of an input, and in which order. Each room keeps its own state of
- * every member and its own knobs, and answers the others' questions through the few functions that they name.
+ * This file only routes: it says which room gets an input, and in which order. Each room keeps its own state of every
+ * member and its own knobs, and answers the others' questions through a few declared functions.
  */
 import type { Effect, Input, Now, TimerName, WriteEntry, WriteOutcome, WriteRequest } from './border.ts';
 import { orInvalid } from './codec.ts';
@@ -75,10 +75,10 @@ export class Core implements ReadView {
   }
 
   /**
-   * Restores what the store kept; once, to its end, before the first step.
+   * Restores what the store kept; run it once, to completion, before the first step.
    *
-   * @param kept null, or its `knowledge` null, where nothing is known beside the records: then less is remembered,
-   *   nothing is wrong
+   * @param kept null, or with a null `knowledge`, if the store has only records. The node then remembers less, which is
+   *   safe
    */
   *loading(kept: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): Pieces<void> {
     const bytes = kept?.knowledge ?? null;
@@ -219,10 +219,10 @@ export class Core implements ReadView {
 
   #heard({ peer: id, lung, rttMs, beacon, wallMs, isProven = lung === 'p2p' }: Of<'heard'>): void {
     const { state } = this.#contact.health(id, lung);
-    // Questions sent while the lung was in doubt may be lost: they are asked again at once.
+    // Requests sent while the lung was in doubt may be lost, so they are repeated at once.
     if (beacon !== null && (state === 'suspect' || state === 'dead'))
       this.#reconciler.giveUp(id, lung, 'lung_back');
-    // First what it says of its state: a change of its health may begin a session.
+    // Note the peer's state first, because a change of its health may start a session.
     this.#contact.meet(id);
     if (beacon !== null) this.#reconciler.hear(id, beacon);
     this.#contact.heard(id, lung, rttMs);
@@ -251,7 +251,7 @@ export class Core implements ReadView {
 
   // ── records ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** All that is written in one step becomes one commit and leaves together. */
+  /** All writes of one step form one commit and are sent together. */
   #write(writes: readonly WriteRequest[]): void {
     // seam: acknowledge-write
     const accepted = writes.flatMap((write) => this.#accept(write) ?? []);
@@ -265,7 +265,7 @@ export class Core implements ReadView {
       if (need <= 1) this.#reply(request, { ok: true, written: result.written, acks: 1 });
   }
 
-  /** @returns null when it is refused, which the writer is told */
+  /** @returns null if the write is refused; the writer has then been answered */
   #accept(write: WriteRequest): WaitingWrite | null {
     const { request, precondition, acks } = write;
     const need = acks === null ? 1 : needOf(acks.need, this.#roster.count);
@@ -279,7 +279,7 @@ export class Core implements ReadView {
     return null;
   }
 
-  /** Why no write is taken now; nothing has been changed. */
+  /** Why writes are refused now; nothing has been changed. */
   #refusal(need: number, zones: number): Refusal | null {
     if (this.retirement !== null) return { ok: false, reason: 'twin', detail: this.retirement };
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
@@ -297,7 +297,7 @@ export class Core implements ReadView {
     this.#step.say({ type: 'reply', request, outcome });
   }
 
-  /** What one of our sessions brought, which tells others of it at its end. */
+  /** Merges records from one of our sessions. They are announced to others when the session ends. */
   #learn(session: Session, records: readonly VerifiedRecord[]): void {
     const { peer, lung } = session.start;
     // seam: merge-answer
@@ -356,8 +356,8 @@ export class Core implements ReadView {
     this.#contact.heard(id, lung);
     const purpose = this.#exchanges.answered(exchange, id, lung, message);
     if (purpose === null) return;
-    // Before the records, which raise our own sequence silently; and after, since one of ours among them may make the
-    // rest credible.
+    // Check both before the merge, which raises our own sequence silently, and after it, because one of our own records
+    // in the reply may make the peer's claim credible.
     if (message.type === 'missing') this.#reconciler.noteOwn(id, message.vector);
     if (purpose.kind === 'session') this.#learn(purpose.session, recordsOf(message));
     else this.#merge(recordsOf(message), 'sync', id, lung);
@@ -424,7 +424,7 @@ export class Core implements ReadView {
     return { memory, store, isShort: this.#refusals.hasCrowdedOut };
   }
 
-  /** What was lost counts as seen until it has come back. */
+  /** Lost records count as seen until they are recovered. */
   knowledge(): CurrentKnowledge {
     const vector = this.#replica.vector.clone();
     const { lost } = this.#reconciler;

@@ -1,11 +1,9 @@
-/**
- * What a core is made of, and its knobs as they are unless somebody says otherwise. Each knob is documented in its
- * room.
- */
+/** The modules that a core needs, and the defaults of its knobs. Each knob is documented in its room. */
 import { DETECTOR_DEFAULTS, type DetectorOptions } from './contact/knobs.ts';
 import type { NodeId } from './ids.ts';
 import { MODE_DEFAULTS, type ModeOptions } from './mode/knobs.ts';
 import { POLICY_DEFAULTS, type Policy } from './policy.ts';
+import { AHEAD_MAX_MS } from './state/knobs.ts';
 import type { BodyReader } from './state/memory/bodies.ts';
 import type { AtHand } from './state/memory/packed-records.ts';
 import { SKETCH_DEFAULTS, type SketchOptions } from './state/sketch/sketch.ts';
@@ -15,7 +13,7 @@ export interface CoreModules {
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   /** uniform in [0, 1) */
   readonly rng: () => number;
-  /** the cluster's own, at least 16 bytes; see `Sketch` */
+  /** specific to the cluster, at least 16 bytes; see `Sketch` */
   readonly sketchSalt: Uint8Array;
   /** Records that exist as objects already, where many cores share a process; see `RecordStore`. Default none. */
   readonly atHand?: AtHand;
@@ -27,18 +25,18 @@ export interface CoreOptions {
   readonly policy: Policy;
   readonly detector: DetectorOptions;
   readonly mode: ModeOptions;
-  /** A stamp further ahead of our clock is refused, in ms. Default 60000 (DESIGN section 3). */
+  /** See `AHEAD_MAX_MS`. */
   readonly aheadMaxMs: number;
   readonly sketch: SketchOptions;
   /** What the records may take in memory, in bytes. Default: no limit. */
   readonly stateBytesMax?: number;
   /** Keys whose records are cached, a power of two. Default: see `HotKeys`. */
   readonly hotKeysMax?: number;
-  /** What they may take in the store, in bytes. Default: no limit. */
+  /** What the records may take in the store, in bytes. Default: no limit. */
   readonly storeBytesMax?: number;
 }
 
-/** What the store kept beside the records. */
+/** What the store kept besides the records. */
 export interface Kept {
   readonly sequence: number;
   readonly wallMs: number;
@@ -50,6 +48,6 @@ export const CORE_DEFAULTS: CoreOptions = {
   policy: POLICY_DEFAULTS,
   detector: DETECTOR_DEFAULTS,
   mode: MODE_DEFAULTS,
-  aheadMaxMs: 60_000,
+  aheadMaxMs: AHEAD_MAX_MS,
   sketch: SKETCH_DEFAULTS,
 };

@@ -1,6 +1,4 @@
-/**
- * What the protocol lets the world see. Rooms emit events; only observe/ knows loggers, Prometheus and streams.
- */
+/** The events that the protocol emits. Rooms emit events; only observe/ knows loggers, Prometheus and streams. */
 import type { Digest, NodeId } from './ids.ts';
 
 export type LungName = 'p2p' | 'http';
@@ -15,8 +13,8 @@ export type LinkState = 'unknown' | 'alive' | 'suspect' | 'dead';
 export type Cause = 'write' | 'gossip' | 'push' | 'sync';
 
 /**
- * How replicas that differ are made equal, cheapest first: version vectors; the same, if they carry most of the state;
- * coded symbols; a descent of the Merkle tries.
+ * The ways to reconcile replicas, cheapest first: version vectors; a snapshot (the same, for most of the state); coded
+ * symbols; a descent of the Merkle tries.
  */
 export type Rung = 'equal' | 'delta' | 'snapshot' | 'sketch' | 'descent';
 
@@ -57,7 +55,7 @@ export type LatticeEvent =
       readonly type: 'reconciliation';
       readonly peer: NodeId;
       readonly lung: LungName;
-      /** the last one taken; `equal`: nothing had to be moved */
+      /** the last rung taken; `equal`: nothing had to be moved */
       readonly rung: Rung;
       readonly pulled: number;
       readonly pushed: number;
@@ -74,7 +72,9 @@ export type LatticeEvent =
       readonly rung: Rung;
       readonly reason: string;
     }
-  /** since the last tick, fresh records went over HTTP to members that gossip does not reach, although it carries */
+  /**
+   * since the last tick, fresh records went over HTTP to members that gossip does not reach, although the mode is P2P
+   */
   | { readonly type: 'hedged'; readonly records: number; readonly members: number }
   /**
    * messages with this many bytes of records do not reach this member; `isRecord`: a single record, which is left out
@@ -88,8 +88,8 @@ export type LatticeEvent =
     }
   | { readonly type: 'conflict'; readonly key: string; readonly siblings: number }
   /**
-   * a key had too many siblings or writers: this many of its records gave way to one whose author may not have seen
-   * them
+   * a key had too many siblings or writers: this many of its records were replaced by one whose author may not have
+   * seen them
    */
   | { readonly type: 'crowded'; readonly key: string; readonly siblings: number }
   /** an author signed two records under one dot; both are kept */
@@ -97,7 +97,7 @@ export type LatticeEvent =
       readonly type: 'equivocation';
       readonly author: NodeId;
       readonly sequence: number;
-      /** what the author signed of both, see `evidenceOf` */
+      /** the author's signed statements for both records, see `evidenceOf` */
       readonly evidence: readonly [string, string];
     }
   /**
@@ -115,8 +115,8 @@ export type LatticeEvent =
     }
   | { readonly type: 'collected'; readonly tombstones: number }
   /**
-   * this member says that it has replaced or deleted values that live here, and nothing signed shows it: they are kept;
-   * `keys`: some of them
+   * this member claims to have replaced or deleted values that are live here, without signed proof. The values are
+   * kept; `keys` lists some of them
    */
   | {
       readonly type: 'disputed';
@@ -125,14 +125,11 @@ export type LatticeEvent =
       readonly keys: readonly string[];
     }
   | { readonly type: 'clock'; readonly isSane: boolean; readonly offsetMs: number }
-  /**
-   * stamps are ahead of a clock that is right by `leadMs`: new stamps follow the clock, and `own` records are written
-   * anew
-   */
+  /** stamps are `leadMs` ahead of a correct clock: new stamps follow the clock, and `own` records are rewritten */
   | { readonly type: 'stamps'; readonly leadMs: number; readonly own: number }
   /**
-   * another live process has the identity of this member; `stops`: it is ours, and this process is the younger one and
-   * stops writing
+   * another live process has the identity of this member; `stops`: the identity is ours, and this process stops writing
+   * because it is the younger one
    */
   | {
       readonly type: 'twin';

@@ -45,7 +45,7 @@ export function nodeIdOf(publicKey: Uint8Array): NodeId {
   return id;
 }
 
-/** The 32 bytes inside a node's name. Throws on a text that is no Ed25519 peer id. */
+/** The 32 bytes inside a node's name. Throws on a text that is not an Ed25519 peer id. */
 export function publicKeyOf(id: NodeId): Uint8Array {
   const known = keysByName.get(id);
   if (known !== undefined) return known;

@@ -1,7 +1,7 @@
-/** Long work that can be left lying: between two pieces its caller may do something else. */
+/** Long work that can be paused: the caller may do something else between two pieces. */
 export type Pieces<T> = Generator<void, T, void>;
 
-/** All of it in one go. */
+/** Runs all pieces without a pause. */
 export function toEnd<T>(pieces: Pieces<T>): T {
   for (;;) {
     const { done, value } = pieces.next();

@@ -2,7 +2,7 @@
  * What readers see of a node: the HTTP API, the metrics, the lab's checks. Nothing here changes anything; every change
  * is an `Input`.
  *
- * All answers are of this moment and in memory: what they show may not be on disk yet. The runtime waits for that.
+ * All answers show the current state in memory, which may not be on disk yet. The runtime waits until it is.
  */
 import type { SyncMode } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
@@ -21,13 +21,13 @@ export interface ReadView {
   members(): MembersReport;
   /** The zone that this node or another has; null: none that is known. */
   zoneOf(id: NodeId): string | null;
-  /** The operator revoked this node, or admitted others only. Nobody listens to it. */
+  /** The operator revoked this node, or admitted others only. All members ignore it. */
   isOutsider(id: NodeId): boolean;
   /** In order of first acquaintance. */
   peers(): readonly PeerReport[];
   /** What the records take, in memory and in the store. `isShort`: members have records for which there was no room. */
   room(): { readonly memory: Use; readonly store: Use; readonly isShort: boolean };
-  /** Why this node takes no more writes; null: it does. */
+  /** Why this node has stopped accepting writes; null: it accepts them. */
   readonly retirement: string | null;
   /** The store lost records that have not come back. */
   readonly isHealing: boolean;
@@ -35,7 +35,7 @@ export interface ReadView {
   knowledge(): CurrentKnowledge;
 }
 
-/** The records, to be read. */
+/** Read-only access to the records. */
 export type StateView = Pick<
   Replica,
   | 'entriesAfter'
@@ -75,7 +75,7 @@ export interface ClockReport {
   readonly isSane: boolean;
   /** our clock minus what it is compared with, ms */
   readonly offsetMs: number;
-  /** `stamps`: those of the records that live here, as long as no peer has told the time */
+  /** `stamps`: compared with the stamps of the live records, as long as no peer has reported its clock */
   readonly against: 'peers' | 'stamps';
 }
 
@@ -83,7 +83,7 @@ export interface PeerReport {
   readonly id: NodeId;
   /** its store lost records, as it last said; null before it said anything */
   readonly isHealing: boolean | null;
-  /** what it has seen, as it last said; null before */
+  /** its last reported version vector; null before the first */
   readonly seen: VersionVector | null;
   readonly root: Digest | null;
   readonly p2p: LinkHealth;
@@ -103,7 +103,7 @@ export interface AbsentMember {
   readonly countsUntilMs: number | null;
 }
 
-/** A zone in which members stand that count for `w=`. This node is included. */
+/** A zone with members that count for `w=`. This node is included. */
 export interface ZoneReport {
   readonly name: string;
   readonly counted: number;
@@ -123,7 +123,7 @@ export interface MembersReport {
   /** what `w=majority` needs */
   readonly majority: number;
   readonly absent: readonly AbsentMember[];
-  /** the members with which a node of a large lattice keeps contact; null: all */
+  /** the members with which a node of a large cluster keeps contact; null: all */
   readonly activeView: readonly NodeId[] | null;
   /** sorted by name */
   readonly zones: readonly ZoneReport[];

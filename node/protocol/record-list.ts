@@ -1,8 +1,8 @@
 /**
- * Records in a message. Neighbours of one commit share its signature, and bring only those hashes of its tree that do
- * not follow from themselves: none when the whole commit is there. Numbers are varints where nothing else is said.
+ * Records in a message. Adjacent records of one commit share its signature. They carry only the tree hashes that cannot
+ * be computed from them: none if the whole commit is present. Numbers are varints unless stated otherwise.
  *
- *     records   count, groups until there are so many
+ *     records   count, then groups until `count` records are read
  *     group     0, block            one record with a signature of its own
  *               leaves, 32 author, first sequence, 32 previous, 64 signature, members - 1,
  *               members × (number of records left out since the one before, u8 flags, block),
@@ -27,11 +27,11 @@ import { ID_AT, receiveRecord, type ReceivedRecord } from './state/received-reco
 import { bodyBytesOf, decodeRecord, sealOf, STAMP_AT, type SignedRecord } from './state/record.ts';
 import { SIGNATURE_BYTES } from './state/signature.ts';
 
-/** Records that an answer may have. */
+/** The most records in an answer. */
 const READ_MAX = 32_768;
-/** Records that are put into one message. Nobody may send more unasked. */
+/** The most records that this node puts into one message, and the most that it accepts unasked. */
 export const WRITTEN_MAX = 10_000;
-/** Records read or written in one piece, and up to one whole commit more: 10,000 stop the thread for 0.1 s. */
+/** Records read or written in one piece, and up to one whole commit more: 10,000 would block the thread for 0.1 s. */
 const PIECE_RECORDS = 256;
 
 interface Member {
@@ -166,7 +166,7 @@ function readGroup(
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Whether a record can stand behind another one in a group. */
+/** Whether a record can follow another one in a group. */
 function follows({ record: before, seal: last }: Member, record: SignedRecord, seal: Seal): boolean {
   return (
     seal.index > last.index &&
@@ -183,23 +183,20 @@ function isOneGroup(last: SignedRecord, next: SignedRecord): boolean {
   return seal !== null && after !== null && follows({ record: last, seal }, next, after);
 }
 
-/** What these records take in one message. */
+/** The bytes that these records take in one message. */
 export function listBytes(records: readonly SignedRecord[]): number {
   const list = new ListBytes();
   return records.reduce((sum, record) => sum + list.add(record), 0);
 }
 
-/** Adds up what records take in one message, in their order, a little too much rather than too little. */
+/** Adds up the size of records in one message, in order. It may overestimate slightly. */
 export class ListBytes {
   #count = 0;
   #last: Member | null = null;
-  /** where the members begin that follow each other without a gap, and what hashes they need */
+  /** the first index of the current run of consecutive records, and how many hashes the run needs */
   #run = { from: 0, hashes: 0 };
 
-  /**
-   * @returns what this record adds: less than nothing if it spares hashes, infinitely much if a message has enough
-   *   records
-   */
+  /** @returns the bytes that this record adds: negative if it saves hashes, Infinity if the message is full */
   add(record: SignedRecord): number {
     this.#count += 1;
     if (this.#count > WRITTEN_MAX) return Infinity;
@@ -219,5 +216,5 @@ export class ListBytes {
   }
 }
 
-/** Of the numbers beside a record, and beside its group. */
+/** Size limit of the numbers that go with a record and with its group. */
 const NUMBERS_BYTES_MAX = 8;

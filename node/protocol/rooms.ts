@@ -1,4 +1,4 @@
-/** The composition root of the core: makes the rooms, and tells each whom it may ask. */
+/** The composition root of the core: creates the rooms and wires them together. */
 import { Contact, type Followers } from './contact/contact.ts';
 import type { CoreModules, CoreOptions } from './defaults.ts';
 import { needOf } from './gossip/acks.ts';
@@ -137,7 +137,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       stir,
       isKnown: (id) => contact.knows(id),
       isHeard,
-      // HTTP has a way to a member that is visited, even if the rumours say that it is down.
+      // A visited member has an HTTP link, even if the rumours say that it is down.
       mayAnswer: (id) => reach.mayAnswer(id) && (view.active === null || !view.isDown(id) || isHeard(id)),
       hasOurTime: (id) => clock.isSharedBy(id),
       majorityOf: (count) => needOf('majority', count),
@@ -231,7 +231,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
   };
 }
 
-/** What the other rooms do when contact changes. They are there by the time that it calls. */
+/** What the other rooms do when contact changes. The rooms exist by the time of the first call. */
 function followersIn(
   rooms: () => Pick<Rooms, 'contact' | 'exchanges' | 'questions' | 'reconciler' | 'gossip' | 'clock'>,
 ): Followers {
@@ -248,7 +248,7 @@ function followersIn(
       const { contact, exchanges, reconciler, gossip } = rooms();
       gossip.doubtFeed();
       if (from === 'dead') exchanges.renew(id, lung);
-      // A session over a lung in doubt is given up if another lung is in none; if not, it may yet end.
+      // A session over a suspect lung is given up if the other lung is usable; otherwise it may still finish.
       const better = to === 'alive' ? null : contact.reach.lungFor(id);
       if (to === 'dead' || (better !== null && better !== lung)) reconciler.giveUp(id, lung, 'lung_in_doubt');
       reconciler.startOver(id);

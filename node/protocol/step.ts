@@ -1,6 +1,6 @@
 /**
- * The step under way: its time, and what the rooms say in it, in order. Every room holds the same one, so that nobody
- * passes times and effects around, and nobody can act between two steps.
+ * The current step: its time, and the effects that the rooms produce in it, in order. All rooms share one instance, so
+ * they need not pass times and effects around, and none can act between two steps.
  */
 import type { Effect, Now, TimerName } from './border.ts';
 import type { LatticeEvent } from './events.ts';
@@ -17,7 +17,7 @@ export class Step {
   #effects: Effect[] = [];
   #recentSlownessMs = 0;
 
-  /** @param usualLagMs timers that are later than this say that the process is slow */
+  /** @param usualLagMs timer lag above this means that the process is slow */
   constructor(usualLagMs: number) {
     this.#usualLagMs = usualLagMs;
   }
@@ -29,7 +29,7 @@ export class Step {
     this.#effects = [];
   }
 
-  /** @returns what was said since `begin` */
+  /** @returns the effects since `begin` */
   end(): readonly Effect[] {
     const effects = this.#effects;
     this.#effects = [];

@@ -21,7 +21,7 @@ it('finds every changed byte, and every cut', () => {
     expect(() => readForm(changed)).toThrow(CodecError);
     expect(() => readForm(FILE.subarray(0, at))).toThrow(CodecError);
   }
-  expect(() => readBackup(Buffer.concat([FILE, Buffer.of(0)]))).toThrow('behind the backup');
+  expect(() => readBackup(Buffer.concat([FILE, Buffer.of(0)]))).toThrow('after the backup');
 });
 
 /** Without a look at the signatures of records. */

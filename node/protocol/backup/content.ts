@@ -1,5 +1,5 @@
 /**
- * What a backup says in the end: checks every signature, and that the records that count have the signed root. Takes
+ * The final content of a backup. Checks every signature, and that the records that count match the signed root. Takes
  * about 100 bytes of memory for a record, because it keeps ids only.
  */
 import { CodecError } from '../codec.ts';
@@ -12,7 +12,7 @@ import type { BackupPart } from './format.ts';
 
 export class BackupContent {
   readonly #trie = new MerkleTrie();
-  /** what was checked last: the records of a commit share it */
+  /** the last signature checked; the records of a commit share one */
   #checked: Signed | null = null;
   #note: StateNote | null = null;
 
@@ -36,7 +36,7 @@ export class BackupContent {
     }
   }
 
-  /** @throws CodecError before the end was taken */
+  /** @throws CodecError if the `end` part has not been read yet */
   get note(): StateNote {
     if (this.#note === null) throw new CodecError('the backup is cut off');
     return this.#note;
@@ -52,7 +52,7 @@ export class BackupContent {
     return this.#trie.ids(pathOf(key), Infinity).length;
   }
 
-  /** Whether this record counts. The second time it is asked, it does not: the file may have a record twice. */
+  /** Whether this record counts. Returns true only once per record, because the file may contain a record twice. */
   takeOut({ key, id }: SignedRecord): boolean {
     const path = pathOf(key);
     const ids = this.#trie.ids(path, Infinity);

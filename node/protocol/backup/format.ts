@@ -1,12 +1,12 @@
 /**
- * The file of a backup: a stream that a node writes while it goes on working (ADR 46).
+ * The backup file format: a stream that a node writes while it keeps running (ADR 46).
  *
  *     "aethel/backup/v1\n"
  *     parts     u8 kind, u32 length, body:
- *       1 anew      32-byte paths of keys: what was said of these keys before no longer counts
+ *       1 anew      32-byte paths of keys: earlier records of these keys no longer count
  *       2 records   a list as in a message (record-list.ts)
- *       3 end       the node's signed note (state-note.ts) with the root of all that counts; the last part
- *       4 held      32-byte ids, in place of records that the reader has; only in a stream that goes on with another
+ *       3 end       the node's signed note (state-note.ts) with the root of the final state; the last part
+ *       4 held      32-byte ids, in place of records that the reader has; only in a stream that resumes another
  *     32        SHA-256 of everything before
  */
 import { createHash, type Hash } from 'node:crypto';
@@ -20,18 +20,18 @@ const BACKUP_MAGIC = Buffer.from('aethel/backup/v1\n', 'latin1');
 const KIND = { anew: 1, records: 2, end: 3, held: 4 } as const;
 const HEAD_BYTES = 1 + 4;
 const DIGEST_BYTES = 32;
-/** Of one part. Writers stay far below; a reader holds one part in memory. */
+/** Size limit of one part. Writers stay far below it; a reader holds one part in memory. */
 const PART_BYTES_MAX = 8_388_608;
 
 /** For each author, the sequence up to which a reader has the records from an interrupted backup. */
 export type Held = ReadonlyMap<NodeId, number>;
-/** They stand in a URL, 70 bytes each. */
+/** The authors are sent in a URL, at 70 bytes each. */
 export const HELD_AUTHORS_MAX = 64;
 
 export type BackupPart =
   /** paths in hex */
   | { readonly type: 'anew'; readonly paths: readonly string[] }
-  /** nobody has checked their signatures */
+  /** signatures are not verified yet */
   | { readonly type: 'records'; readonly records: readonly SignedRecord[] }
   | { readonly type: 'held'; readonly ids: readonly RecordId[] }
   /** its signature is checked; `text` is the note as it was signed */
@@ -87,7 +87,7 @@ export class BackupReader {
     this.#waiting = this.#waiting.length === 0 ? Buffer.from(piece) : Buffer.concat([this.#waiting, piece]);
     if (!this.#isBegun) {
       const start = this.#waiting.subarray(0, BACKUP_MAGIC.length);
-      if (!start.equals(BACKUP_MAGIC.subarray(0, start.length))) throw new CodecError('this is no backup');
+      if (!start.equals(BACKUP_MAGIC.subarray(0, start.length))) throw new CodecError('not a backup file');
       if (start.length < BACKUP_MAGIC.length) return;
       this.#take(BACKUP_MAGIC.length);
       this.#isBegun = true;
@@ -101,10 +101,10 @@ export class BackupReader {
     }
   }
 
-  /** @throws CodecError when the file is cut off, goes on, or has another checksum */
+  /** @throws CodecError when the file is truncated, has trailing bytes, or has a wrong checksum */
   end(): void {
     if (!this.#hasEnd || this.#waiting.length < DIGEST_BYTES) throw new CodecError('the backup is cut off');
-    if (this.#waiting.length > DIGEST_BYTES) throw new CodecError('there is something behind the backup');
+    if (this.#waiting.length > DIGEST_BYTES) throw new CodecError('extra data after the backup');
     if (!this.#hash.digest().equals(this.#waiting)) throw new CodecError('the checksum is wrong');
   }
 

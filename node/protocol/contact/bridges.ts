@@ -1,10 +1,10 @@
 /**
- * Chooses the neighbours of a node that has a zone: those of its own zone, and few beyond it (ADR 58).
+ * Chooses the neighbours of a node that has a zone: most in its own zone, and a few in others (ADR 58).
  *
- * Within a zone, the rings of neighbours.ts choose. The same rings choose among the zones' names which zones are
- * neighbours. Between two such zones, two pairs of members watch each other: the bridges. So every zone is connected,
- * the zones are connected, and all who know the same members choose the same pairs. Members without a zone are one
- * more zone here.
+ * Within a zone, the rings of neighbours.ts choose the neighbours. The same rings, applied to zone names, decide which
+ * zones are neighbours. Between two such zones, two pairs of members watch each other: the bridges. So every zone is
+ * connected, the zones are connected, and all who know the same members choose the same pairs. Members without a zone
+ * count as one extra zone.
  */
 import type { NodeId } from '../ids.ts';
 import { BRIDGES, EVERYBODY_MAX } from './knobs.ts';
@@ -38,7 +38,7 @@ export function zonedNeighboursOf(self: Zoned, others: readonly Zoned[]): Readon
 /**
  * The end of each bridge in one zone. A zone with too few members uses one twice.
  *
- * @param place of the two zones together, so that other members carry the bridges to other zones
+ * @param place ring position of the pair of zones, so that each pair gets different members as bridges
  */
 function endsOf(members: readonly Placed[], place: number): readonly (NodeId | undefined)[] {
   const distance = ({ places: [first = 0] }: Placed): number => (first ^ place) >>> 0;

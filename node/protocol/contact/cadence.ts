@@ -1,8 +1,8 @@
 /**
  * When the node wakes: heartbeats at a fixed pace, slower while it rests, and ticks that judge health.
  *
- * While nothing happens a tick comes only with each heartbeat, and one more exactly when a member's silence becomes
- * suspicious: every wake-up costs an idle node more than the work done in it.
+ * An idle node ticks only with each heartbeat, and once more exactly when a silent member becomes suspect. The reason:
+ * a wake-up costs an idle node more than the work done in it.
  */
 import type { SyncMode } from '../events.ts';
 import type { Step } from '../step.ts';
@@ -13,7 +13,7 @@ export interface CadenceModules {
   readonly mode: () => { readonly mode: SyncMode };
   /** in how many ms the next member would become suspect or dead */
   readonly nextDoubtMs: () => number;
-  /** the lattice is large: every event wakes many nodes, so heartbeats always keep the slow pace (ADR 67) */
+  /** the cluster is large: every event wakes many nodes, so heartbeats always keep the slow pace (ADR 67) */
   readonly isLarge: () => boolean;
 }
 
@@ -29,7 +29,7 @@ export class Cadence {
   #beatAt = 0;
   /** null: the next tick comes with the next heartbeat */
   #tickAt: number | null = null;
-  /** the next tick only looks for members that are silent until then */
+  /** the next tick only looks for members that are still silent by then */
   #isTickForDoubt = false;
 
   constructor(modules: CadenceModules, knobs: ContactKnobs) {
@@ -44,7 +44,7 @@ export class Cadence {
     this.#setBeat(this.#knobs.beatMs);
   }
 
-  /** When the next step comes at the latest. */
+  /** The latest time at which the next step is due. */
   get dueAt(): number {
     return Math.min(this.#tickAt ?? Infinity, this.#beatAt);
   }
@@ -63,7 +63,7 @@ export class Cadence {
     return this.#beatMs - this.#knobs.beatMs;
   }
 
-  /** Nothing has happened for a while, and gossip carries. */
+  /** Nothing has happened for a while, and the mode is P2P. */
   get isResting(): boolean {
     return (
       this.#modules.mode().mode === 'P2P' &&
@@ -71,7 +71,7 @@ export class Cadence {
     );
   }
 
-  /** A tick shall look at something soon. */
+  /** Requests a tick soon. */
   stir(): void {
     this.#isStirred = true;
   }
@@ -81,7 +81,7 @@ export class Cadence {
   }
 
   /**
-   * Something happened: a tick comes soon, and heartbeats at their usual pace.
+   * Something happened: schedules a tick soon, and returns heartbeats to their usual pace.
    *
    * @returns whether a heartbeat is due now, because members expect the next one at the slow pace
    */
@@ -100,7 +100,7 @@ export class Cadence {
     if (!isSoon) this.#setTick(this.#knobs.wakeMs);
   }
 
-  /** A heartbeat leaves now. @returns whether a tick comes with it */
+  /** Call when a heartbeat is sent. @returns whether a tick comes with it */
   beat(): boolean {
     const isSlow = this.isResting || this.#staysSlow;
     this.#setBeat(isSlow ? this.#knobs.restBeatMs : this.#knobs.beatMs);
@@ -108,9 +108,9 @@ export class Cadence {
   }
 
   /**
-   * Whether this node sends its heartbeat now, because a member's came. Resting members whose heartbeats are due soon
-   * join, so that after a while all come at once and each node wakes once. A distant member is not joined: its answer
-   * would come late enough to bring on the next.
+   * Whether this node sends its heartbeat early because a member's heartbeat has just arrived. A resting node does so
+   * if its own is due soon. After a while all heartbeats coincide, and each node wakes only once. Distant members are
+   * excluded: their answer would arrive late enough to trigger the next heartbeat.
    */
   joins(isPeerResting: boolean, rttMs: number | null): boolean {
     if (!isPeerResting || this.#beatMs === this.#knobs.beatMs || !this.isResting) return false;
@@ -154,7 +154,7 @@ export class Cadence {
     this.#modules.step.setTimer('tick', afterMs);
   }
 
-  /** A tick when silence becomes suspicious, unless one comes with a heartbeat before. */
+  /** Schedules a tick for when a silent member becomes suspect, unless a heartbeat brings one earlier. */
   #setTickForDoubt(): void {
     const { step, nextDoubtMs } = this.#modules;
     const doubtMs = Math.max(1, Math.ceil(nextDoubtMs()));

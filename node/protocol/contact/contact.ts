@@ -1,12 +1,13 @@
 /**
- * Who is there, and over which lung: the room that hears the transports. It keeps links, health, neighbours, polls and
- * heartbeats, and tells the other rooms when a member's health changes, or the lung that serves it.
+ * Tracks which members are reachable, and over which lung. This room receives the transports' inputs. It keeps links,
+ * health, neighbours, polls and heartbeats, and tells the other rooms when a member's health changes, or the lung that
+ * serves it does.
  *
  *     links ─▶ detector ─▶ reach (which lung serves whom) ─▶ polls (how often HTTP is asked) ─▶ detector (how fresh
  *     HTTP must be)
- *                  └─▶ watch (who is a neighbour) ◀─ view (in a large lattice: whom to keep contact with)
+ *                  └─▶ watch (who is a neighbour) ◀─ view (in a large cluster: whom to keep contact with)
  *
- * The line closes at one place only: `#serve` tells the detector how often HTTP is asked, never the other way round.
+ * There is only one cycle: `#serve` tells the detector how often HTTP is polled, never the other way round.
  */
 import type { Beacon, Input } from '../border.ts';
 import type { LungName } from '../events.ts';
@@ -41,7 +42,7 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
   readonly mode: ReachModules['mode'];
   readonly root: () => Digest;
   readonly zoneOf: (id: NodeId) => string | null;
-  /** fresh records come unasked */
+  /** gossip or a push has brought fresh records lately */
   readonly isFed: () => boolean;
   /** what a heartbeat says of our state */
   readonly tell: (id: NodeId) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'vector'>;
@@ -119,27 +120,27 @@ export class Contact {
   advance(): void {
     const { now, slownessMs, recentSlownessMs } = this.#modules.step;
     this.members.advance(now);
-    // Every false verdict costs two handshakes, and many nodes that share a machine cannot afford them.
+    // Every peer wrongly declared dead costs two handshakes, and many nodes that share a machine cannot afford them.
     this.#detector.setSlowness(this.view.active === null ? slownessMs : recentSlownessMs);
-    // Steps are far apart in a large lattice. A stall may have begun right after the last one.
+    // Steps are far apart in a large cluster. A stall may have begun right after the last one.
     const wasStalled = this.view.active !== null && now - this.cadence.dueAt > this.#knobs.usualLagMs;
     this.#detector.advance(now, wasStalled ? -Infinity : this.cadence.dueAt);
   }
 
-  /** Makes the acquaintance of a member; nothing happens if it is known. */
+  /** Registers a member; does nothing if it is known. */
   meet(id: NodeId): void {
     if (this.#links.has(id)) return;
     this.members.heard(id, this.#modules.step.wallMs);
     this.#enter(id);
   }
 
-  /** Takes up contact with a member of a large lattice, or keeps it for longer. This is no sign that it lives. */
+  /** Starts or extends contact with a member of a large cluster. This is no evidence that the member is alive. */
   invite(id: NodeId): void {
     if (this.#links.has(id)) this.#links.heard(id, this.#modules.step.now);
     else if (!this.#modules.isOutsider(id)) this.#enter(id);
   }
 
-  /** Whether this node takes a member for up because no rumour says otherwise. It does not watch that member. */
+  /** Whether this node presumes that an unwatched member is up, because no rumour says otherwise. */
   presumes(id: NodeId): boolean {
     if (!this.view.isPassive(id) || this.#modules.mode().mode === 'NONE') return false;
     return !this.view.isDown(id);
@@ -194,19 +195,19 @@ export class Contact {
     if (lung === 'http') this.#polls.ended(id);
   }
 
-  /** Something of this member came over this lung. @param rttMs null where none was measured */
+  /** Something from this member arrived over this lung. @param rttMs null where none was measured */
   heard(id: NodeId, lung: LungName, rttMs: number | null = null): void {
     const { now, wallMs } = this.#modules.step;
     this.meet(id);
     this.#links.heard(id, now);
     this.members.heard(id, wallMs);
-    // A connection that is no link (yet, or any more) does not show that this lung carries data.
+    // A connection that is not a link (yet, or any more) does not show that this lung carries data.
     if (lung === 'p2p' && !this.#links.isUp(id, 'p2p')) return;
     this.#changed(this.#detector.heard(id, lung, now, rttMs));
     if (lung === 'http') this.#polls.heard(id);
   }
 
-  /** What a heartbeat or the answer to a poll says of its sender's pace, and whether it is worth watching. */
+  /** Notes from a heartbeat or a poll's answer how often the sender beats, and whether to watch it. */
   hearPace(id: NodeId, lung: LungName, { isWatching, isResting, root }: Beacon): void {
     this.#watch.hear(id, root);
     if (isWatching) this.#watch.answerTo(id);
@@ -214,18 +215,18 @@ export class Contact {
     else this.#polls.ended(id);
   }
 
-  /** A member has signed another zone. */
+  /** A member has changed its zone. */
   zoneChanged(): void {
     this.view.noteChange();
     this.#watch.noteChange();
   }
 
-  /** It left a question unanswered. */
+  /** The member left a request unanswered. */
   doubt(id: NodeId, lung: LungName): void {
     if (lung === 'p2p' || this.#watch.isFar(id)) this.#watch.doubt(id);
   }
 
-  /** The timer of this member's next poll rang. */
+  /** The timer of this member's next poll fired. */
   poll(id: NodeId): void {
     this.#polls.poll(id);
   }
@@ -238,10 +239,10 @@ export class Contact {
   }
 
   /**
-   * Something may have happened in this step: then a tick comes soon, and heartbeats come at their usual pace. Among
-   * more members than a node watches, news alone does not quicken heartbeats: each member would quicken all others.
+   * If something happened in this step, schedules a tick soon and returns heartbeats to their usual pace. With more
+   * members than a node watches, new records alone do not speed up heartbeats: each member would speed up all others.
    *
-   * @param isNews records came or went
+   * @param isNews records were added or removed
    */
   respond(isNews: boolean): void {
     if (!this.cadence.isStirred && isNews && this.#isCrowd) return this.cadence.lookSoon();
@@ -249,7 +250,8 @@ export class Contact {
   }
 
   /**
-   * A member's root differs from ours. In a crowd that is usual until its next slow heartbeat.
+   * A member's root differs from ours. With more members than a node watches, that is normal until the member's next
+   * slow heartbeat.
    *
    * @param unlikeMs for how long
    */
@@ -258,7 +260,7 @@ export class Contact {
   }
 
   /**
-   * How much later than usual polls tell of a new root, in ms. There is no delay if this node may depend on them: when
+   * How much later than usual polls report a new root, in ms. There is no delay if this node may depend on them: when
    * nobody sends it records, or when some member's records have to be relayed.
    */
   get pollDelayMs(): number {
@@ -276,7 +278,7 @@ export class Contact {
     if (this.cadence.isResting) this.#polls.pollTogether(this.cadence.beatMs);
   }
 
-  /** Judges everybody's silence, and who is a neighbour. */
+  /** Checks every member's silence, and updates the set of neighbours. */
   sweep(): void {
     this.#followView();
     for (const id of this.#watch.look()) {
@@ -296,8 +298,8 @@ export class Contact {
     const { step } = this.#modules;
     if (this.#links.isUp(id, 'p2p') && this.#isMute(id)) this.#reset(id);
     this.#polls.replaceLost(id);
-    // A lung does not report a member twice, so one that it still has a way to is not forgotten.
-    // The view remembers the URL of a guest.
+    // A lung does not report a member twice, so a member that still has a link must not be forgotten. The view
+    // remembers the URL of a guest.
     const isGuest = this.#watch.isGuest(id);
     const isLinked = this.#links.isUp(id, 'p2p') || (!isGuest && this.#links.isUp(id, 'http'));
     const limitMs = isGuest ? this.#knobs.guestMs + GUEST_SLOWNESS * step.slownessMs : this.#knobs.forgetMs;
@@ -321,7 +323,7 @@ export class Contact {
     for (const id of this.#links.ids()) this.#serve(id);
   }
 
-  /** Ends every connection to somebody who may not take part, and forgets it. @returns whether HTTP has a way to it */
+  /** Ends every connection to an outsider, and forgets it. @returns whether it had an HTTP link */
   expel(id: NodeId): boolean {
     const { step } = this.#modules;
     const isHttpUp = this.#links.isUp(id, 'http');
@@ -376,13 +378,13 @@ export class Contact {
     else followers.consider(id);
   }
 
-  /** Another lung may serve this member now: it is polled at the right pace, and what it may have missed is settled. */
+  /** The lung that serves this member may have changed: adjusts the poll rate, and considers a session. */
   #serve(id: NodeId): void {
     const { followers } = this.#modules;
     const isAssisted = this.reach.isAssisted(id);
     this.#detector.setEager(id, isAssisted);
     if (!isAssisted) followers.unassisted(id);
-    // A poll under way will do. A new one is not held: whether the member answers at all is the first question.
+    // A running poll is enough. A new one is a short poll, because we first need to know whether the member answers.
     if (this.#links.isUp(id, 'http') && !this.#polls.isUnderWay(id)) {
       if (isAssisted) this.#polls.poll(id, false);
       else this.#polls.plan(id);
@@ -409,7 +411,7 @@ export class Contact {
     this.#modules.step.say({ type: 'reset', peer: id, lung: 'p2p' });
   }
 
-  /** A neighbour that was linked for longer than anybody may be silent, and never heard since. */
+  /** Whether this neighbour's P2P link has been up for longer than the silence limit without any message. */
   #isMute(id: NodeId): boolean {
     if (!this.#detector.isWatched(id)) return false;
     const { state } = this.#detector.health(id, 'p2p');

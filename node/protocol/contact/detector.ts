@@ -2,8 +2,8 @@
  * Turns evidence into health: for each (peer, lung) `unknown → alive → suspect → dead`, by what was heard and when.
  *
  * Silence is measured in *attentive* time, which stands still while this process is stalled (a garbage collection, a
- * saturated machine, SIGSTOP). So our own slowness never accuses a peer. This is Lifeguard's local health awareness,
- * reduced to the one signal that a single-threaded process has: how late its own tick came.
+ * saturated machine, SIGSTOP). So our own slowness never makes a peer suspect. This is Lifeguard's local health
+ * awareness, reduced to the one signal that a single-threaded process has: how late its own tick came.
  *
  * @see Dadgar, Phillips, Currey: Lifeguard, DSN 2018 (arXiv:1707.00788)
  * @see Hayashibara et al. 2004 for accrual detectors, which fixed heartbeat intervals do not need
@@ -39,7 +39,7 @@ interface Link {
   heardAt: number | null;
   /** attentive time of the last evidence */
   heardAttentiveMs: number;
-  /** of the last answer that measured one */
+  /** the last measured round trip */
   rttMs: number | null;
   /** the last few over HTTP, newest last */
   recentRttMs: readonly number[];
@@ -83,7 +83,7 @@ export class Detector {
    * Moves attentive time on; once at the start of every step.
    *
    * @param now ms, monotonic
-   * @param dueAt when this step was due at the latest, ms monotonic: a node that sleeps until then is attentive.
+   * @param dueAt when this step was due at the latest, ms monotonic: sleeping until then counts as attentive time.
    *   Default: nothing was due
    */
   advance(now: number, dueAt = -Infinity): void {
@@ -119,7 +119,7 @@ export class Detector {
   }
 
   /**
-   * A question goes to this peer over HTTP; anything heard from it counts as the answer.
+   * Notes an HTTP request to this peer; anything heard from the peer counts as the answer.
    *
    * A peer that gossip does not reach becomes suspect if it stays silent for as long as a P2P link stays suspect: so a
    * peer that is cut off on both lungs is given up on both at the same moment. A distant peer gets three round trips if
@@ -136,7 +136,7 @@ export class Detector {
     link.dueAttentiveMs ??= this.#attentiveMs + heldMs + answerMs + this.#grantMs;
   }
 
-  /** A poll of this peer failed. One failure proves little, so only age judges it; two in a row make the link dead. */
+  /** A poll of this peer failed. One failure proves little and changes nothing; two in a row make the link dead. */
   failed(peer: NodeId, lung: LungName, reason: string): Transition | null {
     const link = this.#link(peer, lung);
     link.failures += 1;
@@ -175,7 +175,7 @@ export class Detector {
     let nextMs = Infinity;
     for (const [peer, link] of this.#links.p2p)
       if (isJudged(link)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'p2p', link));
-    // Over HTTP, word is expected only of these.
+    // Over HTTP, only eager peers are expected to answer soon.
     for (const peer of this.#eager) {
       const link = this.#links.http.get(peer);
       if (link !== undefined && isJudged(link)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'http', link));
@@ -206,7 +206,7 @@ export class Detector {
     }
   }
 
-  /** Whether this peer is a neighbour: true until somebody says otherwise. */
+  /** Whether this peer is a neighbour: true until `setWatched` says otherwise. */
   isWatched(peer: NodeId): boolean {
     return !this.#unwatched.has(peer);
   }
@@ -241,12 +241,12 @@ export class Detector {
   }
 
   /**
-   * How many members this lung reaches, by evidence; at least 2 where it reaches more.
+   * How many members this lung reaches, by evidence; counting may stop at 2.
    *
    * A P2P suspect still counts, because it was heard within `suspicionMs`. An HTTP suspect does not: its evidence is
    * older than held polls promise. Members that are not neighbours, or have just become neighbours, count over P2P
-   * while their evidence is as fresh as a neighbour's, and not over HTTP. Asked after every step, so the usual case, in
-   * which all members are neighbours, is a counter.
+   * while their evidence is as fresh as a neighbour's, and not over HTTP. This runs after every step, so the usual
+   * case, in which all members are neighbours, only reads a counter.
    */
   reached(lung: LungName): number {
     if (!this.#hasStrays) return this.#reached[lung];
@@ -300,7 +300,7 @@ export class Detector {
   }
 
   /**
-   * How long until silence makes this link worse. Infinity where no word is expected soon: HTTP links that are only
+   * How long until silence makes this link worse. Infinity where no message is expected soon: HTTP links that are only
    * kept warm, and members that are not neighbours.
    */
   #doubtMs(peer: NodeId, lung: LungName, link: Link): number {

@@ -24,7 +24,10 @@ export interface ContactKnobs {
    * verdict.
    */
   readonly restBeatMs: number;
-  /** Default 5000 ms. */
+  /**
+   * A node rests after this long without an event. Default 5000 ms, a guess. Raising it keeps the fast heartbeats, and
+   * their cost, for longer.
+   */
   readonly restAfterMs: number;
   /**
    * A resting node joins another's heartbeat if at most this share of its own interval is left. Default 0.6; must be
@@ -52,7 +55,7 @@ export interface ContactKnobs {
    * every second.
    */
   readonly eagerWaitMs: number;
-  /** Least time between two such polls of one member. Default 50 ms. */
+  /** Least time between two such polls of one member. Default 50 ms, a guess. Raising it delays records over HTTP. */
   readonly eagerGapMs: number;
   /**
    * The gap is so much longer while authors send their records to this node themselves, so that polls only find what
@@ -195,7 +198,7 @@ export const DETECTOR_DEFAULTS: DetectorOptions = {
   suspicionMs: 1_000,
   suspectMs: 600,
   restingSuspectMs: 700,
-  httpFreshMs: 3_000,
+  httpFreshMs: 3 * CONTACT_DEFAULTS.eagerWaitMs,
   httpWarmMs: 25_000,
   attentiveStepMs: 400,
 };

@@ -1,7 +1,4 @@
-/**
- * Who is known, and over which lung the transport has a way to them. A link says nothing about health: see the
- * detector.
- */
+/** The known members, and the lungs over which each has a link. A link says nothing about health: see the detector. */
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { STRANGERS_MAX } from './knobs.ts';
@@ -17,7 +14,7 @@ interface Known {
 /** All times are ms, monotonic. */
 export class Links {
   readonly #known = new Map<NodeId, Known>();
-  /** those to which no lung has a way, the one heard longest ago first */
+  /** members without any link, least recently heard first */
   readonly #strangers = new Set<NodeId>();
 
   /** In order of first acquaintance. */
@@ -43,7 +40,7 @@ export class Links {
     this.#strangers.delete(id);
   }
 
-  /** Who must be forgotten, because there are too many strangers. */
+  /** The member to forget because there are too many strangers. */
   get surplus(): NodeId | null {
     if (this.#strangers.size <= STRANGERS_MAX) return null;
     const [longest = null] = this.#strangers;

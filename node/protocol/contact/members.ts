@@ -11,23 +11,23 @@ import type { NodeId } from '../ids.ts';
 import type { AbsentMember } from '../read-view.ts';
 import { AWAKE_STEP_MAX_MS, MEMBERS_MAX, NOTE_EVERY_MS, SWEEP_EVERY_MS } from './knobs.ts';
 
-/** As the store keeps it. */
+/** A member in its stored form. */
 export interface KnownMember {
   readonly id: NodeId;
   /** how long it has been silent, ms of this node's waking time */
   readonly silentMs: number;
-  /** when it was heard last, ms since the epoch by this node's clock, only to be shown; 0: not known */
+  /** when it was heard last, ms since the epoch by this node's clock, for display only; 0: not known */
   readonly heardAtMs: number;
 }
 
 export interface MembersOptions {
   /** A member silent for longer does not count for `w=`, ms. */
   readonly absenceMs: number;
-  /** The same for one that signed that it stops, ms. */
+  /** The same for a member that announced its shutdown, ms. */
   readonly restMs: number;
   /** A member silent for longer does not delay the collection of tombstones, ms. */
   readonly graceMs: number;
-  /** `open`: whoever is met becomes a member; else only who is admitted */
+  /** `open`: every node met becomes a member; `key`: only admitted nodes do */
   readonly admission: 'key' | 'open';
 }
 
@@ -36,7 +36,7 @@ interface Entry {
   heardAt: number;
   heardAtMs: number;
   counts: boolean;
-  /** its silence when the store was last told */
+  /** its silence as last stored */
   notedMs: number;
 }
 
@@ -53,7 +53,7 @@ export class Members {
   #resting: ReadonlyMap<NodeId, unknown> = new Map();
   #isSettled = false;
   #version = 0;
-  /** how often a silence had to be stored anew */
+  /** how often stored silences had to be updated */
   #notes = 0;
 
   constructor(options: MembersOptions) {
@@ -78,25 +78,25 @@ export class Members {
   heard(id: NodeId, wallMs: number): void {
     const known = this.#entries.get(id);
     if (known === undefined) return this.#options.admission === 'open' ? this.#meet(id, wallMs) : undefined;
-    // Others admitted it: the store learns that it was heard here too.
+    // Another member admitted it. Store that this node has now heard it too.
     if (known.heardAtMs === 0 && wallMs > 0) this.#noteChange();
     this.#endSilence(known);
     known.heardAtMs = wallMs;
     if (!known.counts) this.#setCounts(id, known, 'met');
   }
 
-  /** It has signed something new, which came through others. */
+  /** A new record signed by this member has arrived through others. */
   revive(id: NodeId): void {
     const known = this.#entries.get(id);
     if (known !== undefined) this.heard(id, known.heardAtMs);
   }
 
-  /** It is on the list of members now. It counts from now on, heard or not. */
+  /** Adds a node to the member list. It counts from now on, heard or not. */
   admit(id: NodeId): void {
     if (!this.#entries.has(id)) this.#meet(id, 0);
   }
 
-  /** It is no member any more. @param hasLeft by its own word */
+  /** Removes a member. @param hasLeft the member itself signed that it left */
   dismiss(id: NodeId, hasLeft = false): void {
     const entry = this.#entries.get(id);
     if (entry?.counts === true) this.#setCounts(id, entry, hasLeft ? 'left' : 'dismissed');
@@ -108,7 +108,7 @@ export class Members {
     return this.#entries.get(id)?.counts ?? false;
   }
 
-  /** These have signed that they stop. */
+  /** Sets the members that have announced their shutdown. */
   rest(resting: ReadonlyMap<NodeId, unknown>): void {
     this.#resting = resting;
     this.#version += 1;
@@ -118,7 +118,7 @@ export class Members {
     return this.#resting.has(id);
   }
 
-  /** Grows whenever other members count, rest, or were heard for the first time. */
+  /** Increases whenever the counting or resting members change, or a member is heard for the first time. */
   get version(): number {
     return this.#version;
   }
@@ -126,9 +126,9 @@ export class Members {
   /**
    * Members that were silent for too long stop counting.
    *
-   * @param isSettled this node has reached a majority since it started. Before, it does not know who of those that
-   *   stopped runs again, perhaps beyond a cut
-   * @param isPresumed whether a member that this node does not watch is up, by the rumours. Then it is not silent
+   * @param isSettled this node has reached a majority since it started. Until then it cannot know which stopped members
+   *   are running again, perhaps across a partition
+   * @param isPresumed whether a member that this node does not watch is up, by the rumours. Such a member is not silent
    */
   sweep(isSettled = false, isPresumed: (id: NodeId) => boolean = () => false): void {
     this.#isSettled = isSettled;
@@ -149,7 +149,7 @@ export class Members {
     this.#noteSilence();
   }
 
-  /** Whether the store must learn of a change before anybody else does. Asking resets it. */
+  /** Whether a change must be stored before anyone else learns of it. Resets the flag. */
   takeDue(): boolean {
     const isDue = this.#isDue;
     this.#isDue = false;
@@ -185,7 +185,11 @@ export class Members {
     return { members: [...this.known()], membersEdition: this.#version + this.#notes };
   }
 
-  /** Who of them is silent now, longest silent first. @param isHeard whether anything was heard of a member lately */
+  /**
+   * The members that are silent now, longest silent first.
+   *
+   * @param isHeard whether anything was heard of a member lately
+   */
   absent(isHeard: (id: NodeId) => boolean, wallMs: number): readonly AbsentMember[] {
     const absent: AbsentMember[] = [];
     for (const { id, silentMs, heardAtMs, counts } of this.known()) {
@@ -231,7 +235,10 @@ export class Members {
     this.#version += 1;
   }
 
-  /** The next commit stores that a long silence has ended. Else a restart would take the member for absent too soon. */
+  /**
+   * The next commit stores that a long silence has ended. Otherwise a restarted node would consider the member absent
+   * too soon.
+   */
   #endSilence(entry: Entry): void {
     if (this.#silentMs(entry) >= this.#noteEveryMs) this.#notes += 1;
     entry.heardAt = this.#awakeMs;
@@ -257,7 +264,7 @@ export class Members {
     for (const entry of this.#entries.values()) entry.notedMs = Math.min(this.#silentMs(entry), endMs);
   }
 
-  /** For how long this node has known that it rests. What was so before the start still is. */
+  /** How long this node has known that the member rests. Time before the start counts too. */
   #restsForMs(id: NodeId, { heardAt }: Entry): number {
     if (!this.#resting.has(id)) return 0;
     return Math.max(-heardAt, this.#isSettled ? this.#awakeMs - Math.max(0, heardAt) : 0);

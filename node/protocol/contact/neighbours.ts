@@ -1,21 +1,21 @@
 /**
- * Chooses the members that a node watches: all others in a lattice of nine or fewer, and at most six in a larger one,
+ * Chooses the members that a node watches: all others in a cluster of nine or fewer, and at most six in a larger one,
  * so that the cost of an idle node does not grow with the cluster.
  *
- * All members stand on three rings, in an order that follows from their names and differs from ring to ring. A node's
- * neighbours are those before and behind it on each ring. So watching is mutual, each ring alone connects everybody,
- * and the three together are an expander: cutting off any group of members cuts many of these pairs, and news crosses
- * the cluster in O(log n) hops. A member that comes or goes changes six pairs.
+ * All members are placed on three rings, in an order that follows from their names and differs from ring to ring. A
+ * node's neighbours are those before and after it on each ring. So watching is mutual, each ring alone connects
+ * everybody, and the three together are an expander: cutting off any group of members cuts many of these pairs, and
+ * news crosses the cluster in O(log n) hops. A member that comes or goes changes six pairs.
  *
  * @see Suresh et al.: Stable and Consistent Membership at Scale with Rapid, USENIX ATC 2018, section 4.1
  */
 import type { NodeId } from '../ids.ts';
 import { EVERYBODY_MAX, RINGS } from './knobs.ts';
 
-/** Neighbours in a larger lattice. */
+/** Neighbours in a larger cluster. */
 export const NEIGHBOURS_MAX = 2 * RINGS;
 
-/** Where a member stands on each ring, from 0 to below 2^32. */
+/** A member's position on each ring, from 0 to below 2^32. */
 export type Places = readonly number[];
 
 /** A member, or a zone (bridges.ts). */

@@ -1,6 +1,6 @@
 /**
- * HTTP polls: one under way per member. A member that gossip reaches is polled now and then, to keep the lung warm; one
- * that it does not reach holds each poll until its root changes, and is polled again soon.
+ * HTTP polls: one under way per member. A member that gossip reaches is polled now and then, to keep the lung warm. Any
+ * other member gets long polls, which it holds until its root changes.
  */
 import type { TimerName } from '../border.ts';
 import type { Digest, NodeId } from '../ids.ts';
@@ -72,10 +72,10 @@ export class Polls {
     polled.warmAt = null;
     const { eagerWaitMs } = this.#knobs;
     const { state, heardAt } = detector.health(id, 'http');
-    // A member that was silent lately must answer at once: whether it answers is the question.
+    // A member that was silent lately must answer at once: we need to know whether it answers at all.
     const isFresh = heardAt !== null && step.now - heardAt < 2 * eagerWaitMs;
     const isHeld = mayHold && isFresh && state === 'alive' && reach.isAssisted(id);
-    // Gap and hold together take no longer than usual, so silence is noticed as soon.
+    // The gap plus the hold take no longer than usual, so silence is noticed just as fast.
     const waitMs = isHeld ? eagerWaitMs - this.#modules.delayMs() : 0;
     step.setTimer(polled.timer, null);
     detector.asked(id, waitMs);
@@ -91,7 +91,7 @@ export class Polls {
     this.plan(id, failures, failures === 0 && this.#isOnlyWarm(id) ? OTHERS_TURN : 1);
   }
 
-  /** This member asked or answered over HTTP, which is worth a poll. */
+  /** This member asked or answered over HTTP, which counts as a poll. */
   heard(id: NodeId): void {
     if (!this.isUnderWay(id) && this.#isOnlyWarm(id)) this.plan(id);
   }
@@ -121,7 +121,7 @@ export class Polls {
     step.setTimer(polled.timer, delayMs);
   }
 
-  /** Polls again where the driver has lost the poll under way. */
+  /** Polls again if the driver has lost the poll under way. */
   replaceLost(id: NodeId): void {
     const polled = this.#polled.get(id);
     const { eagerWaitMs, pollLostMs } = this.#knobs;
@@ -132,8 +132,8 @@ export class Polls {
   }
 
   /**
-   * A warm poll that is due before the next heartbeat goes with this one, and takes along all that jitter allows: one
-   * wake-up for all.
+   * If a warm poll is due before the next heartbeat, sends it now, together with all others that are due within the
+   * jitter range. So one wake-up serves them all.
    *
    * @param beatMs until the next heartbeat
    */
@@ -146,7 +146,7 @@ export class Polls {
     for (const id of linked) if (leftMs(id) <= beatMs + spreadMs) this.poll(id);
   }
 
-  /** Gossip reaches this member, and HTTP has a way to it. */
+  /** Gossip reaches this member, and it has an HTTP link. */
   #isOnlyWarm(id: NodeId): boolean {
     const { links, detector, reach } = this.#modules;
     return links.isUp(id, 'http') && detector.health(id, 'p2p').state === 'alive' && !reach.isAssisted(id);

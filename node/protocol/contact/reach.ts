@@ -1,4 +1,4 @@
-/** Which lung reaches which member now, by evidence: the one answer that every other room goes by. */
+/** Which lung reaches which member now, by evidence: the single source of truth for all other rooms. */
 import type { LinkState, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
@@ -39,8 +39,7 @@ export class Reach {
   }
 
   /**
-   * Whether HTTP serves this neighbour: gossip does not reach it, or has been back too shortly for the mode to trust
-   * it.
+   * Whether HTTP serves this neighbour: gossip does not reach it, or came back so recently that the mode is still HTTP.
    */
   isAssisted(id: NodeId): boolean {
     if (!this.#modules.detector.isWatched(id) || !this.mayUse('http')) return false;
@@ -53,12 +52,14 @@ export class Reach {
     return this.#modules.links.isUp(id, 'http') && this.#state(id, 'http') !== 'dead';
   }
 
-  /** Gossip goes to it directly. */
+  /** Whether gossip reaches this member directly. */
   isLinked(id: NodeId): boolean {
     return this.mayUse('p2p') && this.#modules.links.isUp(id, 'p2p') && this.#state(id, 'p2p') === 'alive';
   }
 
-  /** P2P while it is heard. A late heartbeat is reason enough to prefer HTTP, which costs nothing. */
+  /**
+   * Prefers P2P while the member is heard there. A late heartbeat is reason enough to prefer HTTP, which costs nothing.
+   */
   lungFor(id: NodeId): LungName | null {
     const isP2pUp = this.isLinked(id);
     const isHttpUp = this.mayUse('http') && this.httpAnswers(id);
@@ -67,15 +68,15 @@ export class Reach {
   }
 
   /**
-   * Whether it will answer a question, as far as is known. A member that owes an answer is still asked, but not counted
-   * on.
+   * Whether this member will answer a request, as far as is known. A member that owes an answer is still asked, but not
+   * counted on.
    */
   mayAnswer(id: NodeId): boolean {
     const lung = this.lungFor(id);
     return lung === 'p2p' || (lung === 'http' && this.#state(id, 'http') !== 'suspect');
   }
 
-  /** Whether anything was heard of it lately. */
+  /** Whether this member was heard lately. */
   isHeard(id: NodeId): boolean {
     return (['p2p', 'http'] as const).some((lung) => ['alive', 'suspect'].includes(this.#state(id, lung)));
   }

@@ -1,11 +1,11 @@
 /**
- * The active view: the few members with which a node of a large lattice keeps contact (ADR 67). All others are the
+ * The active view: the few members with which a node of a large cluster keeps contact (ADR 67). All others are the
  * passive view. The node knows their names and perhaps their URLs, but it has no connection and no timer for them.
  *
  * The rings of neighbours.ts choose the active view, from up to three sets of members:
  *
  *   all members                   so that a dead neighbour is noticed when it returns
- *   those that are not down       so that the living stay connected
+ *   those that are not down       so that the live members stay connected
  *   those with a known address    only while a living neighbour has none
  *
  * Gossip uses only some of these links. A node is fed by the member behind it on the first ring, so a message reaches
@@ -59,7 +59,7 @@ export class View {
     this.#knobs = knobs;
   }
 
-  /** null: the lattice is small, and this node keeps contact with everybody */
+  /** null: the cluster is small, and this node keeps contact with everybody */
   get active(): ReadonlySet<NodeId> | null {
     return this.#active;
   }
@@ -78,7 +78,7 @@ export class View {
     this.#isStale = true;
   }
 
-  /** So many members have answered that the lattice is large, and this node has not chosen its view yet. */
+  /** Whether enough members have answered to make the cluster large, while this node has no active view yet. */
   get isOutgrown(): boolean {
     return this.#active === null && this.#urls.size >= this.#knobs.fullMeshMax;
   }
@@ -88,7 +88,7 @@ export class View {
     this.#isStale = true;
   }
 
-  /** It is suspected, or it has signed that it stops. */
+  /** Whether the member is suspected or has announced its shutdown. */
   isDown(id: NodeId): boolean {
     return this.#modules.isSuspected(id) || this.#modules.members.rests(id);
   }
@@ -111,7 +111,7 @@ export class View {
     return !this.#feeders.includes(id) && zoneOf(id) === zoneOf(self);
   }
 
-  /** Chooses anew if anything has changed. @returns whether the active view is another one now */
+  /** Recomputes the view if anything has changed. @returns whether the active view changed */
   look(): boolean {
     const { step, members } = this.#modules;
     const lackingMs = step.now - (this.#lackingSince ?? step.now);
@@ -128,7 +128,9 @@ export class View {
     return before.size !== active.size || [...before].some((id) => !active.has(id));
   }
 
-  /** A random passive member, if it is time to compare roots with one. That defeats neighbours that all lie. */
+  /**
+   * A random passive member, if it is time to compare roots with one. This protects a node whose neighbours all lie.
+   */
   nextVisit(): NodeId | null {
     const { step, rng, isOutsider } = this.#modules;
     if (this.#active === null || step.now - this.#visitedAt < this.#knobs.visitEveryMs) return null;
@@ -158,10 +160,10 @@ export class View {
   }
 
   /**
-   * Members that count, and whoever has answered. Names that nobody has heard do not make a lattice large: a liar can
-   * invent them.
+   * Members that count, and all nodes that have answered. Names that nobody has heard do not make a cluster large: a
+   * liar can invent them.
    *
-   * @returns null: the lattice is small
+   * @returns null: the cluster is small
    */
   #candidates(): readonly Zoned[] | null {
     const { members, zoneOf, isOutsider } = this.#modules;

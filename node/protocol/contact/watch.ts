@@ -2,14 +2,14 @@
  * Which members this node watches: its neighbours, and whose turn it is among the others.
  *
  * The rings choose neighbours from all known members, so that a partition and its heal are noticed, and again from
- * those that are not dead, so that the rest stays connected. Two kinds of members are neighbours for a while: one that
- * watches us, since views differ for a moment, and one that owes us an answer. The detector keeps the outcome
- * (`isWatched`), for it judges neighbours by another measure.
+ * those that are not dead, so that the rest stays connected. Two more kinds of members are neighbours temporarily:
+ * those that watch us (views can differ briefly), and those that owe us an answer. The detector stores the result
+ * (`isWatched`), because it uses shorter timeouts for neighbours.
  *
  * A node with a zone prefers neighbours in it (bridges.ts). Now and then it also watches a member of another zone whose
- * root differs, so that the zones stay one lattice even if no bridge carries.
+ * root differs, so that the zones stay in sync even if all bridges fail.
  *
- * In a large lattice the active view is what the rings chose (view.ts), and passive members are visited in the same
+ * In a large cluster the active view is what the rings chose (view.ts), and passive members are visited in the same
  * way.
  */
 import type { Digest, NodeId } from '../ids.ts';
@@ -27,7 +27,7 @@ interface Watched extends Placed {
   /** a neighbour until then whatever the rings say: it owes us an answer, or it watches us; ms monotonic */
   doubtedUntil: number;
   watchesUntil: number;
-  /** it is in another zone or passive, and the root that it last told was not ours */
+  /** it is in another zone or passive, and its last reported root differed from ours */
   isFarAndUnlike: boolean;
   /** when it was last watched for that; ms monotonic */
   visitedAt: number;
@@ -81,33 +81,33 @@ export class Watch {
     this.#isStale = true;
   }
 
-  /** A link, or the health or zone of a member, changed: neighbours are chosen anew at the next look. */
+  /** A link, or the health or zone of a member, changed: neighbours are recomputed by the next `look`. */
   noteChange(): void {
     this.#isStale = true;
   }
 
-  /** Its health is in question: it is a neighbour for a while. */
+  /** Watches a member for a while, because its health is in doubt. */
   doubt(id: NodeId): void {
     const member = this.#members.get(id);
     const { doubtBeats, beatMs } = this.#knobs;
     if (member !== undefined) member.doubtedUntil = this.#modules.step.now + doubtBeats * beatMs;
   }
 
-  /** It says that it watches us. */
+  /** The member reports that it watches us. */
   answerTo(id: NodeId): void {
     const member = this.#members.get(id);
     const { watchingBeats, restBeatMs } = this.#knobs;
     if (member !== undefined) member.watchesUntil = this.#modules.step.now + watchingBeats * restBeatMs;
   }
 
-  /** It told its root. */
+  /** The member reported its root. */
   hear(id: NodeId, theirs: Digest): void {
     const member = this.#members.get(id);
     const isFar = this.isFar(id) || this.#modules.view.isPassive(id);
     if (member !== undefined) member.isFarAndUnlike = isFar && theirs !== this.#modules.root();
   }
 
-  /** It is a passive member that is in contact for a moment. Its health is not this node's concern. */
+  /** Whether this is a passive member in brief contact. This node does not track its health. */
   isGuest(id: NodeId): boolean {
     return this.#modules.view.isPassive(id) && !this.#modules.detector.isWatched(id);
   }
@@ -149,7 +149,7 @@ export class Watch {
     return this.#strays.length;
   }
 
-  /** The next one in turn that has a P2P link. */
+  /** The next non-neighbour, in round-robin order, that has a P2P link. */
   nextStray(): NodeId | null {
     for (let tries = this.#strays.length; tries > 0; tries -= 1) {
       this.#turn = (this.#turn + 1) % this.#strays.length;
@@ -159,7 +159,7 @@ export class Watch {
     return null;
   }
 
-  /** The one that was visited longest ago goes first, so a liar cannot take all visits. */
+  /** The least recently visited member goes first, so a liar cannot take all visits. */
   #visit(): void {
     const { self, zoneOf, step, view } = this.#modules;
     if (

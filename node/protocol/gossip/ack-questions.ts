@@ -1,7 +1,7 @@
 /**
- * Questions to members whose acknowledgement gossip does not bring. They carry the records. Each member has a lane: the
- * records of the writes, in order, with one question under way. After a failed question a lane pauses, so a member that
- * refuses costs only a question now and then.
+ * Direct requests to members whose acknowledgement did not arrive through gossip. A request carries the records. Each
+ * member has a lane: a queue of the writes' records, with one request in flight. A lane pauses after a failure, so a
+ * member that refuses costs only an occasional request.
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -16,7 +16,7 @@ export interface AckFreight {
 
 interface Asked {
   readonly record: SignedRecord;
-  /** the write that is complete with this record; null within a write of several */
+  /** the write whose last record this is; null for a write's earlier records */
   readonly completes: number | null;
 }
 
@@ -24,7 +24,7 @@ interface Lane {
   waiting: Asked[];
   underWay: readonly Asked[] | null;
   notBefore: number;
-  /** the next rest, ms */
+  /** the next pause, ms */
   restMs: number;
 }
 
@@ -39,7 +39,7 @@ export class AckQuestions {
     this.#options = options;
   }
 
-  /** This member is to be asked for the records of this write. */
+  /** Queues a request that this member acknowledge the records of this write. */
   offer(member: NodeId, request: number, records: readonly SignedRecord[]): void {
     const lane = this.#lane(member);
     if (lane.waiting.length + records.length > this.#options.waitingMax) return;
@@ -48,12 +48,11 @@ export class AckQuestions {
     });
   }
 
-  /** @returns the records to ask this member for now, or null */
+  /** @returns the records to send to this member now, or null */
   next(member: NodeId, now: number, { push, mayPush }: AckFreight): readonly SignedRecord[] | null {
     const lane = this.#lanes.get(member);
     if (lane === undefined || lane.underWay !== null || now < lane.notBefore) return null;
-    // A record that would not arrive, or not be taken, is skipped: its write ends by its own time limit and delays no
-    // other.
+    // A record that would not arrive, or not be accepted, is skipped: its write times out and delays no other.
     while (lane.waiting[0] !== undefined && !mayPush(lane.waiting[0].record))
       lane.waiting.splice(0, 1 + lane.waiting.findIndex(({ completes }) => completes !== null));
     const count = countThatFits(recordsOf(lane.waiting), Math.min(this.#options.batchBytesMax, push));
@@ -69,7 +68,11 @@ export class AckQuestions {
     return isWaited ? [...recordsOf(underWay)] : null;
   }
 
-  /** All records of the question under way are on that member's disk. @returns writes that it completes there */
+  /**
+   * All records of the question under way are on that member's disk.
+   *
+   * @returns the writes that the member now has in full
+   */
   answered(member: NodeId): readonly number[] {
     const lane = this.#lanes.get(member);
     if (lane === undefined) return [];
@@ -79,7 +82,7 @@ export class AckQuestions {
     return requests;
   }
 
-  /** The question failed, or some records were refused: after a pause, writes that still wait are asked for again. */
+  /** The question failed, or some records were refused: writes that still wait are retried after a pause. */
   failed(member: NodeId, now: number): void {
     const lane = this.#lanes.get(member);
     if (lane === undefined || lane.underWay === null) return;
@@ -94,7 +97,7 @@ export class AckQuestions {
     this.#lanes.delete(member);
   }
 
-  /** Whether the write of this record still waits. The next entry that completes a write names it. */
+  /** Whether the write of this record still waits. The write is the one in the next non-null `completes`. */
   #isOfWaiting(asked: readonly Asked[], i: number): boolean {
     for (let j = i; j < asked.length; j += 1) {
       const completes = asked[j]?.completes ?? null;

@@ -1,7 +1,7 @@
 /**
  * Writes that wait for other members (`w=`). Gossip brings their records to everybody, with a number under which
- * members acknowledge the whole batch (ADR 37). Members that gossip misses are asked, and so is, after a while, who did
- * not acknowledge.
+ * members acknowledge the whole batch (ADR 37). Members that gossip misses are asked directly. After a while, so are
+ * members that have not acknowledged.
  */
 import type { NodeId, RecordId } from '../ids.ts';
 import type { WriteOutcome } from '../border.ts';
@@ -12,30 +12,30 @@ import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './knobs.ts';
 export interface Waiting {
   /** members that must have it, this one included */
   readonly need: number;
-  /** in how many zones they must stand; 0: anywhere */
+  /** how many zones they must span; 0: anywhere */
   readonly zones: number;
   readonly have: Set<NodeId>;
   /** for the reply */
   readonly written: Extract<WriteOutcome, { readonly ok: true }>['written'];
   readonly records: readonly SignedRecord[];
-  /** how many of them gossip has not taken yet */
+  /** how many of the records are not published yet */
   unsent: number;
-  /** numbers of the batches that brought the others */
+  /** numbers of the batches that carried the published records */
   readonly batches: Set<number>;
   /** ms, monotonic: members that have not acknowledged by then are asked */
   readonly askAt: number;
   readonly asked: Set<NodeId>;
-  /** ms, monotonic: when passive members are invited next, to be asked */
+  /** ms, monotonic: when passive members are next contacted and asked */
   inviteAt: number;
 }
 
-/** A write that has all that it needs. */
+/** A write with enough acknowledgements. */
 export interface Done {
   readonly request: number;
   readonly waiting: Waiting;
 }
 
-/** Went to everybody by gossip. */
+/** A batch that was published by gossip. */
 interface Batch {
   readonly records: readonly SignedRecord[];
   /** writes that wait for some of them */
@@ -46,20 +46,22 @@ interface Batch {
   readonly spoilers: Set<NodeId>;
 }
 
-/** In how many zones these members stand. */
+/** How many zones these members span. */
 export type ZonesOf = (members: Iterable<NodeId>) => number;
 
 export class Acks {
-  /** in order of their time */
+  /** oldest first */
   readonly #waiting = new Map<number, Waiting>();
   readonly #batches = new Map<number, Batch>();
-  /** records that writes wait for and gossip has not taken yet, with their write */
+  /** records that writes wait for and that are not published yet, with their write */
   readonly #unsent = new Map<RecordId, number>();
   #lastNumber: number;
   readonly #zonesOf: ZonesOf;
   readonly questions = new AckQuestions((request) => this.#waiting.has(request), ACK_QUESTIONS_DEFAULTS);
 
-  /** @param lastNumber of a batch. Random, so that answers to an earlier process of this node fit none */
+  /**
+   * @param lastNumber the last batch number. Random, so that answers to an earlier process of this node match no batch
+   */
   constructor(lastNumber: number, zonesOf: ZonesOf) {
     this.#zonesOf = zonesOf;
     this.#lastNumber = lastNumber;
@@ -70,7 +72,7 @@ export class Acks {
     return this.#waiting.size === 0;
   }
 
-  /** Writes wait for gossip to leave, and no earlier batch is waited for: the next one need not gather more. */
+  /** Whether writes wait to be published while no earlier batch is pending. The next batch can then leave at once. */
   get isHeldUp(): boolean {
     return this.#unsent.size > 0 && this.#batches.size === 0;
   }
@@ -97,7 +99,7 @@ export class Acks {
     for (const { id } of records) this.#unsent.set(id, request);
   }
 
-  /** These records leave with gossip. @returns the number of the batch; null when no write waits for it */
+  /** Notes that these records are being published. @returns the number of the batch; null when no write waits for it */
   publish(records: readonly SignedRecord[]): number | null {
     if (this.#unsent.size === 0) return null;
     const number = this.#lastNumber + 1;
@@ -117,7 +119,7 @@ export class Acks {
     return number;
   }
 
-  /** What this member acknowledges under this number; null when no write waits for that any more. */
+  /** The records of this batch; null if no write waits for it any more, or if this member has answered already. */
   published(member: NodeId, number: number): readonly SignedRecord[] | null {
     const batch = this.#batches.get(number);
     return batch === undefined || batch.answers.has(member) ? null : batch.records;
@@ -128,12 +130,12 @@ export class Acks {
     return this.#batches.get(number)?.spoilers.has(relay) === false;
   }
 
-  /** It relayed a false signature. That says nothing about the member in whose name it was. */
+  /** Notes that this relay passed on a false signature. That says nothing about the supposed signer. */
   spoiled(relay: NodeId, number: number): void {
     this.#batches.get(number)?.spoilers.add(relay);
   }
 
-  /** The member answered to a batch that `published` knows. @returns writes that now have all they need */
+  /** The member answered a batch that `published` knows. @returns writes that now have all they need */
   acknowledged(member: NodeId, number: number, isGenuine: boolean): readonly Done[] {
     const batch = this.#batches.get(number);
     batch?.answers.set(member, isGenuine);
@@ -144,7 +146,7 @@ export class Acks {
     });
   }
 
-  /** This member is to be asked for this write. */
+  /** Queues a request that this member acknowledge this write. */
   ask(member: NodeId, request: number): void {
     const waiting = this.#waiting.get(request);
     if (waiting === undefined) return;
@@ -152,7 +154,7 @@ export class Acks {
     this.questions.offer(member, request, waiting.records);
   }
 
-  /** This member is to be asked for what it should have acknowledged by now. */
+  /** Queues requests for the writes that this member should have acknowledged by now. */
   askLate(member: NodeId, now: number): void {
     for (const [request, { askAt, have, asked }] of this.#waiting) {
       if (askAt > now) return;
@@ -172,13 +174,13 @@ export class Acks {
     return this.questions.answered(member).flatMap((request) => this.#count(request, member));
   }
 
-  /** Its questions are dropped, so it may be asked again. */
+  /** Drops the member's requests, so it may be asked again. */
   forget(member: NodeId): void {
     this.questions.forget(member);
     for (const { asked } of this.#waiting.values()) asked.delete(member);
   }
 
-  /** The time is over. @returns the write, if it still waited */
+  /** Times a write out. @returns the write, if it still waited */
   expire(request: number): Waiting | null {
     const waiting = this.#waiting.get(request) ?? null;
     if (waiting !== null) this.#close(request, waiting);

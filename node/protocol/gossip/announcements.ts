@@ -1,6 +1,6 @@
 /**
- * What a session taught this node, on its way to members that gossip reaches. After a heal several members learn the
- * same at once, so each waits for a random moment and leaves out what gossip brought meanwhile.
+ * Records learnt in a session, waiting to be announced by gossip. After a partition heals, several members learn the
+ * same records at once, so each waits for a random moment and leaves out what gossip brought meanwhile.
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -40,7 +40,7 @@ export class Announcements {
     return this.#waiting.size === 0 ? Infinity : Math.max(0, this.#dueAt - now);
   }
 
-  /** All that wait. */
+  /** Removes and returns all waiting records. */
   take(): readonly SignedRecord[] {
     const records = [...this.#waiting.values()];
     this.#waiting.clear();

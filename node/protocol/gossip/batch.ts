@@ -7,7 +7,7 @@
  *     relayed ones      32 who waits, varint number, u8 n, n × (32 member, 64 signature); longer than a single one
  *
  * The same records in the same order give the same bytes, unless somebody waits for them. So gossip's duplicate filter
- * (by hash of the message) also knows a batch that several members announce.
+ * (by hash of the message) also recognises a batch that several members announce.
  */
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
@@ -19,13 +19,13 @@ import { SIGNATURE_BYTES } from '../state/signature.ts';
 const BYTES_MAX = 1_048_576;
 const VERSION = 3;
 
-/** Who waits for acknowledgements of a batch, and the number by which it will know them. */
+/** Who waits for acknowledgements of a batch, and the number that identifies the batch in them. */
 export interface Awaited {
   readonly by: NodeId;
   readonly number: number;
 }
 
-/** Of all records of a batch, by the member that sends it. */
+/** The sender's acknowledgement of all records of a batch. */
 export interface BatchAcknowledgement {
   /** of the batch */
   readonly number: number;
@@ -89,7 +89,7 @@ export function* decodingBatch(bytes: Uint8Array): Pieces<Batch> {
   return { records, awaited };
 }
 
-/** Bytes of the longest one. */
+/** Size of the longest acknowledgement. */
 export const ACKNOWLEDGEMENT_BYTES_MAX = 8 + SIGNATURE_BYTES;
 
 export function encodeAcknowledgement({ number, signature }: BatchAcknowledgement): Uint8Array {

@@ -1,6 +1,6 @@
 /**
- * Fresh records on their way to everybody: rumors to members that gossip reaches, a push over HTTP to each that it
- * misses, and a question to each member whose acknowledgement a write waits for.
+ * Spreads fresh records. It gossips to the members that gossip reaches, pushes over HTTP to the others, and asks
+ * members for the acknowledgements that writes wait for.
  */
 import type { Cause, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
@@ -32,7 +32,7 @@ export interface GossipModules {
   /** whether its acknowledgement counts */
   readonly isMember: (id: NodeId) => boolean;
   readonly zonesOf: ZonesOf;
-  /** of a large lattice, in which most members have no link to this node */
+  /** the passive members of a large cluster, in which most members have no link to this node */
   readonly passive: {
     isThere(): boolean;
     has(id: NodeId): boolean;
@@ -40,7 +40,7 @@ export interface GossipModules {
     count(): number;
     /** those that are presumed to be up, and have a URL */
     askable(): readonly NodeId[];
-    /** it is among `ids` for some seconds */
+    /** adds the member to `ids` for a few seconds */
     invite(id: NodeId): void;
   };
   readonly reach: {
@@ -62,22 +62,22 @@ export interface GossipModules {
   /** whether a member may lack this record, by what it last said */
   readonly isLacked: (record: SignedRecord) => boolean;
   readonly mode: () => { readonly mode: SyncMode };
-  /** a tick shall come soon */
+  /** requests a tick soon */
   readonly stir: () => void;
 }
 
-/** A write that lives here, and what it waits for. */
+/** A write that was applied here, and what it waits for. */
 export interface WaitingWrite {
   readonly request: number;
   /** members that must have it, this one included */
   readonly need: number;
-  /** in how many zones they must stand; 0: anywhere */
+  /** how many zones they must span; 0: anywhere */
   readonly zones: number;
   readonly timeoutMs: number;
   readonly result: { readonly written: readonly Written[]; readonly records: readonly SignedRecord[] };
 }
 
-/** As it arrived. */
+/** A received batch. */
 interface Batch {
   /** who sent or forwarded it */
   readonly peer: NodeId;
@@ -93,7 +93,7 @@ export class Gossip {
   readonly #pushes = new Pushes(PUSHES_DEFAULTS);
   readonly #acks: Acks;
   readonly #relays: Relays;
-  /** pushed since the last tick although gossip carries */
+  /** pushed since the last tick although the mode is P2P */
   #hedged = { records: 0, members: new Set<NodeId>() };
   /** ms, monotonic */
   #fedAt = Number.NEGATIVE_INFINITY;
@@ -121,16 +121,16 @@ export class Gossip {
     return this.#modules.step.now - this.#fedAt < FED_MS;
   }
 
-  /** The health of a member changed: records may no longer come as they did. */
+  /** The health of a member changed: records may stop arriving unasked. */
   doubtFeed(): void {
     this.#fedAt = Number.NEGATIVE_INFINITY;
   }
 
   /**
-   * Gossip relays its own messages. What a push brought is announced by gossip, as what a session brought is
-   * (`announce`); members that gossip misses poll for it.
+   * Gossip relays its own messages. Records from a push or a session (`announce`) are announced by gossip; members that
+   * gossip misses poll for them.
    *
-   * @param from who told us; null: written here
+   * @param from who sent the records; null: written here
    */
   spread(records: readonly SignedRecord[], cause: Cause, from: NodeId | null): void {
     const { reach, exchanges, ids } = this.#modules;
@@ -155,8 +155,9 @@ export class Gossip {
   }
 
   /**
-   * Tells others soon what a session taught us, if it is little: much they reconcile for themselves. In a large lattice
-   * only the neighbours of its author announce a record. Else every member that learns it would tell all others.
+   * Announces records learnt in a session, if they are few; others reconcile larger differences themselves. In a large
+   * cluster only the author's neighbours announce a record. Otherwise every member that learns it would tell all
+   * others.
    */
   announce(learnt: readonly SignedRecord[], from: NodeId | null): void {
     const { step, reach, passive } = this.#modules;
@@ -173,7 +174,7 @@ export class Gossip {
     this.#rumors.heard(records.length, this.#modules.step.now);
   }
 
-  /** Publishes what is due, and comes back for the rest. */
+  /** Publishes what is due, and sets a timer for the rest. */
   pump(): void {
     const { step, self, reach, isLacked } = this.#modules;
     if (this.#announcements.dueInMs(step.now) === 0)
@@ -193,7 +194,7 @@ export class Gossip {
     if (nextMs < Infinity) step.setTimer('gossip', nextMs);
   }
 
-  /** The push under way was answered: the next one goes. */
+  /** The push under way was answered: sends the next one. */
   pushed(id: NodeId): void {
     this.#push(id, this.#pushes.answered(id, this.#modules.exchanges.freight(id, 'http').push));
   }
@@ -216,7 +217,7 @@ export class Gossip {
       if (isMember(id) && !reach.isLinked(id) && !passive.has(id)) this.#acks.ask(id, request);
   }
 
-  /** Answers a batch whose author waits until this node has it on its disk. @param refused how many are not taken */
+  /** Acknowledges a batch if its author waits for that. @param refused how many of its records were refused */
   acknowledge({ peer, records, awaited = null }: Batch, { refused }: { readonly refused: number }): void {
     const { step, self, reach, passive, acknowledge } = this.#modules;
     if (awaited === null || awaited.by === self) return;
@@ -225,7 +226,7 @@ export class Gossip {
       this.#relays.cameFrom(awaited, peer, step.now);
       this.pump();
     }
-    // After a refusal the author asks for each write by itself.
+    // After a refusal the author asks about each write separately.
     if (refused > 0) return;
     const signature = acknowledge(records, 0);
     if (passive.isThere() && !reach.isLinked(by))
@@ -281,7 +282,7 @@ export class Gossip {
   acknowledged(id: NodeId, { number, signature }: BatchAcknowledgement): void {
     const records = this.#modules.isMember(id) ? this.#acks.published(id, number) : null;
     if (records === null) return;
-    // If it is not, nobody is accused: a third member may have sent it other records under this number.
+    // A bad signature is not reported: a third member may have sent it other records under this number.
     const isGenuine = isAcknowledgement(signature, id, records);
     this.#finish(this.#acks.acknowledged(id, number, isGenuine));
     this.pump();
@@ -314,7 +315,7 @@ export class Gossip {
       awaited === null ? answer.refused === 0 : isAcknowledgement(answer.acknowledgement, id, awaited);
     // seam: check-acknowledgement
     if (!isGiven) {
-      // A member that refused some of the records does not acknowledge; that is no lie.
+      // A member that refused some of the records does not acknowledge; that is not misbehaviour.
       const reason = 'bad_acknowledgement';
       if (answer.refused === 0)
         this.#modules.step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
@@ -329,7 +330,7 @@ export class Gossip {
     this.#acks.questions.failed(id, this.#modules.step.now);
   }
 
-  /** The time limit of a write is over. */
+  /** A write has timed out. */
   expire(request: number): void {
     const late = this.#acks.expire(request);
     if (late === null) return;

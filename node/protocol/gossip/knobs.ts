@@ -2,8 +2,8 @@
 
 export interface GossipKnobs {
   /**
-   * Members that gossip misses and that get a fresh record pushed over HTTP. Default 16; raising it costs the writer a
-   * message each.
+   * The most members that get a fresh record pushed over HTTP because gossip misses them. Default 16; raising it costs
+   * the writer one message per member.
    */
   readonly pushFanoutMax: number;
   /**
@@ -17,8 +17,8 @@ export interface GossipKnobs {
    */
   readonly relayGatherMs: number;
   /**
-   * How long a write in a large lattice waits for them before it asks members directly. Default 1000 ms, a guess: ten
-   * times what a majority takes among 1,000 simulated nodes.
+   * How long a write in a large cluster waits for relayed acknowledgements before it asks members directly. Default
+   * 1000 ms, a guess: ten times what a majority takes among 1,000 simulated nodes.
    */
   readonly relayPatienceMs: number;
 }
@@ -30,7 +30,9 @@ export const GOSSIP_DEFAULTS: GossipKnobs = {
   relayPatienceMs: 1_000,
 };
 
-/** How long a record that came unasked shows that others will come so too, in ms. A guess: two held polls. */
+/**
+ * How long after a gossiped or pushed record a node expects more to arrive that way, in ms. A guess: two held polls.
+ */
 export const FED_MS = 2_000;
 
 // ── rumors.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -38,22 +40,21 @@ export const FED_MS = 2_000;
 export interface RumorsOptions {
   /**
    * While all members together write no more than this in 100 ms, there is no gap. Default 11: 100 writes a second.
-   * Raising it makes a client that writes alone wait longer, because all nodes of a busy machine work on each of its
-   * writes.
+   * Raising it slows down a lone writer, because all nodes on a busy machine then process each of its writes.
    */
   readonly calmRecords: number;
-  /** Each further record in 100 ms makes the gap so much longer. Default 1.5 ms: 20 ms at 250 writes a second. */
+  /** Each further record in 100 ms lengthens the gap by this much. Default 1.5 ms: 20 ms at 250 writes a second. */
   readonly recordGapMs: number;
   /** Longest gap, in ms. Default 50; 100 saved nothing more. Raising it adds latency under load. */
   readonly gapMsMax: number;
-  /** Gap behind a full batch, in ms: nothing is gained by waiting longer. Default 20. */
+  /** Gap after a full batch, in ms: nothing is gained by waiting longer. Default 20. */
   readonly fullGapMs: number;
   /** Bytes of records in one batch; default 256 KiB. */
   readonly batchBytesMax: number;
-  /** Records that wait at most; beyond, the oldest are left to anti-entropy. Default 20000. */
+  /** The most waiting records; beyond that, the oldest are left to anti-entropy. Default 20000. */
   readonly waitingMax: number;
   /**
-   * Their bytes at most; default 8 MiB, as gossip's own buffer for a member. Writes of 60 KB outrun a busy machine's
+   * Their bytes at most; default 8 MiB, like gossip's own buffer for a member. Writes of 60 KB outrun a busy machine's
    * gossip.
    */
   readonly waitingBytesMax: number;
@@ -91,7 +92,9 @@ export const PUSHES_DEFAULTS: PushesOptions = {
 // ── announcements.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface AnnouncementsOptions {
-  /** Records that wait at most, and their bytes; beyond, others reconcile for themselves. Default 1000, and 1 MiB. */
+  /**
+   * The most waiting records, and their bytes; beyond that, others reconcile for themselves. Default 1000, and 1 MiB.
+   */
   readonly waitingMax: number;
   readonly waitingBytesMax: number;
   /**
@@ -112,10 +115,7 @@ export const ANNOUNCEMENTS_DEFAULTS: AnnouncementsOptions = {
 export interface AckQuestionsOptions {
   /** Bytes of records in one question; default 512 KiB, half of what a lung carries in one message. */
   readonly batchBytesMax: number;
-  /**
-   * Records waiting per member. Default 20000. Beyond it the member is not asked for the write, whose own time limit
-   * ends it.
-   */
+  /** Records waiting per member. Default 20000. Beyond that the member is not asked, and the write may time out. */
   readonly waitingMax: number;
   /** Pause after a failed question, in ms. Default 100, doubling to `restMaxMs`, default 2000. */
   readonly restMs: number;
@@ -132,12 +132,12 @@ export const ACK_QUESTIONS_DEFAULTS: AckQuestionsOptions = {
 // ── acks.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * How long a member that gossip reaches may take until it is asked, in ms. A guess: the worst p99 of a write on a
- * machine in full use was 114. Raising it delays writes whose gossip was lost.
+ * How long a member that gossip reaches has to acknowledge before it is asked directly, in ms. A guess: the worst p99
+ * of a write on a machine in full use was 114. Raising it delays writes whose gossip was lost.
  */
 export const ACK_PATIENCE_MS = 400;
 
 // ── relays.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Batches whose way is remembered. A guess: an author has one or two under way. */
+/** Batches whose return path is remembered. A guess: an author has one or two under way. */
 export const WAYS_MAX = 1_024;

@@ -1,6 +1,6 @@
 /**
- * Counts what happened in the last `windowMs`, in constant memory: all of the current window, and of the one before as
- * large a part as lies within the time.
+ * A sliding-window counter over the last `windowMs`, in constant memory. It adds the current window and the share of
+ * the previous one that still falls within that time.
  */
 export class RecentCount {
   readonly #windowMs: number;

@@ -1,9 +1,9 @@
 /**
- * In a large lattice, most members have no link to the author of a batch. Their acknowledgements go back the way that
+ * In a large cluster, most members have no link to the author of a batch. Their acknowledgements go back the way that
  * the batch came, and each member on the way sends those that it has gathered in one message (ADR 67).
  *
  * Every acknowledgement keeps its member's signature, and only the author verifies it. A member on the way can drop or
- * spoil one. The author then asks that member directly.
+ * corrupt one. The author then asks the signer directly.
  */
 import type { NodeId } from '../ids.ts';
 import { RELAYED_MAX, type Awaited, type Relayed, type SignedBy } from './batch.ts';
@@ -40,7 +40,7 @@ export class Relays {
     this.#plan(way, now);
   }
 
-  /** @param max per batch and sender: the number of members. So a liar cannot keep any going in a circle */
+  /** @param max per batch and sender: the number of members. Stops a liar from looping acknowledgements */
   offer(from: NodeId, { signatures, ...awaited }: Relayed, max: number, now: number): void {
     const way = this.#wayOf(awaited);
     const count = way.counts.get(from) ?? 0;

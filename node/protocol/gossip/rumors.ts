@@ -1,7 +1,7 @@
 /**
  * Rumor mongering: fresh records leave in batches. Every batch of every author costs every node, so the gap between
- * two batches follows what the whole cluster writes. In a quiet cluster each record leaves at once, and a busy one
- * sends few messages.
+ * two batches depends on the write rate of the whole cluster. In a quiet cluster each record leaves at once, and a busy
+ * one sends few messages.
  */
 import type { SignedRecord } from '../state/record.ts';
 import { RECENT_MS, type RumorsOptions } from './knobs.ts';
@@ -27,7 +27,7 @@ export class Rumors {
     this.#recent.add(records.length, now);
   }
 
-  /** Gossip of other members brought so many records. */
+  /** Counts records that arrived through other members' gossip. */
   heard(records: number, now: number): void {
     this.#recent.add(records, now);
   }
@@ -55,7 +55,7 @@ export class Rumors {
     return Math.min(gapMsMax, recordGapMs * Math.max(0, this.#recent.at(now) - calmRecords));
   }
 
-  /** Nobody hears gossip now: anti-entropy carries what waits. */
+  /** Drops the waiting records when gossip is unusable; anti-entropy will carry them. */
   clear(): void {
     this.#waiting.clear();
   }

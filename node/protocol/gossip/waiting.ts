@@ -39,7 +39,7 @@ export class WaitingRecords {
     if (excess > 0) this.#records.splice(0, excess);
   }
 
-  /** The oldest that fit into a message, one at least where any waits. */
+  /** Takes the oldest records that fit into a message; at least one, unless the queue is empty. */
   take(bytesMax: number): readonly SignedRecord[] {
     const taken = this.#records.splice(0, countThatFits(this.#records, bytesMax));
     for (const { bytes } of taken) this.#bytes -= bytes.length;

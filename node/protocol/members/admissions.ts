@@ -1,4 +1,4 @@
-/** How fast a node admits newcomers, and when it is its turn. */
+/** Limits how fast a node admits newcomers, and decides when it is this node's turn. */
 import type { NodeId } from '../ids.ts';
 import { KEPT_MS, WAITING_MAX, type MembersKnobs } from './knobs.ts';
 
@@ -42,7 +42,7 @@ export class Admissions {
     return true;
   }
 
-  /** Whether a newcomer that has not told the time may still do so. */
+  /** Whether to keep waiting for a newcomer to report its clock. */
   awaitsTime(id: NodeId, now: number): boolean {
     return now - this.#knownSince(id, now) < this.#knobs.awaitTimeMs;
   }

@@ -1,6 +1,5 @@
 /**
- * Where the audit log of a node ends (observe/audit-log.ts). All members keep it, so whoever shortens the file is found
- * out.
+ * Where the audit log of a node ends (observe/audit-log.ts). All members keep it, so truncating the file is detected.
  *
  *     key      \0aethel/<node>/audit
  *     value    {"version":1,"last":"<SHA-256 of the last line, hex>"}

@@ -1,14 +1,14 @@
 /**
- * A certificate of membership. It is a record, so its author, stamp, sequence and signature say who admitted the
- * member, when, under which serial number, and that this is true:
+ * A certificate of membership. It is a record: its author, stamp and sequence say who admitted the member, when, and
+ * under which serial number, and its signature proves it:
  *
  *     key      \0aethel/<admitter>/member/<member>
  *     value    {"version":1,"roles":["replica"],"until":null}      admitted
- *              {"version":1,"roles":[],"until":null}               revoked: it stays, as a deletion might not
- *              {"version":1,"roles":[],"until":"heard"}            put out until it is heard again
+ *              {"version":1,"roles":[],"until":null}               revoked (a delete may be collected)
+ *              {"version":1,"roles":[],"until":"heard"}            removed until it is heard again
  *     none     withdrawn
  *
- * An operator is no node, but signs records of the same form. Without one, members sign them for themselves, see
+ * An operator is not a node, but signs records of the same form. Without one, members sign them for themselves, see
  * register.ts.
  */
 import { CodecError } from '../codec.ts';
@@ -27,10 +27,10 @@ import type { WriteEntry } from '../state/write.ts';
 
 export const CERTIFICATE = '{"version":1,"roles":["replica"],"until":null}';
 
-/** What can be said about a node. */
+/** A decision about a node's membership. */
 export type Word = 'admit' | 'revoke' | 'forget';
 
-/** What a member was told to say. */
+/** A decision that a member was told to sign. */
 export interface MemberVerdict {
   readonly word: Word;
   readonly about: readonly NodeId[];
@@ -53,27 +53,27 @@ export function partiesOf(key: string): { readonly admitter: NodeId; readonly me
   return { admitter, member };
 }
 
-/** Whether what lives under such a key admits the member. */
+/** Whether the live records of a certificate key admit the member. */
 export function isValid(live: readonly Pick<SignedRecord, 'key' | 'dot' | 'value'>[]): boolean {
   return live.some((record) => record.value === CERTIFICATE && isInPlace(record));
 }
 
-/** A member's own word about another node. */
+/** A member's own decision about another node. */
 export function verdictEntry(self: NodeId, member: NodeId, word: Word): WriteEntry {
   return { key: certificateKey(self, member), value: VALUES[word] };
 }
 
-/** What lives under such a key says this; null: nothing. */
+/** The decision in the live records of a certificate key; null: none. */
 export function verdictIn(live: readonly Pick<SignedRecord, 'value'>[]): Word | null {
   const [newest] = live;
   return (['admit', 'revoke', 'forget'] as const).find((word) => VALUES[word] === newest?.value) ?? null;
 }
 
 /**
- * The operator's word about a node. It replaces every earlier one, which need not be known.
+ * Signs the operator's decision about a node. It replaces every earlier one, which need not be known.
  *
- * @param wallMs of the operator's clock, by which the words about a node are ordered
- * @param number of this one among all that are signed in this millisecond
+ * @param wallMs of the operator's clock, which orders the decisions about a node
+ * @param number of this certificate among those signed in this millisecond
  */
 export function signCertificate(
   operator: Signer,
@@ -85,7 +85,7 @@ export function signCertificate(
   const sequence = firstSequence(1, wallMs) + number;
   const fields = {
     key: certificateKey(operator.id, member),
-    // The list has only those whom the operator admitted, so nothing needs to stay of others.
+    // The list has only nodes that the operator admitted, so `forget` can be a plain delete.
     value: word === 'forget' ? null : VALUES[word],
     dot: { author: operator.id, sequence },
     context: [{ author: operator.id, sequence: sequence - 1 }],
@@ -94,7 +94,7 @@ export function signCertificate(
   return signRecord(fields, (bytes) => operator.sign(bytes));
 }
 
-/** Null: this is no certificate of this operator, or nobody signed it. */
+/** Returns null unless the bytes are a certificate that this operator signed. */
 export function readCertificate(bytes: Uint8Array, operator: NodeId): VerifiedRecord | null {
   try {
     const record = decodeRecord(bytes);

@@ -2,16 +2,16 @@
  * The list of members as one node sees it: itself, whom it admitted, whom those admitted, and so on. Nodes that
  * admitted each other, directly or through others, have the same list if they have the same certificates.
  *
- * Somebody who was not admitted can write certificates too, but no way leads from this node to them.
+ * A node that was not admitted can write certificates too, but no chain leads from this node to them.
  */
 import type { NodeId } from '../ids.ts';
 import { LEFT_TIMES } from './knobs.ts';
 
 /**
  * @param admitted whom each node admitted
- * @param max members on the list. Those that fewer certificates separate from this node come first, so a member that
- *   admits too many displaces nobody
- * @param hasLeft whether this member does not count any more. It stays on the way to those whom it admitted
+ * @param max members on the list. Those with a shorter chain of certificates from this node come first, so a member
+ *   that admits too many displaces nobody
+ * @param hasLeft whether this member does not count any more. It still links this node to the members that it admitted
  */
 export function circleOf(
   self: NodeId,

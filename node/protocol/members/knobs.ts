@@ -3,38 +3,39 @@ import type { NodeId } from '../ids.ts';
 
 export interface MembersKnobs {
   /**
-   * `key`: a member admits whoever has the cluster's key and proved its identity. `open`: everybody who is met counts,
-   * and nobody writes certificates. Default `open`, for simulations; nodes use `key`.
+   * `key`: a member admits whoever has the cluster's key and proved its identity. `open`: every node met counts, and
+   * nobody writes certificates. Default `open`, for simulations; nodes use `key`.
    */
   readonly admission: 'key' | 'open';
-  /** Whose certificates alone count; null: every member's. Default null. This key lives on no node. */
+  /** If set, only this key's certificates count; null: every member's do. Default null. This key lives on no node. */
   readonly operator: NodeId | null;
   /** The zone of this node, see zones.ts. Default null: it has none, and signs nothing about it. */
   readonly zone: string | null;
   /** Members on the list, this node included. Default 4096, as many as a store remembers (`contact/knobs.ts`). */
   readonly membersMax: number;
   /**
-   * For so long after it met the first one, a node admits whoever it meets. Default 10000 ms: nodes that start together
-   * must all count before anybody writes, or a minority could pass for a majority.
+   * For this long after its first admission, a node admits every node that it meets. Default 10000 ms: nodes that start
+   * together must all count before anybody writes, or a minority could pass for a majority.
    */
   readonly foundingMs: number;
-  /** But not more than this. Default 32; others admit the rest. */
+  /** The most nodes admitted during `foundingMs`. Default 32; others admit the rest. */
   readonly foundersMax: number;
-  /** Members that a node admits at once later. Default 4, a guess. */
+  /** After `foundingMs`, the most members that a node admits in a burst. Default 4, a guess. */
   readonly admissionsAtOnce: number;
-  /** Afterwards it admits one in this time. Default 1000 ms, a guess. */
+  /** After such a burst, a node admits one member per this interval. Default 1000 ms, a guess. */
   readonly admissionEveryMs: number;
-  /** Where the list is longer, members take turns to admit a newcomer. Default 8, as many as a node watches. */
+  /** If the list is longer than this, members take turns to admit a newcomer. Default 8, as many as a node watches. */
   readonly admittersMax: number;
-  /** Time until the next in turn admits it. Default 500 ms: gossip takes a few. */
+  /** Time until the next member in turn admits the newcomer. Default 500 ms: gossip takes a few. */
   readonly turnMs: number;
   /**
-   * How long a newcomer that has not told the time waits for admission. Default 5000 ms, a guess. Requests of older
-   * versions tell no time, and such a node behind a firewall sends nothing else. Raising this delays its admission.
+   * How long a newcomer that has not reported its clock waits for admission. Default 5000 ms, a guess. Requests of
+   * older versions carry no time, and such a node behind a firewall sends nothing else. Raising this delays its
+   * admission.
    */
   readonly awaitTimeMs: number;
   /**
-   * A neighbour that neither lung hears is suspected after so long, see suspicions.ts. Default 2000 ms, a guess: a
+   * A neighbour that neither lung hears is suspected after this long, see suspicions.ts. Default 2000 ms, a guess: a
    * restart or a first contact takes about that long. Raising it delays the choice of another neighbour.
    */
   readonly suspectAfterMs: number;
@@ -43,8 +44,8 @@ export interface MembersKnobs {
   /** Least time between two records with suspicions or a refutation. Default 2000 ms, a guess. */
   readonly rumourEveryMs: number;
   /**
-   * The same for a refutation of one watcher alone, which convinces nobody. Default 30000 ms, a guess. Lowering it lets
-   * one liar make all members write more often.
+   * The same for refuting a single watcher's suspicion, which convinces nobody. Default 30000 ms, a guess. Lowering it
+   * lets one liar make all members write more often.
    */
   readonly refuteOneEveryMs: number;
   /** A suspected member that has not refuted within this time is down. Default 5000 ms; above `rumourEveryMs`. */
@@ -72,16 +73,16 @@ export const MEMBERS_DEFAULTS: MembersKnobs = {
 
 // ── admissions.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Newcomers whose turn is awaited, at most. */
+/** The most newcomers that wait for admission. */
 export const WAITING_MAX = 64;
-/** For so long at least, a newcomer keeps its place among them. A guess: one behind a firewall asks every 10 s. */
+/** A waiting newcomer keeps its place for at least this long. A guess: one behind a firewall asks every 10 s. */
 export const KEPT_MS = 30_000;
 
 // ── roster.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A member is named in a warning if it has admitted so many that nobody has heard. A guess: nodes that start together
- * admit each other, and hear each other soon.
+ * A member is named in a warning if it has admitted this many nodes that were never heard. A guess: nodes that start
+ * together admit each other, and hear each other soon.
  */
 export const SUSPICIOUS_MIN = 3;
 /** Least time between two events about refused newcomers, ms. */
@@ -89,12 +90,15 @@ export const TELL_EVERY_MS = 60_000;
 
 // ── circle.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** So many times the members that are there may have been members once. More are not looked at. A guess. */
+/** At most this many times `membersMax` nodes are visited, including members that have left. A guess. */
 export const LEFT_TIMES = 4;
 
 // ── outsiders.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** ms until the connections end. Gossip takes a few; the budget for a lost connection is 1.5 s. A guess. */
+/**
+ * Delay before an outsider's connections are closed, ms. Gossip takes a few; the budget for a lost connection is 1.5 s.
+ * A guess.
+ */
 export const FAREWELL_MS = 300;
 
 // ── suspicions.ts ────────────────────────────────────────────────────────────────────────────────────────────────────

@@ -1,9 +1,9 @@
 /**
- * Who may not take part: with an operator's key, all whom the operator did not admit; without one, whom this node was
- * told to revoke. Their connections end, and what they say is not heard.
+ * Tracks the nodes that may not take part. With an operator's key, those are all that the operator did not admit;
+ * without one, those that this node was told to revoke. Their connections are closed, and their messages are ignored.
  *
- * Somebody who was a member until now has a moment left. In it the certificate that revokes it arrives there as well,
- * so that it stops taking writes instead of keeping them to itself.
+ * A member that was just revoked gets a short grace period. That lets the revocation reach it, so it stops accepting
+ * writes that would never spread.
  */
 import type { Input } from '../border.ts';
 import type { NodeId } from '../ids.ts';
@@ -16,11 +16,11 @@ export interface OutsidersModules {
   readonly step: Step;
   readonly contact: {
     ids(): Iterable<NodeId>;
-    /** ends its connections and forgets it; @returns whether HTTP has a way to it */
+    /** ends its connections and forgets it; @returns whether it had an HTTP link */
     expel(id: NodeId): boolean;
     linkUp(link: Link): void;
   };
-  /** the next step comes soon */
+  /** requests a tick soon */
   readonly stir: () => void;
 }
 
@@ -33,7 +33,7 @@ export class Outsiders {
   readonly #leaving = new Set<NodeId>();
   /** when the connections end, ms monotonic; null: there is nothing to end */
   #endAt: number | null = null;
-  /** outsiders to whom HTTP has a way: it does not report a member twice, but they may be admitted later */
+  /** outsiders with a known URL: the HTTP lung reports each node only once, and they may be admitted later */
   readonly #doors = new Set<NodeId>();
 
   constructor(modules: OutsidersModules) {
@@ -44,7 +44,7 @@ export class Outsiders {
     return this.#mayTakePart !== null && !this.#mayTakePart(id) && !this.#leaving.has(id);
   }
 
-  /** Somebody may not take part. */
+  /** Whether a rule that excludes nodes has been set. */
   get areNamed(): boolean {
     return this.#mayTakePart !== null;
   }
@@ -74,7 +74,7 @@ export class Outsiders {
     for (const id of contact.ids()) if (this.has(id) && contact.expel(id)) this.#doors.add(id);
   }
 
-  /** An outsider said something. Nobody else hears of it. */
+  /** Handles an outsider's input, which no other room gets. */
   turnAway(input: Spoken): void {
     const { step } = this.#modules;
     if (input.type === 'link') return this.#turnAwayLink(input);

@@ -1,9 +1,9 @@
 /**
- * What the reserved records say: who admitted whom, who stopped on purpose, and whom this node was told to put out. The
+ * What the reserved records say: who admitted whom, who stopped on purpose, and whom this node was told to remove. The
  * list of members follows from it.
  *
- * Without an operator's key, nobody can put out a member for others: each node believes only what it was told itself
- * (ADR 45).
+ * Without an operator's key, no node can remove a member on behalf of others: each node believes only what it was told
+ * itself (ADR 45).
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -32,7 +32,7 @@ export class Register {
   readonly #admitted = new Map<NodeId, Set<NodeId>>();
   /** members that stopped on purpose */
   readonly rests = new Map<NodeId, Rest>();
-  /** whom this node was told to put out */
+  /** nodes that this node was told to remove */
   readonly #out = new Map<NodeId, Out>();
 
   constructor(modules: RegisterModules, knobs: Pick<MembersKnobs, 'operator' | 'membersMax'>) {
@@ -60,29 +60,29 @@ export class Register {
     else this.#out.delete(member);
   }
 
-  /** Whether this key, as it was read, only says that another member admits one of this list too. */
+  /** Whether this key, already read, is only another member's certificate for a node that is on the list anyway. */
   repeats(key: string, list: ReadonlySet<NodeId>): boolean {
     const parties = partiesOf(key);
     if (parties === null || parties.admitter === this.#modules.self || !list.has(parties.member))
       return false;
     const isAdmitted = this.#admitted.get(parties.admitter)?.has(parties.member) === true;
-    // On a full list, a shorter way to a member can displace another one.
+    // On a full list, a shorter chain to one member can displace another member.
     return isAdmitted && this.#knobs.operator === null && list.size < this.#knobs.membersMax;
   }
 
-  /** Whom the operator admitted; null: there is none, or it has said nothing yet. */
+  /** Whom the operator admitted; null: there is no operator, or it has signed nothing yet. */
   get byOperator(): ReadonlySet<NodeId> | null {
     const { operator } = this.#knobs;
     const admitted = operator === null ? undefined : this.#admitted.get(operator);
     return admitted === undefined ? null : new Set(admitted);
   }
 
-  /** Whom this node was told to put out. */
+  /** The nodes that this node was told to remove. */
   get out(): Iterable<NodeId> {
     return this.#out.keys();
   }
 
-  /** Those of them who may not return by themselves. */
+  /** The removed nodes that may not return by themselves. */
   get revoked(): ReadonlySet<NodeId> {
     return new Set([...this.#out].flatMap(([id, word]) => (word === 'revoke' ? id : [])));
   }
@@ -101,17 +101,17 @@ export class Register {
 
   #listWithout(out: ReadonlyMap<NodeId, Out>): ReadonlySet<NodeId> {
     const isGone = (id: NodeId): boolean => this.hasLeft(id) || out.has(id);
-    // Whom a revoked member admitted is on the list only if others admitted it as well.
+    // A node that a revoked member admitted stays on the list only if another member admitted it too.
     const ways = new Map([...this.#admitted].filter(([id]) => out.get(id) !== 'revoke'));
     const circle = circleOf(this.#modules.self, ways, this.#knobs.membersMax, isGone);
     return new Set([...circle].filter((id) => !isGone(id)));
   }
 
   /**
-   * What this node signs when it is told this about members.
+   * The entries that this node signs for a decision about members.
    *
-   * @param wasHeard whether this node ever heard a member. Such members stay on the list although only a revoked one
-   *   had admitted them; invented ones do not
+   * @param wasHeard whether this node ever heard a member. Such members stay on the list even if only a revoked one had
+   *   admitted them; invented ones do not
    */
   entriesOf({ word, about }: MemberVerdict, wasHeard: (id: NodeId) => boolean): readonly WriteEntry[] {
     const { self } = this.#modules;
@@ -123,7 +123,7 @@ export class Register {
     return [...entries, ...orphans.map((id) => verdictEntry(self, id, 'admit'))];
   }
 
-  /** How many of these each other member admitted that nobody else did, most first. */
+  /** For each other member, how many of these members it alone admitted; highest count first. */
   admittersOf(members: readonly NodeId[]): readonly Admitter[] {
     const by = new Map<NodeId, number>();
     for (const member of members) {
@@ -134,7 +134,7 @@ export class Register {
     return Array.from(by, ([id, count]) => ({ id, members: count })).sort((a, b) => b.members - a.members);
   }
 
-  /** Withdraws this node's words about members that are gone, where nothing depends on them. */
+  /** Withdraws this node's certificates for members that are gone, where nothing depends on them. */
   superfluous(): readonly WriteEntry[] {
     const { self } = this.#modules;
     const admitted = [...this.#admitted.values()];

@@ -1,11 +1,11 @@
 /**
  * A member that stops on purpose signs that it rests, or that it has left for good. Only then does a cluster get
- * smaller: silence alone must not make a majority of a minority (ADR 45).
+ * smaller: silence alone must not turn a minority into a majority (ADR 45).
  *
  *     key      \0aethel/<member>/rest
  *     value    {"version":1,"returns":true}      it rests
  *              {"version":1,"returns":false}     it has left
- *     none     it runs, or ended without a word
+ *     none     it runs, or stopped without notice
  */
 import { isNodeId, type NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -24,13 +24,13 @@ export function restEntry(self: NodeId, rest: Rest | null): WriteEntry {
   return { key: `${partOf(self)}rest`, value: rest === null ? null : VALUES[rest] };
 }
 
-/** Whose word is under this key; null: it is another key. */
+/** The member whose `rest` key this is; null for any other key. */
 export function restingAt(key: string): NodeId | null {
   const [, member = '', kind, ...more] = key.split('/');
   return kind === 'rest' && more.length === 0 && isNodeId(member) ? member : null;
 }
 
-/** What the member says, by what lives under its key; null: nothing. */
+/** What the live records of a member's `rest` key say; null: nothing. */
 export function restOf(live: readonly Pick<SignedRecord, 'value'>[]): Rest | null {
   const [newest] = live;
   return (['rests', 'left'] as const).find((rest) => VALUES[rest] === newest?.value) ?? null;

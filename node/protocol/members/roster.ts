@@ -1,7 +1,7 @@
 /**
- * Who belongs to the cluster, and who of them counts: the one answer to "how many are we" (ADR 35). The list follows
- * from the certificates in the replicated state, see `circle.ts`. Somebody who is missing on it and has proved its
- * identity is admitted here.
+ * Decides which nodes belong to the cluster and which of them count. It is the only source of the cluster's size
+ * (ADR 35). The list follows from the certificates in the replicated state, see `circle.ts`. The roster also admits
+ * nodes that are not on the list and have proved their identity.
  */
 import type { Input, WriteOutcome, WriteRequest } from '../border.ts';
 import type { Counting, LungName } from '../events.ts';
@@ -29,9 +29,9 @@ interface Presence {
   counts(id: NodeId): boolean;
   known(): Iterable<{ readonly id: NodeId; readonly heardAtMs: number }>;
   admit(id: NodeId): void;
-  /** @param hasLeft by its own word */
+  /** @param hasLeft the member itself signed that it left */
   dismiss(id: NodeId, hasLeft: boolean): void;
-  /** these have signed that they stop */
+  /** sets the members that have announced their shutdown */
   rest(resting: ReadonlyMap<NodeId, unknown>): void;
   /** @param isSettled this node has reached a majority since it started */
   sweep(isSettled: boolean, isPresumed: (id: NodeId) => boolean): void;
@@ -45,19 +45,19 @@ export interface RosterModules extends OutsidersModules {
   readonly presence: Presence;
   readonly zones: Zones;
   readonly suspicions: Suspicions;
-  /** `active` null: the lattice is small. `urls`: members that have answered over HTTP since the start */
+  /** `active` null: the cluster is small. `urls`: members that have answered over HTTP since the start */
   readonly view: { readonly active: ReadonlySet<NodeId> | null; readonly urls: ReadonlySet<NodeId> };
   /** it is a passive member, and no rumour says that it is down */
   readonly isPresumed: (id: NodeId) => boolean;
   /** it was heard before, member or not */
   readonly isKnown: (id: NodeId) => boolean;
-  /** anything was heard of it lately */
+  /** it was heard lately */
   readonly isHeard: (id: NodeId) => boolean;
   /** it will answer a question, as far as is known */
   readonly mayAnswer: (id: NodeId) => boolean;
-  /** its clock agrees with ours; null: it has not told the time */
+  /** its clock agrees with ours; null: it has not reported its clock */
   readonly hasOurTime: (id: NodeId) => boolean | null;
-  /** how many of so many members are a majority */
+  /** the size of a majority of this many members */
   readonly majorityOf: (members: number) => number;
   /** this node takes writes */
   readonly mayWrite: () => boolean;
@@ -73,7 +73,7 @@ export class Roster {
   readonly #outsiders: Outsiders;
   readonly #admissions: Admissions;
   readonly #register: Register;
-  /** no word of ours may be superfluous */
+  /** our certificates were checked for superfluous ones since the last change */
   #isTidy = true;
   /** this process has signed that this node stops */
   #isParting = false;
@@ -107,7 +107,7 @@ export class Roster {
     return this.#outsiders.has(id);
   }
 
-  /** Whether too few members would answer now for a write that this many must have. */
+  /** Refuses a write that `need` members must have, if fewer would answer now. */
   refusal(need: number): Refusal | null {
     const reachable = this.#reachable;
     return reachable < need ? { ok: false, reason: 'members', reachable, need } : null;
@@ -162,7 +162,7 @@ export class Roster {
     };
   }
 
-  /** Who admitted many that this node never heard, while too few answer for a majority. They may be invented. */
+  /** Members that admitted many nodes never heard here, which may be invented. Empty while a majority answers. */
   get #suspects(): readonly Admitter[] {
     if (this.#knobs.operator !== null || this.#reachable >= this.#modules.majorityOf(this.count)) return [];
     const wasHeard = this.#wasHeard();
@@ -170,7 +170,7 @@ export class Roster {
     return this.#register.admittersOf(unheard).filter(({ members }) => members >= SUSPICIOUS_MIN);
   }
 
-  /** What a request writes: a client's entries, or a word of this node about itself or others. */
+  /** What a request writes: a client's entries, or this node's statement about itself or others. */
   entriesOf({ entries, parting, verdict, auditEnd }: WriteRequest): readonly WriteEntry[] {
     if (auditEnd !== undefined) return [auditEndEntry(this.#modules.self, auditEnd)];
     if (verdict !== undefined) return this.#register.entriesOf(verdict, this.#wasHeard());
@@ -180,9 +180,9 @@ export class Roster {
   }
 
   /**
-   * With every tick: judges who is silent.
+   * Runs on every tick, and checks which members are silent.
    *
-   * @returns that this node runs again, its zone and its suspects, if they are news
+   * @returns new records: that this node runs again, its zone and its suspects
    */
   sweep(): readonly SignedRecord[] {
     const { self, replica, step, presence, suspicions, isPresumed, mayWrite } = this.#modules;
@@ -204,7 +204,7 @@ export class Roster {
     return this.#register.superfluous();
   }
 
-  /** At the end of each step: follows the certificates that came or went, and tells who counts now. */
+  /** At the end of each step: applies changed certificates, and emits who starts or stops counting. */
   learn(): void {
     const { step, presence } = this.#modules;
     this.#follow();
@@ -216,7 +216,7 @@ export class Roster {
   /**
    * Over HTTP, whoever has the cluster's key can use any name. One that is neither known nor proven is not remembered.
    *
-   * @returns whether nobody else needs to hear of this input
+   * @returns whether the other rooms must not get this input
    */
   turnsAway(input: Input): boolean {
     if ('peer' in input && input.type !== 'twin' && this.isOutsider(input.peer)) {
@@ -234,7 +234,7 @@ export class Roster {
   }
 
   /**
-   * Somebody who has the cluster's key has proved its identity.
+   * A node with the cluster's key has proved its identity.
    *
    * @returns the certificate, to be spread as a write, if one is due
    */
@@ -260,11 +260,11 @@ export class Roster {
     const register = this.#register;
     for (const key of changed) register.read(key);
     this.#isTidy = false;
-    // Most certificates of a large cluster are repetitions, and making the list anew reads all of them.
+    // Most certificates of a large cluster are redundant, and rebuilding the list reads all of them.
     if (!this.#outsiders.areNamed && changed.every((key) => register.repeats(key, this.#list))) return;
     const list = register.list();
     for (const id of list) if (id !== self && !this.#list.has(id)) presence.admit(id);
-    // Whom the store knew from before certificates counts as well, but not against an operator's word.
+    // Members stored before there were certificates count too, unless an operator's list leaves them out.
     const { byOperator, revoked } = register;
     const known = byOperator === null ? this.#list : Array.from(presence.known(), ({ id }) => id);
     // seam: dismiss-members
@@ -272,13 +272,13 @@ export class Roster {
       if (!list.has(id)) presence.dismiss(id, register.hasLeft(id));
     presence.rest(register.rests);
     this.#list = list;
-    // Who has left may come back; who was revoked may not.
+    // A member that left may come back; a revoked one may not.
     if (byOperator !== null) this.#outsiders.follow((id) => byOperator.has(id));
     else if (this.#knobs.operator === null && (revoked.size > 0 || this.#outsiders.areNamed))
       this.#outsiders.follow((id) => !revoked.has(id));
   }
 
-  /** Rumours do not count here: after a start, there are none yet about members beyond a cut. */
+  /** Rumours do not count here: after a start, there are none yet about members across a partition. */
   get #hearsMajority(): boolean {
     const { contact, presence, view, isHeard, majorityOf } = this.#modules;
     const heard = new Set([
@@ -302,7 +302,7 @@ export class Roster {
     return this.#modules.hasOurTime(id) === false ? 'wrong_clock' : null;
   }
 
-  /** In a large cluster those with lesser names go first; the others wait for the certificate to arrive. */
+  /** In a large cluster members with smaller ids go first; the others wait for the certificate to arrive. */
   get #turn(): number {
     const { self, isHeard } = this.#modules;
     if (this.#list.size <= this.#knobs.admittersMax) return 0;

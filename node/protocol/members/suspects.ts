@@ -1,5 +1,5 @@
 /**
- * A member of a large lattice signs which other members it could not reach (suspicions.ts).
+ * A member of a large cluster signs which other members it could not reach (suspicions.ts).
  *
  *     key      \0aethel/<watcher>/suspects
  *     value    {"version":1,"suspects":{"<member>":<incarnation>,…}}
@@ -13,7 +13,7 @@ import type { WriteEntry } from '../state/write.ts';
 /** The incarnation of each suspected member. */
 export type Suspects = ReadonlyMap<NodeId, number>;
 
-/** Members in one record. A node that has lost two thirds of its lattice suspects about 18. */
+/** Members in one record. A node that has lost two thirds of its cluster suspects about 18. */
 export const SUSPECTS_MAX = 64;
 /** A name has 52 characters, an incarnation at most 16. */
 const CHARS_MAX = 32 + 72 * SUSPECTS_MAX;
@@ -23,7 +23,7 @@ export function suspectsEntry(self: NodeId, suspects: Suspects): WriteEntry {
   return { key: `${partOf(self)}suspects`, value: valueOf(suspects) };
 }
 
-/** Whose suspects are under this reserved key; null: it is another key. */
+/** The member whose `suspects` key this is; null for any other reserved key. */
 export function watcherAt(key: string): NodeId | null {
   const [, watcher = '', kind, ...more] = key.split('/');
   return kind === 'suspects' && more.length === 0 && isNodeId(watcher) ? watcher : null;

@@ -1,11 +1,11 @@
 /**
- * Health by rumour: how a node of a large lattice knows which members are down, although it watches only a few of them
+ * Health by rumour: how a node of a large cluster knows which members are down, although it watches only a few of them
  * (ADR 67). This is SWIM's suspicion and refutation. The rumours are signed records (suspects.ts), so both lungs carry
- * them, anti-entropy repairs them, and nobody can forge them. An idle lattice writes none.
+ * them, anti-entropy repairs them, and nobody can forge them. An idle cluster writes none.
  *
  *   a watcher hears nothing of a member    →  it signs a suspicion that names the member's incarnation
- *   two such suspicions stand for a while  →  everybody takes the member for down
- *   the member writes its own record anew  →  it has a new incarnation, and all suspicions of the old one are void
+ *   two such suspicions stand for a while  →  everybody considers the member down
+ *   the member rewrites its own record  →  it has a new incarnation, and all suspicions of the old one are void
  *
  * A member that is down still counts for `w=`.
  *
@@ -23,7 +23,7 @@ export interface SuspicionsModules {
   readonly step: Step;
   readonly replica: Pick<Replica, 'live'>;
   readonly view: {
-    /** null: the lattice is small, and nobody needs rumours */
+    /** null: the cluster is small, and nobody needs rumours */
     readonly active: ReadonlySet<NodeId> | null;
     hasAddress(id: NodeId): boolean;
     /** another member is down now, or up again */
@@ -34,23 +34,23 @@ export interface SuspicionsModules {
     readonly version: number;
     known(): Iterable<{ readonly id: NodeId; readonly counts: boolean }>;
     rests(id: NodeId): boolean;
-    /** it has signed something new */
+    /** a new record signed by it has arrived */
     revive(id: NodeId): void;
   };
-  /** anything was heard of it lately, over either lung */
+  /** it was heard lately, over either lung */
   readonly isHeard: (id: NodeId) => boolean;
 }
 
 /** This node could not reach a member. Times are ms, monotonic. */
 interface Mark {
   readonly incarnation: number;
-  /** the member is not tried again before, even if it refutes */
+  /** the member is not tried again before this time, even if it refutes */
   readonly until: number;
   /** this node reached nobody at that time, so the fault may have been its own */
   readonly wasAlone: boolean;
 }
 
-/** A watcher signs nothing if so many others have. One more than needed, because one of them may withdraw. */
+/** A watcher signs nothing if this many others have. One more than needed, because one of them may withdraw. */
 const SUSPICIONS_ENOUGH = CONFIRMATIONS + 1;
 
 export class Suspicions {
@@ -58,7 +58,7 @@ export class Suspicions {
   readonly #knobs: MembersKnobs;
   /** each member's record; its sequence is the member's incarnation */
   readonly #records = new Map<NodeId, { readonly incarnation: number; readonly suspects: Suspects }>();
-  /** the members' version from which the next three were made; null: a record has changed since */
+  /** the `members.version` from which the next three fields were built; null: a record has changed since */
   #indexed: number | null = null;
   #listed: ReadonlySet<NodeId> = new Set();
   /** members that have been silent for too long to count */
@@ -79,7 +79,7 @@ export class Suspicions {
     this.#knobs = knobs;
   }
 
-  /** As of the last look. */
+  /** As of the last `look`. */
   isSuspected(id: NodeId): boolean {
     return this.#down.has(id);
   }
@@ -130,7 +130,8 @@ export class Suspicions {
   }
 
   /**
-   * A suspicion holds if both are members, and if it names the present incarnation. Nobody could refute a later one.
+   * A suspicion holds if watcher and suspect are both members, and it names the suspect's current incarnation. A
+   * suspicion of a future incarnation could not be refuted.
    */
   #index(): void {
     const { self, members } = this.#modules;
@@ -139,7 +140,7 @@ export class Suspicions {
     const known = [...members.known()];
     this.#listed = new Set([self, ...known.map(({ id }) => id)]);
     const absent = known.flatMap(({ id, counts }) => (counts || members.rests(id) ? [] : id)).sort();
-    // Each node begins behind its own name, so that together they name more than one record holds.
+    // Each node starts after its own id, so that together they name more than one record holds.
     this.#absent = [...absent.filter((id) => id > self), ...absent.filter((id) => id < self)];
     this.#accusers = new Map();
     for (const watcher of this.#listed) {
@@ -205,7 +206,7 @@ export class Suspicions {
 
   /**
    * The suspicions that this node's record should have: those that it has signed and that still hold, and new ones.
-   * Nobody watches an absent member, so all nodes see to it that it stays suspected. Else a newcomer would count it.
+   * Nobody watches an absent member, so all nodes keep it suspected. Otherwise a newcomer would count it.
    */
   #suspects(): Suspects {
     const { self, isHeard } = this.#modules;
@@ -221,7 +222,7 @@ export class Suspicions {
     return new Map(kept.map((id) => [id, this.#incarnationOf(id)]));
   }
 
-  /** Whether its record says this already. Void suspicions in it do no harm, and are no reason to write. */
+  /** Whether this node's record already says this. Void suspicions in it do no harm, and are no reason to write. */
   #isSigned(suspects: Suspects): boolean {
     const { self, isHeard } = this.#modules;
     const signed: Suspects = this.#records.get(self)?.suspects ?? new Map();

@@ -1,6 +1,6 @@
 /**
- * In which zone each member stands: a site, a room, or whatever fails as a whole (ADR 58). A member signs its zone in
- * its own part of the reserved keys, so nobody else can change it.
+ * Each member's zone: a site, a room, or whatever fails as a whole (ADR 58). A member signs its zone in its own part of
+ * the reserved keys, so nobody else can change it.
  *
  *     key      \0aethel/<member>/zone
  *     value    {"version":1,"zone":"lisbon-1"}
@@ -17,7 +17,7 @@ export const ZONE_NAME = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/;
 export interface ZonesModules {
   readonly self: NodeId;
   readonly replica: { live(key: string): readonly Pick<SignedRecord, 'value'>[] };
-  /** a member has signed another zone */
+  /** a member has changed its zone */
   readonly changed: () => void;
 }
 
@@ -44,12 +44,12 @@ export class Zones {
     this.#modules.changed();
   }
 
-  /** null: it has none, or its word has not arrived */
+  /** null: it has none, or its zone record has not arrived */
   of(id: NodeId): string | null {
     return id === this.#modules.self ? this.#own : (this.#signed.get(id) ?? null);
   }
 
-  /** How many of these members stand in each zone. Each is in one zone at most, whatever it signed before. */
+  /** How many of these members are in each zone. Each is in one zone at most, whatever it signed before. */
   tally(members: Iterable<NodeId>): ReadonlyMap<string, number> {
     const tally = new Map<string, number>();
     for (const id of members) {
@@ -59,7 +59,7 @@ export class Zones {
     return tally;
   }
 
-  /** What this node must write so that its signed zone is the one of its settings. */
+  /** What this node must write so that its signed zone matches its settings. */
   get due(): readonly WriteEntry[] {
     const { self } = this.#modules;
     if ((this.#signed.get(self) ?? null) === this.#own) return [];

@@ -1,4 +1,4 @@
-/** The mode now, since when, and what the last switch was. The table in mode.ts decides; this only remembers. */
+/** The current mode, when it began, and the last switch. The table in mode.ts decides; this only remembers. */
 import type { ModeReport } from '../read-view.ts';
 import type { Step } from '../step.ts';
 import type { ModeOptions } from './knobs.ts';
@@ -10,7 +10,7 @@ export class CurrentMode {
   readonly #step: Step;
   readonly #options: ModeOptions;
   #state: ModeState = INITIAL_MODE;
-  /** by which it was judged last */
+  /** the evidence of the last decision */
   #evidence: ModeEvidence = { p2pReached: 0, httpReached: 0 };
   /** ms since the epoch; null before the start */
   #since: number | null = null;
@@ -29,12 +29,12 @@ export class CurrentMode {
     this.#since = this.#step.wallMs;
   }
 
-  /** @param mode the only lung that may carry; null: the evidence decides */
+  /** @param mode the only lung that may be used; null: the evidence decides */
   force(mode: 'P2P' | 'HTTP' | null): void {
     this.#state = { ...this.#state, forced: mode };
   }
 
-  /** Asked after every step: most of them change no evidence. @returns the switch, if there was one */
+  /** Called after every step; most steps change no evidence. @returns the switch, if there was one */
   judge(evidence: ModeEvidence): ModeSwitch | null {
     const { p2pReached, httpReached } = this.#evidence;
     const isOld = p2pReached === evidence.p2pReached && httpReached === evidence.httpReached;

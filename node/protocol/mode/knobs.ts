@@ -7,10 +7,11 @@ export interface ModeOptions {
    */
   readonly returnAfterMs: number;
   /**
-   * Longest such wait for a lung that flickers, in ms. Default 5000: HTTP carries meanwhile, so waiting loses nothing.
+   * Longest such wait for a flapping lung, in ms. Default 5000: HTTP carries the data meanwhile, so waiting loses
+   * nothing.
    */
   readonly returnMaxMs: number;
-  /** P2P that carried for this long did not flicker, in ms. Default 5000. */
+  /** Losing P2P after it has worked for this long does not count as a flap, in ms. Default 5000. */
   readonly steadyMs: number;
 }
 

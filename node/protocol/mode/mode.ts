@@ -6,9 +6,9 @@
  *   else                                  → NONE
  *
  * Leaving P2P is immediate. Coming back takes `returnAfterMs` during which gossip reaches somebody without a break, so
- * that a lung that flickers does not make the mode flicker. That wait doubles each time P2P is lost again soon, as in
- * route flap damping (RFC 2439). From NONE the first evidence counts at once. If an operator forces a lung that does
- * not carry, the mode is NONE.
+ * that a flapping lung does not make the mode flap. That wait doubles each time P2P is lost again soon, as in route
+ * flap damping (RFC 2439). From NONE the first evidence counts at once. If an operator forces a lung that reaches
+ * nobody, the mode is NONE.
  */
 import type { SyncMode } from '../events.ts';
 import type { ModeOptions } from './knobs.ts';
@@ -27,7 +27,7 @@ export interface ModeState {
   readonly p2pSince: number | null;
   /** since when the mode is P2P, ms; null when it is not */
   readonly carriedSince: number | null;
-  /** times in a row that P2P was lost before it had carried for long */
+  /** times in a row that P2P was lost before it had worked for `steadyMs` */
   readonly flaps: number;
 }
 
@@ -66,7 +66,7 @@ export function nextMode(
 /**
  * Whether the mode stays as it is if only time passes.
  *
- * @param evidence by which the state became what it is, and which still holds
+ * @param evidence the evidence that led to this state and still holds
  */
 export function isSteady({ mode, forced }: ModeState, evidence: ModeEvidence): boolean {
   return mode === destinationOf(forced, evidence);

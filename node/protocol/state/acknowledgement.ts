@@ -16,10 +16,10 @@ const ACK_DOMAIN = Buffer.from('aethel/ack/v1\0', 'latin1');
 const ID_BYTES = 32;
 
 /**
- * Call it in the step that merges the records: what it returns leaves the node once they are durable.
+ * Call it in the step that merges the records: the signature is sent once they are durable.
  *
- * @param refused how many of the records are not taken
- * @returns 64 bytes; none where there is nothing to acknowledge
+ * @param refused how many of the records were refused
+ * @returns 64 bytes; empty if there is nothing to acknowledge
  */
 export type Acknowledge = (records: readonly { readonly id: RecordId }[], refused: number) => Uint8Array;
 

@@ -33,7 +33,7 @@ export class AuthorLog {
     return this.#last === 0 ? null : { sequence: this.#last, head: this.#head };
   }
 
-  /** What the store remembers. */
+  /** Restores the head from the store. */
   load(head: Uint8Array): void {
     this.#head = head;
   }

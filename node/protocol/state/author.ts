@@ -18,15 +18,15 @@ export class Author {
   }
 
   /**
-   * A write that replaces what lives of its key.
+   * A write that replaces the live records of its key.
    *
-   * @param live of the key
-   * @param sequence the write's own
+   * @param live the key's live records
+   * @param sequence of this write
    * @throws CodecError when the fields are no legal record
    */
   write(fields: Fields, live: readonly Replaced[], sequence: number): DraftRecord {
     const self = this.#self;
-    // A context that claims more of our own writes than there are is not believed.
+    // A context that claims more of our own writes than there are is capped.
     const context = contextOf(live)
       .map((dot) =>
         dot.author === self && dot.sequence >= sequence ? { author: self, sequence: sequence - 1 } : dot,
@@ -35,7 +35,7 @@ export class Author {
     return this.rewrite(fields, context, sequence);
   }
 
-  /** The same fact once more. */
+  /** Drafts a record with the given context, to write an existing fact again. */
   rewrite({ key, value, stamp }: Fields, context: readonly Dot[], sequence: number): DraftRecord {
     return draftRecord({ key, value, stamp, context, dot: { author: this.#self, sequence } });
   }

@@ -1,7 +1,7 @@
 /**
  * Hybrid logical clock: stamps stay close to wall time, and each is greater than every stamp its author had seen.
  *
- * Only writes carry stamps. Hearing a stamp raises the clock but counts as no event of its own, so a node that learns a
+ * Only writes carry stamps. Hearing a stamp raises the clock but does not count as an event, so a node that learns a
  * hundred thousand records within one millisecond does not move its clock ahead.
  *
  * @see Kulkarni, Demirbas, Madappa, Avva, Leone: Logical Physical Clocks and Consistent Snapshots in Globally
@@ -22,7 +22,7 @@ export function compareStamps(a: Stamp, b: Stamp): number {
   return a.wallMs - b.wallMs || a.counter - b.counter;
 }
 
-/** The stamp of an own write: greater than `last`, and not below the wall clock. */
+/** The stamp of a local write: greater than `last`, and not below the wall clock. */
 export function tick(last: Stamp, wallMs: number): Stamp {
   // seam: tick-with-wall-clock
   if (wallMs > last.wallMs) return { wallMs, counter: 0 };

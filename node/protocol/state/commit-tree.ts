@@ -17,7 +17,7 @@ import { copyDigest, HASH_BYTES, sha256, writeDigest } from './memory/hash-words
 export { HASH_BYTES };
 /** Records in one commit. A path has nine hashes at most. */
 export const LEAVES_MAX = 512;
-/** A tree of 512 leaves, with what moves up on ten levels. */
+/** A tree of 512 leaves, plus one unpaired node on each of ten levels. */
 const NODES_MAX = 2 * LEAVES_MAX + 10;
 
 const leafInput = Buffer.alloc(1 + HASH_BYTES);
@@ -62,10 +62,10 @@ export interface Leaf {
 }
 
 /**
- * What `PartialTree.join` asks for, taken from the paths of the leaves that are there.
+ * What `PartialTree.join` asks for, taken from the paths of the leaves that are present.
  *
  * @param leaves of the whole tree
- * @param there some of them, ascending
+ * @param there the leaves that are present, ascending
  */
 export function lackingIn(leaves: number, there: readonly Leaf[]): readonly Uint8Array[] {
   const lacking: Uint8Array[] = [];
@@ -98,7 +98,10 @@ export function lackingOfRun(leaves: number, from: number, to: number): number {
   return count;
 }
 
-/** The tree as far as it follows from some of its leaves. All of them share one memory: finish one before the next. */
+/**
+ * The part of the tree that can be computed from some of its leaves. All instances share one buffer: finish one before
+ * starting the next.
+ */
 export class PartialTree {
   readonly #leaves: number;
 
@@ -123,7 +126,7 @@ export class PartialTree {
   /**
    * Joins everything that was added, up to the root.
    *
-   * @param lacking called for each hash that does not follow, level by level from the left; gives its 32 bytes
+   * @param lacking called for each hash that cannot be computed, level by level from the left; gives its 32 bytes
    * @returns the root
    */
   join(lacking: () => Uint8Array = nothingLacks): Uint8Array {

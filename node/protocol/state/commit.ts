@@ -5,17 +5,18 @@
  *                 32  author
  *                 u64 first            sequence of the first record; the others follow without a gap
  *                 u16 leaves           number of records, 1 to 512
- *                 32  previous         SHA-256(0x00 ‖ statement) of the author's commit before; zeros: it knew none
+ *                 32  previous         SHA-256(0x00 ‖ statement) of the author's previous commit; zeros: none known
  *                 32  root             of the tree over the records' ids (commit-tree.ts)
  *
- * The author signs the statement. Each record carries what somebody needs who has this record alone, its **seal**:
+ * The author signs the statement. Each record carries what is needed to verify it on its own, its **seal**:
  *
  *     u16 leaves, u16 index, 32 previous, 64 signature, path (32 bytes a hash)
  *
  * The rest of the statement follows from the record: its dot gives the author and, with the index, the first sequence;
  * its id and the path give the root.
  *
- * An author never uses a sequence twice. So two different statements for one sequence prove that it told two stories.
+ * An author never uses a sequence twice. So two different statements for one sequence prove that the author
+ * equivocated.
  */
 import { hash } from 'node:crypto';
 import { ByteReader, CodecError } from '../codec.ts';
@@ -41,7 +42,7 @@ const STATEMENT_BYTES = COMMIT_DOMAIN.length + PUBLIC_KEY_BYTES + 8 + 2 + 2 * HA
 const LEAVES_AT = COMMIT_DOMAIN.length + PUBLIC_KEY_BYTES + 8;
 const PREVIOUS_AT = 2 + 2;
 const SIGNATURE_AT = PREVIOUS_AT + HASH_BYTES;
-/** Of a seal without its path. */
+/** Size of a seal without its path. */
 export const SEAL_HEAD_BYTES = SIGNATURE_AT + SIGNATURE_BYTES;
 export const SEAL_BYTES_MAX = SEAL_HEAD_BYTES + Math.ceil(Math.log2(LEAVES_MAX)) * HASH_BYTES;
 
@@ -69,7 +70,7 @@ export function writeSealHead(
 /**
  * Reads a seal in place.
  *
- * @param bytes to their end
+ * @param bytes exactly the seal
  * @throws CodecError on anything but one whole seal that a record of this sequence can have
  */
 export function readSeal(bytes: Uint8Array, sequence: number): Seal {
@@ -121,7 +122,7 @@ export function statementOf(
   return statement;
 }
 
-/** Of a whole one. */
+/** Reads author, first sequence and leaf count from a complete statement. */
 export function readStatement(statement: Uint8Array): {
   readonly author: Uint8Array;
   readonly first: number;
@@ -131,7 +132,7 @@ export function readStatement(statement: Uint8Array): {
   return { author: reader.bytes(PUBLIC_KEY_BYTES), first: reader.u64(), leaves: reader.u16() };
 }
 
-/** How many records share what was signed: 1 when it is no commit but a record. */
+/** How many records share this signature: 1 if the message is a single record, not a commit. */
 export function sharedBy({ message }: { readonly message: Uint8Array }): number {
   if (!isStatement(message)) return 1;
   return (message[LEAVES_AT] ?? 0) * 256 + (message[LEAVES_AT + 1] ?? 0);

@@ -1,6 +1,6 @@
 /**
- * Proves that a node told two stories. No sequence is ever used twice, so each belongs to one commit for ever.
- * Who signed that it belongs to two has equivocated, and both signatures show it.
+ * Proves that a node equivocated. No sequence is ever used twice, so each belongs to one commit for ever. An author
+ * that signs one sequence into two commits has equivocated, and the two signatures prove it.
  */
 import { nodeIdOf, type NodeId } from '../ids.ts';
 import { hashOfStatement, isStatement, readStatement } from './commit.ts';
@@ -32,7 +32,7 @@ export function storyOfRecord(record: VerifiedRecord): Story {
 
 /**
  * What proves that an author signed a record under its dot, in hex: the commit's statement and signature, 187 bytes. A
- * record with a signature of its own is its own proof; of a large one this is only the id.
+ * record with a signature of its own is its own proof; for a large one, only the id is returned.
  */
 export function evidenceOf(record: SignedRecord): string {
   const { message, signature } = signedOf(record);
@@ -40,12 +40,12 @@ export function evidenceOf(record: SignedRecord): string {
   return record.bytes.length > WHOLE_BYTES_MAX ? record.id : Buffer.from(record.bytes).toString('hex');
 }
 
-/** Larger records are not told whole. */
+/** Larger records are reported by id only. */
 const WHOLE_BYTES_MAX = 1_024;
 
 /**
  * @param bytes a commit's statement, followed by its signature
- * @returns null when it is none, or when its author did not sign it
+ * @returns null if the bytes are not a statement, or if its author did not sign it
  */
 export function storyOfStatement(bytes: Uint8Array): Story | null {
   const message = bytes.subarray(0, -SIGNATURE_BYTES);

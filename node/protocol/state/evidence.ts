@@ -1,15 +1,13 @@
 /**
- * What shows that a record was replaced. Only something signed does: a record that lives here, or a tombstone that was
- * collected and is kept (graves.ts). Nobody's word is enough to refuse a value or to let one go (ADR 36).
+ * Decides whether there is proof that a record was replaced. Only a signed record is proof: a live one, or a collected
+ * tombstone that is still kept (graves.ts). A member's claim is never enough to refuse or drop a value (ADR 36).
  */
 import type { RecordId } from '../ids.ts';
+import { KNOWN_CONTEXT_MAX } from './knobs.ts';
 import type { LiveRecords } from './live-records.ts';
 import { isCovered, knows } from './merge.ts';
 import type { SignedRecord } from './record.ts';
 import type { VersionVector } from './version-vector.ts';
-
-/** A write need not carry on a longer context; a guess at how many members write one key. */
-const KNOWN_CONTEXT_MAX = 16;
 
 export class Evidence {
   readonly #live: LiveRecords;
@@ -23,16 +21,16 @@ export class Evidence {
   }
 
   /**
-   * Whether a record that does not live here was replaced, as far as `mergeKey` does not see it. If a collected
-   * tombstone shows that, it lives again, because whoever sent the record must get it.
+   * Whether a record that is not live here was replaced, in the cases that `mergeKey` cannot see. If the proof is a
+   * collected tombstone, that tombstone becomes live again, because the record's sender needs it.
    *
-   * @param isTwin another record with its dot lives, which says nothing of this one
+   * @param isTwin another record with the same dot is live, so the version vector says nothing about this one
    */
   isReplaced(record: SignedRecord, isTwin: boolean): boolean {
     const { graves, records } = this.#live;
     const wasHere = !isTwin && this.#vector.has(record.dot);
     if (!wasHere && graves.count === 0) return false;
-    // What was here needs no greater stamp: it may be of a time when clocks were wrong.
+    // Stamps are not compared for a record seen before: it may date from a time when clocks were wrong.
     if (wasHere && records.live(record.key).some((one) => knows(one, record))) return true;
     const grave = graves
       .of(record.key)
@@ -44,16 +42,16 @@ export class Evidence {
     return true;
   }
 
-  /** Tombstones that live again since the last call. */
+  /** Tombstones that became live again since the last call. */
   takeDugUp(): readonly SignedRecord[] {
     return this.#dugUp.length === 0 ? this.#dugUp : this.#dugUp.splice(0);
   }
 
   /**
-   * A member says that it has replaced this record, which lives here. A tombstone is collected then, for it is kept. A
-   * value goes only if a record that lives here says that it replaces it.
+   * Handles a member's claim that it has replaced this live record. A tombstone is collected, which is safe because it
+   * is still kept. A value is dropped only if a live record says that it replaces it.
    *
-   * @returns whether the record lives no more
+   * @returns whether the record is no longer live
    */
   concede(id: RecordId): boolean {
     const { records } = this.#live;
@@ -65,7 +63,7 @@ export class Evidence {
     return isShown;
   }
 
-  /** Collected tombstones that a write replaces as well, unless somebody made them long. */
+  /** Collected tombstones that a write replaces as well, except those with an overlong context. */
   known(key: string): readonly SignedRecord[] {
     return this.#live.graves.of(key).filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX);
   }

@@ -1,6 +1,6 @@
 /**
- * How a record says when it expires, and how a tombstone says that it ends such a record (ADR 59). Both fit into
- * version 1 of a record, so members of the version before verify, store and pass them on.
+ * Encodes when a record expires, and marks the tombstone of an expired record (ADR 59). Both fit into version 1 of a
+ * record, so members running the previous version verify, store and pass them on.
  *
  *     value      JSON text, then 56 blanks: the bits of `u8 0x45, u48 ms since the epoch`; a space is 0, a tab is 1
  *     tombstone  the counter of its stamp is 65535, which no clock gives out
@@ -10,7 +10,7 @@ import type { LatticeRecord } from './record.ts';
 
 const MARK = ' \t   \t \t';
 const TIME_BITS = 48;
-/** What the time adds to a value. */
+/** Bytes that the expiry time adds to a value. */
 export const EXPIRY_BYTES = MARK.length + TIME_BITS;
 const SUFFIX = new RegExp(`^${MARK}[ \\t]{${TIME_BITS}}$`);
 const EXPIRY_COUNTER = COUNTER_MAX + 1;
@@ -29,7 +29,9 @@ export function expiryOf(value: string | null): number | null {
   return Number.parseInt(suffix.slice(MARK.length).replaceAll(' ', '0').replaceAll('\t', '1'), 2);
 }
 
-/** As `expiryOf` the value that ends at `end`. It makes no text of the usual values, which end otherwise. */
+/**
+ * Like `expiryOf`, for the value that ends at `end`. Creates no string for ordinary values, which end without blanks.
+ */
 export function expiryIn(bytes: Buffer, end: number): number | null {
   return isBlank(bytes[end - 1] ?? 0) ? expiryOf(bytes.toString('latin1', end - EXPIRY_BYTES, end)) : null;
 }

@@ -1,12 +1,13 @@
 /**
- * Collected tombstones. They do not live any more: no root contains them, and nobody is sent them. But each one is what
- * its author signed about the values that it replaced, and a backup or a member that was away for long may still have
- * such a value. Who offers it gets the tombstone, which is dug up for that. So nobody has to take the word of another
- * that a value was deleted (ADR 36).
+ * Collected tombstones. They are no longer live: no root contains them, and they are not sent. But each is signed proof
+ * that certain values were deleted, and a backup or a long-absent member may still have such a value. If a member
+ * offers one, the tombstone becomes live again and reaches that member. So no node has to trust another's claim that a
+ * value was deleted (ADR 36).
  *
- * The oldest are forgotten when there are too many. Of what was deleted before, only the version vector tells.
+ * The oldest are forgotten when there are too many. After that, only the version vector shows those deletes.
  */
 import type { RecordId } from '../ids.ts';
+import { FORGOTTEN_SHARE, GRAVES_HOT_KEYS, GRAVES_MAX } from './knobs.ts';
 import { Bodies } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
 import { RecordStore } from './memory/record-store.ts';
@@ -14,15 +15,10 @@ import type { SignedRecord } from './record.ts';
 import type { ShortId } from './sketch/short-id.ts';
 import type { StoredRecord } from './write.ts';
 
-/** Default 65536, about 15 MB of memory and 20 MB of disk. A guess at what is deleted between two backups. */
-const GRAVES_MAX = 65_536;
-/** So many are forgotten at once, because the search for the oldest looks at all. */
-const FORGOTTEN_SHARE = 1 / 8;
 const NONE: readonly SignedRecord[] = [];
-const HOT_KEYS = 4;
 
 export interface GravesModules {
-  /** known to nobody else; see `Fingerprinter` */
+  /** known only to this node; see `Fingerprinter` */
   readonly secret: Uint8Array;
   readonly shortOf: (id: RecordId) => ShortId;
 }
@@ -30,9 +26,9 @@ export interface GravesModules {
 export class Graves {
   readonly #modules: GravesModules;
   readonly #max: number;
-  /** null: there never was one */
+  /** null until the first tombstone is added */
   #store: RecordStore | null = null;
-  /** Stamp of the newest one that was forgotten, ms since the epoch; 0: none was. */
+  /** Stamp of the newest forgotten tombstone, ms since the epoch; 0: none was. */
   forgottenMs = 0;
 
   constructor(modules: GravesModules, max: number = GRAVES_MAX) {
@@ -52,7 +48,7 @@ export class Graves {
   /** @param slot its number in the store */
   add(slot: number, tombstone: SignedRecord): void {
     const { secret, shortOf } = this.#modules;
-    this.#store ??= new RecordStore(secret, shortOf, null, new Bodies(null), new HotKeys(HOT_KEYS));
+    this.#store ??= new RecordStore(secret, shortOf, null, new Bodies(null), new HotKeys(GRAVES_HOT_KEYS));
     if (!this.#store.has(tombstone.id)) this.#store.put(slot, tombstone);
   }
 

@@ -1,18 +1,16 @@
 /**
- * What an operator should know of other authors' records: two under one dot, and keys with too many siblings. Collected
+ * Incidents that an operator should know about: two records under one dot, and keys with too many siblings. Collected
  * during a step.
  */
+import { INCIDENTS_MAX } from './knobs.ts';
 import { isBlind } from './merge.ts';
 import type { SignedRecord } from './record.ts';
 
 export type Incident =
   /** its author signed twice. Both are kept, so that replicas still converge */
   | { readonly type: 'equivocation'; readonly one: SignedRecord; readonly other: SignedRecord }
-  /** so many records of this key gave way to one whose author may not have seen them */
+  /** this many records of the key were replaced by one whose author may not have seen them */
   | { readonly type: 'crowded'; readonly key: string; readonly siblings: number };
-
-/** Kept in a step at most: one message may bring thousands. */
-const KEPT_MAX = 100;
 
 export class Incidents {
   #found: Incident[] = [];
@@ -34,7 +32,7 @@ export class Incidents {
   }
 
   note(incident: Incident): void {
-    if (this.#found.length < KEPT_MAX) this.#found.push(incident);
+    if (this.#found.length < INCIDENTS_MAX) this.#found.push(incident);
   }
 
   take(): readonly Incident[] {
@@ -48,8 +46,7 @@ export class Incidents {
 const SAME_DOT_MAX = 8;
 
 /**
- * Which of these records of one dot a node does not keep: all but those with the least ids, so that all nodes keep the
- * same.
+ * The records of one dot that a node drops. It keeps those with the smallest ids, so that all nodes keep the same ones.
  */
 export function surplusOf(ofDot: readonly SignedRecord[], record: SignedRecord): readonly SignedRecord[] {
   if (ofDot.length < SAME_DOT_MAX) return NONE;

@@ -1,6 +1,6 @@
 /**
- * A record as the store keeps it: with the path of its key and its id in front, so that a start need not hash a million
- * of them again.
+ * A record as the store keeps it: with the path of its key and its id in front, so that startup need not rehash a
+ * million records.
  *
  *     0x02, path (32), id (32), canonical bytes
  *     canonical bytes          the form of older versions; it begins with 0x01
@@ -8,8 +8,8 @@
  * A collected tombstone (graves.ts) has 3 in place of the flags.
  *
  * Nothing is checked when it is read: this node verified the record before storing it, and the store's checksum
- * protects the bytes. A start reads fields in place and creates few objects, because V8 never returns the memory that a
- * million of them once took.
+ * protects the bytes. Startup reads fields in place and creates few objects, because V8 never releases the memory that
+ * a million objects once took.
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES, type NodeId, type RecordId } from '../ids.ts';
 import type { Stamp } from './clock.ts';
@@ -29,7 +29,7 @@ const KEY_AT = WALL_AT + 6 + 2 + 2;
 
 export const KEPT = 2;
 export const DIGEST_BYTES = 32;
-/** Where the path is; the id is behind it. */
+/** Where the path is; the id follows it. */
 export const DIGESTS_AT = 1;
 /** Where the canonical bytes begin. */
 export const RECORD_AT = DIGESTS_AT + 2 * DIGEST_BYTES;
@@ -71,9 +71,9 @@ export function isBuried(canonical: Uint8Array): boolean {
 /** Reads a stored form of either version in place. The bytes may not change meanwhile. */
 export class KeptRecord {
   readonly bytes: Buffer;
-  /** where the canonical form begins; it ends with the bytes */
+  /** where the canonical form begins; it runs to the end of `bytes` */
   readonly from: number;
-  /** has the path of the key at `digestsAt`, and the id behind it */
+  /** has the path of the key at `digestsAt`, and the id after it */
   readonly digests: Buffer;
   readonly digestsAt: number;
   readonly dot: Dot;
@@ -95,7 +95,7 @@ export class KeptRecord {
     return this.bytes[this.from + FLAGS_AT] === TOMBSTONE;
   }
 
-  /** The tombstone, if it was collected; null: it lives. */
+  /** The tombstone, if it was collected; null for a live record. */
   get buried(): SignedRecord | null {
     if (this.bytes[this.from + FLAGS_AT] !== BURIED) return null;
     const bytes = new Uint8Array(this.bytes.subarray(this.from));
@@ -112,7 +112,7 @@ export class KeptRecord {
     return keyIn(this.bytes.subarray(this.from));
   }
 
-  /** Null for the usual keys, which a start need not read. */
+  /** The key if it is reserved; null for ordinary keys, which startup need not read. */
   get reservedKey(): string | null {
     if (this.bytes[this.from + KEY_AT] !== 0) return null;
     const { key } = this;
@@ -138,7 +138,7 @@ function writeDigests(key: string, id: RecordId, target: Buffer, at: number): vo
   target.write(id, at + DIGEST_BYTES, 'hex');
 }
 
-/** Most records have the author of the record before. */
+/** Most records have the same author as the previous record. */
 let last: { readonly key: Buffer; readonly id: NodeId } | null = null;
 
 function readDot(bytes: Buffer, at: number): Dot {

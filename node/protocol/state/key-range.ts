@@ -19,7 +19,7 @@ export interface Walk {
 
 export const ALL_KEYS: KeyRange = { from: null, to: null };
 
-/** Everything behind this key. */
+/** Everything after this key. */
 export function keysBehind(key: string): KeyRange {
   return { from: Buffer.from(`${key}\0`), to: null };
 }

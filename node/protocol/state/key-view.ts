@@ -21,7 +21,7 @@ export function viewOf(key: string, live: readonly SignedRecord[]): KeyView | nu
   return { key, winner, siblings: live.length === 1 ? NO_RECORDS : live.slice(1) };
 }
 
-/** The records that are in conflict. The tombstone of an expiry is nobody's write, so it is none of them. */
+/** The records that are in conflict. The tombstone of an expiry is not a client's write, so it is left out. */
 export function contenders(live: readonly SignedRecord[]): readonly SignedRecord[] {
   return live.some(isExpiry) ? live.filter((record) => !isExpiry(record)) : live;
 }
@@ -41,7 +41,7 @@ export function versionOf(live: readonly SignedRecord[]): string | null {
   return hash('sha256', `aethel/version/v1\0${ids.join('')}`, 'hex');
 }
 
-/** Whether the winner is a value; a tombstone is none. */
+/** Whether the winner is a value and not a tombstone. */
 export function hasValue([winner]: readonly SignedRecord[]): boolean {
   return winner !== undefined && winner.value !== null;
 }
@@ -52,7 +52,7 @@ export function standingOf({ id, dot, stamp, value }: SignedRecord): Standing {
 
 const NO_STANDING: readonly Standing[] = [];
 
-/** What a write is told of the records that it replaces: all of a conflict, else none. */
+/** The replaced records that are reported to a writer: all siblings if the key was in conflict, otherwise none. */
 export function conflictOf(live: readonly SignedRecord[]): readonly Standing[] {
   const all = contenders(live);
   return all.length > 1 ? all.map(standingOf) : NO_STANDING;

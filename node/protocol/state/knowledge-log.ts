@@ -1,15 +1,13 @@
 /**
- * Decides what a commit stores of the knowledge. The whole takes 86 bytes per member, so in a large lattice most
- * commits only append an addendum: the own head, and the dots that are new. The whole is written again when the addenda
- * have become as large as it. So a commit stores twice its addendum on average, whatever the number of members.
+ * Decides what a commit stores of the knowledge. The full knowledge takes 86 bytes per member, so in a large cluster
+ * most commits only append an addendum: this node's log head, and the new dots. The full knowledge is rewritten once
+ * the addenda have grown to its size. So a commit stores twice its addendum on average, whatever the number of members.
  *
  * An addendum says nothing about members. Their silence is stored once a minute, as on an idle node (members.ts).
  */
+import { WHOLE_MEMBERS_MAX } from './knobs.ts';
 import { encodeAddendum, encodeKnowledge, type CurrentKnowledge } from './knowledge.ts';
 import { VersionVector } from './version-vector.ts';
-
-/** With up to so many members, the whole and a small commit share one page of the disk. It is always written. */
-const WHOLE_MEMBERS_MAX = 16;
 
 export interface KnowledgePiece {
   readonly knowledge: Uint8Array;
@@ -20,7 +18,7 @@ export interface KnowledgePiece {
 export class KnowledgeLog {
   #last: CurrentKnowledge | null = null;
   #wholeBytes = 0;
-  /** of the whole and its addenda */
+  /** size of the full knowledge and its addenda */
   #storedBytes = 0;
   #number = 0;
 
@@ -36,7 +34,7 @@ export class KnowledgeLog {
       this.#storedBytes += addendum.length;
       return { knowledge: addendum, follows };
     }
-    // An empty addendum gives the whole its number, so that a reader notices if the next one is missing.
+    // An empty addendum numbers the full knowledge, so that a reader notices if the next one is missing.
     const numbered = encodeAddendum(this.#number, current.head, new VersionVector());
     const knowledge = Buffer.concat([encodeKnowledge(current), numbered]);
     this.#wholeBytes = knowledge.length;
@@ -44,7 +42,7 @@ export class KnowledgeLog {
     return { knowledge };
   }
 
-  /** @returns null: something has changed that only the whole can say */
+  /** @returns null if an addendum cannot express the change */
   #addendumOf(current: CurrentKnowledge, last: CurrentKnowledge): Uint8Array | null {
     const { head, needed, membersEdition, forgottenMs } = current;
     if (membersEdition !== last.membersEdition || forgottenMs !== last.forgottenMs) return null;

@@ -1,5 +1,5 @@
 /**
- * What a node knows beside its live records, as the store keeps it:
+ * What a node knows besides its live records, as the store keeps it:
  *
  *     u8 version = 5, 32 hash of the own last commit, u48 stamp of the newest collected tombstone that is not kept
  *     the version vector, see `VersionVector.write`
@@ -33,15 +33,15 @@ interface Member {
 export interface Knowledge {
   /** see `AuthorLog.head` */
   readonly head: Uint8Array;
-  /** see `Graves`; null: up to the moment at which this is read, none was kept */
+  /** see `Graves`; null: no collected tombstone was kept until the moment this is read */
   readonly forgottenMs: number | null;
   readonly vector: Pick<VersionVector, 'write'>;
   readonly members: readonly Member[];
 }
 
-/** The knowledge of a running node, with what it takes to tell what has changed. */
+/** The knowledge of a running node, plus the fields needed to detect changes. */
 export interface CurrentKnowledge extends Knowledge {
-  /** the dots of `vector` that a start might not learn from the records */
+  /** the dots of `vector` that startup might not recover from the records */
   readonly needed: VersionVector;
   /** see `Members.kept` */
   readonly membersEdition: number;

@@ -1,7 +1,7 @@
 /**
  * The live records of a replica and everything that follows from them: the Merkle trie, the sketch, the number of keys,
- * the tombstones, the deadlines, and what the store must be told. The replica decides what lives; all indexes are kept
- * equal here.
+ * the tombstones, the deadlines, and what the store must be told. The replica decides which records are live; this
+ * class keeps all indexes consistent.
  */
 import type { Pieces } from '../pieces.ts';
 import type { NodeId, RecordId } from '../ids.ts';
@@ -10,6 +10,7 @@ import { expiryOf, isExpiry } from './expiry.ts';
 import { Graves } from './graves.ts';
 import { buried, DIGEST_BYTES, DIGESTS_AT, KeptRecord } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
+import { LOADED_PIECE_RECORDS } from './knobs.ts';
 import type { Bodies } from './memory/bodies.ts';
 import type { HotKeys } from './memory/hot-keys.ts';
 import { MerkleTrie } from './memory/merkle-trie.ts';
@@ -26,9 +27,6 @@ import { Sketch, type SketchOptions, type SketchView } from './sketch/sketch.ts'
 import { Tombstones, type CollectLimits } from './tombstones.ts';
 import type { StoredDraft, StoredRecord } from './write.ts';
 
-/** So many are loaded in one piece, half a millisecond; restore.ts says what a long one costs. */
-const PIECE_RECORDS = 128;
-
 /** A record to load, as the store keeps it; the bytes are valid until the next record. */
 export interface LoadedRecord {
   readonly slot: number;
@@ -38,9 +36,9 @@ export interface LoadedRecord {
 
 export interface LiveRecordsModules {
   readonly self: NodeId;
-  /** known to nobody else; see `Fingerprinter` */
+  /** known only to this node; see `Fingerprinter` */
   readonly secret: Uint8Array;
-  /** the cluster's own, at least 16 bytes; see `Sketch` */
+  /** specific to the cluster, at least 16 bytes; see `Sketch` */
   readonly sketchSalt: Uint8Array;
   readonly atHand: AtHand | null;
   readonly bodies: Bodies;
@@ -51,7 +49,7 @@ export interface LiveRecordsModules {
 
 const NO_RECORDS: readonly SignedRecord[] = [];
 
-/** What reads the records one by one; see there. */
+/** The read-only part of `RecordStore`. */
 type Records = Pick<
   RecordStore,
   | 'bytes'
@@ -135,12 +133,12 @@ export class LiveRecords {
     this.#add({ slot: this.#lastSlot + 1, record }, removed, null);
   }
 
-  /** Whether this record is surely the first of its key here; not known of one that did not come in a message. */
+  /** Whether this record is certainly the first of its key here. Always false unless it came in a message. */
   isFirst(record: SignedRecord): record is ReceivedRecord {
     return record.kept !== undefined && this.#store.lacks(record.kept, DIGESTS_AT);
   }
 
-  /** As `add` of a record that `isFirst`: nothing is looked up, nothing is hashed. */
+  /** Like `add`, for a record that passed `isFirst`: nothing is looked up, nothing is hashed. */
   addFirst(record: ReceivedRecord): void {
     const { kept, key, value } = record;
     this.#lastSlot += 1;
@@ -157,13 +155,13 @@ export class LiveRecords {
     this.#changes.put({ slot, record });
   }
 
-  /** As `add`, of an own record whose seal comes at the end of the step. */
+  /** Like `add`, for a local record whose seal comes at the end of the step. */
   addDraft(record: DraftRecord, removed: readonly SignedRecord[]): void {
     const draft: StoredDraft = { slot: this.#lastSlot + 1, record };
     this.#add(draft, removed, draft);
   }
 
-  /** Stores the bytes of a record that lives here, if its own were lost. */
+  /** Stores the bytes of a live record again if they were lost. */
   heal(record: SignedRecord): void {
     const slot = this.#bodies.heal(record);
     if (slot !== null) this.#changes.put({ slot, record });
@@ -176,7 +174,7 @@ export class LiveRecords {
     this.#reindex(record.key, before);
   }
 
-  /** A tombstone lives no more, and is kept all the same; see `Graves`. */
+  /** Collects a tombstone: it is no longer live, but still kept; see `Graves`. */
   bury(tombstone: SignedRecord): void {
     this.remove(tombstone);
     this.#lastSlot += 1;
@@ -185,19 +183,19 @@ export class LiveRecords {
     for (const slot of this.graves.forget()) this.#changes.remove(slot);
   }
 
-  /** It was replaced elsewhere. */
+  /** Drops a record that was replaced on another node. */
   letGo(record: SignedRecord): void {
     if (record.value === null) this.bury(record);
     else this.remove(record);
   }
 
-  /** A collected tombstone lives again, because somebody still has what it replaced. */
+  /** Makes a collected tombstone live again, because a member still has the value that it replaced. */
   digUp(tombstone: SignedRecord): void {
     this.#dropGrave(tombstone);
     this.add(tombstone, []);
   }
 
-  /** The record says itself what these tombstones of its key had replaced. */
+  /** Drops the key's collected tombstones that this record covers, together with all they replaced. */
   #dropGraves(record: SignedRecord): void {
     for (const grave of this.graves.of(record.key)) if (covers(record, grave)) this.#dropGrave(grave);
   }
@@ -246,7 +244,7 @@ export class LiveRecords {
       else this.#loadGrave(slot, tombstone);
       loaded(kept);
       count += 1;
-      if (count % PIECE_RECORDS === 0) yield;
+      if (count % LOADED_PIECE_RECORDS === 0) yield;
     }
     const left = yield* this.#store.loaded();
     yield* trie.finishing();
@@ -264,12 +262,12 @@ export class LiveRecords {
     this.#put(stored, removed, null);
   }
 
-  /** The store still has a record that does not live. */
+  /** Removes a record that is no longer live from the store. */
   discard(slot: number): void {
     this.#changes.remove(slot);
   }
 
-  /** All that was loaded is durable: no reader needs to know what lived before. */
+  /** All that was loaded is durable: no reader needs to know the earlier records. */
   endLoading(): void {
     this.#changes.forgetBefore();
   }
@@ -340,7 +338,7 @@ export class LiveRecords {
     this.deadlines.others.remove(id);
   }
 
-  /** Updates the trie and the number of keys. @param before what lived of the key */
+  /** Updates the trie and the number of keys. @param before the key's previous live records */
   #reindex(key: string, before: readonly SignedRecord[]): void {
     const live = this.#store.live(key);
     this.#trie.set(

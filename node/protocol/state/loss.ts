@@ -1,5 +1,5 @@
 /**
- * What a store lost, and whether the node has it again.
+ * Tracks what a store lost, and whether the node has recovered it.
  *
  * Equal roots prove nothing: two nodes with the same damage have equal roots. The store may still know the version
  * vector from before the loss, and how many records are missing. Then the loss is repaired in one of two ways:
@@ -9,6 +9,7 @@
  */
 import { ByteReader, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../ids.ts';
+import { LOSS_LOOKUPS_MAX } from './knobs.ts';
 import type { Dot } from './record.ts';
 import type { Replica } from './replica.ts';
 import type { VersionVector } from './version-vector.ts';
@@ -24,9 +25,6 @@ export interface LossFacts {
   readonly dots: readonly Dot[];
 }
 
-/** New records whose contexts are searched. Beyond that, a sound member must vouch for the state. */
-const LOOKUPS_MAX = 10_000;
-
 export class Loss {
   readonly #facts: LossFacts;
 
@@ -39,7 +37,7 @@ export class Loss {
     return this.#facts.seen;
   }
 
-  /** Whether as many records came back as were missing, or records that replace them, all known dots among them. */
+  /** Whether enough records, or replacements for them, came back to match the number lost, including all known dots. */
   isMadeGoodIn(replica: Pick<Replica, 'vector' | 'recordsOf'>): boolean {
     const { seen, records, dots } = this.#facts;
     if (seen === null || records === null) return false;
@@ -63,7 +61,7 @@ export class Loss {
     const back = fresh.without(unknown);
     let lookups = 0;
     for (const dot of unknown.dots(null)) {
-      if ((lookups += 1) > LOOKUPS_MAX) break;
+      if ((lookups += 1) > LOSS_LOOKUPS_MAX) break;
       for (const { context } of replica.recordsOf(dot))
         for (const replaced of context) if (seen.has(replaced) && !sound.has(replaced)) back.add(replaced);
     }
@@ -71,7 +69,7 @@ export class Loss {
   }
 }
 
-/** The dot of a record that is damaged elsewhere. A hint only. @returns null when none can be read */
+/** Reads the dot of a damaged record. A hint only. @returns null when none can be read */
 export function dotHint(bytes: Uint8Array): Dot | null {
   try {
     const reader = new ByteReader(bytes);

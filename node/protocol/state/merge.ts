@@ -1,6 +1,6 @@
 /**
- * Decides which records of a key live: those that no other one replaces. Several are a conflict, and all replicas show
- * the same winner.
+ * Decides which records of a key are live: those that no other one replaces. Several live records are a conflict, and
+ * all replicas show the same winner.
  *
  * A context says, per author, up to which of the author's writes of this key a record replaces. Contexts are
  * transitively closed: whatever replaces a record also replaces everything that the record had replaced. So the live
@@ -17,14 +17,14 @@ import { isExpiry } from './expiry.ts';
 import { RECORD_LIMITS, type Dot, type SignedRecord } from './record.ts';
 
 /**
- * Stands for all authors in a context. The sequence is a time then, in ms since the epoch: records of the key with
- * stamps up to it are replaced. No signature of this author exists, because zeros are a key of small order.
+ * Stands for all authors in a context. Its sequence is a time, in ms since the epoch: records of the key with stamps up
+ * to it are replaced. No signature of this author exists, because zeros are a key of small order.
  */
 export const ANYBODY = nodeIdOf(new Uint8Array(PUBLIC_KEY_BYTES));
 
 /**
  * Live records of one key beyond which a node settles the conflict (`upkeep/crowds.ts`): each merge compares a record
- * with all that live of its key. Honest nodes make one for each part of a divided cluster.
+ * with all live records of its key. Honest nodes create one per side of a partition.
  */
 export const SIBLINGS_MAX = 16;
 /** From this number on, further siblings are refused until the conflict is settled. */
@@ -69,7 +69,7 @@ export function knows(
   return entry !== null && entry.sequence >= sequence;
 }
 
-/** Whether `by` replaces a record, and says the same of everything that the record had replaced. */
+/** Whether `by` replaces a record, and also claims to replace everything that the record had replaced. */
 export function covers(by: SignedRecord, record: SignedRecord): boolean {
   if (!isCovered(record, by)) return false;
   if (replacedUntil(by.context) >= record.stamp.wallMs) return true;
@@ -122,7 +122,7 @@ export function contextOf(live: readonly Replaced[], authorsMax = RECORD_LIMITS.
   for (const { context, dot, stamp } of live) {
     for (const entry of [...context, dot]) {
       const known = greatest.get(entry.author);
-      // Nothing replaces what is younger than itself, whatever it claims.
+      // A record cannot replace a newer one, whatever it claims.
       const { author } = entry;
       const sequence = author === ANYBODY ? Math.min(entry.sequence, stamp.wallMs) : entry.sequence;
       if (known === undefined || known.sequence < sequence) greatest.set(author, { author, sequence });
@@ -136,7 +136,8 @@ export function contextOf(live: readonly Replaced[], authorsMax = RECORD_LIMITS.
 
 /**
  * What the tombstone of an expiry replaces: its record, and all that the other known records of the key have replaced.
- * Its dot also stands for its author's earlier writes of the key, so without the latter it would not be closed.
+ * The tombstone's dot also stands for its author's earlier writes of the key, so its context needs the second part to
+ * stay transitively closed.
  */
 export function replacedByExpiry(
   { dot, stamp }: SignedRecord,

@@ -1,5 +1,5 @@
 /**
- * What the Merkle root of the live records is. `memory/merkle-trie.ts` computes it, `proof.ts` proves against it.
+ * Specifies the Merkle root of the live records. `memory/merkle-trie.ts` computes it, `proof.ts` proves against it.
  *
  * It is the digest of a 16-ary trie over the hashes of the keys. The shape of the trie depends on its entries alone, so
  * any order of arrival gives the same root.
@@ -32,7 +32,7 @@ export interface TrieEntry {
   readonly ids: readonly RecordId[];
 }
 
-/** A trie to ask. Prefixes are hex digits; '' is the whole trie. */
+/** A read-only trie. Prefixes are hex digits; '' is the whole trie. */
 export interface TrieView {
   /** number of keys */
   readonly size: number;

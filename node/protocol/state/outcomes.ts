@@ -1,4 +1,4 @@
-/** What a replica answers: to a write, to a record of somebody else, and to the store. */
+/** What a replica answers: to a write, to another node's record, and to the store. */
 import type { RecordChanges } from './pending-changes.ts';
 import type { Full } from './quotas.ts';
 import type { SignedRecord } from './record.ts';
@@ -10,7 +10,7 @@ export type WriteResult =
   | ({ readonly ok: false; readonly reason: 'full' } & Full);
 
 /**
- * `fresh`: it lives now; `known`: it lived already; `covered`: it was replaced long ago, or by what lives here;
+ * `fresh`: it is live now; `known`: it was live already; `covered`: it was replaced long ago, or by a live record;
  * `ahead`: refused, its stamp is too far in the future; `full`: refused, there is no room for it; `crowded`: refused,
  * because its key has too many siblings now
  */

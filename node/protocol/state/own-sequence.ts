@@ -18,7 +18,7 @@ export class OwnSequence {
   readonly #self: NodeId;
   readonly #aheadMaxMs: number;
   #last = 0;
-  /** the greatest one in a record under our own signature */
+  /** the greatest sequence in a record that we signed */
   #signed = 0;
 
   /** @param aheadMaxMs how far another clock may be ahead of ours */
@@ -31,7 +31,7 @@ export class OwnSequence {
     return this.#last;
   }
 
-  /** Our newest write, or what the store remembers of it. */
+  /** Sets the sequence of our newest write, after a write or from the store. */
   set(sequence: number): void {
     this.#last = sequence;
   }
@@ -40,7 +40,7 @@ export class OwnSequence {
     this.#last = firstSequence(this.#last, wallMs);
   }
 
-  /** Learns from a record: from its dot when it is ours, and from what its author claims to have replaced of ours. */
+  /** Learns from a record: from its dot when it is ours, and from our own entry in its context. */
   learnFrom({ dot, context, stamp }: SignedRecord): void {
     this.learnDot(dot);
     for (const { author, sequence } of context) if (author === this.#self) this.hear(sequence, stamp.wallMs);
@@ -57,7 +57,7 @@ export class OwnSequence {
    * backup. Sequences that no clock could have reached are not believed, unless our clock was ahead before: then a
    * record under our own signature says so.
    *
-   * @returns whether that was news
+   * @returns whether our sequence was raised
    */
   hear(sequence: number, wallMs: number): boolean {
     const credible = Math.max(

@@ -5,7 +5,7 @@ import type { StoredRecord } from './write.ts';
 export interface RecordChanges {
   readonly put: readonly StoredRecord[];
   readonly remove: readonly number[];
-  /** each key of which a record came or went, with what lived of it before, greatest first */
+  /** each key that gained or lost a record, with its previous live records, greatest first */
   readonly before: ReadonlyMap<string, readonly SignedRecord[]>;
 }
 
@@ -28,7 +28,7 @@ export class PendingChanges {
     if (!this.#put.delete(slot)) this.#removed.add(slot);
   }
 
-  /** What lived of a key, before its first change. */
+  /** Notes a key's live records before its first change. */
   noteBefore(key: string, live: readonly SignedRecord[]): void {
     if (!this.#before.has(key)) this.#before.set(key, live);
   }
@@ -39,8 +39,8 @@ export class PendingChanges {
       remove: [...this.#removed],
       before: this.#before,
     };
-    // New maps: V8 links the outgrown tables of a map that is filled and emptied for ever, and one that has grown old
-    // keeps all later ones alive.
+    // New maps: V8 links the outgrown tables of a map that is filled and emptied for ever, and a table in the old
+    // generation keeps all later ones alive.
     this.#put = new Map();
     if (this.#removed.size > 0) this.#removed = new Set();
     if (this.#before.size > 0) this.#before = new Map();

@@ -8,10 +8,10 @@ import type { SignedRecord } from './record.ts';
 import { lastOfEach, type Mismatch, type Precondition, type Standing, type WriteEntry } from './write.ts';
 
 /**
- * Why nothing of this may be written; null: all of it may.
+ * Why the write must be rejected as a whole; null: it may proceed.
  *
- * @param precondition on the one entry there is
- * @param liveOf what lives of a key, greatest first
+ * @param precondition applies to the only entry
+ * @param liveOf the live records of a key, greatest first
  */
 export function mismatchOf(
   entries: readonly WriteEntry[],

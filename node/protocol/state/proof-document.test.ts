@@ -140,14 +140,14 @@ describe('proof document', () => {
     const greeting = documentOf('greeting');
     const disputed = documentOf('disputed');
     it.each<readonly [string, unknown, RegExp]>([
-      ['no object', 7, /malformed: document is no object/],
-      ['no path', { ...greeting, path: undefined }, /malformed: proof is no object/],
+      ['no object', 7, /malformed: document is not an object/],
+      ['no path', { ...greeting, path: undefined }, /malformed: proof is not an object/],
       ['a field too many', { ...greeting, valid: true }, /unknown field "valid"/],
       ['another version', { ...greeting, version: 2 }, /version is not 1/],
       ['an empty key', { ...greeting, key: '' }, /key is not 1 to 512 bytes/],
       ['a lone surrogate', { ...greeting, key: '\ud800' }, /key is not 1 to 512 bytes/],
-      ['a fraction of a millisecond', { ...greeting, timestamp: NOW + 0.5 }, /timestamp is no number/],
-      ['no peer id', { ...greeting, peer_id: 'ada' }, /peer_id is no Ed25519 peer id/],
+      ['a fraction of a millisecond', { ...greeting, timestamp: NOW + 0.5 }, /timestamp is not a number/],
+      ['no peer id', { ...greeting, peer_id: 'ada' }, /peer_id is not an Ed25519 peer id/],
       [
         'loose base64',
         { ...greeting, signature: greeting.signature.replace('==', '') },
@@ -157,7 +157,7 @@ describe('proof document', () => {
       ['another signer', { ...greeting, peer_id: bob.id }, /signature of the root is not/],
       ['another key', { ...greeting, key: 'k1' }, /path is wrong|is of the key "greeting", not "k1"/],
       ['another path', { ...greeting, path: documentOf('k1').path }, /The path is wrong: the bucket/],
-      ['no records', { ...greeting, records: [] }, /has 1 records under this key, the document brings 0/],
+      ['no records', { ...greeting, records: [] }, /has 1 records under this key, the document has 0/],
       [
         'a record of another key',
         { ...greeting, records: documentOf('k1').records },
@@ -184,7 +184,7 @@ describe('proof document', () => {
       const both: ProofSource = { trie, get: () => ({ winner: fresh, siblings: [old] }) };
       const document = proofDocument(both, 'greeting', signRoot(trie.root(), NOW, ada));
       expect(reasonOf(verifyDocument(document, ada.id))).toBe(
-        'Record 2 is replaced by one before it, so it does not live.',
+        'Record 2 is replaced by one before it, so it is not live.',
       );
     });
 

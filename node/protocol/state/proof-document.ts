@@ -85,7 +85,7 @@ export function signRoot(root: Digest, timestamp: number, identity: Signer): Sig
 
 /**
  * @param signed the root that the source has now: sign and prove in one turn
- * @throws RangeError when the source has moved on from that root
+ * @throws RangeError if the source's root has changed since
  */
 export function proofDocument(source: ProofSource, key: string, signed: SignedRoot): ProofDocument {
   if (source.trie.root() !== signed.root) throw new RangeError('the signed root is not the present one');
@@ -147,7 +147,7 @@ function judge(json: unknown, peerId: NodeId | null): DocumentVerdict {
   }
   if (records.length !== proven.ids.length)
     return invalid(
-      `The root has ${proven.ids.length} records under this key, the document brings ${records.length}.`,
+      `The root has ${proven.ids.length} records under this key, the document has ${records.length}.`,
     );
   const disorder = whyNotLive(records);
   if (disorder !== null) return invalid(disorder);
@@ -164,7 +164,7 @@ function whyNotLive(records: readonly SignedRecord[]): string | null {
     const merged = mergeKey(live, record);
     if (merged.outcome === 'known') return `Record ${i + 1} is there already.`;
     if (merged.outcome === 'covered')
-      return `Record ${i + 1} is replaced by one before it, so it does not live.`;
+      return `Record ${i + 1} is replaced by one before it, so it is not live.`;
     if (merged.removed.length > 0) return `Record ${i + 1} replaces one before it.`;
     live = merged.live;
   }
@@ -199,9 +199,9 @@ function parseDocument(json: unknown): Parsed {
     throw new CodecError(`key is not 1 to ${keyBytesMax} bytes of UTF-8`);
   const { timestamp } = fields;
   if (typeof timestamp !== 'number' || !Number.isSafeInteger(timestamp) || timestamp < 0)
-    throw new CodecError('timestamp is no number of milliseconds');
+    throw new CodecError('timestamp is not a number of milliseconds');
   const peerId = textOf(fields.peer_id, 'peer_id', PEER_ID_CHARACTERS_MAX);
-  if (!isNodeId(peerId)) throw new CodecError('peer_id is no Ed25519 peer id');
+  if (!isNodeId(peerId)) throw new CodecError('peer_id is not an Ed25519 peer id');
   return {
     key,
     signed: {

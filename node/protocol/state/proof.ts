@@ -1,9 +1,9 @@
 /**
  * Merkle proofs: which record ids live under a path, or that none do. Checking one needs nothing but a root.
  *
- * A proof is the way from the root down to the bucket in which the path ends: the digests of the fifteen other children
- * of every inner node, and the whole bucket. The same proof shows presence and absence: a path that is not in its
- * bucket is nowhere. In JSON it has the same fields.
+ * A proof is the route from the root down to the bucket in which the path ends: the digests of the fifteen other
+ * children of every inner node, and the whole bucket. The same proof shows presence and absence: a path that is not in
+ * its bucket is nowhere. In JSON it has the same fields.
  *
  * The verifier hashes the bucket, then one inner node per level, and must arrive at the root. It accepts only what an
  * honest trie can contain (merkle.ts): sorted paths with the right prefix, and sorted ids.
@@ -35,7 +35,7 @@ export type ProvableTrie = Pick<TrieView, 'root' | 'children' | 'entries'>;
 
 /** @param path 64 hex digits, see `pathOf` */
 export function prove(trie: ProvableTrie, path: string): MerkleProof {
-  if (!PATH.test(path)) throw new RangeError(`no path: ${path.slice(0, 80)}`);
+  if (!PATH.test(path)) throw new RangeError(`invalid path: ${path.slice(0, 80)}`);
   const siblings: (readonly Digest[])[] = [];
   for (let depth = 0; depth <= PATH_DIGITS; depth++) {
     const prefix = path.slice(0, depth);

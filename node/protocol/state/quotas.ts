@@ -1,4 +1,4 @@
-/** Whether records find room: in memory, and in the store. Each has a limit of its own (`room.ts`). */
+/** Checks whether records fit in memory and in the store. Each has a limit of its own (`room.ts`). */
 import type { RecordStore } from './memory/record-store.ts';
 import { Room, type LiveOf } from './room.ts';
 import type { SignedRecord } from './record.ts';

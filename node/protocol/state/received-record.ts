@@ -18,10 +18,10 @@ import {
 
 /** Where the id is in the stored form. */
 export const ID_AT = DIGESTS_AT + DIGEST_BYTES;
-/** Larger records have memory of their own, so that one that is kept does not keep its neighbours. */
+/** Larger records have memory of their own, so that one that is kept does not keep a shared buffer alive. */
 const SHARED_BYTES_MAX = 1_024;
 
-/** What a message says of a record beside its body. */
+/** The fields of a record that a message carries outside its body. */
 export interface Received {
   /** 32 bytes */
   readonly author: Uint8Array;
@@ -36,7 +36,7 @@ export interface Received {
 export type ReceivedRecord = SignedRecord & { readonly kept: Buffer };
 
 /**
- * @param reader of the body from the stamp on, behind its length
+ * @param reader positioned at the length, which the body follows from the stamp on
  * @throws CodecError on anything but a legal record
  */
 export function receiveRecord(reader: ByteReader, received: Received, bytesMax: number): ReceivedRecord {

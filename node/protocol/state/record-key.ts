@@ -1,4 +1,4 @@
-/** The key of a record that is damaged elsewhere, for messages to humans only. */
+/** Reads the key of a damaged record, for messages to humans only. */
 import { ByteReader, CodecError } from '../codec.ts';
 import { PUBLIC_KEY_BYTES } from '../ids.ts';
 import { RECORD_LIMITS } from './record.ts';

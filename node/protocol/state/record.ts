@@ -45,16 +45,14 @@ export interface LatticeRecord {
   readonly stamp: Stamp;
 }
 
-/** A record with its seal, which nobody may have checked. */
+/** A record with its seal, which may be unverified. */
 export interface SignedRecord extends LatticeRecord {
   readonly id: RecordId;
   /** canonical body, then the seal */
   readonly bytes: Uint8Array;
-  /**
-   * What `signedOf` answers, where it is known already: for records that came together, whose tree was computed once.
-   */
+  /** The cached result of `signedOf`: for records that came together, whose tree was computed once. */
   readonly signed?: Signed;
-  /** What `keptForm` answers, where it is there already: for records that came in a message. Ends with `bytes`. */
+  /** The cached result of `keptForm`: for records that came in a message. Ends with `bytes`. */
   readonly kept?: Buffer;
 }
 
@@ -70,11 +68,11 @@ export type VerifiedRecord = SignedRecord & { readonly [verified]: true };
 
 declare const draft: unique symbol;
 /**
- * A record of our own without a seal: it gets one before the step ends that wrote it, with all that was written in that
+ * A local record without a seal. It is sealed before its step ends, together with all other records written in that
  * step (author-log.ts). The id is final.
  */
 export interface DraftRecord extends SignedRecord {
-  /** canonical body, and from then on the seal */
+  /** canonical body, followed by the seal once there is one */
   bytes: Uint8Array;
   readonly [draft]: true;
 }
@@ -93,9 +91,9 @@ const TOMBSTONE = 1;
 const SIGNATURE_DOMAIN = Buffer.from('aethel/record/v1\0', 'latin1');
 const ID_DOMAIN = Buffer.from('aethel/id/v1\0', 'latin1');
 const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
-/** Where the author is, behind version and flags. */
+/** Where the author is, after version and flags. */
 export const AUTHOR_AT = 1 + 1;
-/** Where the stamp is, behind author and sequence. */
+/** Where the stamp is, after author and sequence. */
 export const STAMP_AT = AUTHOR_AT + DOT_BYTES;
 /** where the length of the key is */
 const KEY_LENGTH_AT = STAMP_AT + 6 + 2;
@@ -103,7 +101,7 @@ const KEY_LENGTH_AT = STAMP_AT + 6 + 2;
 const FIXED_BYTES = KEY_LENGTH_AT + 2 + 2 + 4;
 
 /**
- * A record under a signature of its own, as versions before signed all of theirs.
+ * Signs a single record, as earlier versions did for all records.
  *
  * @param sign Ed25519 of the dot's author
  * @throws CodecError when the fields are no legal record
@@ -169,7 +167,7 @@ function readFields(reader: ByteReader, limits: RecordLimits): LatticeRecord {
 }
 
 /**
- * Reads the fields behind the dot.
+ * Reads the fields after the dot.
  *
  * @param flags 0 or 1
  * @throws CodecError as `decodeRecord`
@@ -195,7 +193,7 @@ export function readFrom(
 }
 
 /**
- * The length of the body, behind which the seal is.
+ * The length of the body, which the seal follows.
  *
  * @param bytes of a legal record, which begins at `from`
  */
@@ -244,7 +242,8 @@ function messageOf(body: Uint8Array): Uint8Array {
 }
 
 /**
- * A record from the own store: this node verified it before storing it, and the store's checksum vouches for its bytes.
+ * A record from the local store: this node verified it before storing it, and the store's checksum vouches for its
+ * bytes.
  */
 export function trustStored(record: SignedRecord): VerifiedRecord {
   return record as VerifiedRecord;
@@ -310,7 +309,7 @@ export function idOf(bytes: Uint8Array, bodyBytes: number): RecordId {
   return hash('sha256', input, 'hex') as RecordId;
 }
 
-/** As `idOf` the body from `from` on, in 32 bytes. */
+/** Like `idOf`, for the body at `from`; writes the id as 32 bytes. */
 export function writeId(bytes: Buffer, from: number, bodyBytes: number, target: Buffer, at: number): void {
   const input = idInputOf(ID_DOMAIN.length + bodyBytes);
   bytes.copy(input, ID_DOMAIN.length, from, from + bodyBytes);
@@ -318,8 +317,8 @@ export function writeId(bytes: Buffer, from: number, bodyBytes: number, target: 
 }
 
 /**
- * Memory for a body behind the domain. Every record passes here and most have one of a few lengths, so memory and views
- * are reused: making them takes as long as the hash.
+ * A buffer for the domain prefix and a body. Every record passes here and most have one of a few lengths, so memory and
+ * views are reused: making them takes as long as the hash.
  */
 function idInputOf(length: number): Buffer {
   if (length > ID_INPUT_KEPT) return Buffer.concat([ID_DOMAIN], length);

@@ -1,14 +1,12 @@
 /**
- * Which authors a store has to remember beside the records. Of most authors that a liar invents, all records live, and
- * a start learns their dots from the records again. With them, a version vector would have 150 KB, and the store writes
- * it again and again.
+ * Which authors a store has to remember besides the records. For most authors that a liar invents, all records are
+ * live, so startup recovers their dots from the records. Including them would make the version vector 150 KB, and the
+ * store rewrites it often.
  */
 import type { NodeId } from '../ids.ts';
+import { AUTHORS_MIN } from './knobs.ts';
 import type { CurrentKnowledge } from './knowledge.ts';
 import type { VersionVector } from './version-vector.ts';
-
-/** Fewer are written without a look. Honest clusters have fewer. */
-const AUTHORS_MIN = 256;
 
 /** @param livingOf dots of this author with a live record */
 export function rememberedOf(

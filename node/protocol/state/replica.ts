@@ -1,11 +1,11 @@
 /**
- * The state of one node: which records live, its clock and its sequence.
+ * The state of one node: its live records, its clock and its sequence.
  *
  * Everything happens in memory and at once. `takeChanges` returns what must become durable; the caller commits that
  * before it tells anybody (DESIGN P1).
  *
- * A record is refused only for something signed that replaces it: a live record, or a tombstone that was collected and
- * is kept (graves.ts). So a deleted value does not come back, and no member's word keeps one out.
+ * A record counts as replaced only if a signed record proves it: a live one, or a collected tombstone that is kept
+ * (graves.ts). So a deleted value does not come back, and no member's claim can keep a value out.
  *
  * A key whose winner is a tombstone has no value: no listing shows it, it has no version, and the next write creates it
  * anew. `get` still shows it with the siblings that lost to the tombstone, so that no conflict is swallowed.
@@ -60,7 +60,7 @@ export class Replica {
   readonly #author: Author;
   readonly #log: AuthorLog;
   #drafts: DraftRecord[] = [];
-  /** What was stored before is loaded whatever they say. */
+  /** Stored records are loaded even if they exceed the quotas. */
   readonly quotas: Quotas;
   readonly #sequence: OwnSequence;
   readonly #live: LiveRecords;
@@ -89,8 +89,8 @@ export class Replica {
   }
 
   /**
-   * Restores what the store kept: once, before anything else, in pieces. Records that do not live any more become
-   * changes at once.
+   * Restores what the store kept: once, before anything else, in pieces. Records that are no longer live are queued for
+   * removal.
    *
    * @param seen what was seen beside the live records, and the head of the own log; null when that is not known or
    *   cannot be trusted
@@ -133,7 +133,7 @@ export class Replica {
    * Writes all entries or none. Of two entries for one key the later counts. Deleting a key without a value is
    * `not-found`, alone and in a batch.
    *
-   * @param precondition on the one entry there is
+   * @param precondition applies to the only entry
    * @throws CodecError when a key or value exceeds the limits; nothing is changed
    */
   write(entries: readonly WriteEntry[], precondition: Precondition | null, wallMs: number): WriteResult {
@@ -197,7 +197,7 @@ export class Replica {
    *
    * @param stableSlot every member has what was stored at or before it
    * @param beforeMs younger tombstones stay, so that members collect at about the same time
-   * @param max about so many at once
+   * @param max the approximate limit per call
    * @returns how many were collected
    */
   collect(stableSlot: number, beforeMs: number, max: number): number {
@@ -233,9 +233,9 @@ export class Replica {
   }
 
   /**
-   * The clocks were far ahead and are right again, or ours is behind. New stamps continue from the greatest one that is
-   * not too far ahead. Stamps that are ahead stay: a write that knows their records replaces them all the same, because
-   * contexts decide that.
+   * Resets the hybrid clock when stamps are too far ahead: clocks were wrong and are right again, or ours is behind.
+   * New stamps continue from the greatest one that is not too far ahead. Stamps that are ahead stay: a write that knows
+   * their records replaces them all the same, because contexts decide that.
    *
    * @returns how many own live records have stamps that no peer accepts now
    */
@@ -251,7 +251,7 @@ export class Replica {
   }
 
   /**
-   * Writes own records with stamps that no peer accepts now once more, oldest first. See restamp.ts.
+   * Rewrites our own records whose stamps no peer accepts now, oldest first. See restamp.ts.
    *
    * @returns the new records, at most `max`
    */
@@ -280,18 +280,18 @@ export class Replica {
     return this.#vector;
   }
 
-  /** What a store keeps of it beside the records. @param seen also what is lost for now */
+  /** The knowledge to store besides the records. @param seen includes records that are lost for now */
   remembered(seen: VersionVector): Omit<CurrentKnowledge, 'members' | 'membersEdition'> {
     const dots = rememberedOf(seen, (author) => this.#live.records.dots.countOf(author));
     return { head: this.#log.head, forgottenMs: this.#live.graves.forgottenMs, ...dots };
   }
 
-  /** Of what was written before this step. */
+  /** The log of the commits before this step. */
   get log(): Pick<AuthorLog, 'head' | 'end'> {
     return this.#log;
   }
 
-  /** The slot of the newest record: what lives now was stored at or before it. */
+  /** The slot of the newest record: every live record was stored at or before it. */
   get lastSlot(): number {
     return this.#live.lastSlot;
   }
@@ -360,7 +360,7 @@ export class Replica {
     return this.#live.records.ofShort(short);
   }
 
-  /** Those of the vector's dots that have a live record, in its order. @param after continue behind this dot */
+  /** Those of the vector's dots that have a live record, in its order. @param after continue after this dot */
   liveDots(among: VersionVector, after: Dot | null): Iterable<Dot> {
     return this.#live.records.dots.among(among, after);
   }
@@ -403,7 +403,7 @@ export class Replica {
   /**
    * What changed since the last call; null when nothing did.
    *
-   * @param isDue something beside the records changed, so the clock and the sequence are returned in any case
+   * @param isDue something besides the records changed, so the clock and the sequence are returned in any case
    */
   takeChanges(isDue = false): Changes | null {
     this.seal();
@@ -415,14 +415,14 @@ export class Replica {
     return { ...this.#live.takeChanges(), sequence, wallMs, counter };
   }
 
-  /** What was found since the last call. */
+  /** The incidents found since the last call. */
   takeIncidents(): readonly Incident[] {
-    // Both seals of an equivocation are the evidence.
+    // The evidence of an equivocation needs the seals of both records.
     if (!this.#incidents.isEmpty) this.seal();
     return this.#incidents.take();
   }
 
-  /** Makes a commit of all that was written since the last one. Before that, nobody else may see it. */
+  /** Makes a commit of all that was written since the last one. No other node may see a record before that. */
   seal(): void {
     if (this.#drafts.length === 0) return;
     this.#log.seal(this.#drafts);
@@ -451,7 +451,7 @@ export class Replica {
     // An own write has a new dot: our sequence is past every dot of ours that was seen.
     if (!isOwn) this.#incidents.look(record, this.recordsOf(record.dot));
     this.#vector.add(record.dot);
-    // Records that came while clocks were ahead have greater stamps than any write of now. That is no reason to keep
+    // Records that came while clocks were ahead have greater stamps than any current write. That is no reason to keep
     // them beside a write that replaces them.
     let removed = merged.removed;
     for (const one of live)
@@ -461,7 +461,7 @@ export class Replica {
     return removed === merged.removed ? merged : { ...merged, removed };
   }
 
-  /** An own write that no client asked for. */
+  /** A local write that no client asked for. */
   #replace(replaced: readonly Replaced[], fields: Fields, wallMs: number): SignedRecord {
     const record = this.#author.write(fields, replaced, this.#sequence.last + 1);
     this.#sequence.set(record.dot.sequence);

@@ -2,7 +2,7 @@
  * Keys that belong to the cluster itself, such as the certificates of its members (ADR 35). They are replicated, stored
  * and proved like all others, but clients cannot write them, and listings show them only when asked.
  *
- *     \0aethel/<node id>/…      only this node writes here; a record of anybody else is refused
+ *     \0aethel/<node id>/…      only this node writes here; anybody else's record is refused
  */
 import { CodecError } from '../codec.ts';
 import type { NodeId } from '../ids.ts';
@@ -13,7 +13,7 @@ const PREFIX = '\0aethel/';
 export const RESERVED = keysWithPrefix(PREFIX);
 
 export function isReserved(key: string): boolean {
-  // Called for every key that changes: most are told by their first character.
+  // Called for every key that changes: the first character rules out most of them.
   return key.charCodeAt(0) === 0 && key.startsWith(PREFIX);
 }
 
@@ -27,7 +27,7 @@ export function isInPlace({ key, dot }: Pick<SignedRecord, 'key' | 'dot'>): bool
   return !isReserved(key) || key.startsWith(partOf(dot.author));
 }
 
-/** The same entries. @throws CodecError when one is reserved */
+/** Returns the entries unchanged. @throws CodecError if a key is reserved */
 export function fromClient<T extends { readonly key: string }>(entries: readonly T[]): readonly T[] {
   if (entries.some(({ key }) => isReserved(key))) throw new CodecError('the key is reserved for the cluster');
   return entries;

@@ -1,7 +1,7 @@
 /**
- * New stamps for own records that were written while the clock was far ahead. Nobody knows when they were really
- * written, but not before what was stored earlier. Their new stamp says no more than that, so that a write of now that
- * did not know them wins.
+ * New stamps for own records that were written while the clock was far ahead. Their real write time is unknown, but it
+ * is not before that of the records stored earlier. Each gets the lowest stamp consistent with that, so that a current,
+ * concurrent write wins.
  */
 import type { NodeId } from '../ids.ts';
 import { observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
@@ -32,7 +32,10 @@ export function toRestamp(
   });
 }
 
-/** What the record replaced stays replaced, also for a peer that never accepted it. An expiry replaces no more. */
+/**
+ * What the record replaced stays replaced, also for a peer that never accepted it. An expiry keeps its context as it
+ * is.
+ */
 export function contextAgain(record: SignedRecord, live: readonly SignedRecord[]): readonly Dot[] {
   return isExpiry(record)
     ? record.context
@@ -41,7 +44,7 @@ export function contextAgain(record: SignedRecord, live: readonly SignedRecord[]
 
 /**
  * For each record the least stamp that it can have had: above the stamps that were stored before it, and above the
- * start of the process that wrote it, which its sequence tells.
+ * start of the process that wrote it, which follows from its sequence.
  *
  * @param written in the order of their slots
  * @param credible slots and stamps of other records that are not ahead, in any order

@@ -3,19 +3,9 @@
  * exhaust the node. One bound over all records, whoever their authors are. What the store kept is loaded whatever the
  * bound.
  */
+import { REPLACING_SHARE, ROOMY_SHARE } from './knobs.ts';
 import { mergeKey } from './merge.ts';
 import type { SignedRecord } from './record.ts';
-
-/**
- * Records that replace others may exceed the bound by this share: new values of known keys are accepted a little
- * longer.
- */
-const REPLACING_SHARE = 1 / 32;
-/**
- * Refused records are requested again once this share is free; otherwise each record that goes would bring all of them
- * again.
- */
-const ROOMY_SHARE = 1 / 16;
 
 /** The live records of a key. */
 export type LiveOf = (key: string) => readonly SignedRecord[];
@@ -57,7 +47,7 @@ export class Room {
     return bytes <= this.bytesMax * (1 - ROOMY_SHARE);
   }
 
-  /** @param growth less what is replaced */
+  /** @param growth in bytes, net of the replaced records */
   mayGrow(bytes: number, growth: number, isReplacing: boolean): boolean {
     if (growth <= 0) return true;
     return bytes + growth <= this.bytesMax * (isReplacing ? 1 + REPLACING_SHARE : 1);

@@ -20,7 +20,7 @@ export interface SigningIdentity {
   sign(bytes: Uint8Array): Uint8Array;
 }
 
-/** What signing something in a node's name takes. */
+/** What is needed to sign in a node's name. */
 export type Signer = Pick<SigningIdentity, 'id' | 'sign'>;
 
 /** @param seed 32 random bytes, the private key of RFC 8032 */

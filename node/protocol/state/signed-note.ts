@@ -38,11 +38,11 @@ export function openNote(note: string, name: string, signer: NodeId): string {
   const isOurs = signedBy === name && keyHash(name, signer).equals(signed.subarray(0, KEY_HASH_BYTES));
   const signature = signed.subarray(KEY_HASH_BYTES);
   if (!isOurs || !verifySignature(signature, Buffer.from(text, 'utf8'), publicKeyOf(signer)))
-    throw new CodecError(`note that ${signer} did not sign`);
+    throw new CodecError(`the note is not signed by ${signer}`);
   return text;
 }
 
-/** What tools for signed notes, and witnesses, are given to verify this key. */
+/** The verifier key that signed-note tools and witnesses need. */
 export function verifierKey(name: string, signer: NodeId): string {
   const key = Buffer.from([ED25519, ...publicKeyOf(signer)]).toString('base64');
   return `${name}+${keyHash(name, signer).toString('hex')}+${key}`;

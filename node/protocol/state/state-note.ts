@@ -8,7 +8,7 @@
  *     time <ms since the epoch>
  *     log <last sequence> <hash of the last commit, base64>      left out until the node wrote since its start
  *
- * Two notes of one node that give one sequence to different commits prove that it told two stories (contradiction.ts).
+ * Two notes of one node that give one sequence to different commits prove that it equivocated (contradiction.ts).
  *
  * @see https://c2sp.org/tlog-checkpoint
  */
@@ -50,13 +50,13 @@ export function writeStateNote(
 
 /**
  * @param note from anywhere; it names its signer
- * @throws CodecError when it is no such note, or not signed by whom it names
+ * @throws CodecError if it is not a state note, or the node that it names did not sign it
  */
 export function readStateNote(note: string): StateNote {
   const [, peerId = ''] = /^aethel\/note\/v1\/(\w{40,60})\n/.exec(note) ?? [];
-  if (!isNodeId(peerId)) throw new CodecError('no note of a node');
+  if (!isNodeId(peerId)) throw new CodecError('not a state note');
   const parts = TEXT.exec(openNote(note, ORIGIN + peerId, peerId));
-  if (parts === null) throw new CodecError('note with other lines');
+  if (parts === null) throw new CodecError('malformed state note');
   const [, , size, root = '', timestamp, sequence, head] = parts;
   return {
     peerId,

@@ -13,7 +13,7 @@ export function fieldsOf<Name extends string>(
   names: readonly Name[],
 ): Readonly<Record<Name, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new CodecError(`${what} is no object`);
+    throw new CodecError(`${what} is not an object`);
   const have = Object.keys(value);
   const missing = names.find((name) => !have.includes(name));
   if (missing !== undefined) throw new CodecError(`${what} has no ${missing}`);
@@ -23,7 +23,7 @@ export function fieldsOf<Name extends string>(
 }
 
 export function listOf(value: unknown, what: string, min: number, max: number): readonly unknown[] {
-  if (!Array.isArray(value)) throw new CodecError(`${what} is no list`);
+  if (!Array.isArray(value)) throw new CodecError(`${what} is not a list`);
   if (value.length < min || value.length > max) {
     throw new CodecError(`${what} has ${value.length} items, not ${min === max ? max : `${min} to ${max}`}`);
   }
@@ -32,7 +32,7 @@ export function listOf(value: unknown, what: string, min: number, max: number): 
 
 /** @param max UTF-16 units */
 export function textOf(value: unknown, what: string, max: number): string {
-  if (typeof value !== 'string') throw new CodecError(`${what} is no text`);
+  if (typeof value !== 'string') throw new CodecError(`${what} is not a string`);
   if (value.length > max) throw new CodecError(`${what} is longer than ${max} characters`);
   return value;
 }

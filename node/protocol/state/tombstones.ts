@@ -8,14 +8,14 @@ export interface CollectLimits {
   readonly stableSlot: number;
   /** Younger ones stay, so that members collect at about the same time: ms since the epoch. */
   readonly beforeMs: number;
-  /** About so many are collected at once. */
+  /** The approximate limit per call. */
   readonly max: number;
 }
 
 export class Tombstones {
   readonly #bySlot = new Map<number, { readonly id: RecordId; readonly wallMs: number }>();
   /**
-   * A search that found nothing: it need not be repeated until a record came or went, or a tombstone is as old as
+   * A search that found nothing: it need not be repeated until a record is added or removed, or `beforeMs` passes
    * `untilMs`.
    */
   #fruitless: { readonly lastSlot: number; readonly stableSlot: number; readonly untilMs: number } | null =
@@ -29,7 +29,7 @@ export class Tombstones {
     this.#bySlot.set(slot, { id, wallMs: stamp.wallMs });
   }
 
-  /** A record is gone, whether or not it was a tombstone: what it stood beside may be collected now. */
+  /** A record is gone, whether or not it was a tombstone: its sibling tombstones may be collectable now. */
   removed(slot: number): void {
     this.#fruitless = null;
     this.#bySlot.delete(slot);
@@ -37,7 +37,7 @@ export class Tombstones {
 
   /**
    * @param lastSlot of the newest record
-   * @param collect removes a tombstone's key if nothing else lives there; returns how many tombstones that were
+   * @param collect removes a tombstone's key if nothing else lives there; returns the number of tombstones removed
    * @returns how many were collected
    */
   collect(

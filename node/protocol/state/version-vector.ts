@@ -105,9 +105,9 @@ export class VersionVector {
   /**
    * Forgets an author's oldest ranges, but never the last one.
    *
-   * @param max so many at most
+   * @param max the most ranges to forget
    * @param mayGo whether a range may be forgotten
-   * @returns how many were
+   * @returns how many were forgotten
    */
   forgetOldest(author: NodeId, max: number, mayGo: (from: number, to: number) => boolean): number {
     const ranges = this.#ranges.get(author) ?? NONE;
@@ -157,13 +157,13 @@ export class VersionVector {
     return true;
   }
 
-  /** All dots by author, then sequence. @param after continue behind this dot, whether or not the vector has it */
+  /** All dots by author, then sequence. @param after continue after this dot, whether or not the vector has it */
   *dots(after: Dot | null): Generator<Dot, void, undefined> {
     for (const { author, from, to } of this.ranges(after))
       for (let sequence = from; sequence <= to; sequence += 1) yield { author, sequence };
   }
 
-  /** As `dots`: all that follow each other at once. Both ends are included. */
+  /** Like `dots`, but yields consecutive dots as one range. Both ends are included. */
   *ranges(
     after: Dot | null,
   ): Generator<{ readonly author: NodeId; readonly from: number; readonly to: number }, void, undefined> {
@@ -218,8 +218,8 @@ export class VersionVector {
    * varint authors × (32 key, varint ranges × (varint distance from the end of the range before, varint length - 1)),
    * sorted by author. About 45 bytes for an author without holes, and some three for each further range.
    *
-   * What exceeds the limits is left out: a vector may claim less than the truth, never more. Of too many authors those
-   * remain who are preferred, then those who came first: an attacker's inventions push nobody out.
+   * What exceeds the limits is left out: a vector may claim less than the truth, never more. If there are too many
+   * authors, the preferred ones are kept, then the earliest. So authors that an attacker invents displace nobody.
    *
    * @param isNeeded whether to write an author who is not preferred; default: everybody
    */
@@ -303,7 +303,7 @@ export class VersionVector {
       room -= told;
       if (room < 0) throw new CodecError(`vector of more than ${VECTOR_LIMITS.rangesMax} ranges`);
       const ranges: Ranges = [];
-      // A range begins two above the end of the one before, or they would be one.
+      // A range begins at least two above the previous one's end; otherwise they would be one range.
       let least = 1;
       for (let i = 0; i < told; i += 1) {
         const [from, to] = next(ranges.at(-1) ?? 0);

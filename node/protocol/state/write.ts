@@ -8,7 +8,7 @@ export interface WriteEntry {
   readonly key: string;
   /** JSON text; null deletes */
   readonly value: string | null;
-  /** the value expires after so many ms; absent: never */
+  /** the value expires after this many ms; absent: never */
   readonly ttlMs?: number;
 }
 
@@ -18,7 +18,7 @@ export interface Precondition {
   readonly ifNoneMatch?: readonly string[] | '*';
 }
 
-/** What a writer is told of a record that lives, or lived until now: enough to recognise an own write. */
+/** What a writer learns about a live or just replaced record: enough to recognise its own write. */
 export interface Standing {
   /** its id, which is the key's version when no sibling lives */
   readonly version: string;
@@ -35,12 +35,12 @@ export interface Written {
   readonly version: string;
   /** the key had no value before */
   readonly created: boolean;
-  /** if the key was in conflict: all that lived of it, greatest first; else empty */
+  /** if the key was in conflict: its previous live records, greatest first; else empty */
   readonly replaced: readonly Standing[];
 }
 
 /**
- * Nothing was written because of what lives of a key. `winner`: the greatest of its records, maybe a tombstone; null:
+ * Nothing was written because of a key's current state. `winner`: the greatest of its records, maybe a tombstone; null:
  * nothing is known of it
  */
 export type Mismatch =
@@ -70,13 +70,13 @@ export interface StoredDraft extends StoredRecord {
   readonly record: DraftRecord;
 }
 
-/** What the records take of something, and may take; Infinity: no limit. */
+/** The bytes that the records use, and their limit; Infinity: no limit. */
 export interface Use {
   readonly bytes: number;
   readonly bytesMax: number;
 }
 
-/** Of several entries for one key the last, at the place of the first. */
+/** Keeps the last entry for each key, at the position of the key's first entry. */
 export function lastOfEach(entries: readonly WriteEntry[]): Iterable<WriteEntry> {
   return entries.length === 1 ? entries : new Map(entries.map((entry) => [entry.key, entry])).values();
 }

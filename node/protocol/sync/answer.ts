@@ -1,4 +1,4 @@
-/** The answerer's half of anti-entropy: stateless, limited in size, from the state of this moment. */
+/** The answerer's half of anti-entropy: stateless, limited in size, based on the current state. */
 import type { RecordId } from '../ids.ts';
 import { ListBytes, WRITTEN_MAX } from '../record-list.ts';
 import { NOT_ACKNOWLEDGED, type Acknowledge } from '../state/acknowledgement.ts';
@@ -13,7 +13,7 @@ import type { AnswerOptions } from './knobs.ts';
 import { isPush, type Difference, type Offered, type SyncReply, type SyncRequest } from './messages.ts';
 
 /**
- * @param offered what became of the records that came with the request, and what signs that those of a push are here
+ * @param offered the outcome for the request's records, and the function that acknowledges a push
  * @param onTheirWay dots of records that a question of ours is bringing to the asker now: neither sent again nor
  *   claimed
  */
@@ -116,7 +116,7 @@ function describe(prefix: string, replica: Replica, options: AnswerOptions): Dif
 
 /**
  * @param wanted null where a record is gone
- * @param countMax that are looked up
+ * @param countMax the most records to look up
  * @returns records in the order wanted, as many as fit, at least one; `answered` counts those that are gone as well
  */
 export function takeRecords(

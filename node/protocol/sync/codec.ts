@@ -1,6 +1,6 @@
 /**
- * Bytes of the anti-entropy exchange, the same over a libp2p stream and over HTTP. Numbers are varints where nothing
- * else is said.
+ * Bytes of the anti-entropy exchange, the same over a libp2p stream and over HTTP. Numbers are varints unless stated
+ * otherwise.
  *
  *     u8 version = 3, u8 kind, 32 root, then by kind
  *     1 delta        vector;  dot or none;  bytesMax;  records
@@ -52,7 +52,7 @@ const KIND = {
   refused: 9,
 } as const;
 const CELLS_BYTES_MAX = CELL_BYTES * CELLS_MAX;
-/** Of lists in a message: nobody needs longer ones, and each item takes time. */
+/** Length limits of the lists in a message: nobody needs longer ones, and each item takes time. */
 const SUBTREES_MAX = 4_096;
 const WANTED_MAX = 8_192;
 const IDS_MAX = 8_192;
@@ -68,7 +68,7 @@ export function encodeRequest(request: SyncRequest): Uint8Array {
   return writeRequest(new ByteWriter(EXCHANGE_BYTES_MAX), request).finish();
 }
 
-/** How long its encoding is, which is not made; it may be more than a lung carries. */
+/** The encoded length, computed without encoding; it may be more than a lung carries. */
 export function requestBytes(request: SyncRequest): number {
   return writeRequest(new ByteCounter(), request).length;
 }
@@ -219,7 +219,7 @@ function* readingRequest(reader: ByteReader, kind: number, root: Digest): Pieces
   }
 }
 
-/** What somebody sends unasked. */
+/** Reads the records that come with a request. */
 function readingOffered(reader: ByteReader): Pieces<readonly SignedRecord[]> {
   return readingRecords(reader, EXCHANGE_BYTES_MAX, WRITTEN_MAX);
 }
@@ -267,8 +267,7 @@ function* readingReply(reader: ByteReader, kind: number, root: Digest): Pieces<S
     }
     case KIND.refused: {
       const reason = reader.text16(3 * REASON_LENGTH_MAX);
-      if (root !== NO_ROOT || reason.length > REASON_LENGTH_MAX)
-        throw new CodecError('refusal in another form');
+      if (root !== NO_ROOT || reason.length > REASON_LENGTH_MAX) throw new CodecError('malformed refusal');
       return { type: 'refused', reason };
     }
     default:
@@ -362,7 +361,7 @@ function readPositions(reader: ByteReader): readonly number[] {
   });
 }
 
-/** Reads a number, and as many items. What is missing ends it: no memory is taken on the number's word. */
+/** Reads a count and that many items. Allocates nothing in advance, so a false count costs no memory. */
 function times<T>(reader: ByteReader, max: number, make: () => T): readonly T[] {
   const items: T[] = [];
   const count = reader.varint();

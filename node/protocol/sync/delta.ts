@@ -1,8 +1,8 @@
 /**
  * The first rung: version vectors say exactly what is missing, whatever the size of the state. The asker says what it
  * has seen; the peer sends the live records beyond that and says what it has seen itself; the asker sends what is
- * beyond that. For a newcomer the same rung carries a whole snapshot, page by page, and continues after a cut where it
- * stopped.
+ * beyond that. For a newcomer the same rung carries a whole snapshot, page by page, and resumes where it stopped after
+ * an interruption.
  *
  * If a key was overwritten many times while both were apart, only its last record is sent, so the two vectors never
  * become equal. `Settled` remembers what a pass has settled in this way; else every session would look it up again.
@@ -22,9 +22,9 @@ import type { SyncReply, SyncRequest } from './messages.ts';
 export class Settled {
   #seen: VersionVector | null = null;
   #root: Digest | null = null;
-  /** seen by the peer, which sent us all of it that lives */
+  /** dots that the peer has seen and whose live records it has sent us */
   pulled = new VersionVector();
-  /** seen by us; the peer has taken all of it that lives */
+  /** dots that we have seen and whose live records the peer has accepted */
   pushed = new VersionVector();
 
   /** What the peer last said it has seen; null while it does not say. */
@@ -47,14 +47,15 @@ export class Settled {
     return vector.without(this.#seen ?? vector).without(this.pushed);
   }
 
-  /** Both roots are equal, so each has all that lives at the other. @param vector what we have seen */
+  /** Both roots are equal, so both sides have the same live records. @param vector what we have seen */
   hearEqual(vector: VersionVector): void {
     this.pushed = vector.clone();
     if (this.#seen !== null) this.pulled = this.#seen.clone();
   }
 
   /**
-   * @param seen as the peer says; less than before means a restored backup, to which nothing was sent yet
+   * @param seen as the peer reports it. If it has shrunk, the peer restored a backup, and earlier pushes no longer
+   *   count
    * @param root of the peer at that moment
    */
   hear(seen: VersionVector | null, root: Digest): void {
@@ -67,23 +68,23 @@ export class Settled {
 export interface Page {
   /** by author, then sequence */
   readonly records: readonly SignedRecord[];
-  /** where to go on; null when this was all */
+  /** where to continue; null on the last page */
   readonly after: Dot | null;
-  /** dots behind `after` that are lacking, dead or alive */
+  /** missing dots after `after`, live or replaced */
   readonly left: number;
   /** some records before `after` may not be sent now, or their bytes are lost */
   readonly isWithheld: boolean;
 }
 
 export interface PageLimits {
-  /** of records; the first one goes in any case */
+  /** of records; the first record is always included */
   readonly bytesMax: number;
   /** Records that are looked at, some of which may not be sent: 10,000 take up to 0.1 s. */
   readonly recordsMax: number;
 }
 
 /**
- * One page of the live records whose dots are lacking. What was replaced takes no time.
+ * One page of the live records whose dots are lacking. Replaced records cost no time.
  *
  * @param after the end of the page before, null for the first
  * @param mayPush whether a record may be sent at all
@@ -128,7 +129,7 @@ export interface Share {
   readonly isCurrent: boolean;
   /** dots that other members are bringing: the peer need not send them */
   readonly elsewhere: () => VersionVector;
-  /** bytes of records in one page at most. @param asked pages that were asked for before */
+  /** bytes of records in one page at most. @param asked the number of pages requested so far */
   readonly pageBytes: (asked: number) => number;
   /** records that are pushed at most: if the peer lacks more, it fetches them */
   readonly pushMax: number;
@@ -149,7 +150,7 @@ export class Delta {
   readonly #freight: Freight;
   readonly #share: Share;
   #passes = 0;
-  /** where the peer's pages of this pass go on */
+  /** where the peer's next page in this pass starts */
   #pullAfter: Dot | null = null;
   #hasPulled = false;
   /** what the peer had seen when this pass began */
@@ -172,7 +173,7 @@ export class Delta {
   #hasMoved = false;
   /** our root when this pass began; records that were known, or refused, do not change it */
   #passRoot: Digest | null = null;
-  /** a record was not taken, or not sent, on either side: nothing counts as settled */
+  /** a record was not accepted, or not sent, on either side: nothing counts as settled */
   hasGaps = false;
   pushed = 0;
   pulled = 0;
@@ -195,14 +196,14 @@ export class Delta {
     return this.#seen?.without(this.#told) ?? null;
   }
 
-  /** Of the records in the question under way; empty when there is none. */
+  /** Dots of the records in the pending request; empty when there is none. */
   get onTheirWay(): VersionVector {
     const dots = new VersionVector();
     for (const { dot } of this.#pushing) dots.add(dot);
     return dots;
   }
 
-  /** By what both have seen, neither lacks anything. */
+  /** Whether the version vectors say that neither side lacks anything. */
   isSettled(replica: Replica): boolean {
     const { pulled } = this.#settled;
     const seen = this.#seen;
@@ -211,7 +212,7 @@ export class Delta {
     return this.#settled.lackingThere(replica.vector).size === 0;
   }
 
-  /** Our vector is too long to ask with. */
+  /** Whether our vector is too long to send in a request. */
   isTooLong(replica: Replica): boolean {
     return (
       replica.vector.size > this.#limits.rangesMax && this.#settledHere(replica).size > this.#limits.rangesMax
@@ -230,7 +231,7 @@ export class Delta {
     return lacking !== null && lacking.without(lacking.without(this.#elsewhere)).size > 0;
   }
 
-  /** @returns the next question; null when a whole pass moved nothing, or there were enough of them */
+  /** @returns the next question; null when a whole pass moved nothing, or after `passesMax` passes */
   next(replica: Replica): SyncRequest | null {
     if (this.#passes === 0) this.#beginPass(replica);
     else if (this.#isPassOver(replica)) {
@@ -251,7 +252,7 @@ export class Delta {
    * Asks for the next page while the current one is still being verified. The records of the current page come before
    * `after`, so they are not sent twice.
    *
-   * @returns null while there are records to push, which take turns with the answers
+   * @returns null while there are records to push, because each push waits for the previous answer
    */
   nextAhead(after: Dot, replica: Replica): SyncRequest | null {
     if (this.#pushing.length > 0 || !isBehind(after, this.#pullAfter)) return null;
@@ -281,7 +282,7 @@ export class Delta {
     this.#pullVector ??= vector;
     this.#pullAfter = after;
     this.#hasPulled = after === null;
-    // Only the last word counts, so that a broken member's inventions do not pile up.
+    // Only the latest claim counts, so that a broken member's inventions do not pile up.
     if (this.#hasPulled && !this.hasGaps) this.#settled.pulled = this.#pullVector.without(this.#elsewhere);
     return null;
   }
@@ -354,7 +355,7 @@ export class Delta {
   }
 }
 
-/** In the order of a vector's dots. */
+/** Whether `dot` comes after `before` in the order of a vector's dots. */
 function isBehind(dot: Dot, before: Dot | null): boolean {
   if (before === null || dot.author > before.author) return true;
   return dot.author === before.author && dot.sequence > before.sequence;

@@ -1,7 +1,7 @@
 /**
- * Values that live here although a member says that it has replaced them, and nothing signed shows that. They stay. In
- * most cases the proof is only under way. If the member still says so later, it lies, or this store is a backup from
- * before tombstones were kept: somebody must look.
+ * Reports live values that a member claims to have replaced, without signed proof. The values stay. Usually the proof
+ * is just still in transit. If the claim persists, the member lies, or this store is a backup from before tombstones
+ * were kept. An operator must then investigate.
  */
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';

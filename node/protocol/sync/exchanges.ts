@@ -57,7 +57,7 @@ export class Exchanges {
     this.#modules.step.say({ type: 'ask', peer, lung, exchange, message });
   }
 
-  /** A transfer that wants nothing. */
+  /** Sends records in a transfer that requests none. */
   offer(peer: NodeId, lung: LungName, records: readonly SignedRecord[], kind: 'push' | 'ack'): void {
     const root = this.#modules.state.root();
     this.ask(peer, lung, { type: 'transfer', root, want: [], wantShort: [], records }, { kind });
@@ -91,7 +91,7 @@ export class Exchanges {
     return underWay;
   }
 
-  /** Answers to what this session asked ahead are not waited for. */
+  /** Stops waiting for the answers to this session's pending requests. */
   abandon(session: Session): void {
     for (const [exchange, purpose] of this.#underWay)
       if (purpose.kind === 'session' && purpose.session === session) this.#underWay.delete(exchange);
@@ -102,7 +102,7 @@ export class Exchanges {
     this.#loads.get(id)?.[lung].renew();
   }
 
-  /** What may go to this member in one exchange, as of the moment in which it is asked. */
+  /** What may go to this member in one exchange, evaluated on each access. */
   freight(id: NodeId, lung: LungName): Freight {
     const load = this.#loads.get(id)?.[lung] ?? new Loads();
     const { unwanted, isTaken } = this.#modules;

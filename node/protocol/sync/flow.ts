@@ -1,7 +1,7 @@
 /**
  * While writes flow, the roots in heartbeats always differ, although gossip carries everything. A session would only
- * send it again. So unlike roots count for nothing as long as each side keeps getting what the other had a moment
- * before, by their version vectors.
+ * send it again. So differing roots are ignored as long as the version vectors show that each side keeps getting what
+ * the other had a moment before.
  */
 import type { VersionVector } from '../state/version-vector.ts';
 
@@ -12,7 +12,7 @@ export interface FlowTimes {
   readonly unlikeSince: number;
   /** how long gossip may take until a heartbeat shows it */
   readonly settleMs: number;
-  /** how long a flow may put a session off */
+  /** how long a flow of writes may postpone a session */
   readonly flowMaxMs: number;
 }
 
@@ -25,7 +25,7 @@ interface Mark {
 
 export class Flow {
   #mark: Mark | null = null;
-  /** a session is due although gossip carries, because the last one was long ago */
+  /** a session is due although gossip works, because the last one was long ago */
   #isOverdue = false;
   /** ms: when such a session ended */
   #reconciledAt = Number.NEGATIVE_INFINITY;

@@ -1,6 +1,6 @@
 /**
- * What may go in an exchange with one member over one lung, as of now: a session looks before each question, for sizes
- * change and records become acceptable while it lasts.
+ * What may go in an exchange with one member over one lung, right now. A session checks before each request, because
+ * sizes change and records become acceptable while it runs.
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -13,7 +13,7 @@ export interface Freight {
   readonly pull: number;
   /** bytes of records to send, one record at least */
   readonly push: number;
-  /** whether this record of ours may be sent: it would arrive, and be taken */
+  /** whether this record of ours may be sent: it would arrive, and be accepted */
   readonly mayPush: (record: SignedRecord) => boolean;
   /** dots of records that would be refused here */
   readonly unwanted: VersionVector;
@@ -28,7 +28,7 @@ export interface Unwanted {
   hasShort(short: ShortId): boolean;
 }
 
-/** Whatever a lung carries. */
+/** No limits beyond those of a lung. */
 export const ALL_FREIGHT: Freight = {
   pull: PULL_BYTES_MAX,
   push: PUSH_BYTES_MAX,

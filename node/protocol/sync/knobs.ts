@@ -1,6 +1,6 @@
 /**
- * All knobs of this room: when a session starts, and what it may carry. The limits of the wire format are no knobs;
- * they stand in messages.ts and codec.ts.
+ * All knobs of this room: when a session starts, and what it may carry. The limits of the wire format are not knobs;
+ * they are in messages.ts and codec.ts.
  */
 import { WRITTEN_MAX } from '../record-list.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
@@ -21,8 +21,8 @@ export interface SyncKnobs {
   /** How long the member whose turn it is may take to begin. Default 150 ms: a question over HTTP takes a few ms. */
   readonly yieldMs: number;
   /**
-   * The same where it lacks more than `fetchMin` records. Default 1000 ms: by then it has them, or has asked again. A
-   * member that cannot ask, because nobody answers it, gets them so much later.
+   * The same if that member lacks more than `fetchMin` records. Default 1000 ms: by then it has them, or has asked
+   * again. A member that cannot ask, because nobody answers it, gets them that much later.
    */
   readonly yieldFetchMs: number;
   /**
@@ -31,14 +31,14 @@ export interface SyncKnobs {
    */
   readonly fetchMin: number;
   /**
-   * How long a member that brings records that others have too may be silent before they are asked as well: at first,
-   * and later. Two round trips are added. Defaults 30 and 250 ms: the first page is short, and later ones take 70 ms
-   * here. Lowering them sends some records twice when a machine is busy.
+   * How long a member that is sending us records may be silent before other members are asked for them too: before its
+   * first answer, and after it. Two round trips are added. Defaults 30 and 250 ms: the first page is short, and later
+   * ones take 70 ms here. Lowering them sends some records twice when a machine is busy.
    */
   readonly fetchSignMs: number;
   readonly fetchSilenceMs: number;
   /**
-   * How long it may take altogether: so long, and so much longer for each record that came. Defaults 400 and 0.25 ms; a
+   * How long such a fetch may take in total: a base time, plus a time per record received. Defaults 400 and 0.25 ms; a
    * snapshot takes 0.1 ms a record.
    */
   readonly fetchPatienceMs: number;
@@ -83,8 +83,8 @@ export const SYNC_DEFAULTS: SyncKnobs = {
 /** The pause after a failed session is shorter or longer by up to this share. A guess. */
 export const SESSION_JITTER = 0.3;
 /**
- * Ranges of our version vector up to which a heartbeat carries it: 3 KiB with as many authors, about 250 bytes with
- * five.
+ * A heartbeat carries our version vector if it has at most this many ranges: 3 KiB with that many authors, about 250
+ * bytes with five.
  */
 export const BEACON_RANGES_MAX = 64;
 
@@ -148,7 +148,7 @@ export interface TransferLimits {
 export interface SessionOptions extends DeltaLimits, TransferLimits {
   /** Subtrees in one question; default 256, a request of 10 KiB. */
   readonly subtreesMax: number;
-  /** A delta of more dots than this, and more than what lives here, is called a snapshot. Default 1000. */
+  /** A delta of more dots than this, and more than the live records here, is called a snapshot. Default 1000. */
   readonly snapshotMin: number;
   /** Round trips after which a session ends. Default 4096. Limits what a lying peer can cost. */
   readonly roundTripsMax: number;
@@ -164,14 +164,14 @@ export const SESSION_DEFAULTS: SessionOptions = {
   snapshotMin: 1_000,
   roundTripsMax: 4_096,
 };
-/** More are not announced to others (`announceMax`), so they need not be remembered. */
+/** Larger sets of learnt records are not announced (`announceMax`), so they need not be remembered. */
 export const LEARNT_MAX = 100;
 
 // ── shares.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Bytes of the first page where others have the same records: about 60 records, so that a silent member is noticed
- * soon. Each further page may be so many times as large.
+ * Bytes of the first page if other members have the same records: about 60 records, so that a silent member is noticed
+ * soon. Each further page may be `PAGE_GROWTH` times as large as the one before.
  */
 export const FIRST_PAGE_BYTES = 16_384;
 export const PAGE_GROWTH = 8;
@@ -183,7 +183,7 @@ export const MORE_MIN = 16;
 
 // ── loads.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Any line carries 64 KiB within the time of an exchange. */
+/** Any network link carries 64 KiB before an exchange times out. */
 export const LINE_MIN = 65_536;
 /** Fits a record of the usual size. A guess: no proxy is known to take less. */
 export const LOAD_MIN = 4_096;
@@ -191,8 +191,8 @@ export const LOAD_MIN = 4_096;
 export const HOLD_MIN_MS = 60_000;
 export const HOLD_MAX_MS = 600_000;
 /**
- * A single record counts as too large after this many cuts in a row over at least this time: by then a lung that is cut
- * itself is dead.
+ * A single record counts as too large after this many cuts in a row over at least this time: if the lung itself were
+ * broken, it would be marked dead by then.
  */
 export const SINGLE_CUTS = 3;
 export const SINGLE_CUTS_MS = 2_000;
@@ -201,7 +201,7 @@ export const SINGLE_CUTS_MS = 2_000;
 
 /** A proof comes with the next session at the latest. */
 export const DISPUTE_PATIENCE_MS = 2_000;
-/** A member that goes on is reported so often. */
+/** How often a continuing dispute is reported. */
 export const REPORT_EVERY_MS = 60_000;
 /** Keys that one report names. */
 export const KEYS_NAMED = 10;

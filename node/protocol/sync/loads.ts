@@ -1,13 +1,13 @@
 /**
- * How much one exchange with a member may carry over one lung, each way. A slow line and a proxy that limits the size
+ * How much one exchange with a member may carry over one lung, each way. A slow link and a proxy that limits the size
  * of bodies look alike: large messages do not arrive. Sizes shrink until they do, and grow again slowly.
  *
  *   refused for its size (413)     send half as much; hold that for a minute, twice as long each time
  *   cut off                        a quarter, both ways; hold it if something had passed since the last failure
- *   no answer in time              a quarter, both ways, but no less than any line carries within an exchange
- *   a message near the size passed twice as much, unless a size is held
+ *   no answer in time              a quarter, both ways, but no less than any link carries within an exchange
+ *   nearly full message passed     twice as much, unless a size is held
  *
- * A single record that does not pass is left out while the size is held, so that the others go on.
+ * A single record that does not get through is left out while the size is held, so that the others still do.
  */
 import { HOLD_MAX_MS, HOLD_MIN_MS, LINE_MIN, LOAD_MIN, SINGLE_CUTS, SINGLE_CUTS_MS } from './knobs.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
@@ -39,7 +39,7 @@ export class Loads {
   /** something passed since the last failure */
   #hasPassed = false;
   #singles = { cuts: 0, since: 0 };
-  /** what the operator was told since everything passed */
+  /** what was reported to the operator since full-size messages last got through */
   #told = { message: false, record: false };
 
   /** Bytes of records to ask for. */
@@ -57,7 +57,7 @@ export class Loads {
   }
 
   /**
-   * An exchange ended well.
+   * An exchange succeeded.
    *
    * @param pulled bytes of records in the reply
    * @param now ms, monotonic
@@ -74,7 +74,7 @@ export class Loads {
     this.#told = { message: false, record: false };
   }
 
-  /** @returns what the operator should hear, once; null: nothing new */
+  /** @returns what to report to the operator, once; null: nothing new */
   failed(sent: Load, doubt: SizeDoubt, now: number): Limited | null {
     const isHeld = doubt === 'refused' || (doubt === 'cut' && this.#hasPassed);
     this.#hasPassed = false;

@@ -13,14 +13,14 @@ import type { Dot, SignedRecord } from '../state/record.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 
-/** One message, in bytes; every lung carries so much. 4 MiB: 10,000 records in one round trip. */
+/** One message, in bytes; every lung carries this much. 4 MiB: 10,000 records in one round trip. */
 export const EXCHANGE_BYTES_MAX = 4_194_304;
 
 /**
  * Bytes of records in one reply, which leaves room for a long vector in one message: some 12,000 records of 300 bytes.
  */
 export const PULL_BYTES_MAX = 3_670_016;
-/** The same of one request: some 2,000 records, which the peer verifies before it answers. */
+/** The same for one request: some 2,000 records, which the peer verifies before it answers. */
 export const PUSH_BYTES_MAX = 524_288;
 
 /** A subtree: its path in hex nibbles from the root ('' is the whole state) and its digest. */
@@ -29,7 +29,10 @@ export interface Subtree {
   readonly digest: Digest;
 }
 
-/** What the answerer has below an unlike prefix: sixteen child digests, or, where few, the record ids themselves. */
+/**
+ * What the answerer has below a differing prefix: sixteen child digests or, if there are few records, the record ids
+ * themselves.
+ */
 export type Difference =
   | { readonly kind: 'children'; readonly prefix: string; readonly digests: readonly Digest[] }
   | { readonly kind: 'entries'; readonly prefix: string; readonly ids: readonly RecordId[] };
@@ -51,13 +54,13 @@ export type SyncRequest<R extends SignedRecord = SignedRecord> =
   | {
       readonly type: 'sketch';
       readonly root: Digest;
-      /** of the asker's set: from it and its own the answerer estimates the difference */
+      /** of the asker's set; the answerer compares it with its own to estimate the difference */
       readonly estimator: Uint8Array;
       readonly from: number;
       /** how many cells; 0 leaves it to the answerer's estimate */
       readonly count: number;
     }
-  /** which of these subtrees are unlike yours? */
+  /** which of these subtrees differ from yours? */
   | { readonly type: 'compare'; readonly root: Digest; readonly subtrees: readonly Subtree[] }
   /** here are records that you lack, send me those that I lack; with nothing wanted it is a push of fresh records */
   | {
@@ -74,17 +77,17 @@ export type SyncReply<R extends SignedRecord = SignedRecord> =
       readonly type: 'missing';
       readonly root: Digest;
       /**
-       * What the answerer has seen, the offered records included. Empty, with records at the root: it does not say,
-       * because its store takes no commits, or because it is too long.
+       * What the answerer has seen, the offered records included. It is left empty if the answerer's store accepts no
+       * commits, or if the vector is too long.
        */
       readonly vector: VersionVector;
-      /** go on behind this dot; null when this was all */
+      /** continue after this dot; null on the last page */
       readonly after: Dot | null;
-      /** dots behind `after` that the asker has not seen, dead or alive */
+      /** dots after `after` that the asker has not seen, live or replaced */
       readonly left: number;
       readonly records: readonly R[];
     }
-  /** `count` cells from `from` on; none when the sets are too different for as many as there are */
+  /** `count` cells from `from` on; empty if the difference needs more cells than the answerer has */
   | { readonly type: 'cells'; readonly root: Digest; readonly from: number; readonly cells: Uint8Array }
   /**
    * `answered`: how many of the subtrees asked about, from the first, this reply covers; those without a difference are
@@ -125,7 +128,7 @@ export function recordsOf<R extends SignedRecord>(message: SyncRequest<R> | Sync
   return 'records' in message ? message.records : [];
 }
 
-/** A transfer that wants nothing is a push of fresh records. */
+/** A transfer that requests nothing is a push of fresh records. */
 export function isPush(message: SyncRequest): boolean {
   return message.type === 'transfer' && message.want.length + message.wantShort.length === 0;
 }

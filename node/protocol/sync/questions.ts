@@ -1,4 +1,4 @@
-/** How many questions a member may still ask: a token bucket, for a question costs the asker less than the answerer. */
+/** Rate-limits each member's requests with a token bucket, because a request costs the asker less than the answerer. */
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 

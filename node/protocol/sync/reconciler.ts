@@ -3,7 +3,7 @@
  * the sessions under way.
  *
  * A session is due once the roots have differed for a while, at once after a failover, a failback or a first contact.
- * Of two members that see each other's roots differ one begins (`#yieldMs`), and a session that did not help makes the
+ * When both members see that their roots differ, only one begins (`#yieldMs`). A session that did not help makes the
  * next one wait longer.
  */
 import type { Beacon } from '../border.ts';
@@ -35,7 +35,7 @@ interface Counterpart {
   readonly settled: Settled;
   /** whether gossip keeps both up to date */
   readonly flow: Flow;
-  /** what it says was replaced without a proof */
+  /** records that it claims to have replaced, without proof */
   readonly disputes: Disputes;
   /** since when its root and ours have differed without a break */
   unlikeSince: number | null;
@@ -47,7 +47,7 @@ interface Counterpart {
   stuck: { readonly local: Digest; readonly remote: Digest } | null;
   /** its last question to us: while it asks, we need not */
   askedAt: number | null;
-  /** by that question it has much that we lack */
+  /** that request showed that it has many records that we lack */
   isAhead: boolean;
   notBefore: number;
   backoffMs: number;
@@ -127,7 +127,7 @@ export class Reconciler {
     return this.#loss !== null;
   }
 
-  /** What had been seen of what is lost; null where nothing is, or that is not known. */
+  /** The version vector from before the loss; null if nothing is lost, or if the vector is unknown. */
   get lost(): VersionVector | null {
     return this.#loss?.seen ?? null;
   }
@@ -146,7 +146,7 @@ export class Reconciler {
     };
   }
 
-  /** No session is under way that we began. */
+  /** Whether none of our own sessions is running. */
   get isIdle(): boolean {
     return this.#sessions.size === 0;
   }
@@ -161,7 +161,7 @@ export class Reconciler {
     };
   }
 
-  /** It has what was stored here at or before this slot. */
+  /** The slot up to which this member has everything stored here. */
   equalSlotOf(id: NodeId): number {
     return this.#counterparts.get(id)?.equalSlot ?? 0;
   }
@@ -212,7 +212,7 @@ export class Reconciler {
   }
 
   /**
-   * It reconciles with us: we need not begin, unless it has more than it sends.
+   * Notes that the member is reconciling with us: we need not begin, unless it has more than it sends.
    *
    * @param claimed what it has, or need not be sent; null where it does not say
    */
@@ -235,7 +235,7 @@ export class Reconciler {
     if (peer !== undefined) peer.isUrgent = true;
   }
 
-  /** The health of this member changed: what was tried before proves nothing. */
+  /** The health of this member changed: earlier failures no longer count, so the backoff is reset. */
   startOver(id: NodeId): void {
     const peer = this.#counterparts.get(id);
     if (peer === undefined) return;
@@ -245,7 +245,7 @@ export class Reconciler {
     peer.notBefore = this.#modules.step.now;
   }
 
-  /** Records that were refused may be taken now: whoever has them is asked again. */
+  /** Records that were refused may be accepted now, so all members are asked again. */
   retryAll(): void {
     for (const peer of this.#counterparts.values()) {
       peer.stuck = null;
@@ -260,7 +260,7 @@ export class Reconciler {
     const { step, replica, reach, exchanges, isNeighbour, noteUnlike } = this.#modules;
     // While healing we must know what a sound member has seen, even if its root is ours.
     const mustVouch = this.isHealing && peer.isHealing === false && peer.settled.seen === null;
-    // The root of a member that is not a neighbour is old news, and its own neighbours settle what it lacks.
+    // The root of a member that is not a neighbour is stale, and its own neighbours settle what it lacks.
     if (!isNeighbour(id) || peer.root === null || (peer.root === replica.root() && !mustVouch)) {
       peer.unlikeSince = null;
       return;
@@ -341,8 +341,8 @@ export class Reconciler {
   }
 
   /**
-   * How long the member may take to begin. One session moves few records both ways, so one of the two is enough: the
-   * one with the lesser name. Many are fetched by whoever lacks them.
+   * How long to wait for the member to begin the session. A session moves a small difference both ways, so only the
+   * member with the smaller id needs to begin. A large difference is fetched by the member that lacks the records.
    */
   #yieldMs(id: NodeId, task: Task): number {
     const { yieldMs, yieldFetchMs } = this.#knobs;
@@ -380,7 +380,7 @@ export class Reconciler {
     const peer = this.#counterparts.get(id);
     if (peer !== undefined) {
       if (failure === null) peer.flow.reconciled(step.now);
-      // What it leaves to others is looked at again soon: they may fail.
+      // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
       peer.stuck = hasMoved || isEqual || remote === null ? null : { local, remote };
     }
@@ -406,7 +406,7 @@ export class Reconciler {
     peer.backoffMs = isSettled ? sessionBackoffMinMs : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);
   }
 
-  /** Lets go of what the peer has replaced, where something signed shows it. */
+  /** Drops the records that the peer has replaced, if there is signed proof. */
   #letGo({ start, transfers }: Session): void {
     const { replica } = this.#modules;
     const disputed: string[] = [];

@@ -49,7 +49,7 @@ interface Step {
 export class Session {
   readonly start: SessionStart;
   readonly transfers: Transfers;
-  /** what was new here, if it is little */
+  /** the records that were new here, if they are few */
   readonly learnt: SignedRecord[] = [];
   readonly #options: SessionOptions;
   readonly #delta: Delta;
@@ -63,7 +63,7 @@ export class Session {
   #arrived = 0;
   #learnt = 0;
   roundTrips = 0;
-  /** when something of an answer last came, ms monotonic; null: nothing yet */
+  /** when part of an answer last arrived, ms monotonic; null: nothing yet */
   heardAt: number | null = null;
   /** the peer's root as of its last reply */
   peerRoot: Digest | null = null;
@@ -75,7 +75,7 @@ export class Session {
     this.transfers = new Transfers(options, start.freight);
   }
 
-  /** The last one taken. */
+  /** The last rung taken. */
   get rung(): Rung {
     return this.#step.rung;
   }
@@ -84,7 +84,7 @@ export class Session {
     return this.#asked > 0;
   }
 
-  /** A second answer is awaited besides the one that is being taken in. */
+  /** A second answer is awaited besides the one being processed. */
   get isAhead(): boolean {
     return this.#asked > 1;
   }
@@ -99,7 +99,7 @@ export class Session {
     return this.#symbols === null && this.#descent === null ? this.#delta.coming : NO_DOTS;
   }
 
-  /** The roots may differ by what is left to others. */
+  /** Whether this session left records to other sessions, so that the roots may still differ. */
   hasLeft(replica: Replica): boolean {
     return this.#delta.hasLeft(replica);
   }
@@ -120,7 +120,7 @@ export class Session {
     this.#delta.hasGaps = true;
   }
 
-  /** These were new here. */
+  /** Notes records that were new here. */
   learn(records: readonly SignedRecord[]): void {
     this.#learnt += records.length;
     if (this.#learnt <= LEARNT_MAX) this.learnt.push(...records);
@@ -150,7 +150,7 @@ export class Session {
    * Asks for the next page while the current one is being verified.
    *
    * @param after where the current page ends
-   * @returns null where such a question is under way already, or there is something else to say
+   * @returns null if such a request is already pending, or if a different request must come next
    */
   nextAhead(after: Dot, replica: Replica): SyncRequest | null {
     const isPaging = this.#asked === 1 && this.#symbols === null && this.#descent === null;
@@ -160,7 +160,7 @@ export class Session {
     return request;
   }
 
-  /** The question that was asked ahead failed: it is asked again in its turn. */
+  /** The request for the next page failed. It is repeated after the current page. */
   forgetAhead(): void {
     this.#asked -= 1;
   }

@@ -1,10 +1,10 @@
 /**
- * Shares out a large difference after a heal, when several members could bring the same records. The member that lacks
- * them fetches them, each from one member at a time. The others are told in the question that they are on their way, so
- * they send only what the first one does not have.
+ * Divides a large difference among members after a partition heals, when several members could bring the same records.
+ * The member that lacks them fetches them, each from one member at a time. Its requests to the others list the records
+ * already on their way, so the others send only the rest.
  *
- * Nobody is trusted with this. A member counts as bringing records only as long as they come: what another member has
- * and we lack must become less all the time, or that member is asked for it too.
+ * No member is trusted to deliver. It counts as a source only while its records keep arriving: what we still lack of
+ * another member's records must keep shrinking, or that other member is asked for them too.
  */
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
@@ -24,7 +24,7 @@ export interface SharesModules {
   readonly rttMs: (id: NodeId, lung: LungName) => number;
 }
 
-/** What a session tells of itself. */
+/** What this class needs to know about a session. */
 export type Fetching = Pick<Session, 'heardAt' | 'peerRoot' | 'coming'> & {
   readonly start: Pick<Session['start'], 'peer' | 'lung' | 'at' | 'roots'> & {
     readonly share: Pick<Share, 'vector'>;
@@ -73,11 +73,11 @@ export class Shares {
 
   /** What a session that begins now has to do. @param isAlone nobody else could bring these records */
   shareOf(partner: Partner, task: Task, isAlone: boolean): Share {
-    // Others are bringing records. A page of one record says what this member has, and what is left for it.
+    // If others are sending records, a page of one record shows what this member has and what is left for it to send.
     const isCurrent = partner.settled.isCurrent(partner.root);
     const isProbe = this.#isFetching(isCurrent);
     return {
-      // Where it should have fetched them, it may have done so and not said yet: it is asked before much is sent.
+      // If the member was to fetch our records, it may have done so already. So ask before sending much.
       isCurrent: isCurrent && task !== 'leave',
       vector: this.#modules.replica.vector.clone(),
       elsewhere: () => this.#elsewhere(partner),
@@ -85,12 +85,12 @@ export class Shares {
         if (isAlone) return Number.POSITIVE_INFINITY;
         return isProbe && asked === 0 ? 0 : FIRST_PAGE_BYTES * PAGE_GROWTH ** asked;
       },
-      // It has had its time to fetch them.
+      // With `leave`, the member has had its time to fetch the records, so all are pushed.
       pushMax: task === 'leave' ? Number.POSITIVE_INFINITY : this.#knobs.fetchMin,
     };
   }
 
-  /** @param isKnown whether somebody counts who is bringing records that we know */
+  /** @param isKnown whether the partner's vector is current; if so, only sessions with an unknown `coming` count */
   #isFetching(isKnown: boolean): boolean {
     for (const session of this.#modules.sessions()) {
       const isCounted = session.coming === null || (!isKnown && session.coming.size > 0);
@@ -99,7 +99,9 @@ export class Shares {
     return false;
   }
 
-  /** We do not know what this member has seen, but somebody with the same root is bringing it. */
+  /**
+   * Whether this member's vector is unknown, while another member with the same root is already sending its records.
+   */
   #isTwinComing({ id, root, settled }: Partner): boolean {
     if (settled.isCurrent(root)) return false;
     for (const session of this.#modules.sessions()) {
@@ -120,7 +122,7 @@ export class Shares {
     return dots;
   }
 
-  /** @param seen what another member has: so much of it should have come by now */
+  /** @param seen what another member has: a share of it must have arrived by now */
   #isLate(session: Fetching, seen: VersionVector | null): boolean {
     const { step, rttMs, replica } = this.#modules;
     const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs } = this.#knobs;

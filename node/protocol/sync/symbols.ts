@@ -58,7 +58,7 @@ export class Symbols {
     if (asked === null || reply.type !== 'cells') return 'wrong_reply_type';
     const { symbols } = replica.sketch;
     const count = reply.cells.length / CELL_BYTES;
-    // Fewer than asked for, again and again, would cost us a pass over all that was found each time.
+    // Repeated short replies would each cost us a pass over all ids found so far.
     if (reply.from !== this.#received || (asked > 0 && count > 0 && count !== asked)) return 'wrong_cells';
     if (count === 0 || reply.from + count > symbols.cells) {
       this.failure = 'too_many_differences';
@@ -80,7 +80,7 @@ export class Symbols {
   #sort(decoder: Decoder, replica: Replica): void {
     const shorts = decoder.differences();
     this.isDecoded = true;
-    // Equal symbols of unlike states: two records whose short ids are equal.
+    // The states differ but the symbols are equal: two records have the same short id.
     if (shorts.length === 0) this.failure = 'symbols_show_nothing';
     for (const short of shorts) {
       const [ours] = replica.ofShort(short);

@@ -3,7 +3,7 @@
  * limits allow.
  *
  * The peer may answer that it had already replaced a record of ours (`covered`), by one that it lists or by a tombstone
- * that was collected. If the record still lives here when the session ends, the caller decides its fate.
+ * that was collected. If the record still lives here when the session ends, the caller decides whether to drop it.
  */
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
@@ -69,7 +69,7 @@ export class Transfers {
     this.#withhold(replica);
     if (this.#isEmpty) return null;
     const { pull, push: pushMax } = this.#freight;
-    // Nobody knows how long the wanted records are: where replies must be short, each may have the greatest length.
+    // The sizes of the wanted records are unknown. If replies must be short, assume the maximum size for each.
     const isShort = pull < ALL_FREIGHT.pull;
     const wantMax = isShort
       ? Math.max(1, Math.min(this.#limits.wantMax, Math.floor(pull / RECORD_LIMITS.valueBytesMax)))

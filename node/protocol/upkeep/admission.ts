@@ -1,7 +1,4 @@
-/**
- * Records of other members come in: each is merged, or refused for now and remembered, so that nobody is asked for it
- * in vain.
- */
+/** Handles incoming records. Each is merged, or refused for now and remembered, so that it is not requested again. */
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { evidenceOf } from '../state/contradiction.ts';
@@ -15,9 +12,9 @@ import { AUTHORS_MAX } from './knobs.ts';
 import type { Refusals } from './refusals.ts';
 
 export interface Admitted {
-  /** live here now and did not before */
+  /** records that have just become live here */
   readonly fresh: readonly SignedRecord[];
-  /** how many are not taken for now */
+  /** how many were refused for now */
   readonly refused: number;
   /** positions of those that had been replaced here before, ascending */
   readonly covered: readonly number[];
@@ -93,7 +90,7 @@ export class Admission {
     return this.#refusals.expire(this.#step.wallMs) || isRoomAgain;
   }
 
-  /** Tells what was found in this step: authors that signed two records under one dot, and crowded keys. */
+  /** Emits what was found in this step: authors that signed two records under one dot, and crowded keys. */
   tell(): void {
     for (const incident of this.#replica.takeIncidents()) {
       if (incident.type === 'crowded') {
@@ -107,13 +104,13 @@ export class Admission {
     }
   }
 
-  /** What is known of an author stays for ever, so there is a limit to those that nobody has met. */
+  /** An author is remembered forever, so the number of authors that this node never met is limited. */
   #isOneTooMany(author: NodeId): boolean {
     const { vector } = this.#replica;
     return vector.authorCount >= AUTHORS_MAX && vector.last(author) === 0 && !this.#isMet(author);
   }
 
-  /** A conflict is told when it begins, and each time that it has doubled. */
+  /** A conflict is reported up to four records, and then each time their number doubles. */
   #noteSiblings(key: string): void {
     const live = this.#replica.live(key);
     if (live.length < 2) return;

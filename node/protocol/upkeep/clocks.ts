@@ -1,7 +1,7 @@
 /**
- * Judges our clock against the peers that told theirs lately. The median of all clocks, ours included, is taken for the
- * time. Of two it is the lower one, so that the node that is ahead is at fault: a clock ahead can own a key, one behind
- * cannot.
+ * Judges our clock against the peers that reported theirs lately. The median of all clocks, ours included, counts as
+ * the true time. Of two middle values the lower one counts, so that the node that is ahead is at fault: a fast clock
+ * can win every write of a key, a slow one cannot.
  *
  * @see Lamport, Melliar-Smith 1985: with fewer than half of the clocks bad the median is between good ones
  */

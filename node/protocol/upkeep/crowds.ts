@@ -1,7 +1,7 @@
 /**
- * Ends conflicts of too many siblings, which only a liar or a cluster in dozens of parts makes: each merge looks at all
- * siblings of its key, so a few thousand would stop every node. One node writes the winner once more, in place of all.
- * That is a write like any other, so all nodes agree, whatever came where first.
+ * Ends conflicts of too many siblings. Only a liar or a cluster split into dozens of parts creates them. Each merge
+ * looks at all siblings of its key, so a few thousand would stall every node. One node writes the winner once more, in
+ * place of all. That is a write like any other, so all nodes agree, whatever the order of arrival.
  *
  * Every node sees the crowd at about the same time. Each waits a random moment, and most find that another was faster.
  */

@@ -1,6 +1,6 @@
 /**
- * Ends records whose time has come (ADR 59). One node writes a tombstone that replaces exactly that record, and it
- * spreads like any other. So no root depends on a clock.
+ * Removes expired records (ADR 59). One node writes a tombstone that replaces exactly that record, and it spreads like
+ * any other. So no root depends on a clock.
  *
  * The author does it on time. The other members wait one turn each, in the order of their names, and mostly find that
  * it is done.
@@ -17,24 +17,24 @@ export interface ExpiriesModules {
   readonly step: Step;
   readonly self: NodeId;
   readonly replica: Pick<Replica, 'deadlines' | 'expire'>;
-  /** the median of the members' clocks, ms since the epoch; null: members count, but none has told the time */
+  /** the median of the members' clocks, ms since the epoch; null: members count, but none has reported its clock */
   readonly agreedMs: () => number | null;
   /** the members that this node hears */
   readonly heard: () => readonly NodeId[];
-  /** this node takes writes, and the others take its records */
+  /** this node takes writes, and the others accept its records */
   readonly mayWrite: () => boolean;
 }
 
 export class Expiries {
   readonly #modules: ExpiriesModules;
-  /** since when this node can end records, ms monotonic; null: it cannot, or has none */
+  /** since when this node can expire records, ms monotonic; null: it cannot, or none have a deadline */
   #ableSince: number | null = null;
 
   constructor(modules: ExpiriesModules) {
     this.#modules = modules;
   }
 
-  /** The same entries, each with its time in its value. A clock that is behind does not shorten a life. */
+  /** Adds the expiry time to the value of each entry with a TTL. A clock that is behind does not shorten the TTL. */
   dated(entries: readonly WriteEntry[]): readonly WriteEntry[] {
     if (entries.every(({ ttlMs }) => ttlMs === undefined)) return entries;
     const { step, agreedMs } = this.#modules;
@@ -52,10 +52,10 @@ export class Expiries {
     const agreed = own.count + others.count > 0 && mayWrite() ? agreedMs() : null;
     this.#ableSince = agreed === null ? null : (this.#ableSince ?? step.now);
     if (agreed === null) return [];
-    // A clock that is ahead ends nothing early.
+    // A clock that is ahead expires nothing early.
     const nowMs = Math.min(step.wallMs, agreed);
     const waitMs = this.#turn() * EXPIRY_TURN_MS;
-    // After a start much may be overdue, and all members would end all of it at once.
+    // After a start much may be overdue, and all members would expire all of it at once.
     const othersMs = step.now - (this.#ableSince ?? 0) < waitMs ? -Infinity : nowMs - waitMs;
     const tombstones: SignedRecord[] = [];
     for (let left = EXPIRED_MAX; left > 0; left--) {
@@ -67,7 +67,7 @@ export class Expiries {
     return tombstones;
   }
 
-  /** From 1. */
+  /** This node's turn, counted from 1. */
   #turn(): number {
     const { self, heard } = this.#modules;
     return Math.min(EXPIRY_TURNS_MAX, 1 + heard().filter((id) => id < self).length);

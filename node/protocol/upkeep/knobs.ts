@@ -1,32 +1,32 @@
 /** All knobs of this room: what may come in, and when clocks are judged, tombstones collected and values expired. */
 
 export interface UpkeepKnobs {
-  /** A peer's word on the time counts for this long. Default 30000 ms. */
+  /** A peer's reported time counts for this long. Default 30000 ms. */
   readonly clockFreshMs: number;
   /**
-   * Stamps may be ahead of a clock that no peer confirms for this long before the clock is believed. Default 30000 ms:
-   * peers that are there have told the time by then, and a node that is alone takes writes within a minute.
+   * If stamps are ahead of our clock and no peer confirms the clock, it is trusted after this long. Default 30000 ms:
+   * running peers have reported their clocks by then, and a node that is alone takes writes within a minute.
    */
   readonly unprovenMs: number;
   /**
-   * From a clock that came back to own records written anew. Default 5000 ms: a session takes a fraction of one, its
-   * back-off four.
+   * Delay between a clock correction and rewriting our own records. Default 5000 ms: a session takes under a second,
+   * and its backoff up to four.
    */
   readonly restampAfterMs: number;
-  /** Own records written anew in one tick. Default 1000, a guess: about 100 ms. */
+  /** Own records rewritten in one tick. Default 1000, a guess: about 100 ms. */
   readonly restampMax: number;
   /**
-   * A tombstone that every member has is collected when its stamp is older. Default 10000 ms: members do it at about
-   * the same time.
+   * A tombstone that every member has is collected when its stamp is older than this. Default 10000 ms: members do it
+   * at about the same time.
    */
   readonly collectAfterMs: number;
   /**
-   * Tombstones are collected in the first half of such a round, those that every member had in the middle of the round
-   * before. Default 4000 ms: within half of it every heartbeat and every poll that is held has come.
+   * Length of a collection round. In its first half, a node collects the tombstones that every member had by the middle
+   * of the previous round. Default 4000 ms: every heartbeat and every long poll arrives within half of that.
    */
   readonly collectEveryMs: number;
   /**
-   * In a large lattice nobody sees all roots. There a tombstone is collected when it is this old, provided that no
+   * In a large cluster nobody sees all roots. There a tombstone is collected when it is this old, provided that no
    * member has been down for `wholeMs`; else when it is older than the grace time. Default one hour, a guess.
    */
   readonly collectUnseenAfterMs: number;
@@ -51,7 +51,7 @@ export const UPKEEP_DEFAULTS: UpkeepKnobs = {
 // ── admission.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Authors of which a node knows records. Default 16,384: four times the members that it remembers. An author takes some
+ * The most authors that a node tracks. Default 16,384: four times the members that it remembers. An author takes some
  * 300 bytes.
  */
 export const AUTHORS_MAX = 16_384;
@@ -67,7 +67,7 @@ export const REFUSED_AUTHORS_MAX = 4_096;
 
 /** Longest wait, ms. Default 500: gossip takes some 20. Raising it makes a crowded key refuse siblings for longer. */
 export const CROWD_WAIT_MAX_MS = 500;
-/** Keys watched at once. Others are noted when their next sibling comes. */
+/** The most crowded keys tracked at once. Others are noted when their next sibling comes. */
 export const CROWDED_KEYS_MAX = 10_000;
 /** Settled in one tick: about 10 ms. */
 export const SETTLED_MAX = 100;
@@ -85,5 +85,5 @@ export const REPAIR_PAUSE_MS = 5_000;
 export const EXPIRY_TURN_MS = 1_000;
 /** Nobody waits for more turns, however many members a liar invents. A guess. */
 export const EXPIRY_TURNS_MAX = 16;
-/** Ended in one tick: 25 ms, measured on a busy machine. Raising it delays heartbeats. */
+/** Records expired in one tick: 25 ms, measured on a busy machine. Raising it delays heartbeats. */
 export const EXPIRED_MAX = 200;

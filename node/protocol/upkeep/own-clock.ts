@@ -2,10 +2,10 @@
  * May this node stamp writes? Its clock must agree with its peers' (clocks.ts), and its stamps must not be far ahead of
  * its clock.
  *
- * Stamps are ahead where clocks were once ahead and are right again. That alone is no reason to refuse writes for as
- * long as it lasts: new stamps follow the clock again. Own records with such stamps are written anew, so that newcomers
- * take them, but only once peers have confirmed the clock, and after a moment in which sessions show what has replaced
- * them.
+ * Stamps are ahead if clocks once ran ahead and were then corrected. The node does not refuse writes until the clock
+ * catches up: new stamps follow the clock again. It rewrites its own records with such stamps, so that newcomers accept
+ * them. It does so only after peers have confirmed the clock, and after a delay in which sessions can bring records
+ * that replace them.
  */
 import type { NodeId } from '../ids.ts';
 import type { ClockReport } from '../read-view.ts';
@@ -33,7 +33,7 @@ export class OwnClock {
   readonly #aheadMaxMs: number;
   /**
    * Each peer's wall clock minus our monotonic one, so that a jump of our own wall clock shows at once; and when it was
-   * told, ms monotonic.
+   * reported, ms monotonic.
    */
   readonly #peers = new Map<NodeId, { readonly leadMs: number; readonly at: number }>();
   #verdict: ClockVerdict = { isSane: true, offsetMs: 0 };
@@ -41,7 +41,7 @@ export class OwnClock {
   #agreedLeadMs: number | null = null;
   /** since when stamps have been ahead of a clock that no peer confirms, ms monotonic */
   #leadSince: number | null = null;
-  /** when own records with stamps from the future are written anew, ms monotonic; null: there are none */
+  /** when own records with stamps from the future are rewritten, ms monotonic; null: there are none */
   #restampAt: number | null = null;
 
   /** @param aheadMaxMs a stamp further ahead of a clock is refused */
@@ -55,20 +55,20 @@ export class OwnClock {
     this.#peers.delete(id);
   }
 
-  /** A peer tells the time. */
+  /** A peer reported its clock. */
   hear(id: NodeId, wallMs: number): void {
     const { now } = this.#modules.step;
     this.#peers.set(id, { leadMs: wallMs - now, at: now });
   }
 
-  /** Whether this peer would take the record, going by its clock; one that never told the time takes all. */
+  /** Whether this peer would take the record, going by its clock; true if it never reported its clock. */
   isTakenBy(id: NodeId, { stamp }: SignedRecord): boolean {
     const clock = this.#peers.get(id);
     const peerMs = clock === undefined ? Infinity : clock.leadMs + this.#modules.step.now;
     return !isTooFarAhead(stamp, peerMs, this.#aheadMaxMs);
   }
 
-  /** Whether this peer's clock agrees with ours; null: it never told the time. */
+  /** Whether this peer's clock agrees with ours; null: it never reported its clock. */
   isSharedBy(id: NodeId): boolean | null {
     const clock = this.#peers.get(id);
     const { now, wallMs } = this.#modules.step;
@@ -81,15 +81,17 @@ export class OwnClock {
     return { isSane: false, offsetMs: -leadMs, against: 'stamps' };
   }
 
-  /** @returns own records that were written anew, to be spread as writes */
+  /** @returns own records that were rewritten, to be spread as writes */
   judge(): readonly SignedRecord[] {
     const { step, hasMembers, mayJudge } = this.#modules;
     const offsets: number[] = [];
-    for (const [id, { leadMs, at }] of this.#peers)
+    for (const [id, { leadMs, at }] of this.#peers) {
+      if (step.now - at >= this.#knobs.clockFreshMs) continue;
       // seam: clock-votes
-      if (step.now - at < this.#knobs.clockFreshMs && mayJudge(id))
-        offsets.push(leadMs + step.now - step.wallMs);
-    // While nobody tells the time the last verdict stands.
+      if (!mayJudge(id)) continue;
+      offsets.push(leadMs + step.now - step.wallMs);
+    }
+    // While no peer reports its clock, the last verdict stands.
     if (offsets.length === 0 && hasMembers()) return this.#follow(false);
     const verdict = judgeClock(offsets, this.#aheadMaxMs);
     if (verdict.isSane !== this.#verdict.isSane) step.emit({ type: 'clock', ...verdict });
@@ -99,10 +101,10 @@ export class OwnClock {
   }
 
   /**
-   * The median of all clocks, ms since the epoch. While nobody tells the time, it goes on from the last median by the
-   * monotonic clock, so that a wall clock that jumps then does not count.
+   * The median of all clocks, ms since the epoch. While no peer reports its clock, the last median advances with the
+   * monotonic clock, so a jump of our wall clock has no effect.
    *
-   * @returns null: there are members, but none has told the time since the start
+   * @returns null: there are members, but none has reported its clock since the start
    */
   agreedMs(): number | null {
     return this.#agreedLeadMs === null ? null : this.#agreedLeadMs + this.#modules.step.now;
@@ -113,7 +115,7 @@ export class OwnClock {
     return this.#stampLeadMs() > this.#aheadMaxMs ? this.judge() : [];
   }
 
-  /** Stamps follow the clock, see above. @param isProven peers confirm the clock */
+  /** Brings stamps back in line with the clock, see above. @param isProven peers confirm the clock */
   #follow(isProven: boolean): readonly SignedRecord[] {
     const { step, replica, isRetired } = this.#modules;
     const { unprovenMs, restampAfterMs, restampMax } = this.#knobs;

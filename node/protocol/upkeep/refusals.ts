@@ -1,7 +1,7 @@
 /**
  * Remembers records that were refused, because their stamps are too far ahead of our clock or because there is no room.
- * Nobody is asked for them until they may be taken: else a member with a wrong clock, or with more room, would send the
- * same megabytes in every session.
+ * They are not requested again until they can be accepted. Otherwise a member with a wrong clock, or with more room,
+ * would send the same megabytes in every session.
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -23,7 +23,7 @@ export class Refusals {
   #dots = new VersionVector();
   /** dots for which there was no room, including records that are not remembered */
   #crowdedOut = new VersionVector();
-  /** the first of them may be taken then */
+  /** when the first refused record becomes acceptable */
   #nextFrom = Infinity;
 
   /** @param aheadMaxMs how far a stamp may be ahead */
@@ -31,7 +31,7 @@ export class Refusals {
     this.#aheadMaxMs = aheadMaxMs;
   }
 
-  /** Of all that is refused for now. */
+  /** Dots of all records that are refused for now. */
   get dots(): VersionVector {
     return this.#dots;
   }
@@ -44,17 +44,17 @@ export class Refusals {
     return this.#shorts.has(short);
   }
 
-  /** Its stamp is too far ahead. @returns whether it is new */
+  /** Notes a record whose stamp is too far ahead. @returns whether it is new */
   note(record: SignedRecord, short: ShortId): boolean {
     return this.#note(record, short, record.stamp.wallMs - this.#aheadMaxMs);
   }
 
-  /** Its author may not write its key, now or later. @returns whether it is new */
+  /** Notes a record whose author may never write its key. @returns whether it is new */
   noteOutOfPlace(record: SignedRecord, short: ShortId): boolean {
     return this.#note(record, short, Number.MAX_SAFE_INTEGER);
   }
 
-  /** There is no room for it. @returns whether it is new */
+  /** Notes a record that there is no room for. @returns whether it is new */
   noteCrowdedOut(record: SignedRecord, short: ShortId): boolean {
     const isNew = !this.#crowdedOut.has(record.dot);
     if (this.#crowdedOut.authorCount < REFUSED_AUTHORS_MAX || this.#crowdedOut.last(record.dot.author) > 0) {

@@ -1,6 +1,6 @@
 /**
- * Asks members for records whose bytes the own store lost while the node runs. Nothing else is missing, so this is no
- * session: roots and version vectors are equal.
+ * Asks members for records whose bytes the local store lost while the node was running. A session would not find them,
+ * because roots and version vectors are equal.
  */
 import type { LungName } from '../events.ts';
 import type { NodeId, RecordId } from '../ids.ts';
@@ -19,7 +19,7 @@ export interface RepairModules {
 
 export class Repair {
   readonly #modules: RepairModules;
-  /** in vain */
+  /** members that were asked without success */
   readonly #asked = new Set<NodeId>();
   /** how many were lost when a member was asked */
   #lostBefore = 0;

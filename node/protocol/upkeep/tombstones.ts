@@ -2,10 +2,11 @@
  * Collects tombstones once every member has them, the silent ones included: a member that lacks one may still have the
  * old value.
  *
- * All members collect at the same moments by the wall clock, and only what they knew half a round before. Else the one
- * that knows first collects alone: its root differs, and it fetches the tombstone again from those that still have it.
+ * All members collect at the same moments by the wall clock, and only what they knew to be safe half a round before.
+ * Otherwise the first member to know would collect alone: its root differs, and it fetches the tombstone again from
+ * those that still have it.
  *
- * A node of a large lattice sees the roots of its neighbours only. It collects by age, so that all do it at once (ADR
+ * A node of a large cluster sees the roots of its neighbours only. It collects by age, so that all do it at once (ADR
  * 67).
  */
 import type { NodeId } from '../ids.ts';
@@ -20,7 +21,7 @@ export interface TombstonesModules {
   readonly members: { graced(): Iterable<NodeId> };
   /** the member has what was stored here at or before this slot */
   readonly equalSlotOf: (id: NodeId) => number;
-  /** `active` null: the lattice is small. `wholeMs`: for how long no member has been down */
+  /** `active` null: the cluster is small. `wholeMs`: for how long no member has been down */
   readonly view: { readonly active: object | null; readonly wholeMs: number };
 }
 
@@ -29,7 +30,7 @@ type TombstonesKnobs = UpkeepKnobs & { readonly graceMs: number };
 export class Tombstones {
   readonly #modules: TombstonesModules;
   readonly #knobs: TombstonesKnobs;
-  /** half rounds by the wall clock, as of the last look */
+  /** the number of the half round by the wall clock, as of the last call */
   #halves = 0;
   /** every member had what was stored at or before this slot in the middle of the round */
   #knownSlot = 0;

@@ -1,6 +1,6 @@
 /**
  * Two live processes with one identity would use one sequence twice. The younger one stops writing until it is
- * restarted; what it wrote before stays, and shows.
+ * restarted; what it wrote before stays and remains visible.
  */
 import type { Input } from '../border.ts';
 import type { NodeId } from '../ids.ts';
@@ -16,7 +16,7 @@ export class Twin {
     this.#self = self;
   }
 
-  /** Why this node takes no more writes; null: it does. */
+  /** Why this node has stopped accepting writes; null: it accepts them. */
   get retirement(): string | null {
     return this.#retirement;
   }

@@ -1,5 +1,5 @@
 /**
- * Memory for many small blocks of bytes that come and go, in few large slabs outside the JavaScript heap.
+ * An allocator for many small blocks of bytes, in few large slabs outside the JavaScript heap.
  *
  * Blocks are appended to the current slab. A released block is only marked. When more than a twelfth of the memory is
  * waste, the live blocks of the most wasteful slab move to the current one, and their owner is told the new positions.
@@ -7,9 +7,9 @@
  *
  *     held ≤ 12/11 × live + 1.5 × slabBytes
  *
- * Moving always gains memory, so it ends: the most wasteful slab wastes more than a twelfth of itself, and blocks
- * larger than a twelfth of a slab have slabs of their own. At worst eleven bytes are copied for each byte gained, under
- * random churn about five.
+ * Compaction terminates, because each move gains memory: the most wasteful slab wastes more than a twelfth of itself,
+ * and blocks larger than a twelfth of a slab have slabs of their own. At worst eleven bytes are copied for each byte
+ * gained, under random churn about five.
  *
  *     frame   u32 length of the block, top bit set when released; the block; zeros up to a multiple of 4
  */
@@ -88,7 +88,7 @@ export class Blocks {
     return number * this.#slabUnits + at / UNIT_BYTES;
   }
 
-  /** The memory in which the block lies. */
+  /** The buffer that holds the block. */
   bytesOf(position: Position): Buffer {
     return this.#slab(Math.floor(position / this.#slabUnits)).bytes;
   }
@@ -102,7 +102,7 @@ export class Blocks {
     return this.bytesOf(position).readUInt32LE(this.startOf(position) - FRAME_BYTES);
   }
 
-  /** Other blocks may move. */
+  /** Frees a block. Other blocks may move. */
   release(position: Position): void {
     const slab = this.#slab(Math.floor(position / this.#slabUnits));
     const at = this.startOf(position) - FRAME_BYTES;

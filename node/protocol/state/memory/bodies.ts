@@ -1,10 +1,11 @@
 /**
  * The bytes of large records. Memory holds only their heads (`packed-record.ts`); the bytes are read from the store
- * when somebody needs them. Those of the newest records are kept here until the store returns them, and a little
+ * when somebody needs them. The bytes of the newest records stay here until the store can return them, and a little
  * longer.
  *
- * Bytes that the store does not return any more, or returns damaged, are lost. Their record still lives: its head says
- * what it replaces, and its id says which bytes are right (`isWhole`). A member returns them (`upkeep/repair.ts`).
+ * Bytes that the store does not return any more, or returns damaged, are lost. Their record stays live: its head says
+ * what it replaces, and its id says which bytes are right (`isWhole`). They are fetched from a member
+ * (`upkeep/repair.ts`).
  */
 import type { RecordId } from '../../ids.ts';
 import { canonicalOf, KeptRecord } from '../kept-record.ts';
@@ -13,8 +14,8 @@ import type { SignedRecord } from '../record.ts';
 /** Reads single records of the store. */
 export interface BodyReader {
   /**
-   * What the store keeps under this slot, see `keptForm`; valid until the next call. Null: nothing, not yet, or what is
-   * there is damaged.
+   * What the store keeps under this slot, see `keptForm`; valid until the next call. Null if the slot is empty, not
+   * written yet, or damaged.
    */
   read(slot: number): Uint8Array | null;
 }
@@ -26,8 +27,8 @@ export interface BodiesOptions {
    */
   readonly packedBytesMax: number;
   /**
-   * So many bytes of the newest records stay in memory although the store has them. Default 2 MiB: what is written is
-   * read soon after, to be sent to members.
+   * This many bytes of the newest records stay in memory although the store has them. Default 2 MiB: new records are
+   * read again soon, to be sent to members.
    */
   readonly youngBytesMax: number;
 }
@@ -35,9 +36,9 @@ export interface BodiesOptions {
 const BODIES_DEFAULTS: BodiesOptions = { packedBytesMax: 1_024, youngBytesMax: 2_097_152 };
 
 const TOMBSTONE = 1;
-/** So many bytes may be missing in the store before a search for some to forget ends. */
+/** Eviction stops after finding this many records that the store does not have yet. */
 const MISSES_MAX = 4;
-/** Further ones are found again when somebody reads them. */
+/** The most lost records remembered. Others are found again when they are read. */
 const LOST_MAX = 256;
 
 export class Bodies {
@@ -73,7 +74,7 @@ export class Bodies {
     this.#letGo();
   }
 
-  /** Forgets the oldest bytes that the store has. What it has not, or has damaged, is tried again later. */
+  /** Forgets the oldest bytes that the store has. Records that are missing or damaged there are tried again later. */
   #letGo(): void {
     let misses = 0;
     for (const [slot, young] of this.#young) {
@@ -87,7 +88,7 @@ export class Bodies {
     }
   }
 
-  /** An own record has its seal now. @param bytes with it */
+  /** Updates a local record once it is sealed. @param bytes including the seal */
   seal(slot: number, bytes: Uint8Array): void {
     const young = this.#young.get(slot);
     if (young === undefined) return;
@@ -118,7 +119,7 @@ export class Bodies {
     return [...this.#lost.values()];
   }
 
-  /** Takes the bytes of a lost record. @returns its slot, where they must be stored again; null: it is not lost */
+  /** Restores the bytes of a lost record. @returns its slot, where they must be stored again; null: it is not lost */
   heal(record: Pick<SignedRecord, 'id' | 'bytes'>): number | null {
     for (const [slot, id] of this.#lost) {
       if (id !== record.id) continue;
@@ -137,7 +138,7 @@ export class Bodies {
 }
 
 /**
- * Whether the bytes of a record are here. Without them its value is '', which is no JSON. Everything else is right, so
+ * Whether the bytes of a record are here. Without them its value is '', which is not JSON. Everything else is right, so
  * it can be compared and replaced, but neither shown nor sent.
  */
 export function isWhole({ bytes }: Pick<SignedRecord, 'bytes'>): boolean {

@@ -8,7 +8,7 @@ import { HASH_WORDS, PAIR_BYTES, PAIR_WORDS, sha256 } from './hash-words.ts';
 /** path, u16 count, one id */
 const ENTRY_BYTES = PAIR_BYTES + 2;
 
-/** The preimage under way: nothing here outlives a call of the trie. */
+/** Scratch memory for the preimage; its content is valid only during one call of the trie. */
 const preimage = new DataView(new ArrayBuffer(1 + BUCKET_MAX * ENTRY_BYTES));
 /** by number of entries: views of the same memory */
 const preimages = Array.from(

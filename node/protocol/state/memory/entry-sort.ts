@@ -11,7 +11,7 @@ import type { SortedEntries } from './trie-planting.ts';
 const CHUNK_SHIFT = 19;
 export const CHUNK_ENTRIES = 1 << CHUNK_SHIFT;
 
-/** So many take a millisecond. */
+/** This many entries take a millisecond. */
 const PIECE_ENTRIES = 65_536;
 
 /** The first 32 bits are sorted by eleven at a time, the lowest first. */
@@ -19,13 +19,13 @@ const DIGIT_BITS = 11;
 const DIGITS = 1 << DIGIT_BITS;
 const PASSES = [0, DIGIT_BITS, 2 * DIGIT_BITS] as const;
 
-/** Entries side by side, path and id each: the same memory twice. */
+/** Entries side by side, path and id each, as two views of the same memory. */
 export interface EntryChunk {
   readonly bytes: Buffer<ArrayBuffer>;
   readonly words: Uint32Array<ArrayBuffer>;
 }
 
-/** Entries by path; of several with one path only the last. */
+/** Sorts entries by path. Of several entries with the same path, only the last is kept. */
 export function* sorting(chunks: readonly EntryChunk[], count: number): Pieces<EntryOrder> {
   const room = roomBehind(chunks, count);
   let order = room.subarray(0, 2 * count);
@@ -42,7 +42,7 @@ export function* sorting(chunks: readonly EntryChunk[], count: number): Pieces<E
   return new EntryOrder(chunks, order, yield* untying(chunks, order, count));
 }
 
-/** Entries where they lie, with their order: per rank the entry's number and the first word of its path. */
+/** The unmoved entries and their order: for each rank, the entry's number and the first word of its path. */
 class EntryOrder implements SortedEntries {
   readonly #chunks: readonly EntryChunk[];
   readonly order: Uint32Array<ArrayBuffer>;
@@ -117,7 +117,7 @@ function firstTie(order: Uint32Array, from: number, end: number): number {
   return end;
 }
 
-/** Inserts one entry into the `kept` sorted ones, or replaces the one with its path. @returns how many they are now */
+/** Inserts one entry into the `kept` sorted ones, or replaces the one with its path. @returns the new count */
 function insert(chunks: readonly EntryChunk[], order: Uint32Array, kept: number, rank: number): number {
   const n = order[2 * rank] ?? 0;
   const head = order[2 * rank + 1] ?? 0;
@@ -150,8 +150,8 @@ export function newEntries(count: number): EntryChunk {
 }
 
 /**
- * Memory for four words per entry, behind the entries where it fits. V8 runs a full garbage collection for every 64 MiB
- * that are allocated.
+ * Memory for four words per entry, after the entries if it fits there. V8 runs a full garbage collection for every 64
+ * MiB that are allocated.
  */
 function roomBehind(chunks: readonly EntryChunk[], count: number): Uint32Array<ArrayBuffer> {
   const [{ words } = newEntries(0)] = chunks;
@@ -159,7 +159,7 @@ function roomBehind(chunks: readonly EntryChunk[], count: number): Uint32Array<A
   return behind.length >= 4 * count ? behind : shortLivedWords(4 * count);
 }
 
-/** The chunk in which an entry lies. @param n its number */
+/** The chunk that holds an entry. @param n its number */
 export function entryIn(chunks: readonly EntryChunk[], n: number): EntryChunk {
   const chunk = chunks[n >>> CHUNK_SHIFT];
   if (chunk === undefined) throw new RangeError(`no entry ${n}`);

@@ -1,7 +1,7 @@
 /**
  * A multimap from 32-bit fingerprints to small numbers, in 9 to 10 bytes per entry: an open-addressed table whose
- * entries are sorted by fingerprint. Each lies as near as possible to where its fingerprint would lie if all were
- * spread evenly. So growing is one pass, and a search ends at the first greater fingerprint.
+ * entries are sorted by fingerprint. Each entry is as near as possible to where it would be if all were spread evenly.
+ * So growing is one pass, and a search ends at the first greater fingerprint.
  *
  * Fingerprints must be spread evenly, even when an attacker chooses what is fingerprinted: see `Fingerprinter`. If they
  * are not, the table is slow but correct.
@@ -24,7 +24,7 @@ const FEW_WORDS = 16_384;
 export class FingerprintMap {
   /** pairs of number + 1, which is 0 where the place is empty, and fingerprint */
   #table = new Uint32Array(2 * (HOMES_MIN + TAIL_MIN));
-  /** places that fingerprints are spread over; the tail behind them takes what the last ones push out */
+  /** places that fingerprints are spread over; the tail after them takes the overflow */
   #homes = HOMES_MIN;
   #size = 0;
 
@@ -123,7 +123,7 @@ export class FingerprintMap {
     const old = this.#table;
     let spill = 0;
     this.#homes = homes;
-    // Entries come in order, so each goes behind the one before, or to its home if that is farther.
+    // Entries come in order, so each goes right after the previous one, or to its home slot if that comes later.
     for (let from = 0; from < old.length; from += 2) {
       if (old[from] !== 0) spill = Math.max(spill, this.#homeOf(old[from + 1] ?? 0)) + 2;
     }
@@ -165,7 +165,7 @@ export class FingerprintList {
     this.#size += 1;
   }
 
-  /** Numbers of one fingerprint after the first, lowest first; sorts. */
+  /** Sorts the list, and yields every number but the lowest of each repeated fingerprint. */
   *repeated(): Generator<number, void, undefined> {
     this.#sort();
     for (let at = 2; at < 2 * this.#size; at += 2) {

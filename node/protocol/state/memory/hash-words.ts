@@ -1,6 +1,6 @@
 /**
- * SHA-256 digests as they lie in memory: 32 bytes, read as eight words in the processor's byte order. A pair is two of
- * them, path and record id, which is an entry of the Merkle trie.
+ * SHA-256 digests in memory: 32 bytes, read as eight words in the processor's byte order. A pair is two of them, path
+ * and record id, which is an entry of the Merkle trie.
  */
 import { hash } from 'node:crypto';
 

@@ -1,5 +1,5 @@
 /**
- * Where the records of each key lie. A key has a cell, which is a small number for as long as the key is there. The
+ * The positions of each key's records. A key has a cell, a small number that stays the same while the key exists. The
  * cell holds the position of one record; further ones, those of a conflict, are kept beside the cells.
  */
 import type { Position } from './blocks.ts';

@@ -1,7 +1,7 @@
 /**
  * The keys in the order of their UTF-8 bytes, for listings, in 4 bytes per key: the keys' cells, sorted by the keys.
  *
- * Nothing is sorted before somebody lists. From then on, new and removed keys are noted, and the next listing merges
+ * Nothing is sorted before the first listing. From then on, new and removed keys are noted, and the next listing merges
  * them in one pass. When more than a quarter has changed without a listing, the order is dropped. So neither a write
  * nor a page of a listing pays for sorting everything; only the first page does.
  */
@@ -13,7 +13,7 @@ export interface OrderedKeys {
   /** all cells that have a key, in any order */
   cells(): Uint32Array;
   keyOf(cell: number): KeyBytes;
-  /** The order has forgotten a removed cell: its number may be used again. */
+  /** Called once the order has dropped a removed cell, whose number may then be reused. */
   released(cell: number): void;
 }
 
@@ -103,7 +103,7 @@ export class KeyOrder {
   }
 }
 
-/** Index of the first cell from `low` on that is above, or the length. */
+/** Index of the first cell from `low` on for which `isAbove` holds, or the length. */
 function firstAbove(sorted: Uint32Array, low: number, isAbove: (cell: number) => boolean): number {
   let high = sorted.length;
   while (low < high) {
@@ -134,7 +134,7 @@ function sortByKey(cells: Uint32Array, keys: OrderedKeys): void {
       const word = words[2 * start + 1] ?? 0;
       let end = start + 1;
       while (end < to && words[2 * end + 1] === word) end += 1;
-      // Zeros may be bytes of the key or stand behind its end.
+      // Zeros may be bytes of the key or padding after its end.
       if (word === 0 || end - start < RUN_MIN) cells.subarray(start, end).sort((a, b) => compare(keys, a, b));
       else sortRun(start, end, depth + 4);
       start = end;

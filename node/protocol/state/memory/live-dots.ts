@@ -1,6 +1,6 @@
 /**
  * Which dots have a live record, one bit for each. Most dots of a long history belong to records that were replaced.
- * The search for what a member lacks skips them, 512 at a time, so it takes as long as what it finds.
+ * The search for what a member lacks skips them, 512 at a time, so its time is proportional to what it finds.
  *
  * A bit may stay when its record is gone, which costs a look-up.
  */
@@ -17,7 +17,7 @@ const NONE = -1;
 
 /** Of one author. */
 interface Pages {
-  /** page of its first dot: numbers are small when they begin there */
+  /** page of the author's first dot; page numbers count from it to stay small */
   readonly base: number;
   /** place of each page among the words, by its number from `base` on */
   readonly places: Map<number, number>;
@@ -26,7 +26,7 @@ interface Pages {
 
 export class LiveDots {
   readonly #authors = new Map<NodeId, Pages>();
-  /** pages, one behind the other */
+  /** pages, back to back */
   #words = new Uint32Array(PAGES_MIN * PAGE_WORDS);
   #pages = 0;
   readonly #free: number[] = [];
@@ -96,7 +96,7 @@ export class LiveDots {
     return NONE;
   }
 
-  /** Those of the vector's dots that are live, by author, then sequence. @param after continue behind this dot */
+  /** Those of the vector's dots that are live, by author, then sequence. @param after continue after this dot */
   *among(vector: VersionVector, after: Dot | null): Generator<Dot, void, undefined> {
     for (const { author, from, to } of vector.ranges(after)) {
       for (

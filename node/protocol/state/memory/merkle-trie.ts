@@ -9,10 +9,10 @@ import { planting, type SortedEntries } from './trie-planting.ts';
 import { TrieTree } from './trie-tree.ts';
 import { WaitingEntries } from './waiting-entries.ts';
 
-/** of an entry, which counts them in 16 bits */
+/** the most ids in an entry, whose count has 16 bits */
 const IDS_MAX = 0xffff;
 const PREFIX = /^[0-9a-f]{0,64}$/;
-/** So many take a millisecond or a few. */
+/** This many entries take a millisecond or a few. */
 const PIECE_ENTRIES = 256;
 
 export class MerkleTrie implements TrieView {
@@ -33,7 +33,7 @@ export class MerkleTrie implements TrieView {
     return this.#nodes.bytes;
   }
 
-  /** Makes `ids` the entry of this path; no ids remove the entry. @param ids in any order */
+  /** Makes `ids` the entry of this path; an empty list removes the entry. @param ids in any order */
   set(path: string, ids: readonly RecordId[]): void {
     if (ids.length > IDS_MAX) throw new RangeError(`${ids.length} live records of one key`);
     const [first] = ids;
@@ -117,7 +117,7 @@ export class MerkleTrie implements TrieView {
     }
   }
 
-  /** Puts in what waits, before anything else is changed or answered. */
+  /** Inserts the waiting entries. Runs before every other change or query. */
   #settle(): void {
     const { count, pairs } = this.#waiting;
     if (count === 0) return;
@@ -128,7 +128,7 @@ export class MerkleTrie implements TrieView {
 
   #find(prefix: string): Subtree {
     this.#settle();
-    if (!PREFIX.test(prefix)) throw new RangeError(`no prefix of a path: ${prefix.slice(0, 80)}`);
+    if (!PREFIX.test(prefix)) throw new RangeError(`invalid path prefix: ${prefix.slice(0, 80)}`);
     return this.#tree.find(prefix);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Authors by number, each with a sequence to count from, so that a dot takes a few bytes. They stay when their records
- * go, as authors stay in the version vector.
+ * Numbers the origins, so that a dot takes only a few bytes. An origin is an author with a base sequence. Origins
+ * outlive their records, as authors do in the version vector.
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../../ids.ts';
 import type { Dot } from '../record.ts';
@@ -8,8 +8,8 @@ import type { Dot } from '../record.ts';
 /** The difference between a sequence and its origin's takes up to three bytes. */
 const SEQUENCES_PER_ORIGIN = 2 ** 21;
 /**
- * Honest authors need one per start and one per two million writes. If an author scatters sequences to fill the memory,
- * further origins count from sequence 0.
+ * Honest authors need one origin per start and one per two million writes. If an author scatters sequences to fill the
+ * memory, further origins count from sequence 0.
  */
 const ORIGINS_MAX = 65_536;
 
@@ -17,7 +17,7 @@ export class OriginTable {
   readonly #numbers = new Map<string, number>();
   readonly #origins: Dot[] = [];
   #keys = Buffer.alloc(0);
-  /** most records have the origin of the record before */
+  /** most records have the same origin as the previous record */
   #last = 0;
 
   /** @param bytes with a public key at `at` */

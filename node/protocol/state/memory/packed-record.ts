@@ -1,7 +1,7 @@
 /**
- * How a live record lies in memory, with its slot: the canonical bytes without what follows from the rest, and with
- * short numbers for authors and sequences. That saves about 60 bytes against the canonical form, and 35 per context
- * entry. The record made from it is the same, byte by byte.
+ * The in-memory layout of a live record and its slot: the canonical bytes without redundant fields, and with short
+ * numbers for authors and sequences. That saves about 60 bytes against the canonical form, and 35 per context entry.
+ * Unpacking gives the same record, byte for byte.
  *
  *     length, key           UTF-8
  *     slot
@@ -14,8 +14,8 @@
  *     signature             64 bytes, if the record has one of its own
  *     u16 index, u32 link   the seal (`seals.ts`); link 0: a draft without one, 1: a signature of its own
  *
- * A large record has only its head here: instead of value and seal follow its id (32 bytes), by which `bodies.ts`
- * gives all of its bytes, and how many these are (u32).
+ * A large record has only its head here: value and seal are replaced by its id (32 bytes) and its length (u32).
+ * `bodies.ts` returns the full bytes for that id.
  *
  * A number without a width is a varint: seven bits a byte, the lowest first, the top bit set when more follow. A dot is
  * the number of its origin (`origin-table.ts`) and the difference of the two sequences.
@@ -23,7 +23,7 @@
  * An author's sequences begin at the time in µs and grow one by one (`own-sequence.ts`), so those of one run are close
  * to each other and to the stamps.
  *
- * Bytes are not checked here: they come from `draftRecord`, from `decodeRecord` or from the own store.
+ * Bytes are not checked here: they come from `draftRecord`, from `decodeRecord` or from the local store.
  */
 import { PUBLIC_KEY_BYTES, type RecordId } from '../../ids.ts';
 import type { Stamp } from '../clock.ts';
@@ -34,7 +34,7 @@ import type { StoredRecord } from '../write.ts';
 import type { OriginTable } from './origin-table.ts';
 import type { SealLink, Seals } from './seals.ts';
 
-/** of the canonical form: version, flags, author, sequence in front of what follows */
+/** the start of the canonical form: version, flags, author, sequence */
 const HEAD_BYTES = 1 + 1 + PUBLIC_KEY_BYTES + 8;
 const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
 const WALL_BYTES = 6;
@@ -42,7 +42,7 @@ const VALUE_LENGTH_BYTES = 4;
 /** a varint below 2^53 */
 const SLOT_BYTES_MAX = 8;
 const LINK_BYTES = 4;
-/** Behind the value: index and link. */
+/** After the value: index and link. */
 const SEAL_BYTES = 2 + LINK_BYTES;
 const NO_SEAL = 0;
 const OWN_SIGNATURE = 1;
@@ -73,7 +73,11 @@ export interface Shared {
   readonly bodyOf: BodyOf;
 }
 
-/** Room that `pack` may need: what is not added gets shorter or stays. @param canonicalBytes of a legal record */
+/**
+ * The most bytes that `pack` writes: it adds slot and seal link; nothing else grows.
+ *
+ * @param canonicalBytes of a legal record
+ */
 export function packedBytesMax(canonicalBytes: number): number {
   return canonicalBytes + SLOT_BYTES_MAX + SEAL_BYTES;
 }
@@ -82,7 +86,7 @@ export function packedBytesMax(canonicalBytes: number): number {
  * @param bytes a legal record, canonical, from `from` to their end
  * @param id its 32 bytes, to pack only the head; null packs all of it
  * @param target with `packedBytesMax` bytes of room
- * @returns how many were written
+ * @returns the number of bytes written
  */
 export function pack(
   slot: number,
@@ -332,7 +336,7 @@ export function packedKeyBytes(packed: Buffer, start: number): number {
   return first < 0x80 ? first : (first & 0x7f) + 0x80 * (packed[start + 1] ?? 0);
 }
 
-/** A dot by the number of its origin; `more` is the difference of the sequences. */
+/** A dot by the number of its origin; `more` is the offset from the origin's sequence. */
 interface PackedDot {
   readonly origin: number;
   readonly more: number;
@@ -368,7 +372,7 @@ function writeDot(packedDot: PackedDot, origins: OriginTable, target: Buffer, to
   return dot;
 }
 
-/** The time of the start whose first sequence this is. */
+/** The start time, in ms, of a process whose first sequence is this one. */
 function msOf(sequence: number): number {
   return Math.floor(sequence / 1_000);
 }

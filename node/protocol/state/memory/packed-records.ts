@@ -26,17 +26,17 @@ import { bodyBytesOf, type Dot, type SignedRecord } from '../record.ts';
 import { Seals } from './seals.ts';
 import type { StoredRecord } from '../write.ts';
 
-/** @returns the record of that dot where somebody holds it as an object, or null */
+/** @returns the record with that dot if it already exists as an object, or null */
 export type AtHand = (dot: Dot) => SignedRecord | null;
 
-/** A key in UTF-8, where it lies. */
+/** The location of a key's UTF-8 bytes. */
 export interface KeyBytes {
   readonly memory: Buffer;
   readonly start: number;
   readonly end: number;
 }
 
-/** What is packed of a record whose body is in the store, beside its key. */
+/** Packed size, without the key, of a record whose body is in the store. */
 const HEAD_BYTES = 64;
 const CONTEXT_ENTRY_BYTES = 5;
 
@@ -118,7 +118,7 @@ export class PackedRecords {
     );
   }
 
-  /** Other records may move. */
+  /** Frees a record. Other records may move. */
   release(position: Position): void {
     const elsewhere = this.elsewhere(position);
     if (elsewhere !== null) {
@@ -143,7 +143,7 @@ export class PackedRecords {
     return unpack(memory, start, end, this.#shared);
   }
 
-  /** Id and length of a record whose body is in the store; null: it is packed, and its id takes a hash. */
+  /** Id and length of a record whose body is in the store; null: it is packed, and its id must be hashed. */
   elsewhere(position: Position): Elsewhere | null {
     const start = this.#blocks.startOf(position);
     return packedElsewhere(this.#blocks.bytesOf(position), start, start + this.#blocks.lengthOf(position));

@@ -28,7 +28,7 @@ export class RecordIndex {
     byDot: new FingerprintList(),
   };
 
-  /** @param secret known to nobody else; see `Fingerprinter` */
+  /** @param secret known only to this node; see `Fingerprinter` */
   constructor(secret: Uint8Array, shortOf: (id: RecordId) => ShortId) {
     this.#fingerprinter = new Fingerprinter(secret);
     this.#shortOf = shortOf;
@@ -79,7 +79,7 @@ export class RecordIndex {
     return this.#fingerprinter.in(digests, at);
   }
 
-  /** As `add`, with the key's path, of a record that the store kept. Nothing finds it before `loaded`. */
+  /** Like `add`, for a stored record; also indexes its path. Lookups find it only after `loaded`. */
   load(kept: KeptRecord, short: ShortId, cell: number): void {
     this.#loading.byPath.add(this.#fingerprinter.in(kept.digests, kept.digestsAt), cell);
     this.#loading.byId.add(this.#fingerprinter.ofShort(short), cell);
@@ -90,7 +90,7 @@ export class RecordIndex {
   /**
    * Makes everything that was loaded findable, in pieces.
    *
-   * @returns cells of keys whose fingerprint another cell before them has: they may share a key
+   * @returns cells with the same path fingerprint as an earlier cell: they may have the same key
    */
   *loaded(): Pieces<readonly number[]> {
     const { byPath, byId, byDot } = this.#loading;

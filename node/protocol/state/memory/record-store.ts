@@ -3,7 +3,7 @@
  * ten times that (ADR 12).
  *
  * Each key has a cell (`key-cells.ts`), which leads to its records. Three tables of fingerprints lead to cells
- * (`record-index.ts`). What is asked for again at once, or often, is kept as objects.
+ * (`record-index.ts`). Records that are read often, or again right away, are cached as objects.
  */
 import type { RecordId } from '../../ids.ts';
 import type { Pieces } from '../../pieces.ts';
@@ -33,7 +33,7 @@ const CONFLICTS_KEPT = 512;
 const HOT_BYTES_MAX = 2_048;
 /** No cell. */
 const NONE = 0;
-/** Beside the packed record: tables and cells, its place in the trie, what V8 takes. Measured, ADR 12. */
+/** Overhead per record: tables and cells, its trie entry, and V8's share. Measured, ADR 12. */
 const INDEX_BYTES = 134;
 
 /** What the indexes need of a record. */
@@ -64,7 +64,7 @@ export class RecordStore {
   readonly #order: KeyOrder;
   readonly #unsealed = new UnsealedRecords();
   readonly #hot: HotKeys;
-  /** of keys with several records, which each merge looks at; null: none yet */
+  /** cache for keys with several records, which each merge looks at; null: none yet */
   #conflicts: HotKeys | null = null;
   /** the last answer of `live`: a write asks for it several times */
   #asked: { readonly key: string; readonly live: readonly SignedRecord[] } | null = null;
@@ -74,7 +74,7 @@ export class RecordStore {
   #way: { readonly key: string; readonly path: string; readonly print: number } | null = null;
 
   /**
-   * @param secret known to nobody else; see `Fingerprinter`
+   * @param secret known only to this node; see `Fingerprinter`
    * @param atHand see `PackedRecords`
    * @param bodies of large records; by default all are packed
    */
@@ -96,7 +96,7 @@ export class RecordStore {
     });
   }
 
-  /** Records; several of one key each count. */
+  /** Number of records, siblings included. */
   get count(): number {
     return this.#index.byId.size;
   }
@@ -126,7 +126,7 @@ export class RecordStore {
   }
 
   /**
-   * Adds a record beside what lives of its key.
+   * Adds a record alongside the live records of its key.
    *
    * @param slot its number in the store
    * @param record not here yet
@@ -135,12 +135,12 @@ export class RecordStore {
     this.#put(slot, record);
   }
 
-  /** Whether surely no record of this key is here. @param path its 32 bytes, at `at` */
+  /** Whether this key certainly has no record here. @param path its 32 bytes, at `at` */
   lacks(path: Buffer, at: number): boolean {
     return this.#index.byPath.first(this.#index.ofPathIn(path, at)) < 0;
   }
 
-  /** As `put`, of a record whose key `lacks`: nothing is looked up. */
+  /** Like `put`, for a record whose key passed `lacks`: nothing is looked up. */
   putFirst(slot: number, record: ReceivedRecord, short: ShortId): void {
     const cell = this.#cells.add(this.#packed.add(slot, record));
     this.#index.byPath.add(this.#index.ofPathIn(record.kept, DIGESTS_AT), cell);
@@ -151,14 +151,14 @@ export class RecordStore {
     this.#asked = { key: record.key, live: [record] };
   }
 
-  /** As `put`, of an own record without its seal. `live` and others return this very object until `sealed`. */
+  /** Like `put`, for a local record without its seal. `live` and others return this very object until `sealed`. */
   putDraft({ slot, record }: StoredDraft): void {
     this.#unsealed.add({ slot, record, cell: this.#put(slot, record) });
   }
 
   /**
-   * Adds a record that the own store kept, twice as fast as `put`. Nothing was put before, and nobody finds it before
-   * `loaded`.
+   * Adds a record from the local store, twice as fast as `put`. Call it before any `put`. Lookups find the record only
+   * after `loaded`.
    */
   load(slot: number, kept: KeptRecord, short: ShortId): void {
     const cell = this.#cells.add(this.#packed.load(slot, kept));
@@ -221,7 +221,7 @@ export class RecordStore {
     return live;
   }
 
-  /** As `pathOf`, which hashes; several callers in a row ask for one key. */
+  /** Like `pathOf`, but caches the last hash, because several callers in a row ask for the same key. */
   path(key: string): string {
     return this.#wayOf(key).path;
   }
@@ -230,7 +230,7 @@ export class RecordStore {
     return this.#cellOfKey(key) !== NONE;
   }
 
-  /** Whether the winner is a value. Reads neither the value nor anything else of a key with one record. */
+  /** Whether the winner is a value. Unpacks nothing if the key has only one record. */
   hasValue(key: string): boolean {
     const cell = this.#cellOfKey(key);
     if (cell === NONE) return false;
@@ -250,7 +250,7 @@ export class RecordStore {
     return this.#find(id) !== null;
   }
 
-  /** As `has` of its id, faster when these very bytes are here. */
+  /** Like `has(record.id)`, but faster if these very bytes are here. */
   holds(record: SignedRecord): boolean {
     const { byId } = this.#index;
     const print = this.#index.ofId(record.id);
@@ -364,7 +364,7 @@ export class RecordStore {
     return live;
   }
 
-  /** What was kept of this key as objects is stale. */
+  /** Invalidates the cached objects of this key. */
   #changed(key: string): void {
     this.#asked = null;
     this.#hot.delete(key);
@@ -425,7 +425,7 @@ export class RecordStore {
     return this.#packed.keyOf(this.#cells.first(cell));
   }
 
-  /** A record lies elsewhere now. A block does not name its cell, so the cell is found by the record's dot. */
+  /** A record has moved. A block does not name its cell, so the cell is found by the record's dot. */
   #moved(to: Position, from: Position, dot: Dot): void {
     this.#newest = null;
     const { byDot } = this.#index;

@@ -6,11 +6,11 @@
  *     pair   two hashes of siblings, u32 link to what is above; its top bits say which sides are in use
  *     link   4 × number, + 1 from the right side, + 2 when what is above is the head
  *
- * A record has the link of its leaf. Of a pair, the hash of a side is right when the other side is in use. Pairs that
- * no record needs any more are freed, so a commit shrinks to what its live records need.
+ * A record has the link of its leaf. In a pair, one side's hash is valid only while the other side is in use. Pairs
+ * that no record needs any more are freed, so a commit shrinks to what its live records need.
  *
- * A record shares with those of its commit that were added just before it. Usually they come together. One that comes
- * alone has pairs and a head of its own.
+ * A record shares these with records of the same commit that were added just before it. Usually they arrive together. A
+ * record that arrives alone gets its own pairs and head.
  */
 import { HASH_BYTES, LEAVES_MAX } from '../commit-tree.ts';
 import { SEAL_BYTES_MAX, SEAL_HEAD_BYTES } from '../commit.ts';

@@ -54,7 +54,7 @@ export class Slab {
     this.#freed = item;
   }
 
-  /** The chunk in which the item lies. */
+  /** The chunk that holds the item. */
   chunk(item: number): Chunk {
     const chunk = this.#chunks[item >>> this.#shift];
     if (chunk === undefined) throw new RangeError(`no item ${item}`);

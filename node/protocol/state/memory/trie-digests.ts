@@ -1,6 +1,6 @@
 /**
- * The digests of the trie, computed late: a change marks the digests on its way down as stale, and the next question
- * computes the marked ones.
+ * The digests of the trie, computed lazily: a change marks the digests on its way down as stale, and the next query
+ * recomputes the marked ones.
  */
 import { hash } from 'node:crypto';
 import type { Digest } from '../../ids.ts';
@@ -44,8 +44,8 @@ export class TrieDigests {
   }
 
   /**
-   * Stores the digest of a new child in its inner node. @param count entries of a bucket whose preimage is put; see
-   * bucket-hash.ts
+   * Stores the digest of a new child in its inner node. @param count if the child is a bucket, the number of entries in
+   * its prepared preimage; see bucket-hash.ts
    */
   plant(tree: Subtree, digit: number, child: Subtree, count: number): void {
     const { bytes } = this.#nodes.inners.chunk(innerOf(tree));

@@ -1,5 +1,5 @@
 /**
- * Builds a trie from the bottom up. No place is searched, no bucket is split, the entries of a bucket lie side by side,
+ * Builds a trie from the bottom up. No place is searched, no bucket is split, the entries of a bucket are contiguous,
  * and every digest is computed once (ADR 9).
  */
 import type { Pieces } from '../../pieces.ts';
@@ -11,7 +11,7 @@ import { PATH_WORD, type Subtree, type TrieNodes } from './trie-nodes.ts';
 
 /** digits in a word */
 const WORD_DIGITS = 8;
-/** A subtree of so many entries takes a millisecond or a few: the caller may do something else after it. */
+/** A subtree of this many entries takes a millisecond or a few: the caller may do something else after it. */
 const PIECE_ENTRIES = 256;
 
 /** Entries of one id each, in path order, every path once. A rank is a number below `count`. */
@@ -57,7 +57,7 @@ function* plantInner(
   return tree;
 }
 
-/** A bucket, whose preimage is left in bucket-hash.ts. */
+/** Builds a bucket, and leaves its preimage in bucket-hash.ts. */
 function plantBucket(nodes: TrieNodes, entries: SortedEntries, from: number, to: number): Subtree {
   let first = 0;
   let previous = 0;
@@ -77,7 +77,7 @@ function plantBucket(nodes: TrieNodes, entries: SortedEntries, from: number, to:
   return first;
 }
 
-/** Of a path. @param depth from the first digit */
+/** One hex digit of an entry's path. @param depth 0 is the first digit */
 function digitOf(entries: SortedEntries, rank: number, depth: number): number {
   if (depth < WORD_DIGITS) return (entries.head(rank) >>> (4 * (WORD_DIGITS - 1 - depth))) & 0xf;
   const word = entries.words(rank)[entries.word(rank) + Math.floor(depth / WORD_DIGITS)] ?? 0;

@@ -1,6 +1,6 @@
 /**
- * The tree of the trie: puts entries in and takes them out, and keeps the shape that the specification asks for. A
- * bucket that grows above 16 entries becomes an inner node; an inner node that shrinks to 16 becomes a bucket again.
+ * The structure of the trie: inserts and removes entries, and keeps the shape that the specification asks for. A bucket
+ * that grows above 16 entries becomes an inner node; an inner node that shrinks to 16 becomes a bucket again.
  */
 import type { RecordId } from '../../ids.ts';
 import { BUCKET_MAX, WIDTH } from '../merkle.ts';
@@ -32,7 +32,7 @@ export class TrieTree {
     return this.#size;
   }
 
-  /** Takes over a whole tree, where there was none. */
+  /** Installs a complete tree. The trie must be empty. */
   plant(top: Subtree, size: number): void {
     this.#top = top;
     this.#size = size;
@@ -97,7 +97,7 @@ export class TrieTree {
     return true;
   }
 
-  /** Leaves the way to a path in `trail`: inner nodes, then the bucket. @returns the depth of the bucket */
+  /** Stores the route to a path in `trail`: inner nodes, then the bucket. @returns the depth of the bucket */
   #descend(path: Buffer, from: number): number {
     let tree = this.#top;
     let depth = 0;
@@ -110,7 +110,7 @@ export class TrieTree {
     return depth;
   }
 
-  /** Leaves in `place` where a path is in a bucket, or would be. */
+  /** Stores in `place` where a path is in a bucket, or would be. */
   #seek(head: Subtree, path: Uint32Array, from: number): void {
     const { entries } = this.#nodes;
     let previous = 0;
@@ -177,7 +177,7 @@ export class TrieTree {
     this.#size += growth;
   }
 
-  /** Makes an inner node of a bucket that is too long. */
+  /** Splits an overlong bucket into an inner node. */
   #split(head: Subtree, depth: number): Subtree {
     const { entries } = this.#nodes;
     const tree = this.#nodes.newInner(true);
@@ -203,7 +203,8 @@ export class TrieTree {
   }
 
   /**
-   * Makes one bucket of a tree and frees its inner nodes. @param after the entries that follow @returns the first entry
+   * Collapses a tree into one bucket and frees its inner nodes. @param after the entries that follow @returns the first
+   * entry
    */
   #gather(tree: Subtree, after: number): Subtree {
     if (!isInner(tree)) {

@@ -1,6 +1,6 @@
 /**
- * Own records of the step under way, whose packed form has no seal yet. Until it has, readers get the very draft, which
- * will be sealed.
+ * Records written in the current step, whose packed form has no seal yet. Until it has, readers get the draft object
+ * itself, which will be sealed in place.
  */
 import type { StoredDraft } from '../write.ts';
 

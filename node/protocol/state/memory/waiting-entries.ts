@@ -1,7 +1,6 @@
 /**
- * Entries that were set and are not in the trie yet. They wait until there are 32 of them or somebody asks the trie,
- * and then go in together, because most of the time that a large trie takes is spent waiting for memory that is in no
- * cache.
+ * Entries that were set and are not in the trie yet. They wait until there are 32 of them or the trie is queried, and
+ * are then inserted together, because a large trie spends most of its time on cache misses.
  */
 import { HASH_BYTES, HASH_WORDS, nibble, PAIR_BYTES, PAIR_WORDS, writeHex } from './hash-words.ts';
 import { newChunk } from './slab.ts';
@@ -65,9 +64,9 @@ export class WaitingEntries {
   }
 
   /**
-   * Reads what the waiting entries are about to need: their inner nodes level by level, then the first entries of their
-   * buckets, then the second ones. One way of ten steps waits for memory ten times; of thirty-two ways side by side,
-   * most of the waiting happens at the same time.
+   * Prefetches what the waiting entries will need: their inner nodes level by level, then the first entries of their
+   * buckets, then the second ones. A single lookup of ten steps waits for memory ten times; with thirty-two interleaved
+   * lookups, most waits overlap.
    */
   approach(nodes: TrieNodes, top: Subtree): void {
     const count = this.#count;

@@ -1,0 +1,78 @@
+/**
+ * All knobs of the state room. Numbers that all nodes must agree on belong to a format, and stand beside it
+ * (docs/PROTOCOL.md). So do the sizes of the data structures in memory/ and sketch/.
+ */
+
+// ── replica.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Stamps further ahead of our clock are refused, ms. A guess that no clock with NTP reaches (DESIGN section 3). Raising
+ * it lets a bad clock own a key for longer.
+ */
+export const AHEAD_MAX_MS = 60_000;
+
+// ── graves.ts, holes.ts ──────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Collected tombstones that a node keeps. A guess at what is deleted between two backups. They take about 15 MB of
+ * memory and 20 MB of disk.
+ */
+export const GRAVES_MAX = 65_536;
+/** Keys of collected tombstones that are cached. A guess: they are rarely read. */
+export const GRAVES_HOT_KEYS = 4;
+/** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in each commit. */
+export const DEAD_RANGES_MAX = 8_192;
+/**
+ * At either limit, this share is forgotten at once, because finding the oldest entries means looking at all of them.
+ * Raising it makes these searches rarer, and forgets entries earlier.
+ */
+export const FORGOTTEN_SHARE = 1 / 8;
+
+// ── evidence.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * A write also replaces the collected tombstones of its key, unless their context has more authors than this. A guess
+ * at how many members write one key. Raising it lets a liar make our records larger, by 40 bytes an author.
+ */
+export const KNOWN_CONTEXT_MAX = 16;
+
+// ── room.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Records that replace others may exceed a quota by this share, so that a full node accepts new values of known keys a
+ * little longer. A guess. Raising it takes from the memory that is left for everything else.
+ */
+export const REPLACING_SHARE = 1 / 32;
+/**
+ * Refused records are requested again once this share of the quota is free. Without it, each removed record would
+ * bring all of them again. A guess. Raising it leaves a node behind for longer.
+ */
+export const ROOMY_SHARE = 1 / 16;
+
+// ── incidents.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Incidents reported in one step. One message may bring thousands, and each becomes an event. */
+export const INCIDENTS_MAX = 100;
+
+// ── loss.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * New records whose contexts a damaged node searches for what it lost. Beyond that, a sound member must vouch for the
+ * state. A guess. Raising it makes each check of the repair block the thread for longer.
+ */
+export const LOSS_LOOKUPS_MAX = 10_000;
+
+// ── knowledge-log.ts, remembered-authors.ts ──────────────────────────────────────────────────────────────────────────
+
+/**
+ * Up to this many members, every commit writes the whole knowledge, because it shares one disk page with a small
+ * commit. Raising it makes the commits of larger clusters larger.
+ */
+export const WHOLE_MEMBERS_MAX = 16;
+/** With fewer authors than this, the version vector is stored without pruning. Honest clusters have fewer. */
+export const AUTHORS_MIN = 256;
+
+// ── live-records.ts ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Records loaded in one piece, which takes half a millisecond. runtime/restore.ts says what a longer piece costs. */
+export const LOADED_PIECE_RECORDS = 128;
