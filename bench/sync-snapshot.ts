@@ -2,9 +2,8 @@
  * A newcomer takes over a whole state: two nodes as they are shipped, one with all the records, one with none, joined
  * over one lung only.
  *
- * Time counts from the moment at which the newcomer sees that the states are unlike (its event `divergence`) until it
- * has all keys, or the root of the other one. Beside it, what bounds it: the same records committed to a store of ours,
- * batch after batch, without a look at their signatures, and with.
+ * Time counts from the newcomer's `divergence` event until it has all keys, or the other node's root. The upper bound
+ * for comparison is the rate at which our store commits the same records in batches, without and with signature checks.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,6 +12,7 @@ import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { SNAPSHOT_BUDGET_SHARE } from '../chaos/player/budgets.ts';
 import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
 import type { DatedEvent } from '../node/protocol/events.ts';
 import { keptForm } from '../node/protocol/state/kept-record.ts';
@@ -37,13 +37,13 @@ const LUNGS = { http: named('HTTP'), p2p: named('P2P') } as const;
 export const SNAPSHOT_BARS: readonly Bar[] = Object.values(LUNGS).map(({ share }) => ({
   what: share,
   against: null,
-  limit: { atLeast: 0.6 },
+  limit: { atLeast: SNAPSHOT_BUDGET_SHARE },
 }));
 
-/** As many as a page of the exchange has. */
+/** Records in one page of a sync exchange. */
 const BATCH = 10_000;
 const BUDGET_MS = 120_000;
-/** Nobody listens there. */
+/** A port on which nothing listens. */
 const NOWHERE = 1;
 const NODE = fileURLToPath(new URL('../node/main.ts', import.meta.url));
 const REDIRECT = new URL('../chaos/worlds/processes/redirect.ts', import.meta.url).href;
@@ -70,7 +70,7 @@ export async function snapshotRows(
     for (let round = 1; round <= rounds; round++) {
       say(`a newcomer takes ${n} records over either lung, round ${round} of ${rounds}`);
       signal?.throwIfAborted();
-      // One after the other is the point.
+      // Measurements must run one at a time.
       // oxlint-disable no-await-in-loop
       loads.bulk.push(await load(directory, records, false));
       takeovers.http.push(await takeOver(directory, 'http', n, signal));
@@ -103,7 +103,7 @@ function rowOf(what: string, unit: string, ours: number): Row {
   return { what, unit, better: 'higher', ours, peers: {} };
 }
 
-/** @returns ms that a new store takes for them */
+/** @returns ms that a new store takes to commit these records */
 async function load(
   directory: string,
   records: readonly SignedRecord[],
@@ -131,7 +131,7 @@ async function load(
 function check(record: SignedRecord, genuine: GenuineCommits): void {
   const signed = signedOf(record);
   if (genuine.has(signed)) return;
-  if (!verifySigned(signed)) throw new Error('a record of our own is not sound');
+  if (!verifySigned(signed)) throw new Error('one of our own records failed verification');
   genuine.add(signed);
 }
 
@@ -140,7 +140,7 @@ interface Takeover {
   readonly cpuMs: number;
 }
 
-/** The newcomer is there first and is listened to, so that no event is missed. */
+/** Starts the newcomer and subscribes to its events first, so that no event is missed. */
 async function takeOver(
   directory: string,
   lung: 'http' | 'p2p',
@@ -172,7 +172,7 @@ async function takeOver(
   }
 }
 
-/** @param ports `hidden`: the other one's for HTTP, which is out of reach where the lung is P2P */
+/** @param ports `hidden`: the other node's HTTP port, which is made unreachable when the lung is P2P */
 function start(
   directory: string,
   lung: 'http' | 'p2p',
@@ -215,8 +215,8 @@ async function up(port: number, signal: AbortSignal | undefined): Promise<void> 
 }
 
 /**
- * From the first divergence, by the node's own clock, until everything is there. If the full node begins, the newcomer
- * tells of no divergence, and its first contact counts.
+ * From the first divergence, by the node's own clock, until everything is there. If the full node starts the session,
+ * the newcomer reports no divergence, so the time counts from its first contact.
  */
 function watch(port: number, keys: number, cpuMs: () => number): Promise<Takeover> {
   return new Promise((resolve, reject) => {

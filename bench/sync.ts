@@ -1,19 +1,20 @@
 /**
- * What it costs to make unlike replicas equal: our ladder beside @nostr-dev-kit/sync (negentropy), @canvas-js/okra and
- * the Merkle search tree of @atproto/repo, and the heal of whole nodes beside @orbitdb/core and @canvas-js/gossiplog.
+ * What it costs to make diverged replicas equal: our ladder beside @nostr-dev-kit/sync (negentropy), @canvas-js/okra
+ * and the Merkle search tree of @atproto/repo, and the heal of whole nodes beside @orbitdb/core and
+ * @canvas-js/gossiplog.
  *
  *   history    one side lacks what the members wrote lately: version vectors tell what
  *   random     both sides lack records anywhere in the state, and version vectors do not help: coded symbols
  *   heal       two processes each, real sockets, cut apart and joined again
  *   snapshot   a newcomer takes over everything, beside what the store can take
  *
- * Bytes are those of the encoded messages. Ours include asking for the records and everything around them, but not the
- * records themselves ("metadata"); a peer's end where the asker knows what each side lacks. Round trips of ours include
- * the records' way, a peer's do not. Processor time is that of both sides, all threads, from the first question on:
- * without checking and merging records (ours), and without making the sorted or hashed index that a peer goes by. What
- * keeping our symbols up to date costs is a row of its own.
+ * Bytes are those of the encoded messages. Ours include everything but the records themselves ("metadata"). A peer's
+ * count stops once the asker knows what each side lacks. Our round trips include the transfer of the records; a peer's
+ * do not. Processor time covers all threads of both sides, from the first request on. It excludes checking and merging
+ * records (ours), and building the sorted or hashed index (peers). Keeping our symbols up to date has its own row.
  */
 import { hash } from 'node:crypto';
+import { RECONCILIATION_BUDGET } from '../chaos/player/budgets.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
 import { Sketch, SKETCH_DEFAULTS } from '../node/protocol/state/sketch/sketch.ts';
 import { median, takeTurns } from './measure.ts';
@@ -71,7 +72,7 @@ export const sync: Suite = {
   size: { what: 'records', usual: 100_000 },
   bars: [
     ...HISTORY.flatMap((d): readonly Bar[] => [
-      { what: history(d).roundTrips, against: null, limit: { atMost: 1 } },
+      { what: history(d).roundTrips, against: null, limit: { atMost: RECONCILIATION_BUDGET.roundTrips } },
       { what: history(d).share, against: null, limit: { atMost: 1 } },
     ]),
     ...[100, 1000].flatMap((d): readonly Bar[] => [
@@ -105,7 +106,8 @@ function historyRows(twins: Twins): readonly Row[] {
   return HISTORY.flatMap((d) => {
     const { roundTrips, recordBytes, bytes } = twins.catchUp(d);
     const { roundTrips: trips, metadata, share } = history(d);
-    const allowed = 100 * MEMBERS + 0.02 * recordBytes;
+    const { bytesPerMember, shareOfRecords } = RECONCILIATION_BUDGET;
+    const allowed = bytesPerMember * MEMBERS + shareOfRecords * recordBytes;
     return [
       ourRow(trips, '', roundTrips),
       ourRow(metadata, 'bytes', bytes - recordBytes),
@@ -114,7 +116,7 @@ function historyRows(twins: Twins): readonly Row[] {
   });
 }
 
-/** What a peer of peers/*.mjs gives; what a side is, it alone knows. */
+/** The interface of a module in peers/*.mjs. A "side" is opaque to the caller. */
 interface Peer {
   open(entries: readonly PeerEntry[]): Promise<readonly [unknown, unknown]>;
   /** @returns the side, which may be a new one */
@@ -126,7 +128,7 @@ interface Peer {
   ): Promise<{ readonly bytes: number; readonly roundTrips: number; readonly found: number }>;
 }
 
-/** What each of them takes its part of. */
+/** One entry in every form that a peer may need. */
 interface PeerEntry {
   readonly key: string;
   readonly keyBytes: Uint8Array;
@@ -145,7 +147,7 @@ async function randomRows(n: number, twins: Twins, say: RunOptions['say']): Prom
     say(`${d} differences, ${ROUNDS} rounds`);
     const fresh = peerEntries(n + apart, d - apart);
     apart = d;
-    // One measurement after the other is the point.
+    // Measurements must run one at a time.
     // oxlint-disable-next-line no-await-in-loop
     for (const peer of [negentropy, okra, mst]) await peer.add(fresh);
     const exchanges: Exchange[] = [];
@@ -209,7 +211,7 @@ class Contender {
     return new Contender(name, peer, await peer.open(entries));
   }
 
-  /** Half of them on each side. */
+  /** Adds half of the entries to each side. */
   async add(entries: readonly PeerEntry[]): Promise<void> {
     const [one, other] = this.#sides;
     this.#sides = [
@@ -252,7 +254,7 @@ function peerEntries(from: number, count: number): readonly PeerEntry[] {
   });
 }
 
-/** What every write pays so that the symbols are there when they are asked for. */
+/** The cost per change of keeping the symbols up to date. */
 function upkeepRow(n: number): Row {
   const sketch = new Sketch(SALT, SKETCH_DEFAULTS);
   const ids = Array.from({ length: n }, (_, i) => hash('sha256', `id ${i}`, 'hex') as RecordId);
@@ -275,7 +277,7 @@ async function healRows(): Promise<readonly Row[]> {
     shared: entries('shared', HEAL_SHARED),
     apart: [entries('one', HEAL_EACH), entries('other', HEAL_EACH)],
   };
-  // Ours takes so little that the moment of a redial shows; a peer takes so much that once will do.
+  // Our heal is so fast that redial timing affects it, so it is repeated. A peer's is slow enough to measure once.
   const ours: Heal[] = [];
   for (let round = 0; round < HEAL_ROUNDS; round++) {
     // oxlint-disable-next-line no-await-in-loop

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { sayKnown } from '../kernel/messages/message.ts';
 import { isolate } from './grudges.ts';
 import { FaultSpec, KINDS, namedBy, trialsFor } from './registry.ts';
 import { faultTable } from './table.ts';
@@ -41,6 +42,10 @@ describe('the registry of faults', () => {
     expect(new Set(trials.map(({ spec }) => spec.kind))).toEqual(new Set(KINDS.keys()));
     for (const { spec } of trials) expect(FaultSpec.parse(spec)).toEqual(spec);
     expect(new Set(trials.map(({ name }) => name)).size).toBe(trials.length);
+  });
+
+  it('has a label for every kind, which reports show', () => {
+    expect([...KINDS.keys()].filter((kind) => sayKnown(`fault.${kind}`) === null)).toEqual([]);
   });
 
   it('is the table of docs/CHAOS.md', () => {

@@ -1,6 +1,6 @@
 /**
- * The budgets of DESIGN section 8 that runs and benches are held against. Times are in ms, and each is a p99 on a quiet
- * machine unless its name says otherwise.
+ * The budgets of DESIGN section 8 that runs and benches are checked against. Times are in ms, and each is a p99 on a
+ * quiet machine unless its name says otherwise.
  */
 export const BUDGETS_MS = {
   /** a write is acknowledged on one node → it is readable on all */
@@ -20,5 +20,11 @@ export const BUDGETS_MS = {
   p2pAfterStart: 1_500,
 } as const;
 
-/** What a node with nothing to do may take, in % of a core. */
+/** The CPU time that an idle node may use, in % of a core. */
 export const IDLE_BUDGET_PERCENT = 1;
+
+/** What a node may need to catch up after a partition: round trips, and bytes beyond those of the missing records. */
+export const RECONCILIATION_BUDGET = { roundTrips: 1, bytesPerMember: 100, shareOfRecords: 0.02 } as const;
+
+/** A newcomer takes a snapshot at this share of the speed at which its store loads records, or faster. */
+export const SNAPSHOT_BUDGET_SHARE = 0.6;

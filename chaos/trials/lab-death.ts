@@ -10,6 +10,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connectEngine, executeIn, listLabelled } from '../worlds/containers/engine.ts';
+import { say } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
 import type { World } from '../kernel/cluster.ts';
 import { DIRECTORY_PREFIX, isNodeOf, readRunFile } from '../worlds/processes/run-file.ts';
@@ -53,9 +54,9 @@ export async function tryLabDeath(
       (await poll(async () => stoppedOrNull(await look()), { everyMs: 50, budgetMs: STOP_BUDGET_MS })) ??
       (await look());
     const bites = phase(performance.now(), [
-      { claim: `stands still: ${before.stopped.join(', ')}`, holds: before.stopped.length > 0 },
+      { claim: say('death.stopped', { nodes: before.stopped }), holds: before.stopped.length > 0 },
       {
-        claim: `holds rules: ${before.ruled.join(', ')}`,
+        claim: say('death.ruled', { nodes: before.ruled }),
         holds: world === 'processes' || before.ruled.length === 3,
       },
     ]);
@@ -75,10 +76,10 @@ export async function tryLabDeath(
     const cleaned = await clean({ force: false }, (line) => lines.push(line));
     const after = await look();
     const heals = phase(startedAt, [
-      { claim: `everything was lifted ${liftedMs} ms after the lab’s death`, holds: lifted === true },
-      { claim: `clean says: ${lines.at(-1)}`, holds: cleaned === 0 },
-      { claim: `nothing is left of the run (${after.left.join(', ')})`, holds: after.left.length === 0 },
-      { claim: 'its guardian has gone', holds: guardiansOf(runId).length === 0 },
+      { claim: say('death.lifted', { ms: liftedMs }), holds: lifted === true },
+      { claim: say('death.cleaned', { line: lines.at(-1) ?? '' }), holds: cleaned === 0 },
+      { claim: say('death.nothing-left', { left: after.left }), holds: after.left.length === 0 },
+      { claim: say('death.guardian-gone'), holds: guardiansOf(runId).length === 0 },
     ]);
     return { state: bites.ok && heals.ok ? 'proven' : 'failed', reason, bites, heals };
   } finally {

@@ -188,10 +188,19 @@ export const ENGLISH = {
   'fault.lost-writes': 'power cut',
   'fault.scale': 'scaling',
   'fault.upgrade': 'upgrade',
+  'fault.new-key': 'new cluster key',
   'fault.liar': 'lying member',
   'fault.clock': 'wrong clock',
   'fault.disk-full': 'disk full',
   'fault.cpu-hog': 'busy processors',
+
+  // what happens to faults when the lab is killed
+  'death.stopped': 'these nodes are frozen: {nodes}',
+  'death.ruled': 'these nodes have rules: {nodes}',
+  'death.lifted': 'all faults ended {ms} ms after the lab was killed',
+  'death.cleaned': 'clean says: {line}',
+  'death.nothing-left': 'nothing is left of the run ({left})',
+  'death.guardian-gone': 'the guardian of the run has ended',
 
   // what proves that a fault is in effect, or gone
   'evidence.after': 'after: {claim}',

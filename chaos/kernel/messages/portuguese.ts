@@ -181,10 +181,18 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'fault.lost-writes': 'queda de energia',
   'fault.scale': 'mudança de escala',
   'fault.upgrade': 'atualização',
+  'fault.new-key': 'nova chave do cluster',
   'fault.liar': 'membro que mente',
   'fault.clock': 'relógio errado',
   'fault.disk-full': 'disco cheio',
   'fault.cpu-hog': 'processadores ocupados',
+
+  'death.stopped': 'estes nós estão congelados: {nodes}',
+  'death.ruled': 'estes nós têm regras: {nodes}',
+  'death.lifted': 'todas as falhas terminaram {ms} ms depois de o laboratório ser morto',
+  'death.cleaned': 'clean diz: {line}',
+  'death.nothing-left': 'nada resta da execução ({left})',
+  'death.guardian-gone': 'o guardião da execução terminou',
 
   'evidence.after': 'depois: {claim}',
   'evidence.before': 'antes: {claim}',
