@@ -55,7 +55,7 @@ export class LatticeClient {
     return body as unknown as WrittenBatch;
   }
 
-  /** Reads page by page. A key that exists all the time comes exactly once. */
+  /** Reads page by page. A key that exists throughout the listing appears exactly once. */
   async *list<T = Json>(range: Range = {}): AsyncGenerator<Entry<T>, void, undefined> {
     for await (const { entries = [] } of this.#pages(range, {})) yield* entries as readonly Entry<T>[];
   }
@@ -72,8 +72,8 @@ export class LatticeClient {
   }
 
   /**
-   * Follows all changes under a prefix, until the signal or a `break` ends it. After a lost connection it goes on where
-   * it was, or at another node with a `snapshot`; so no change is left out unnoticed.
+   * Follows all changes under a prefix, until the signal or a `break` ends it. After a lost connection it resumes where
+   * it stopped, or starts with a `snapshot` at another node. So the caller never misses a change silently.
    *
    * @param options.from a `cursor` of an earlier watch, or `now`; default: a snapshot first
    */
@@ -83,7 +83,7 @@ export class LatticeClient {
     return watch<T>(this.#nodes, options, this.#options.silenceMs);
   }
 
-  /** A write that is repeated has the same key, by which a node knows that it has done it already. */
+  /** Retries of a write carry the same Idempotency-Key, so a node does not apply it twice. */
   #write(
     method: 'PUT' | 'POST' | 'DELETE',
     path: string,
@@ -137,7 +137,7 @@ function newName(): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** Null in place of 404. */
+/** Turns a 404 into a null body. */
 async function orNull(call: ReturnType<Nodes['call']>): Promise<{ readonly body: unknown }> {
   try {
     return await call;

@@ -3,7 +3,7 @@
 /** A node refused the call, or no node could be reached (`status` 0). */
 export class LatticeError extends Error {
   override readonly name: string = 'LatticeError';
-  /** of HTTP; 0: there was no answer */
+  /** HTTP status; 0: there was no answer */
   readonly status: number;
   /** the kind of problem, such as `urn:aethel:problem:precondition-failed`; '' without an answer */
   readonly type: string;
@@ -24,8 +24,8 @@ export class LatticeError extends Error {
 }
 
 /**
- * Nobody knows whether the write was done: its node went away before it answered. A write with a condition is not
- * repeated at another node, which may not have seen it. Read the key and decide.
+ * The outcome of the write is unknown: the node became unreachable before it answered. A conditional write is not
+ * retried at another node, which may not have seen the first attempt. Read the key and decide.
  */
 export class UnknownOutcomeError extends LatticeError {
   override readonly name = 'UnknownOutcomeError';

@@ -4,8 +4,8 @@
  *
  *   refused      a node says that the request is wrong: never repeated
  *   not done     a node says that it did nothing, or could not be reached: repeated at the next node
- *   unknown      the node went away, or its disk failed: repeated at the same node first, which knows by the
- *                Idempotency-Key whether it has done it
+ *   unknown      the node went away, or its disk failed: repeated at the same node first, which can tell from the
+ *                Idempotency-Key whether it has already applied the write
  */
 import { LatticeError, UnknownOutcomeError } from './errors.ts';
 import type { ClientOptions } from './options.ts';
@@ -18,7 +18,7 @@ export interface Request {
   /** JSON text */
   readonly body?: string;
   /**
-   * whether another node may do it after the first one may have: true for reads and for writes without a condition.
+   * whether it may be retried at another node after an unknown outcome: true for reads and unconditional writes.
    * Default true
    */
   readonly isMovable?: boolean;
@@ -37,7 +37,7 @@ interface Failed {
   readonly error: LatticeError;
 }
 
-/** Problems of a node that did nothing with the request. */
+/** Problem types which mean that the node did not act on the request. */
 const NOT_DONE: ReadonlySet<string> = new Set(
   [
     'starting',
@@ -51,7 +51,7 @@ const NOT_DONE: ReadonlySet<string> = new Set(
     'unknown-host',
   ].map((slug) => `urn:aethel:problem:${slug}`),
 );
-/** The system's codes of a connection that was never made. */
+/** System error codes which mean that no connection was made. */
 const UNREACHED: ReadonlySet<unknown> = new Set([
   'ECONNREFUSED',
   'ENOTFOUND',
@@ -93,7 +93,7 @@ export class Nodes {
       const outcome = await this.#try(at, request, Math.min(tryMs + waitMs, leftMs));
       if (!('failure' in outcome)) return outcome;
       const { failure, error } = outcome;
-      // A condition that fails now may have been met by this very write.
+      // The condition may fail only because an earlier try of this write succeeded.
       if (failure === 'refused') throw mayBeDone && error.status === 412 ? unknown(error) : error;
       mayBeDone ||= failure === 'unknown' && request.method !== 'GET';
       triesHere += 1;
@@ -104,7 +104,7 @@ export class Nodes {
         at = this.#leave(at);
         triesHere = 0;
       }
-      // The first round of all nodes goes without a pause.
+      // The first try at each node needs no pause.
       if (stays || tries >= this.#endpoints.length - 1) await pause(pauseMs, request.signal);
     }
   }
@@ -124,7 +124,7 @@ export class Nodes {
     }
   }
 
-  /** The node that is asked first is silent, though connected. */
+  /** Moves on to the next node. Call it when the preferred node is connected but silent. */
   skip(): void {
     this.#leave(this.#preferred);
   }
@@ -169,7 +169,7 @@ export class Nodes {
         signal,
       });
     } catch (error) {
-      // The caller's own reason, not that of a try that took too long.
+      // Rethrow when the caller aborted, but not when this try timed out.
       if (signal.aborted && !isTimeout(signal.reason)) throw signal.reason;
       return { failure: isUnreached(error) ? 'not done' : 'unknown', error: unreached(url, error) };
     }
@@ -203,7 +203,7 @@ function unreached(url: string, cause: unknown): LatticeError {
   return new LatticeError(`No answer from ${url}: ${reason}`, 0, {}, { cause });
 }
 
-/** Browsers do not tell, so there any failure may have happened after the request arrived. */
+/** Browsers give no error code, so in a browser any failure may have happened after the request arrived. */
 function isUnreached(error: unknown): boolean {
   return UNREACHED.has(fieldOf(fieldOf(error, 'cause'), 'code'));
 }

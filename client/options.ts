@@ -1,16 +1,16 @@
-/** What callers decide, and its defaults. */
+/** The options of the client, with their defaults. */
 export interface ClientOptions {
   /** base URLs of one or more nodes, such as `http://127.0.0.1:8001`; the first one that answers is used */
   readonly endpoints: string | readonly string[];
-  /** bearer token of the API, or a function that returns the token in force */
+  /** bearer token of the API, or a function that returns the current token */
   readonly token?: string | (() => string | Promise<string>);
-  /** time for one try, ms, beside `timeoutMs` of a write; default 10000 */
+  /** time for one try, ms, in addition to a write's `timeoutMs`; default 10000 */
   readonly tryMs?: number;
   /** time for a call with all its tries, ms; default 30000 */
   readonly callMs?: number;
   /** silence after which a watch connects again, ms; default 45000, which is three heartbeats of a node */
   readonly silenceMs?: number;
-  /** instead of the global `fetch`: for proxies or own certificates */
+  /** instead of the global `fetch`: for proxies or custom certificates */
   readonly fetch?: typeof globalThis.fetch;
 }
 
@@ -26,11 +26,11 @@ export interface WriteOptions {
 }
 
 export interface PutOptions extends WriteOptions {
-  /** the value expires after so many ms; default: never, even if the value that it replaces had a time */
+  /** the value expires after so many ms; default: never, even if the value that it replaces had a TTL */
   readonly ttlMs?: number;
 }
 
-/** Keys by the order of their UTF-8 bytes. */
+/** A range of keys, ordered by their UTF-8 bytes. */
 export interface Range {
   readonly prefix?: string;
   /** the first key */

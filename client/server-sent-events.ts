@@ -1,6 +1,6 @@
 /**
- * Reads server-sent events from the body of an answer. The browser's EventSource cannot send a token, and reads no id
- * of an event without data.
+ * Reads server-sent events from the body of an answer. The browser's EventSource cannot send a token, and does not
+ * report the id of an event without data.
  *
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
  */
@@ -8,11 +8,11 @@ export interface ServerSentEvent {
   /** of this event, or of the last one that had an id */
   readonly id: string;
   readonly event: string;
-  /** '' for events that only move the id on */
+  /** '' for events that only advance the id */
   readonly data: string;
 }
 
-/** @param patience waits for whatever arrives next, heartbeats included */
+/** @param patience wraps each read with the caller's timeout; heartbeats count as data */
 export async function* eventsOf(
   body: ReadableStream<Uint8Array> | null,
   patience: <T>(arrival: Promise<T>) => Promise<T>,
@@ -35,7 +35,7 @@ export async function* eventsOf(
       }
     }
   } finally {
-    // Whoever stops listening ends the connection.
+    // Closes the connection when the consumer stops iterating.
     await reader.cancel().catch(() => undefined);
   }
 }

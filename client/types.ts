@@ -1,4 +1,4 @@
-/** What nodes answer, in the names of the HTTP API. Newer nodes may add fields. */
+/** The answers of nodes, with the field names of the HTTP API. Newer nodes may add fields. */
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json };
 
 export interface Entry<T = Json> {
@@ -16,7 +16,7 @@ export interface Entry<T = Json> {
   readonly conflict: boolean;
 }
 
-/** A concurrent write that lost. The next write that knows it replaces it. */
+/** A concurrent write that lost. The next write at a node that has seen it replaces it. */
 export interface Sibling<T = Json> {
   readonly value: T | null;
   readonly deleted: boolean;
@@ -43,10 +43,10 @@ export interface WrittenBatch {
   readonly acks: number;
 }
 
-/** `cursor`: where another `watch` of the same prefix would go on. */
+/** `cursor`: where another `watch` of the same prefix would resume. */
 export type Change<T = Json> = { readonly cursor: string } & (
   | ({ readonly type: 'put' } & Entry<T>)
-  /** `expired`: nobody deleted the value; its time has come */
+  /** `expired`: the value reached its expiry time; no client deleted it */
   | { readonly type: 'delete'; readonly key: string; readonly expired?: true }
   /** forget what you have: every key with a value follows as a `put` */
   | { readonly type: 'snapshot' }

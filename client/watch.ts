@@ -1,4 +1,4 @@
-/** A watch that outlives its connections. */
+/** A watch that reconnects when its connection is lost. */
 import { LatticeError } from './errors.ts';
 import { pause, pauseAfter, type Nodes } from './nodes.ts';
 import { queryOf } from './query.ts';
@@ -11,7 +11,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal;
 }
 
-/** @param silenceMs a connection is given up when nothing comes for so long, not even a heartbeat */
+/** @param silenceMs a connection is dropped after this long without data or heartbeats */
 export async function* watch<T = Json>(
   nodes: Nodes,
   { prefix, from, signal }: WatchOptions,

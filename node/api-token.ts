@@ -1,6 +1,6 @@
 /**
- * `keygen --api-token FILE`: the file of AETHEL_API_TOKEN_FILE, which the replicas of compose share. It gets the token
- * of AETHEL_API_TOKEN where that is set. Otherwise it gets a random one, once.
+ * `keygen --api-token FILE`: writes the file for AETHEL_API_TOKEN_FILE, which the compose replicas share. If
+ * AETHEL_API_TOKEN is set, the file gets that token. Otherwise a random token is generated once and then kept.
  */
 import { readFileSync, realpathSync } from 'node:fs';
 import { disk } from './config/exposure.ts';
@@ -24,7 +24,7 @@ export function makeTokenFile(file: string, env: Env): KeygenOutcome | 'changed'
   }
 }
 
-/** Compose passes an empty one where none is set. */
+/** Compose passes an unset variable as an empty string. */
 function wantedToken({ AETHEL_API_TOKEN: given = '' }: Env): string | null {
   if (given.trim() === '') return null;
   const refuse = (name: string, problem: string): never => {

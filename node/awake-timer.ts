@@ -1,11 +1,11 @@
-/** How often the time is looked at, ms. */
+/** How often the elapsed time is checked, ms. */
 const LOOK_EVERY_MS = 50;
-/** What one turn of the event loop counts at most, ms. */
+/** The most that one turn of the event loop adds to the elapsed time, ms. */
 const TURN_MS_MAX = 100;
 
 /**
- * Runs something after a time in which this process could work. While the machine gives it no processor, or it is
- * frozen, the time stands still. It does not keep the process alive.
+ * A timeout that counts only the time in which this process could run. It pauses while the process is frozen or gets no
+ * CPU. It does not keep the process alive.
  */
 export function afterAwakeMs(ms: number, run: () => void): void {
   let leftMs = ms;

@@ -8,7 +8,7 @@ import type { Logger } from './ports.ts';
 
 /** Size of the memory that is reused for later batches. Larger pieces are not reused. */
 const KEPT_BYTES = 65_536;
-/** So many pieces are kept for reuse: half a MiB. */
+/** Maximum number of buffers kept for reuse: half a MiB. */
 const KEPT_MAX = 8;
 
 export interface BatchThreadModules {
@@ -51,7 +51,7 @@ export class BatchThread {
     return this.#away.length;
   }
 
-  /** Once; later calls do nothing. */
+  /** Starts the thread; later calls do nothing. */
   wake(): void {
     if (this.#state !== 'asleep') return;
     this.#state = 'starting';
@@ -76,17 +76,17 @@ export class BatchThread {
     thread.unref();
   }
 
-  /** Memory for the next batch. @returns at least so many bytes, not cleared */
+  /** Memory for the next batch. @returns a buffer of at least this size, not cleared */
   memoryOf(bytes: number): ArrayBuffer {
     if (bytes > KEPT_BYTES) return new ArrayBuffer(bytes);
     return this.#memory.pop() ?? new ArrayBuffer(KEPT_BYTES);
   }
 
   /**
-   * Only while the thread is up.
+   * Call only while the thread is up.
    *
    * @param memory belongs to the thread from now on
-   * @param back gets it back and must read it at once; null when the thread died
+   * @param back gets the memory back and must read it at once; null when the thread died
    */
   send(memory: ArrayBuffer, back: (memory: ArrayBuffer | null) => void): void {
     assert(this.#thread !== null && this.isUp, 'batches are sent to a thread that is up');

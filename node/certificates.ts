@@ -13,12 +13,12 @@ import { CertificateError } from './errors.ts';
 import { reasonOf, writeFlushed } from './keygen.ts';
 import { replaceFile } from './replace-file.ts';
 
-/** Every TLS library takes it, browsers too. They do not take Ed25519. */
+/** All TLS libraries and browsers support this algorithm. Browsers do not support Ed25519. */
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3_650;
 const LEAF_DAYS = 365;
-/** A certificate is valid from before now, because the clock of its reader may be behind. */
+/** Certificates are backdated, because the verifier's clock may be behind. */
 const BACKDATED_MS = 3_600_000;
 const OWN_NAMES = ['localhost', '127.0.0.1', '::1'];
 const HOST_NAME = /^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/i;
@@ -38,13 +38,13 @@ interface Authority {
  */
 export async function initTls(directory: string, out: string, names: readonly string[]) {
   const wrong = names.find((name) => isIP(name) === 0 && !HOST_NAME.test(name));
-  if (wrong !== undefined) throw new CertificateError(`${wrong} is no host name and no IP address`);
+  if (wrong !== undefined) throw new CertificateError(`${wrong} is not a host name or IP address`);
   if (!existsSync(authorityFile(directory))) put(authorityFile(directory), await newAuthority());
   const authority = await readAuthority(directory);
   const all = [...new Set([...names, ...OWN_NAMES])];
   const alternatives = all.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
   const files = { node: join(out, 'node.pem'), ca: join(out, 'ca.pem') };
-  // The subject is no name of a client, and the certificate cannot be used as a client's.
+  // The subject is not a valid client name, and the certificate cannot be used for client authentication.
   const pem = await issue(authority, 'Aethel node', [
     new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
     new x509.SubjectAlternativeNameExtension(alternatives),

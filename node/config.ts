@@ -1,7 +1,7 @@
 /**
  * Reads the environment into one frozen Config (DESIGN, "Contract: environment"). The `.env` file is read here, at the
- * start, and overrides the variables of the process. All problems are reported together, and secrets are never
- * repeated.
+ * start, and overrides the variables of the process. All problems are reported together, and messages never contain
+ * secrets.
  */
 import { hostname } from 'node:os';
 import { z } from 'zod';
@@ -37,7 +37,7 @@ import type { NodeId } from './protocol/ids.ts';
 
 export interface Config {
   readonly nodeName: string;
-  /** `names`: under which clients reach the API, beside addresses and private names */
+  /** `names`: host names under which clients reach the API, besides addresses and private names */
   readonly http: { readonly host: string; readonly port: number; readonly names: readonly string[] };
   readonly p2p: {
     readonly enabled: boolean;
@@ -56,7 +56,7 @@ export interface Config {
   readonly clusterKeyFile: string | null;
   /** memory that the records may take; null: derived from the machine's memory */
   readonly stateBytesMax: number | null;
-  /** what they may take in the store, in bytes; null: what the disk has */
+  /** space that the records may take in the store, in bytes; null: limited only by the disk */
   readonly storeBytesMax: number | null;
   /** memory that the process may take, in bytes; null: that of the machine or its container */
   readonly memoryMax: number | null;
@@ -69,7 +69,7 @@ export interface Config {
     readonly token: string | null;
     /** null: the token is in the environment, or there is none */
     readonly tokenFile: string | null;
-    /** those with rights of their own; null: there is no file of them */
+    /** tokens with individual rights; null: there is no tokens file */
     readonly tokens: ApiTokens | null;
     readonly tokensFile: string | null;
     readonly insecure: boolean;
@@ -82,11 +82,11 @@ export interface Config {
   readonly httpPollIntervalMs: number;
   /** a member that is silent for longer no longer counts for `w=` */
   readonly memberAbsenceMs: number;
-  /** whose certificates alone say who is a member; null: members admit each other */
+  /** the key whose certificates alone decide membership; null: members admit each other */
   readonly operator: NodeId | null;
-  /** more are not admitted, this node included */
+  /** the maximum number of members, this node included */
   readonly membersMax: number;
-  /** up to so many members all link with all */
+  /** up to this many members, every member links with every other */
   readonly fullMeshMax: number;
   /** the site of this node; null: it has none */
   readonly zone: string | null;
@@ -99,7 +99,7 @@ export interface Config {
     /** 0: the file is never rotated */
     readonly fileBytesMax: number;
   };
-  /** `url` null: there are none */
+  /** `url` null: tracing is off */
   readonly traces: { readonly url: string | null; readonly percent: number };
   /** path of the file that was read, for the start-up log; null: there was none */
   readonly envFile: string | null;
@@ -262,7 +262,7 @@ function isSameKey(a: Secret, b: Secret): boolean {
   return Buffer.compare(clusterKeyOf(a), clusterKeyOf(b)) === 0;
 }
 
-/** The secret as text. One that is not text is refused afterwards. */
+/** The secret as text. A binary secret fails the check for visible ASCII. */
 function textOf({ bytes }: Secret): string {
   return Buffer.from(bytes).toString('utf8');
 }

@@ -15,18 +15,18 @@ import { composeNode } from './compose.ts';
 import { HttpServer } from './http/server.ts';
 import { createLogger } from './observe/logger.ts';
 
-/** By their names, such as `AETHEL_HTTP_PORT`. The cluster's key is required. */
+/** Keyed by variable name, such as `AETHEL_HTTP_PORT`. The cluster's key is required. */
 export type NodeSettings = Readonly<Record<`AETHEL_${string}`, string>>;
 
 export interface LatticeNode {
-  /** of its HTTP API, without a slash at the end */
+  /** base URL of its HTTP API, without a trailing slash */
   readonly url: string;
   readonly peerId: string;
   /** Resolves when everything acknowledged is on disk and the node is gone, within five seconds. */
   stop(): Promise<void>;
 }
 
-/** A file `.env` in the directory of the other program is not for this node. */
+/** The host program's `.env` file is not meant for this node, so it is not read. */
 function read(path: string): Uint8Array {
   if (path === DEFAULT_ENV_FILE) throw Object.assign(new Error('not read'), { code: 'ENOENT' });
   return disk.read(path);

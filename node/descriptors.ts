@@ -5,13 +5,13 @@
 import { readFileSync } from 'node:fs';
 
 /**
- * A node alone has 29 open, one with its threads and under writes 36 (`ls /proc/<pid>/fd | wc -l`), each member takes
- * about 3, and a start opens some for a moment.
+ * A lone node has 29 descriptors open, or 36 with its threads and under writes (`ls /proc/<pid>/fd | wc -l`). Each
+ * member takes about 3, and start-up briefly opens a few more.
  */
 const NEEDED = 64;
 const CLIENTS_MIN = 16;
 
-/** @returns what is short, in one line; null when nothing is */
+/** @returns a one-line message if the limit is too low, else null */
 export function shortOfDescriptors(limit = descriptorLimit()): string | null {
   if (limit >= NEEDED) return null;
   const wayOut = 'raise the limit (ulimit -n, LimitNOFILE= in systemd, ulimits.nofile in compose)';

@@ -14,7 +14,7 @@ export const EXIT = {
   store: 3,
   listen: 4,
   interrupted: 130,
-  // Of commands that ask a node.
+  // For commands that ask a node.
   unreachable: 5,
   refused: 6,
   no: 7,
@@ -56,7 +56,7 @@ export function lineOf({ name, problem, at }: ConfigProblem): string {
   return `${name === at.file ? '' : `${name} `}(${at.file}, line ${at.line}): ${problem}`;
 }
 
-/** `keygen` or `key` cannot write the file, or what the file holds does not allow it. */
+/** `keygen` or `key` cannot write the file, or the file's content does not allow the operation. */
 export class KeygenError extends StartError {
   override readonly name = 'KeygenError';
   readonly code = 'keygen';
@@ -287,9 +287,9 @@ export function titleOf(slug: ProblemSlug): string {
 
 interface ProblemExtras {
   readonly headers?: Readonly<Record<string, string>>;
-  /** members beside those of RFC 9457 */
+  /** JSON members in addition to those of RFC 9457 */
   readonly extra?: Readonly<Record<string, unknown>>;
-  /** more members as JSON text, for values that must leave exactly as they are kept: `"a":1,"b":2`, or '' */
+  /** more members as JSON text, for values that must be sent exactly as they are stored: `"a":1,"b":2`, or '' */
   readonly extraText?: string;
 }
 
@@ -352,7 +352,7 @@ export class CommandError extends Error {
   }
 }
 
-/** The node has answered, with a status that is no success. */
+/** The node answered with an error status. */
 export class RefusedError extends CommandError {
   readonly status: number;
 
@@ -362,7 +362,7 @@ export class RefusedError extends CommandError {
   }
 }
 
-/** For people, of whatever was thrown. */
+/** A readable message for any thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -5,8 +5,8 @@
  *   use      nodes use the new key, and members may use the old one
  *   remove   only the new key is valid
  *
- * Nodes notice each step by themselves. If one came too early, nodes that have not read the step before would be
- * strangers for a moment. So a step waits until the step before is old enough.
+ * Nodes notice each step by themselves. If a step came too early, nodes that had not read the previous one would
+ * briefly be refused. So each step waits until the previous one is old enough.
  */
 import { randomBytes } from 'node:crypto';
 import { realpathSync, statSync } from 'node:fs';
@@ -29,7 +29,7 @@ export interface KeyReport {
   readonly advice: string | null;
 }
 
-/** @throws KeygenError, and changes nothing then */
+/** @throws KeygenError, leaving the file unchanged */
 export async function changeKey(step: KeyStep, file: string, pauseMs = STEP_PAUSE_MS): Promise<KeyReport> {
   const keys = keysOf(file);
   if (step === 'list') return { keys: describe(keys), advice: null };
@@ -45,7 +45,7 @@ export async function changeKey(step: KeyStep, file: string, pauseMs = STEP_PAUS
 }
 
 const ADVICE = {
-  add: 'Next: key use. To give the change up: key remove.',
+  add: 'Next: key use. To cancel the change: key remove.',
   use: 'Next: key remove. To go back: key use.',
   remove: 'The change is complete.',
 } as const;

@@ -3,7 +3,7 @@
  *
  * The event loop accepts one connection in each turn, and a probe waits in the same queue as a flood. If each turn also
  * reads a request or begins a handshake, a thousand connections delay the probe by a second. So the first connections
- * of an address go in at once, and further ones wait here, unread, until no more of them come. Nobody is refused
+ * from an address are served at once. Further ones wait here, unread, until no more arrive. Nobody is refused
  * (ADR 60).
  */
 import type { Server } from 'node:net';
@@ -11,27 +11,27 @@ import type { Server } from 'node:net';
 /** Connections that the system keeps until they are accepted. With Node's 511, further ones retry after a second. */
 export const BACKLOG = 4096;
 
-/** So many connections of one address go in at once in each window. A guess: probes and most pools open fewer. */
+/** Connections per address and window that are served at once. A guess: probes and most pools open fewer. */
 const AT_ONCE = 32;
 const WINDOW_MS = 1_000;
-/** So many go in together. libp2p takes 1 to 2 ms for each, and a probe may come meanwhile. */
+/** Waiting connections that are let in together. libp2p takes 1 to 2 ms for each, and a probe may come meanwhile. */
 const TOGETHER = 4;
-/** While a crowd keeps coming, other work gets one of so many turns. A guess: they take less than 100 ms. */
+/** During a flood, other work runs once in this many turns. A guess: they take less than 100 ms. */
 const TURNS_MAX = 2048;
 
-/** Connections accepted while others waited, by all servers, because they share the event loop. */
+/** Connections accepted while others waited. Counted across all servers, because they share the event loop. */
 let accepted = 0;
 
 export interface LobbyOptions {
   /** the unit that counts as one address */
   readonly groupOf: (address: string) => string;
-  /** Whether so many may wait. If not, the one that waited longest goes in. */
+  /** Whether this many connections may wait. If not, the oldest one is let in. */
   readonly hasRoomFor: (waiting: number) => boolean;
 }
 
 /**
- * What Node has of a connection before it makes a socket, and of a server that listens. Neither is documented; Node's
- * cluster module uses both in the same way. To accept a handle takes 17 µs, and a socket 42.
+ * Node's internal handles of a connection that has no socket yet, and of a listening server. Neither is documented;
+ * Node's cluster module uses both in the same way. Accepting takes 17 µs for a handle, and 42 µs for a socket.
  */
 interface Handle {
   getpeername(into: { address?: string }): number;
@@ -41,7 +41,7 @@ interface ListeningHandle {
   onconnection(error: number, handle?: Handle): void;
 }
 
-/** Call it before the server listens. The server hears of a connection when it goes in. */
+/** Call it before the server listens. The server sees a connection only once the lobby lets it in. */
 export function withLobby(server: Server, options: LobbyOptions): void {
   server.on('listening', () => {
     const listening = Reflect.get(server, '_handle') as ListeningHandle;
@@ -51,7 +51,7 @@ export function withLobby(server: Server, options: LobbyOptions): void {
   });
 }
 
-/** Runs it after the next turn of the event loop in which no crowd has grown, or after `TURNS_MAX`. */
+/** Calls `run` after a turn of the event loop in which no busy lobby got a connection, or after `TURNS_MAX` turns. */
 export function afterArrivals(run: () => void): void {
   let turns = 0;
   // This turn may have accepted one already, so it does not count.

@@ -1,11 +1,11 @@
-/** Watches something that nobody reports. */
+/** Polls for changes that raise no event. */
 import type { Clock } from './ports.ts';
 
 /**
- * Looks again and again, each time so long after the last look has ended.
+ * Calls `look` repeatedly, with a pause of `everyMs` after each call.
  *
  * @param slackMs see `Clock.after`
- * @returns what ends it
+ * @returns a function that stops the polling
  */
 export function lookAgain(
   clock: Pick<Clock, 'after'>,

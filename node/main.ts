@@ -101,7 +101,7 @@ async function runNode(): Promise<void> {
     isStopping = true;
     logger.info(`Shutdown: ${why}`, { tag: 'STARTUP' });
     afterAwakeMs(STOP_MAX_MS, () => {
-      logger.error('The stop takes too long; ending without it', { tag: 'STARTUP' });
+      logger.error('Shutdown is taking too long; exiting now', { tag: 'STARTUP' });
       end(EXIT.crash);
     });
     await node.stop();
@@ -164,7 +164,7 @@ function fail(code: number, message: string): void {
   process.exitCode = code;
 }
 
-/** What is not a StartError comes from the state directory too: the system's own errors. */
+/** Any error other than a StartError is a system error from the state directory. */
 function exitCodeOf(error: unknown): number {
   return error instanceof StartError ? error.exitCode : EXIT.store;
 }

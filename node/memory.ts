@@ -1,6 +1,6 @@
 /**
- * The default limit for the memory of the records: half of what the machine, or the container's limit, leaves beside
- * the rest of a node. Records lie outside V8's heap, so the heap's limit does not apply to them.
+ * The default limit for the memory of the records: half of the machine's memory, or of the container's limit, after
+ * subtracting what the rest of a node needs. Records lie outside V8's heap, so the heap's limit does not apply to them.
  *
  *   bound = (limit - 256 MiB) / 2, at least 16 MiB
  *
@@ -14,7 +14,7 @@ const MIB = 1_048_576;
 const NODE_BYTES = 256 * MIB;
 const RECORDS_SHARE = 0.5;
 const BYTES_MIN = 16 * MIB;
-/** Of the memory, one cached key for so much. */
+/** One key is cached for every this many bytes of memory. */
 const HOT_KEY_SHARE_BYTES = 65_536;
 const HOT_KEYS_MIN = 1_024;
 

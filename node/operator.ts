@@ -15,12 +15,12 @@ export async function initOperator(dir: string): Promise<NodeId> {
 }
 
 /**
- * Says who is a member, or is not any more.
+ * Admits, revokes or forgets members.
  *
  * @param names peer ids of nodes
- * @param dir of the operator's key, which signs it; null: there is none, and the node believes it for itself (ADR 45)
+ * @param dir holds the operator's signing key; null: no key, and the change applies to that node only (ADR 45)
  * @param send gives a node the body of `POST /api/lattice/members`, and returns its answer
- * @returns how many members there are then
+ * @returns the number of members afterwards
  * @throws OperatorError, IdentityError, and what `send` throws
  */
 export async function certify(
@@ -31,7 +31,7 @@ export async function certify(
 ): Promise<number> {
   const ids = names.map((name): NodeId => {
     if (isNodeId(name)) return name;
-    throw new OperatorError(`${name} is no peer id; a node's status has its own as peer_id`);
+    throw new OperatorError(`${name} is not a peer id; see peer_id in the node's status`);
   });
   const body = dir === null ? { word, members: ids } : { certificates: await signed(word, ids, dir) };
   return CertifyResponse.parse(JSON.parse(await send(JSON.stringify(body)))).admitted;

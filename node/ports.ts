@@ -29,7 +29,8 @@ export interface Lung {
   /**
    * Adds an address at which a member may be: a multiaddr for p2p, a base URL for http.
    *
-   * @param isTold it comes from a third member: it is tried a few times, and forgotten unless a member answers there
+   * @param isTold another member reported the address: it is tried a few times, and forgotten unless a member answers
+   *   there
    */
   addAddress(address: string, isTold?: boolean): void;
 }
@@ -86,9 +87,9 @@ export type LungEvent =
       readonly peer: NodeId;
       readonly rttMs: number | null;
       readonly beacon: Beacon | null;
-      /** its wall clock where it came without a beacon, ms since the epoch */
+      /** the member's wall clock, if the message had no beacon; ms since the epoch */
       readonly wallMs?: number;
-      /** it proved its identity with what was heard. Default: over P2P it did, over HTTP not */
+      /** the message proves the member's identity. Default: true over P2P, false over HTTP */
       readonly isProven?: boolean;
     }
   /** a poll of this member failed */
@@ -96,8 +97,8 @@ export type LungEvent =
   | { readonly type: 'gossip'; readonly peer: NodeId; readonly bytes: Uint8Array }
   | { readonly type: 'acknowledged'; readonly peer: NodeId; readonly bytes: Uint8Array }
   /**
-   * a member asks; `answer` is called once with the reply, or with null to refuse. The lung calls `taken` when all of
-   * the reply has left for the member
+   * a member asks; `answer` is called once with the reply, or with null to refuse. The lung calls `taken` when the
+   * whole reply has been sent
    */
   | {
       readonly type: 'asked';
@@ -106,7 +107,7 @@ export type LungEvent =
       readonly answer: (bytes: Uint8Array | null, taken?: () => void) => void;
       /** whether the member still waits for the reply; absent: it does */
       readonly isAwaited?: () => boolean;
-      /** the message itself proves who asks. Default: over P2P it does, over HTTP not */
+      /** the message itself proves who asks. Default: true over P2P, false over HTTP */
       readonly isProven?: boolean;
     }
   | {
@@ -157,7 +158,7 @@ export interface StoreBatch {
 }
 
 export interface BatchMeta extends StoreMeta {
-  /** The knowledge is appended to that of the store, which has so many bytes. Default: it replaces that. */
+  /** Size in bytes of the stored knowledge to which this knowledge is appended. Absent: it replaces the stored one. */
   readonly follows?: number;
 }
 
@@ -300,7 +301,7 @@ interface MembersStatus {
   readonly counted: number;
   /** what `w=majority` needs */
   readonly majority: number;
-  /** of the members that count, sorted by name */
+  /** the zones of the members that count, sorted by name */
   readonly zones: readonly ZoneReport[];
   /** the members that a node of a large lattice keeps contact with; null or absent: all */
   readonly activeView?: readonly NodeId[] | null;
@@ -345,7 +346,7 @@ export interface NodeStatus {
   readonly size: number;
   /** concurrent records that lost, and stay until the next write of their key */
   readonly siblings: number;
-  /** about what the records take, and may take; Infinity: no limit */
+  /** approximate space that the records take, and its limit; Infinity: no limit */
   readonly room: { readonly memory: Use; readonly store: Use };
   readonly peers: readonly PeerStatus[];
   readonly members: MembersStatus;
@@ -381,11 +382,11 @@ export interface KeyPage {
   readonly next: string | null;
 }
 
-/** What a watcher is told. `cursor`: where another watcher would go on after it. */
+/** An event for a watcher. `cursor`: where a new watcher would resume after this event. */
 export type Watched = { readonly cursor: string } & (
   | { readonly type: 'put'; readonly entry: ReadEntry }
   | { readonly type: 'delete'; readonly key: string; readonly isExpired?: true }
-  /** what was told before no longer counts: all entries follow, in the order of their keys */
+  /** earlier events are void: all entries follow, in the order of their keys */
   | { readonly type: 'snapshot' }
   /** the snapshot is complete */
   | { readonly type: 'live' }
@@ -394,7 +395,7 @@ export type Watched = { readonly cursor: string } & (
 /** One reader of changes. */
 export interface Watch {
   readonly cursor: string;
-  /** What follows, up to about `bytesMax` of keys and values; nothing: wait until woken. */
+  /** The next events, up to about `bytesMax` of keys and values. Empty: wait until woken. */
   next(bytesMax: number): readonly Watched[];
   close(): void;
 }
@@ -409,7 +410,7 @@ export interface StateSummary {
   readonly root: Digest;
   /** keys that have a value */
   readonly size: number;
-  /** of this node's own commits; null: unknown */
+  /** the end of the log of this node's own commits; null: unknown */
   readonly log: LogEnd | null;
 }
 
@@ -454,15 +455,15 @@ export interface LatticeApi {
   /**
    * Follows the keys under a prefix.
    *
-   * @param cursor of another watch, `now`, or null for a snapshot first. An unknown one leads to a snapshot
-   * @param wake called when there may be more to tell
+   * @param cursor from an earlier watch, `now`, or null to start with a snapshot. An unknown cursor acts like null
+   * @param wake called when there may be more events
    */
   watch(prefix: string, cursor: string | null, wake: () => void): Watch;
   status(): NodeStatus;
   force(mode: 'P2P' | 'HTTP' | null): void;
   /**
    * Takes certificates that the cluster's operator signed. Resolves when they are durable here; `reason`: why one of
-   * them is not believed
+   * them was rejected
    */
   certify(certificates: readonly Uint8Array[]): Promise<{ ok: true } | { ok: false; reason: string }>;
   /**
@@ -471,7 +472,8 @@ export interface LatticeApi {
    */
   judge(verdict: MemberVerdict): Promise<{ ok: true } | { ok: false; reason: string }>;
   /**
-   * This node leaves the cluster for good and ends. Resolves when most others have its data, or with why it stays
+   * This node leaves the cluster for good and ends. Resolves when most others have its data, or with the reason why it
+   * stays
    */
   leave(): Promise<string | null>;
   /**

@@ -27,10 +27,10 @@ export function planReload(running: Config, read: Config): ReloadPlan {
   };
 }
 
-/** What is to be read when only the secrets may change. */
+/** The running configuration with the newly read secrets. */
 export function withSecretsOf(running: Config, read: Config): Config {
   const { clusterKey, acceptedKey, clusterKeyFile } = read;
-  // To begin or to end with TLS takes a restart. So does giving up the certificates of clients, which opens the node.
+  // Turning TLS on or off takes a restart. So does dropping client certificates, which would open up the node.
   const isOpening = running.tls.clientCa !== null && read.tls.clientCa === null;
   const tls = running.tls.cert === null || read.tls.cert === null || isOpening ? running.tls : read.tls;
   return {

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { flushDirectory } from './flush-directory.ts';
 import { writeFlushed } from './keygen.ts';
 
-/** Replaces what a file holds, in one step and for the same readers. */
+/** Replaces a file's content atomically, and keeps its owner and mode. */
 export function replaceFile(file: string, text: string): void {
   const draft = `${file}.${randomBytes(8).toString('hex')}.tmp`;
   const { uid, gid, mode } = statSync(file);

@@ -41,7 +41,7 @@ function listen(signals: readonly NodeJS.Signals[], run: (signal: NodeJS.Signals
     try {
       process.on(signal, run);
     } catch (error) {
-      // Windows knows few of them.
+      // Windows supports only a few of these signals.
       if (!isWindows) throw error;
     }
   }

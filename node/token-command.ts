@@ -15,7 +15,7 @@ import { replaceFile } from './replace-file.ts';
  * @param words `add NAME ROLE…`, `list` or `revoke NAME…`
  * @param isCertificate `add` gives the roles to the client certificate with this name, and makes no token
  * @returns what to print
- * @throws TokenError, and changes nothing then
+ * @throws TokenError, leaving the file unchanged
  */
 export function runToken(words: readonly string[], file: string, isCertificate = false): string {
   const [verb, ...names] = words;
@@ -87,13 +87,13 @@ function tokensIn(file: string): readonly TokenEntry[] {
     throw new TokenError(`cannot read ${file}: ${reasonOf(error)}`);
   }
   const tokens = parseTokenFile(text);
-  if (typeof tokens === 'string') throw new TokenError(`${file} is no list of tokens: ${tokens}`);
+  if (typeof tokens === 'string') throw new TokenError(`${file} is not a list of tokens: ${tokens}`);
   return tokens;
 }
 
 function write(file: string, tokens: readonly TokenEntry[]): void {
   const text = tokenFileText(tokens);
-  // What a node would refuse is not written.
+  // Never write a file that a node would refuse.
   const problem = parseTokenFile(text);
   if (typeof problem === 'string') throw new TokenError(problem);
   try {

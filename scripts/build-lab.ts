@@ -1,6 +1,6 @@
 /**
- * `npm run build:lab [-- DIRECTORY]`: the chaos lab as the npm package aethel-chaos, for projects that are not ours. It
- * has the commands for targets and packs, and neither the node nor its libraries for networking and storage.
+ * `npm run build:lab [-- DIRECTORY]`: the chaos lab as the npm package aethel-chaos, for use in other projects. It
+ * has the commands for targets and packs, but not the node or its libraries for networking and storage.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { build } from 'esbuild';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const OUT = path.resolve(process.argv[2] ?? path.join(ROOT, 'release'));
-/** What the lab reads beside its own code, and under which name. */
+/** Files that the lab reads at run time, by their name in the package. */
 const FILES = {
   'probe.pl': 'chaos/worlds/containers/probe.pl',
   'delay-proxy.pl': 'chaos/worlds/containers/delay-proxy.pl',

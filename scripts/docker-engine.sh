@@ -4,7 +4,7 @@
 # Bookworm ships Docker 20.10 and Compose 1, too old for this repository's compose files. Trixie's packages ask for
 # nothing newer than libc 2.34, so they install on bookworm. They come from an apt source that is pinned to exactly
 # those four packages: nothing else of trixie can be installed or upgraded by accident. What they depend on (containerd,
-# runc, tini, iptables) is the machine's own release.
+# runc, tini, iptables) comes from the machine's own release.
 #
 # The script checks what works (does `docker info` answer?), not which packages are installed. So running it again
 # changes nothing, and neither does running it on a machine that already has Docker.
@@ -12,7 +12,7 @@ set -euo pipefail
 
 readonly EXIT_FAILED=1 EXIT_USAGE=2 EXIT_UNSUITABLE=3
 
-# The release whose packages are good enough, and the oldest versions that are. Docker 23 made BuildKit the default.
+# The release that supplies the packages, and the minimum versions. Docker 23 made BuildKit the default.
 readonly DONOR=trixie ENGINE_MIN=23 COMPOSE_MIN=2 LIBC_MIN=2.34
 readonly APT_SOURCE=/etc/apt/sources.list.d/aethel-docker.sources
 readonly APT_PIN=/etc/apt/preferences.d/aethel-docker
@@ -25,7 +25,7 @@ usage() {
   cat <<TEXT
 usage: ${0##*/} [--stop | --help]
 
-Makes \`docker\`, \`docker compose\` (v2) and \`docker buildx\` work, and sees to it that an engine runs.
+Makes \`docker\`, \`docker compose\` (v2) and \`docker buildx\` work, and starts an engine if none is running.
 Does nothing where they already do. Needs root, and Debian (bookworm or newer) when something must be installed.
 
   --stop    end the engine that this script started, and no other
@@ -80,7 +80,7 @@ engine_installed() { have dockerd && at_least "$(engine_version)" "$ENGINE_MIN";
 engine_version() { dockerd --version | sed -n 's/^Docker version \([0-9.]*\).*/\1/p'; }
 have() { command -v "$1" >/dev/null 2>&1; }
 
-# at_least HAVE WANT: compares versions; no version at all is never enough.
+# at_least HAVE WANT: compares versions; a missing version fails.
 at_least() {
   local version=${1#v}
   [[ $version =~ ^[0-9] ]] && [ "$(printf '%s\n' "$2" "$version" | sort -V | head -n 1)" = "$2" ]
@@ -107,7 +107,7 @@ install_missing() {
   apt update
   offers_enough || add_donor
   say "installing ${packages[*]}"
-  # --no-remove: a rival (docker-ce, podman-docker) makes this fail instead of vanishing.
+  # --no-remove: fail rather than remove a conflicting package (docker-ce, podman-docker).
   apt install --yes --no-install-recommends --no-remove "${packages[@]}"
   hash -r
 
@@ -117,7 +117,7 @@ install_missing() {
   buildx_works || die "$EXIT_FAILED" "$(command -v docker) does not find buildx; $way_out"
 }
 
-# Quiet unless it fails, deaf to stdin, patient while another apt holds the lock.
+# Prints output only on failure, ignores stdin, and waits while another apt holds the lock.
 apt() {
   local output
   if ! output=$(apt-get -q -o DPkg::Lock::Timeout=300 "$@" </dev/null 2>&1); then
@@ -136,8 +136,8 @@ candidate() { LC_ALL=C apt-cache policy "$1" | sed -n 's/^  Candidate: \([0-9]*:
 add_donor() {
   local mirror=${AETHEL_DEBIAN_MIRROR:-$(current_mirror)}
   say "adding $DONOR from $mirror, pinned to docker.io docker-cli docker-compose docker-buildx"
-  # Debian's releases run over each other's boundaries only through these two files; the pin comes first, so that no
-  # other apt on this machine ever sees the source without it.
+  # Only these two files mix Debian releases. The pin is written first, so that no other apt process on this machine
+  # ever sees the source without it.
   cat >"$APT_PIN" <<TEXT
 # Written by scripts/docker-engine.sh: of $DONOR, these four packages and nothing else.
 Package: *
@@ -168,7 +168,8 @@ current_mirror() {
   printf '%s\n' "${mirror:-http://deb.debian.org/debian}"
 }
 
-# A client from elsewhere may not look where Debian puts plugins. All clients look into /usr/local/lib/docker.
+# A Docker client from another source may not look where Debian puts plugins. All clients look into
+# /usr/local/lib/docker.
 link_plugins() {
   local plugin target
   for plugin in docker-compose docker-buildx; do
@@ -202,7 +203,7 @@ start_engine() {
   mkdir -p "$(dirname "$LOGFILE")"
   # As docker.service does: containers inherit the limit, and a node with many sockets needs a high one.
   ulimit -n 1048576 2>/dev/null || true
-  # Its own session, so that the caller's Ctrl-C does not reach it; and without our lock (descriptor 9).
+  # dockerd gets its own session, so the caller's Ctrl-C misses it. It does not inherit our lock (descriptor 9).
   setsid dockerd ${extra[@]+"${extra[@]}"} >"$LOGFILE" 2>&1 </dev/null 9>&- &
   echo $! >"$PIDFILE"
   wait_for_engine $!
@@ -229,7 +230,7 @@ stop_engine() {
   require_root
   local pid
   pid=$(cat "$PIDFILE" 2>/dev/null || true)
-  # A process id alone may have been given to someone else since.
+  # The process id may have been reused, so check the name too.
   if [ -z "$pid" ] || [ "$(cat "/proc/$pid/comm" 2>/dev/null)" != dockerd ]; then
     rm -f "$PIDFILE"
     say 'no engine of ours is running'

@@ -1,4 +1,4 @@
-/** What signed notes and records say of their authors' logs, and whether two of them contradict each other. */
+/** Checks whether signed notes and records make contradictory claims about their author's log. */
 import { CodecError } from '../node/protocol/codec.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import {
@@ -25,7 +25,7 @@ export type StoriesVerdict =
   | { readonly ok: false; readonly reason: string };
 
 /**
- * @param texts each a signed note, or evidence in hex, as the event `equivocation` has it
+ * @param texts each a signed note, or evidence in hex, as in the event `equivocation`
  * @param signer who must have signed all of them; null: anybody
  */
 export function judgeStories(texts: readonly string[], signer: NodeId | null): StoriesVerdict {

@@ -18,7 +18,7 @@ usage: ${0##*/} [--project NAME] [--all | VOLUME…]
   without volumes   lists the anonymous volumes that hold a node's state, newest first
   --all             copies all of them
   VOLUME…           copies these
-  --project NAME    of the cluster to go on with (default: what docker compose calls this directory)
+  --project NAME    the compose project to copy into (default: what docker compose calls this directory)
   --help            this text
 
 The replicas of the project must be down. The earlier compose file called every project \`aethel\`. To keep its cluster
@@ -46,7 +46,7 @@ main() {
   done
   [ "$all" = no ] || [ ${#volumes[@]} -eq 0 ] || wrong '--all or volumes, not both'
   [ -n "$project" ] || project=$(project_here)
-  [[ $project =~ ^[a-z0-9][a-z0-9_-]*$ ]] || wrong "'$project' is no name of a project"
+  [[ $project =~ ^[a-z0-9][a-z0-9_-]*$ ]] || wrong "'$project' is not a valid project name"
   docker image inspect "$IMAGE" >/dev/null 2>&1 || die $EXIT_FAILED "the image $IMAGE is missing: docker compose build"
 
   local found
@@ -86,7 +86,7 @@ list() {
   fi
   printf '%-20s %12s  %s\n' 'written last (UTC)' bytes volume
   while read -r at bytes name; do printf '%-20s %12s  %s\n' "$at" "$bytes" "$name"; done <<<"$found"
-  printf '\nTo copy them into slots of the volume %s_state (--all, or the names of some):\n' "$project"
+  printf '\nTo copy them into slots of the volume %s_state (--all, or name the volumes):\n' "$project"
   printf '  %s --project %s --all\n' "$0" "$project"
   key_of_before "$project"
 }
@@ -104,7 +104,7 @@ take_over() {
       die $EXIT_RUNNING "a running container uses the volume $name"
     mounts+=(-v "$name:/from/$name:ro")
   done
-  # As compose labels it, so that it counts as its own.
+  # Uses compose's labels, so that compose treats the volume as its own.
   docker volume inspect "${project}_state" >/dev/null 2>&1 ||
     docker volume create --label "com.docker.compose.project=$project" --label com.docker.compose.volume=state \
       "${project}_state" >/dev/null
@@ -113,7 +113,7 @@ take_over() {
     cd /var/lib/aethel
     for name in "$@"; do
       from=/from/$name
-      [ -s "$from/identity.key" ] || { echo "$name holds no state of a node" >&2; exit 1; }
+      [ -s "$from/identity.key" ] || { echo "$name holds no node state" >&2; exit 1; }
       for slot in slot-*; do
         cmp -s "$from/identity.key" "$slot/identity.key" || continue
         echo "$name: its node is in $slot already"
@@ -138,7 +138,7 @@ take_over() {
   key_of_before "$project"
 }
 
-# A cluster goes on only with its own key.
+# The cluster needs its old key to continue.
 key_of_before() {
   [ "$1" != aethel ] && docker volume inspect aethel_cluster-key >/dev/null 2>&1 || return 0
   echo "note: the earlier compose file left a cluster key in the volume aethel_cluster-key. To keep using that key,"

@@ -80,13 +80,13 @@ function envFile(name: string): { readonly file: string; readonly text: string }
   }
 }
 
-/** At the first run only: a key that is there stays. */
+/** Creates the key on the first run. An existing key is kept. */
 async function makeClusterKey(keyFile: string): Promise<void> {
   mkdirSync(path.dirname(path.resolve(ROOT, keyFile)), { recursive: true, mode: 0o700 });
   await NodeChild.run(ROOT, ['keygen', '--out', keyFile]);
 }
 
-/** Before anything is started: with a port taken, a node would end or, worse, somebody else would answer for it. */
+/** Runs before any node starts. If a port is taken, the node would exit, or another process would answer for it. */
 async function refuseTakenPorts(nodes: readonly NodeSettings[]): Promise<void> {
   for (const { file, ports } of nodes) {
     for (const { variable, host, port } of ports) {
@@ -117,7 +117,7 @@ async function startBoth(settings: TwinSettings, children: NodeChild[], signal: 
   await startNode(b, bootstrap === null ? {} : { AETHEL_P2P_BOOTSTRAP: bootstrap }, children, signal);
 }
 
-/** HTTP serves first; what the P2P lung listens on is known a moment later, or never, when it can't start. */
+/** Polls for the node's P2P address, which is known shortly after HTTP is up. Returns null if P2P cannot start. */
 async function addressOf(node: NodeSettings, signal: AbortSignal): Promise<string | null> {
   const client = new LatticeClient(() => urlOf(node), null, { timeoutMs: 1000 });
   const ask = async (): Promise<{ readonly address: string | null } | null> => {

@@ -23,8 +23,8 @@ FILE holds a proof document, or the API's answer to a read with proof=1, of whic
 only the document in its field "proof" is judged. "-" or nothing reads standard input.
 
 FILE may also hold a signed note, or the API's answer to GET /api/lattice/state?note=1.
-With several notes, it says whether two of them prove that their node told two
-stories. Evidence in hex, as in the event "equivocation", can stand beside notes.
+With several notes, it says whether two of them prove that their node contradicted
+itself. You can mix notes with evidence in hex from the event "equivocation".
 
   --peer-id ID      the node that must have signed the root (12D3KooW…)
   --public-key HEX  the same as its Ed25519 public key, 64 hex digits
@@ -34,13 +34,13 @@ stories. Evidence in hex, as in the event "equivocation", can stand beside notes
 Without --peer-id or --public-key the document says who signed it; make sure that you
 trust that node.
 
-Exit status: 0 valid, 1 invalid, 2 wrong usage or nothing to read, 3 two stories.`;
+Exit status: 0 valid, 1 invalid, 2 wrong usage or nothing to read, 3 contradiction.`;
 
 const EXIT_VALID = 0;
 const EXIT_INVALID = 1;
 const EXIT_USAGE = 2;
 const EXIT_CONTRADICTION = 3;
-/** Above the text of the largest document: 1024 records of 77 kB in base64. Raising it costs the verifier memory. */
+/** More than the largest document needs: 1024 records of 77 kB in base64. Raising it costs the verifier memory. */
 const TEXT_BYTES_MAX = 134_217_728;
 
 const UNEXPECTED = ' (nobody was expected: make sure that you trust this node)';
@@ -113,7 +113,7 @@ function parse(args: readonly string[]) {
 
 function signerOf(peerId: string | undefined, publicKey: string | undefined): NodeId | null {
   if (peerId !== undefined && publicKey !== undefined)
-    throw new UsageError('--peer-id and --public-key say the same; give one');
+    throw new UsageError('--peer-id and --public-key are alternatives; give only one');
   if (peerId !== undefined) return nodeId(peerId, '--peer-id');
   if (publicKey === undefined) return null;
   if (!/^[0-9a-f]{64}$/i.test(publicKey)) throw new UsageError('--public-key is not 64 hex digits');
@@ -152,7 +152,7 @@ function judge(text: string, peerId: NodeId | null, author: NodeId | null): Docu
   }
   const verdict = verifyDocument(documentIn(json), peerId);
   if (!verdict.ok || author === null) return verdict;
-  if (verdict.winner === null) return { ok: false, reason: `There is no record, so none of ${author}.` };
+  if (verdict.winner === null) return { ok: false, reason: `There is no record by ${author} or others.` };
   if (verdict.winner.dot.author === author) return verdict;
   return { ok: false, reason: `The record is written by ${verdict.winner.dot.author}, not by ${author}.` };
 }

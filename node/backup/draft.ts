@@ -1,8 +1,9 @@
 /**
- * A backup on its way into a file, which survives a broken connection and the end of the command (ADR 46).
+ * A partly downloaded backup. It can be resumed after a broken connection or an interrupted command (ADR 46).
  *
- * The directory `FILE.part` has what each try received, in the files 0, 1, 2 and so on. A later try tells the node how
- * far the earlier ones came. The node then names those records by their ids, and `finish` puts the records in.
+ * The directory `FILE.part` holds what each attempt received, in the files 0, 1, 2 and so on. A later attempt tells the
+ * node how far the earlier ones got. The node then sends only the ids of those records, and `finish` fills in the
+ * records.
  */
 import { createWriteStream, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +15,7 @@ import type { NodeId, RecordId } from '../protocol/ids.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { partsOf, verifyBackup } from './file.ts';
 
-/** It has all data in plain text. */
+/** A backup contains all data in plain text. */
 const PRIVATE = { mode: 0o600, flush: true } as const;
 
 export class BackupDraft {
@@ -24,7 +25,7 @@ export class BackupDraft {
   constructor(file: string) {
     this.#file = file;
     this.directory = `${file}.part`;
-    // The version before left a file of this name.
+    // The previous version left a file of this name.
     if (lstatSync(this.directory, { throwIfNoEntry: false })?.isFile() === true) rmSync(this.directory);
   }
 
@@ -32,7 +33,7 @@ export class BackupDraft {
     return this.#tries().length === 0;
   }
 
-  /** How far the tries so far came, for the authors with the most records. */
+  /** The highest sequence received so far, for the authors with the most records. */
   async held(): Promise<Held> {
     const authors = new Map<NodeId, { readonly last: number; readonly count: number }>();
     for await (const records of walked(this.#tries()))
@@ -51,9 +52,9 @@ export class BackupDraft {
   }
 
   /**
-   * Makes the file, once the last try is complete. The draft is empty afterwards.
+   * Assembles the backup file once the last try is complete. The draft is empty afterwards.
    *
-   * @param isRest the last try asked only for what others lacked. Another command may have removed those meanwhile
+   * @param isRest the last try asked only for what earlier tries lacked. Another command may have deleted them since
    * @returns false: the earlier tries lack records that the node named, or are damaged
    */
   async finish(isRest: boolean): Promise<boolean> {
@@ -85,12 +86,12 @@ export class BackupDraft {
     if (lstatSync(this.directory, { throwIfNoEntry: false }) === undefined) return [];
     const names = readdirSync(this.directory).filter((name) => name !== 'joined');
     if (!names.every((name) => /^\d+$/.test(name)))
-      throw new Error(`${this.directory} has files that are no part of a backup`);
+      throw new Error(`${this.directory} has files that are not part of a backup`);
     return names.toSorted((a, b) => Number(a) - Number(b)).map((name) => join(this.directory, name));
   }
 }
 
-/** The records that the node sent in the order of their dots: those before the first key that it told anew. */
+/** The records that the node sent in dot order: everything before the first key that it sent again. */
 async function* walked(tries: readonly string[]): AsyncGenerator<readonly SignedRecord[], void, undefined> {
   for (const file of tries)
     for await (const part of intactPartsOf(file)) {
@@ -99,7 +100,7 @@ async function* walked(tries: readonly string[]): AsyncGenerator<readonly Signed
     }
 }
 
-/** A try ends in the middle of a part. */
+/** A try may be cut off in the middle of a part. */
 async function* intactPartsOf(file: string): AsyncGenerator<BackupPart, void, undefined> {
   try {
     yield* partsOf(file);
@@ -108,7 +109,7 @@ async function* intactPartsOf(file: string): AsyncGenerator<BackupPart, void, un
   }
 }
 
-/** The last try as a whole backup: first the records that it only names, then its other parts. */
+/** Builds a full backup from the last try: first the records that it lists only by id, then its other parts. */
 async function* joined(
   earlier: readonly string[],
   last: string,

@@ -1,10 +1,10 @@
 /**
- * Takes a running cluster back to a backup. What was overwritten or deleted since comes back as new writes with the old
+ * Rolls a running cluster back to a backup. What was overwritten or deleted since comes back as new writes with the old
  * values, because members remember what was replaced and would refuse the old records. Keys that the backup does not
- * have are deleted only when that is asked for. A value keeps the time at which it expires; if that is past, the
- * backup counts as not having it.
+ * have are deleted only when that is asked for. A value keeps its expiry time; one that has already expired is treated
+ * as absent from the backup.
  *
- * Takes about 200 bytes of memory for a key. Clients should not write meanwhile: what they write to a key after it was
+ * Takes about 200 bytes of memory per key. Clients should not write meanwhile: what they write to a key after it was
  * compared stays, and what they wrote before is replaced.
  */
 import { hash } from 'node:crypto';
@@ -26,7 +26,7 @@ export interface Cluster {
   announce(backup: StateNote): Promise<void>;
   /** every key that has a value, with its JSON text */
   entries(): AsyncIterable<Entry>;
-  /** Writes and deletes these. A key that is deleted already does not matter. */
+  /** Applies these writes and deletes. Deleting a key that is already gone is not an error. */
   write(entries: readonly Entry[]): Promise<void>;
 }
 

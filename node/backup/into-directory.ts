@@ -2,7 +2,7 @@
  * Restores a backup into an empty state directory. The records keep their authors, versions and signatures; the node
  * itself is a new member, because a backup has no private key.
  *
- * The store is made under another name and gets its own when it is whole, so a crash leaves an empty directory.
+ * The store is built under a temporary name and renamed when complete, so a crash leaves no partial store.
  */
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { markStore, STORE_DIR } from '../storage/past.ts';
 import { partsOf, verifyBackup } from './file.ts';
 
-/** Names that begin so are left from a restore, and do not matter. */
+/** Names with this prefix are leftovers of a restore, and are ignored. */
 export const DRAFT = 'restoring';
 /** The new node has written nothing. It learns the greatest stamp from the records. */
 const META: StoreMeta = { sequence: 0, wallMs: 0, counter: 0, knowledge: null };

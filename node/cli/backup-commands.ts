@@ -23,7 +23,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     help:
       'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
       'file is replaced when the new one is complete. Until then, <file>.part has what was received: the command ' +
-      'goes on with it after a broken connection, and so does the same command after an interruption.',
+      'resumes from it after a broken connection. After an interruption, run the same command again.',
     examples: ['aethel backup monday.aethel', 'docker compose exec -T node aethel backup - > monday.aethel'],
     run: backup,
   },
@@ -37,7 +37,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
   },
   {
     name: 'restore',
-    summary: 'restore a backup into an empty state directory, or take a running cluster back to it',
+    summary: 'restore a backup into an empty state directory, or roll a running cluster back to it',
     args: '<file>',
     asksNode: true,
     options: [
@@ -116,14 +116,14 @@ function clusterOf({ node, has }: Call): Cluster {
   };
 }
 
-/** Replicas of a shared volume begin with its first slot, and the others fetch the data from there. */
+/** On a shared volume, the backup goes into the first slot. The other replicas fetch the data from that one. */
 function stateDirectory(): string {
   const slots = settingOf('AETHEL_STATE_SLOTS');
   if (slots === null) return settingOf('AETHEL_STATE_DIR') ?? '';
   const taken = existsSync(slots) ? readdirSync(slots).find((name) => /^slot-[1-9]/.test(name)) : undefined;
   if (taken === undefined) return join(slots, 'slot-0');
   throw new CommandError(
-    `${slots} has the slots of a cluster; --cluster takes one back that runs`,
+    `${slots} already holds the slots of a cluster; use --cluster to roll back a running one`,
     EXIT.store,
   );
 }
@@ -134,7 +134,7 @@ async function withFile<T>(file: string, run: (path: string) => Promise<T>): Pro
     if (!existsSync(file)) throw new CommandError(`${file} does not exist`, EXIT.store);
     return run(file);
   }
-  // A container has little room outside of its volume.
+  // A container has little disk space outside its volume.
   const volume = settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
   const directory = mkdtempSync(join(existsSync(volume) ? volume : tmpdir(), `${DRAFT}-`));
   try {

@@ -1,8 +1,8 @@
 /**
- * What a command of `aethel` is. Each room of commands exports a list of them, and commands.ts puts the lists together:
- * the argument parser, `--help` and shell completion follow from there.
+ * The shape of an `aethel` command. Each command module exports its commands, and commands.ts combines them. The
+ * argument parser, `--help` and shell completion are generated from that list.
  *
- * A command reads its arguments from a `Call`, tells what it found with `say`, and returns its exit code. It throws a
+ * A command reads its arguments from a `Call`, prints its result with `say`, and returns its exit code. It throws a
  * CommandError, or a StartError, when it cannot do its work.
  */
 import type { NodeClient } from './node-client.ts';
@@ -14,7 +14,7 @@ export interface Command {
   readonly summary: string;
   /** the words after it: `<key> [value]`, `<id...>` */
   readonly args?: string;
-  /** each with what it does: `--file <file>`. An option with a value is read with `value`, another one with `has` */
+  /** flags (`--file <file>`) and description. Read an option that takes a value with `value`, a switch with `has` */
   readonly options?: readonly (readonly [flags: string, text: string])[];
   /** sentences for `--help` */
   readonly help?: string;
@@ -36,7 +36,7 @@ export interface Call {
   readonly has: (option: string) => boolean;
   /** the node that the options and the settings name; only for commands with `asksNode` */
   readonly node: () => NodeClient;
-  /** Prints the text for people, or with `--json` the other one for programs. Ends the line. */
+  /** Prints the text for people, or the JSON if `--json` is given, followed by a newline. */
   readonly say: (text: string, json: unknown) => void;
   /** Writes exactly these bytes to standard output, and waits while its reader is slow. */
   readonly write: (bytes: string | Uint8Array) => Promise<void>;

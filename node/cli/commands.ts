@@ -17,7 +17,7 @@ export function commandsWith(start: () => Promise<void>): readonly Command[] {
   const commands: readonly Command[] = [
     {
       name: 'start',
-      summary: 'start a node; so does aethel without a command',
+      summary: 'start a node (the default without a command)',
       help: 'The node is configured by AETHEL_… in the environment and the .env file, see docs/OPERATIONS.md.',
       isPlain: true,
       run: async () => {

@@ -1,6 +1,6 @@
 /**
- * `completion`: a script that lets the shell complete commands and options. It holds all words, because starting
- * `aethel` at each press of the key would take a noticeable time.
+ * `completion`: a script that lets the shell complete commands and options. The script lists all words itself, because
+ * starting `aethel` on every Tab press would be noticeably slow.
  */
 import { CommandError, EXIT } from '../errors.ts';
 import type { Command } from './command.ts';

@@ -1,6 +1,6 @@
 /**
  * `doctor`: what an operator looks at first when something is wrong: the settings, the node, its members over both
- * lungs, their clocks and versions, and room. Each problem says what to do.
+ * lungs, their clocks and versions, and free space. Each problem says what to do.
  */
 import { existsSync, statfsSync } from 'node:fs';
 import { disk } from '../config/exposure.ts';
@@ -21,7 +21,7 @@ export interface Finding {
   readonly advice: string | null;
 }
 
-/** What a node's HTTP answers say beside their content. */
+/** What doctor learns about a node from its `/metrics` response. */
 export interface Seen {
   readonly url: string;
   readonly version: string;
@@ -30,7 +30,7 @@ export interface Seen {
 }
 
 const STATUS_UNAVAILABLE = 503;
-/** The time of an answer is in whole seconds. Members refuse records that are 60 s ahead. */
+/** The Date header has a resolution of one second. Members refuse records that are 60 s ahead. */
 const CLOCK_MAX_MS = 5_000;
 const FULL = 0.85;
 const PATIENCE_MS = 5_000;
@@ -89,7 +89,7 @@ function ofSettings(): readonly Finding[] {
   return [...problems.map(toFinding(false)), ...warnings.map(toFinding(true))];
 }
 
-/** By the beginning of the reason that `/ready` gives. */
+/** Looked up by the prefix of the reason that `/ready` gives. */
 const ADVICE: readonly (readonly [begins: string, advice: string])[] = [
   [
     'healing',
@@ -116,7 +116,7 @@ export function ofNode({ status, reasons, warnings = [] }: ReadyResponse): reado
   return [...(status === 'ready' ? [fine('node', 'it is ready')] : []), ...problems, ...notes];
 }
 
-/** A node of a large cluster has links with its active view only. Of the other members it knows which are absent. */
+/** A node of a large cluster has links with its active view only. For other members it only knows who is absent. */
 export function ofMembers({ peers: all, members, merkle_root, enabled }: StatusResponse): readonly Finding[] {
   const isActive = ({ peer_id: id }: { readonly peer_id: string }): boolean =>
     members?.active_view?.includes(id) ?? true;
@@ -127,7 +127,7 @@ export function ofMembers({ peers: all, members, merkle_root, enabled }: StatusR
   const unlinked = peers.flatMap(({ peer_id, url, p2p, http }): readonly Finding[] => {
     const who = `${peer_id} (${url ?? 'URL unknown'})`;
     const [overP2p, overHttp] = [p2p.state === 'alive' || !enabled, http.state === 'alive'];
-    // Over a lung that is not needed, a member may not have been heard yet.
+    // While P2P works, a member may not have been heard over HTTP yet.
     if (overP2p && (overHttp || http.state === 'unknown')) return [];
     if (!overP2p && !overHttp) return [notReached(who)];
     const text = `${who} is reached over ${overHttp ? 'HTTP' : 'P2P'} only`;
@@ -187,7 +187,7 @@ export function ofRoom(status: StatusResponse): readonly Finding[] {
   return findings.length > 0 ? findings : [fine('room', 'there is enough')];
 }
 
-/** Of the disk with the state; null: it is not on this machine. */
+/** The free fraction of the disk that holds the state; null: the state is not on this machine. */
 function freeShare(): number | null {
   const dirs = [settingOf('AETHEL_STATE_SLOTS'), settingOf('AETHEL_STATE_DIR')];
   const dir = dirs.find((one) => one !== null && existsSync(one)) ?? null;
@@ -196,7 +196,7 @@ function freeShare(): number | null {
   return bavail / blocks;
 }
 
-/** Null when nobody answers there; then the node says the same. */
+/** Null when the node does not answer. The check of the members already reports that. */
 async function look(node: NodeClient): Promise<Seen | null> {
   try {
     const askedAt = Date.now();

@@ -9,13 +9,13 @@ import { BackupReader } from '../protocol/backup/format.ts';
 import type { Call } from './command.ts';
 
 const BACKUP = '/api/lattice/backup';
-/** The pauses between them are 1, 2, … 7 s. Together that is long enough for a node to start again. */
+/** The pauses between tries are 1, 2, … 7 s. Together that is long enough for a node to start again. */
 const TRIES_MAX = 8;
 const PAUSE_MS = 1_000;
 const STATUS_BAD_REQUEST = 400;
 const STATUS_SERVER_ERROR = 500;
 
-/** @returns how many bytes it has */
+/** @returns the size of the backup in bytes */
 export async function printBackup({ node, write }: Call): Promise<number> {
   const response = await node().open(BACKUP);
   let bytes = 0;
@@ -30,7 +30,7 @@ export async function printBackup({ node, write }: Call): Promise<number> {
   return bytes;
 }
 
-/** Goes on with what an earlier command left. @returns how many bytes it has */
+/** Resumes what an earlier command left. @returns the size of the backup in bytes */
 export async function saveBackup({ node, warn }: Call, file: string): Promise<number> {
   const draft = new BackupDraft(file);
   for (let tries = 1; ; tries++) {
@@ -39,16 +39,16 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
       const response = await node().open(held === '' ? BACKUP : `${BACKUP}?held=${held}`);
       await pipeline(checked(response), draft.next());
       if (await draft.finish(held !== '')) return statSync(file).size;
-      throw new Error('what was received before does not fit the state of the node');
+      throw new Error('the partial download does not match the state of the node');
     } catch (error) {
       const status = error instanceof RefusedError ? error.status : null;
-      // A node of the version before cannot go on.
+      // A node of the previous version cannot resume a backup.
       if (status === STATUS_BAD_REQUEST && held !== '') draft.clear();
       else if (status !== null && status < STATUS_SERVER_ERROR) throw error;
       else if (error instanceof CommandError && tries === 1 && draft.isEmpty) throw error;
       if (tries === TRIES_MAX || isOfFile(error))
-        throw incomplete(error, draft.isEmpty ? '' : `; the same command goes on with ${draft.directory}`);
-      warn(`${messageOf(error)}; ${draft.isEmpty ? 'beginning again' : 'going on'} in ${tries} s`);
+        throw incomplete(error, draft.isEmpty ? '' : `; the same command resumes from ${draft.directory}`);
+      warn(`${messageOf(error)}; ${draft.isEmpty ? 'starting over' : 'resuming'} in ${tries} s`);
       await sleep(tries * PAUSE_MS);
     }
   }
@@ -64,7 +64,7 @@ async function* checked(response: IncomingMessage): AsyncGenerator<Buffer, void,
   reader.end();
 }
 
-/** Another try would not help. */
+/** Whether it is a local file error, which a retry would not fix. */
 function isOfFile(error: unknown): boolean {
   return error instanceof Error && ('path' in error || ('code' in error && error.code === 'ENOSPC'));
 }

@@ -1,8 +1,8 @@
 /**
- * `get`, `put`, `del`, `list`: entries of the lattice. A value is JSON. These commands take and give it in three forms,
- * and each form returns exactly what it was given:
+ * `get`, `put`, `del`, `list`: entries of the lattice. A value is JSON. These commands read and print it in three
+ * forms, and each form returns exactly what it was given:
  *
- *   text     a string of JSON, without its quotes and escapes; must be UTF-8
+ *   text     a JSON string, without its quotes and escapes; must be UTF-8
  *   json     the JSON itself
  *   base64   any bytes, which are stored as a string in base64
  */
@@ -72,7 +72,7 @@ export const ENTRY_COMMANDS: readonly Command[] = [
     options: [
       ['--prefix <text>', 'only keys that begin with this'],
       ['--after <key>', 'begin after this key'],
-      ['--limit <n>', 'print at most so many'],
+      ['--limit <n>', 'print at most this many'],
       ['--keys', 'print only the keys'],
     ],
     help:
@@ -126,7 +126,7 @@ async function del({ args, value, node, say, warn }: Call): Promise<number> {
 
 async function list({ value, has, isJson, node, write }: Call): Promise<undefined> {
   const limit = value('limit') ?? 'Infinity';
-  if (!/^([1-9]\d{0,14}|Infinity)$/.test(limit)) throw new CommandError(`--limit ${limit} is no number`);
+  if (!/^([1-9]\d{0,14}|Infinity)$/.test(limit)) throw new CommandError(`--limit ${limit} is not a count`);
   const after = value('after');
   const prefix = value('prefix');
   const listed = {
@@ -150,13 +150,13 @@ function tellWrite(say: Call['say'], text: string): void {
   say(`on disk at ${acks === 1 ? '1 member' : `${acks} members`}, version ${version}`, JSON.parse(text));
 }
 
-/** @returns a member of the body, with its comma */
+/** @returns the `ttl_ms` field of the request body, with its leading comma */
 function ttlOf(given: string | undefined): string {
   if (given === undefined) return '';
   const [, count, unit = ''] = /^([1-9]\d{0,11})([a-z]+)$/.exec(given) ?? [];
   const unitMs = UNITS_MS.get(unit);
   if (unitMs === undefined)
-    throw new CommandError(`--ttl ${given} is no time like 500ms, 30s, 15m, 12h or 7d`);
+    throw new CommandError(`--ttl ${given} is not a duration like 500ms, 30s, 15m, 12h or 7d`);
   return `,"ttl_ms":${Number(count) * unitMs}`;
 }
 

@@ -10,7 +10,7 @@ import { parserOf } from './program.ts';
  * @param start runs a node until it stops
  */
 export async function runCommand(words: readonly string[], start: () => Promise<void>): Promise<void> {
-  // `aethel list | head` ends when the reader has enough.
+  // `aethel list | head` ends quietly when the reader closes the pipe.
   process.stdout.on('error', (error) => process.exit(codeOf(error) === 'EPIPE' ? EXIT.ok : EXIT.store));
   const parser = parserOf(commandsWith(start), (code) => {
     if (code !== undefined) process.exitCode = code;
@@ -26,7 +26,7 @@ export async function runCommand(words: readonly string[], start: () => Promise<
 
 function describe(error: unknown): string {
   if (!(error instanceof CommanderError)) return messageOf(error);
-  // Thrown where a group of commands stands alone.
+  // Thrown when a command group is given without a subcommand.
   if (error.code === 'commander.help') return 'a command is missing, see --help';
   return `${error.message
     .replace(/^error: /, '')
@@ -34,7 +34,7 @@ function describe(error: unknown): string {
     .replace(/\.$/, '')}, see --help`;
 }
 
-/** What has no code of its own comes from the files that a command uses. */
+/** An error without an exit code of its own is treated as a file error. */
 function exitCodeOf(error: unknown): number {
   if (error instanceof CommanderError) return EXIT.config;
   return error instanceof CommandError || error instanceof StartError ? error.exitCode : EXIT.store;

@@ -1,6 +1,6 @@
 /**
- * Asks a running node over its HTTP API. Answers stay text, because a value that is parsed and written again may come
- * out in another way: `-0` loses its sign, and names that look like numbers change their order.
+ * Asks a running node over its HTTP API. Responses stay text, because parsing and serialising a value may change it:
+ * `-0` loses its sign, and names that look like numbers change their order.
  */
 import { once } from 'node:events';
 import { request as requestHttp, type IncomingMessage } from 'node:http';
@@ -105,13 +105,13 @@ function isSuccess(status: number): boolean {
   return status >= 200 && status < 300;
 }
 
-/** What a problem of RFC 9457 says. @returns the beginning of the text when it is something else */
+/** The title and detail of an RFC 9457 problem. @returns the start of the text if it is not one */
 function reasonIn(text: string): string {
   try {
     const { title, detail } = JSON.parse(text) as Readonly<Record<string, unknown>>;
     if (typeof title === 'string' && typeof detail === 'string') return `${title}. ${detail}`;
   } catch {
-    // A proxy on the way answers in its own words.
+    // The response may come from a proxy, in any format.
   }
   return text.slice(0, 300).replaceAll(/\s+/g, ' ');
 }

@@ -53,7 +53,7 @@ function groupOf(words: readonly string[], top: Parser, groups: Map<string, Pars
   return parent;
 }
 
-/** Mistakes are thrown, and main.ts prints them in one line. */
+/** Usage errors are thrown, and main.ts prints them in one line. */
 function strict(parser: Parser): Parser {
   return parser
     .exitOverride()

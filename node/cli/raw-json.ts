@@ -1,4 +1,4 @@
-/** Parts of JSON text as they are written there. Parsing and writing a value again may change it (node-client.ts). */
+/** Extracts parts of JSON text verbatim. Parsing and serialising a value may change it (node-client.ts). */
 import { endOfString } from '../http/json-scan.ts';
 
 /** The members of an object. @param text its JSON without blanks between the parts, as nodes write it */

@@ -112,11 +112,11 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     },
   },
   memberStep('admit', 'tell a node that these nodes are members'),
-  memberStep('revoke', 'tell a node that these nodes are no members any more'),
-  memberStep('forget', 'as revoke, for nodes that cannot come back: nothing of them stays on the list'),
+  memberStep('revoke', 'tell a node that these nodes are no longer members'),
+  memberStep('forget', 'like revoke, for nodes that cannot come back: drop them from the list entirely'),
   {
     name: 'member leave',
-    summary: 'let a node hand over its data, leave the cluster for good, and end',
+    summary: 'make a node hand over its data, leave the cluster for good, and exit',
     asksNode: true,
     examples: ['aethel member leave --at http://192.0.2.1:8000'],
     run: async ({ node, say }) => {
@@ -182,7 +182,7 @@ function memberStep(word: Word, summary: string): Command {
     options: [OPERATOR],
     help:
       'An ID is the peer_id of a node; `aethel status` shows it. With --operator, the node tells the others. Without ' +
-      'it, run the command for each node: they do not believe each other.',
+      'it, run the command against every node: nodes do not accept the change from each other.',
     examples: [`aethel member ${word} 12D3KooW… --operator ~/aethel-operator --at http://192.0.2.1:8000`],
     run: async (call) => {
       const { args: ids } = call;

@@ -1,7 +1,7 @@
 import { disk } from '../config/exposure.ts';
 import { inspectConfig } from '../config.ts';
 
-/** What a node here would start with. @returns null when it is not set, or is no text */
+/** The value that a node started here would use. @returns null when it is not set, or is not a string */
 export function settingOf(name: `AETHEL_${string}`): string | null {
   const { settings } = inspectConfig(process.env, disk);
   const value = settings.find((setting) => setting.name === name)?.value;

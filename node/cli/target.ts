@@ -28,7 +28,7 @@ export function clientOf(at: string | undefined, tokenFile: string | undefined):
   return new NodeClient(`http://${near(valueOf('AETHEL_HTTP_HOST'))}:${valueOf('AETHEL_HTTP_PORT')}`, token);
 }
 
-/** A node that listens at all addresses is asked at the loopback, where it lets clients write without a token. */
+/** A node that listens on all addresses is contacted over loopback, where clients may write without a token. */
 function near(host: string): string {
   if (host === '0.0.0.0') return '127.0.0.1';
   if (host === '::') return '[::1]';
@@ -38,7 +38,7 @@ function near(host: string): string {
 function baseUrl(text: string): string {
   const url = URL.parse(text);
   if (url === null || (url.protocol !== 'http:' && url.protocol !== 'https:'))
-    throw new CommandError(`--at ${text} is no URL like http://192.0.2.1:8000`);
+    throw new CommandError(`--at ${text} is not a URL like http://192.0.2.1:8000`);
   return url.origin + url.pathname.replace(/\/+$/, '');
 }
 

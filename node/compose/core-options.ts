@@ -1,6 +1,6 @@
 /**
- * The core's options for a node's settings. Operators set three times: the heartbeat, the suspicion and the HTTP poll.
- * The other times of the failure detector follow from them here.
+ * The core's options for a node's settings. Operators set three durations: the heartbeat, the suspicion and the HTTP
+ * poll. The failure detector's other timings are derived from them here.
  */
 import type { Config } from '../config.ts';
 import { hotKeysMaxOf, memoryLimitBytes, stateBytesMaxOf } from '../memory.ts';

@@ -1,4 +1,4 @@
-/** Both lungs of a node, as its settings want them. */
+/** Builds both lungs of a node from its settings. */
 import { randomBytes } from 'node:crypto';
 import type { Config } from '../config.ts';
 import { fingerprintOf } from '../config/key-file.ts';
@@ -25,7 +25,7 @@ export interface LungsModules {
   readonly httpPort: () => number;
   /** the members that this node knows, for members that ask */
   readonly tell: () => readonly ToldMember[];
-  /** the operator does not want this node */
+  /** whether the operator has revoked this peer, or never admitted it */
   readonly isOutsider: (peer: NodeId) => boolean;
   /** called when a member enters the active view */
   readonly onWanted: (peer: NodeId) => void;
@@ -40,7 +40,7 @@ export interface Lungs {
   /** detects other processes with this node's identity */
   readonly holders: Holders;
   readonly memberKeys: () => MemberKeys;
-  /** @param keys as the settings say them */
+  /** @param keys as configured, before they are scoped */
   readonly changeKeys: (keys: Pick<Config, 'clusterKey' | 'acceptedKey'>) => void;
 }
 

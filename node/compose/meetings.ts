@@ -88,7 +88,7 @@ export function makeMeetings(
 /** The members that this node reaches now, with their addresses, for members that ask. */
 export function membersToTell(core: Core, lungs: Lungs): readonly ToldMember[] {
   const { http, p2p } = lungs;
-  // An answer has room for 64 members. A random part of the passive ones is told each time.
+  // An answer has room for 64 members. Each answer includes a random subset of the passive ones.
   const passive = passiveOf(core, lungs);
   const first = Math.floor(Math.random() * passive.length);
   const members = new Set([...reachedOf(core), ...passive.slice(first), ...passive.slice(0, first)]);

@@ -105,8 +105,8 @@ interface Ground {
 }
 
 /**
- * The mark tells later starts that a store belongs in this directory. A new store must be marked. An old store is
- * served without a mark, because its disk may be full.
+ * The mark tells later starts that a store belongs in this directory. A new store must be marked. An existing store is
+ * used even if marking fails, because its disk may be full.
  */
 function mark({ stateDir, storage, logger }: Ground): void {
   try {

@@ -1,12 +1,12 @@
 /**
- * Looks about once a second whether a file with secrets has changed. A change counts when two looks in a
- * row see the same file, so that nobody reads a file that is still being written.
+ * Checks about once a second whether a file with secrets has changed. A change counts when two checks in a row see the
+ * same file, so that nobody reads a file that is still being written.
  */
 import { statSync } from 'node:fs';
 import { lookAgain } from '../look-again.ts';
 import type { Clock } from '../ports.ts';
 
-/** Half of the pause is slack, so that a look seldom wakes an idle node. */
+/** Half of the pause is slack, so that a check seldom wakes an idle node. */
 const LOOK_MS = 500;
 
 export interface SecretWatchModules {
@@ -46,7 +46,7 @@ export class SecretWatch {
   }
 }
 
-/** Changes whenever the file is written or replaced; null: it cannot be seen. */
+/** Changes whenever the file is written or replaced; null: there is no file, or `stat` failed. */
 function markOf(file: string | null): string | null {
   if (file === null) return null;
   try {

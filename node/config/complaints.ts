@@ -53,11 +53,11 @@ export function complainOfSlowHeartbeat(given: Env, complain: Complain): void {
   complain(
     'AETHEL_HEARTBEAT_INTERVAL_MS',
     `must be below half of AETHEL_SUSPICION_MS (${heartbeat.data} against ${suspicion.data}), or one lost ` +
-      'heartbeat accuses a peer',
+      'heartbeat makes a peer suspect',
   );
 }
 
-/** Reads that need a token, where nobody can have one. */
+/** Reports settings that require a token for reads although no token is configured. */
 export function complainOfNoToken(given: Env, complain: Complain): void {
   for (const name of ['AETHEL_API_READS', 'AETHEL_API_METRICS']) {
     if (given[name]?.trim().toLowerCase() !== 'token') continue;

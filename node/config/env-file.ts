@@ -1,6 +1,6 @@
 /**
  * Reads a `.env` file by the rules of dotenv, but one line at a time, so that no line can swallow the next. Each line
- * that another program would read differently gets a problem or a warning. Values are never repeated.
+ * that another program would read differently gets a problem or a warning. Messages never contain values.
  *
  * Docker compose reads the same file by its own rules. dotenv 18 differs from compose 2.26 in these points:
  *   `#` without a space before it    cut off here, kept there

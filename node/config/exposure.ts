@@ -5,7 +5,7 @@
  *                        own with the same number, and new files are writable for it. That group counts as the owner
  *   everybody can read   a warning. Volumes with secrets are often readable for all in the container, where only the
  *                        node runs. Docker and Kubernetes put theirs on tmpfs (modes 0444 and 0644): no warning there
- *   the group can read   fine: somebody has chosen the group
+ *   the group can read   fine: somebody chose that group on purpose
  *
  * On some file systems every file looks writable (directories of Windows in WSL or Docker Desktop, USB sticks). Nobody
  * can change that, so it is only a warning there. On Windows itself, Node does not show who may read a file.

@@ -1,7 +1,7 @@
 /**
  * Estimates whether a secret can be guessed. Length alone says little: sixteen times `a` is long enough.
  *
- * Well-known words and separators count nothing. In what is left, a character counts if it is a surprise: its pair with
+ * Well-known words and separators do not count. In what is left, a character counts if it is a surprise: its pair with
  * the character before it is new, and it does not continue a pattern (`aaa`, `1234`, `a1b2`). A secret with fewer than
  * eight surprises is guessable. Hex digits are also judged as the bytes that they stand for, because `000102…` is a
  * pattern only there.

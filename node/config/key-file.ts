@@ -5,7 +5,7 @@
  *   use     64 hex digits    the key for everything that this node sends
  *   accept  64 hex digits    the key that other members may use as well
  *
- * Two keys in one file can change places in one step: a rename.
+ * With both keys in one file, a single rename swaps them atomically.
  */
 import { hash } from 'node:crypto';
 import type { ClusterKeys } from '../ports.ts';
@@ -25,7 +25,7 @@ export function keyFileText({ own, accepted }: ClusterKeys): string {
   return accepted === null ? `${first}\n` : `use ${first}\naccept ${second}\n`;
 }
 
-/** Names a key without telling it, so that people can compare keys. @param key 32 bytes */
+/** Identifies a key without revealing it, so that people can compare keys. @param key 32 bytes */
 export function fingerprintOf(key: Uint8Array): string {
   const digest = hash('sha256', Buffer.concat([Buffer.from('aethel/key-fingerprint/v1\n'), key]));
   return `${digest.slice(0, 4)}-${digest.slice(4, 8)}`;

@@ -15,7 +15,7 @@ export function prepareLogFile(path: string): string | null {
     try {
       closeSync(openSync(path, 'a'));
     } catch (error) {
-      // A full disk may have room again. Until then the log continues without the file.
+      // A full disk may have space again later. Until then the log continues without the file.
       if (!FULL.has(codeOf(error))) throw error;
     }
   });

@@ -35,7 +35,7 @@ export interface PeersToAsk {
   readonly isDiscovering: boolean;
 }
 
-/** The URL of a proxy may contain a password, so problems do not repeat it. */
+/** The URL of a proxy may contain a password, so error messages leave it out. */
 export function readProxies(given: Env, peers: PeersToAsk, complain: Complain, warn: Complain): Proxies {
   const { latticeNodes, isDiscovering } = peers;
   const distant = latticeNodes.map((url) => new URL(url)).filter(({ hostname }) => !isLoopback(hostname));
@@ -71,7 +71,7 @@ function exemptOf(value: string | undefined, complain: Complain): readonly strin
     const shown = bad.slice(0, 3).map((item) => JSON.stringify(item.slice(0, 80)));
     complain(
       'NO_PROXY',
-      `must be hosts, .domains, addresses, CIDR blocks or *, by commas or blanks (not ${shown.join(', ')})`,
+      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or blanks (not ${shown.join(', ')})`,
     );
   }
   return [...new Set(good.filter((item) => item !== null))];

@@ -1,6 +1,6 @@
 /**
  * Reads secrets as bytes, from a variable or from the file that its `_FILE` variable names. Secrets that can be guessed
- * are refused, and so are files that others can write. Problems never repeat the secret.
+ * are refused, and so are files that others can write. Messages never contain the secret.
  *
  * A file in UTF-8 is text: whitespace around it is ignored, so that `echo` and `printf` write the same key. Any other
  * file is binary, and every byte counts.
@@ -20,7 +20,7 @@ export interface Secret {
   readonly bytes: Uint8Array;
   /** the variable that gave it */
   readonly source: string;
-  /** the second key of a cluster key's file; null: it has one */
+  /** the second key in a cluster key file; null: there is only one */
   readonly accepted: Uint8Array | null;
 }
 
@@ -101,7 +101,7 @@ export function isClosedEnough(
       warn(source, `the file system of ${file} has no permissions, so others may read and change it`);
       return true;
     case 'writable':
-      complain(source, `others can change ${file} (mode ${mode}); allow it to its owner only: chmod 600`);
+      complain(source, `others can change ${file} (mode ${mode}); restrict it to its owner: chmod 600`);
       return false;
   }
 }

@@ -23,8 +23,8 @@ const KEY = { AETHEL_TLS_KEY_FILE: 'key' };
     [KEY, 'AETHEL_TLS_CERT_FILE: is missing'],
     [{ AETHEL_TLS_CLIENT_CA_FILE: 'ca' }, 'AETHEL_TLS_CLIENT_CA_FILE: needs AETHEL_TLS_CERT_FILE'],
     [{ ...CERT, AETHEL_TLS_KEY_FILE: 'other' }, 'AETHEL_TLS_KEY_FILE: is not the key of the certificate'],
-    [{ ...KEY, AETHEL_TLS_CERT_FILE: 'key' }, 'AETHEL_TLS_CERT_FILE: key is no certificate in PEM'],
-    [{ ...CERT, AETHEL_TLS_KEY_FILE: 'cert' }, 'AETHEL_TLS_KEY_FILE: cert is no private key in PEM'],
+    [{ ...KEY, AETHEL_TLS_CERT_FILE: 'key' }, 'AETHEL_TLS_CERT_FILE: key is not a certificate in PEM'],
+    [{ ...CERT, AETHEL_TLS_KEY_FILE: 'cert' }, 'AETHEL_TLS_KEY_FILE: cert is not a private key in PEM'],
     [{ ...CERT, AETHEL_TLS_KEY_FILE: 'none' }, 'AETHEL_TLS_KEY_FILE: none cannot be read (ENOENT)'],
   ])('%j: %s', (env, problem) => {
     const { problems } = inspect(env);

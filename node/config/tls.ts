@@ -4,7 +4,7 @@ import { isClosedEnough, type SecretContext } from './secrets.ts';
 import { clip, codeOf } from './values.ts';
 
 export interface TlsFiles {
-  /** with the certificates between it and its authority; null: the API speaks plain HTTP */
+  /** with its intermediate certificates; null: the API speaks plain HTTP */
   readonly cert: Uint8Array | null;
   readonly key: Uint8Array | null;
   /** null: clients need no certificate */
@@ -15,10 +15,10 @@ export interface TlsFiles {
 }
 
 const DAY_MS = 86_400_000;
-/** A guess: enough to get a new one by hand. */
+/** A guess: enough time to renew a certificate by hand. */
 const SOON_DAYS = 14;
 
-/** @returns the files as far as they are valid; complains about the others */
+/** @returns the valid files; the others are reported as problems */
 export function readTls(context: SecretContext, now = Date.now()): TlsFiles {
   const { given, complain, warn } = context;
   const [certFile, keyFile, clientCaFile] = ['CERT', 'KEY', 'CLIENT_CA'].map(
@@ -81,7 +81,7 @@ function read<T>(
   try {
     return { bytes, parsed: parse(Buffer.from(bytes)) };
   } catch {
-    complain(name, `${clip(path)} is no ${name.includes('KEY') ? 'private key' : 'certificate'} in PEM`);
+    complain(name, `${clip(path)} is not a ${name.includes('KEY') ? 'private key' : 'certificate'} in PEM`);
     return null;
   }
 }

@@ -1,6 +1,6 @@
 /**
  * The file of AETHEL_API_TOKENS_FILE: who has a token, what it allows, and its salted hash. `token add` writes it
- * (token-command.ts). Nobody can make a token of a hash, so others may read the file, but not write it.
+ * (token-command.ts). A token cannot be recovered from its hash, so others may read the file, but not write it.
  *
  *   {"version": 1, "tokens": [{"id": "1f3a9c2e", "name": "billing", "roles": ["read", "write:bills/"], "salt": …}]}
  */
@@ -17,7 +17,7 @@ const ROLES_MAX = 64;
 const hex = (bytes: number): z.ZodString =>
   z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`), `must be ${2 * bytes} hex digits`);
 
-/** `read` and `write` may name the beginning of the keys for which they are valid. */
+/** `read` and `write` may be limited to a key prefix. */
 export const Role = z
   .string()
   .max(600, 'is too long')
@@ -93,7 +93,7 @@ export function readTokens(
   if (exposure.is !== 'readable' && !isClosedEnough(SOURCE, path, exposure, { complain, warn })) return null;
   const entries = parseTokenFile(text);
   if (typeof entries === 'string') {
-    complain(SOURCE, `${clip(path)} is no list of tokens: ${entries}`);
+    complain(SOURCE, `${clip(path)} is not a list of tokens: ${entries}`);
     return null;
   }
   return new Map(

@@ -64,9 +64,9 @@ export const Variables = z.object({
   AETHEL_STATE_SLOTS: path().optional(),
   /** default: half of the memory available to the machine or its container, see memory.ts */
   AETHEL_STATE_BYTES_MAX: integer(65_536, 10 ** 14).optional(),
-  /** what the records may take in the store; default: what the disk has */
+  /** space that the records may take in the store; default: limited only by the disk */
   AETHEL_STORE_BYTES_MAX: integer(65_536, 10 ** 15).optional(),
-  /** what the process may take; default: the memory of the machine or its container */
+  /** memory that the process may take; default: the memory of the machine or its container */
   AETHEL_MEMORY_MAX: integer(134_217_728, 10 ** 14).optional(),
   AETHEL_API_INSECURE: flag().default(false),
   /** tokens with rights of their own, see token-file.ts */
@@ -86,9 +86,12 @@ export const Variables = z.object({
   AETHEL_HEARTBEAT_INTERVAL_MS: integer(20, 60_000).default(250),
   AETHEL_SUSPICION_MS: integer(50, 600_000).default(1000),
   AETHEL_HTTP_POLL_INTERVAL_MS: integer(50, 3_600_000).default(10_000),
-  /** ms; must exceed the longest cut to survive. A silence below ten seconds could be a restart */
+  /**
+   * ms; must exceed the longest partition that the cluster should survive. A silence below ten seconds could be a
+   * restart
+   */
   AETHEL_MEMBER_ABSENCE_MS: integer(10_000, 999_999_999).default(604_800_000),
-  /** its certificates alone say who is a member */
+  /** only certificates signed by this key decide membership */
   AETHEL_OPERATOR_KEY: parsed(
     (name) => (isNodeId(name) ? name : null),
     'must be a peer id, as `operator init` prints it',
@@ -109,7 +112,7 @@ export const Variables = z.object({
   AETHEL_LOG_FILE_BYTES_MAX: integer(0, Number.MAX_SAFE_INTEGER).default(104_857_600),
   /** where traces go, see observe/traces.ts */
   AETHEL_TRACES_URL: parsed(baseUrlOf, 'must be a URL like http://collector:4318, without a path').optional(),
-  /** of all records */
+  /** percentage of records that are traced */
   AETHEL_TRACES_PERCENT: integer(0, 100).default(1),
 });
 

@@ -1,5 +1,5 @@
 /**
- * Sends answers, with the same headers on both ways to a route:
+ * Sends answers, with the same headers whichever way the request took:
  *
  *   long    through Express. Headers are set one by one and sent by `end`, because an extension may add its own until
  *           then: the HTTP lung signs answers to members there
@@ -19,7 +19,7 @@ const SECURITY: Headers = {
 const NO_HEADERS: Headers = {};
 const JSON_TYPE = 'application/json; charset=utf-8';
 
-/** For the long way, before any route runs. */
+/** For requests that go through Express. Call it before any route runs. */
 export function setSecurityHeaders(response: ServerResponse): void {
   setAll(response, SECURITY);
 }

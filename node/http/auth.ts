@@ -6,9 +6,10 @@
  *   with API tokens     everybody who sends one that allows it (tokens.ts), or whose TLS certificate has such roles
  *   without             clients on the same machine, or everybody where the node is explicitly insecure. A browser may
  *                       only write from a page of this very node, because any other page can make it call loopback
- *                       (CSRF, DNS rebinding), also one that another program on this machine serves
+ *                       (CSRF, DNS rebinding). That includes pages served by other programs on this machine
  *
- * The Host header does not prove that a client is near: under DNS rebinding it names the attacker, as Origin does.
+ * The Host header does not prove that a client is local: under DNS rebinding, both Host and Origin name the attacker's
+ * domain.
  *
  * Reads are open, or need a token as well (`AETHEL_API_READS`, `AETHEL_API_METRICS`). A read without a token is refused
  * if it names an unknown host, see host-names.ts.
@@ -35,11 +36,11 @@ export interface WriterOptions {
 }
 
 export interface ReaderOptions {
-  /** whether reads need a token, where there is one */
+  /** whether reads need a token, if any token is configured */
   readonly closed: boolean;
   /** the same for metrics */
   readonly closedMetrics: boolean;
-  /** host names of this node, beside addresses and private names; `*`: all */
+  /** host names of this node, in addition to IP addresses and private names; `*`: all */
   readonly hostNames: readonly string[];
 }
 
@@ -84,7 +85,7 @@ function unknownHost(host: string): HttpProblem {
 export interface WriterCheck {
   /** @returns the keys that the client may write. @throws HttpProblem when there are none */
   readonly assertWriter: (request: IncomingMessage) => Prefixes;
-  /** @returns who it is, for the audit log. @throws HttpProblem for a client that may not operate the node */
+  /** @returns the operator's name, for the audit log. @throws HttpProblem for a client that may not operate the node */
   readonly assertOperator: (request: IncomingMessage) => string;
 }
 
@@ -137,8 +138,9 @@ function rightsIn(request: IncomingMessage, tokens: Tokens): Rights {
 }
 
 /**
- * A token comes first. A browser shows its certificate for any page, so a script gets no rights from it, unless its
- * page came from loopback. The node's own pages lose nothing by that: they have no scripts and no forms.
+ * A token takes precedence over a client certificate. A browser presents its certificate for any page, so the
+ * certificate grants no rights to a script unless its page came from loopback. This does not affect the node's own
+ * pages, which have no scripts and no forms.
  */
 function rightsShown(request: IncomingMessage, tokens: Tokens): Rights | null {
   const given = bearerOf(request);
@@ -148,10 +150,10 @@ function rightsShown(request: IncomingMessage, tokens: Tokens): Rights | null {
   return tokens.apiTokens?.get(subjectOf(name))?.rights ?? null;
 }
 
-/** Reading a certificate costs as much as several requests. */
+/** Cached, because reading a certificate costs as much as several requests. */
 const commonNames = new WeakMap<TLSSocket, string | null>();
 
-/** @returns null unless our authority has signed a certificate with exactly one common name */
+/** @returns null unless our CA has signed a certificate with exactly one common name */
 function commonNameOf(socket: TLSSocket): string | null {
   if (!socket.authorized) return null;
   if (!commonNames.has(socket)) {
@@ -180,13 +182,13 @@ function assertNearby(request: IncomingMessage, options: WriterOptions): void {
   );
 }
 
-/** What proxies and content networks add to say whom they forward for. */
+/** Headers that proxies and CDNs add to name the original client. */
 const FORWARDING =
   /^(forwarded|via|x-(forwarded|original|real|client|cluster|remote|envoy|amzn|azure)\b.*|(cf|true|fastly)-.*ip.*)$/;
 
 /**
  * Behind a proxy on this machine every client looks local, so forwarded requests do not count as local. nginx adds no
- * header by default, but it speaks HTTP/1.0 to the node, which clients of today do not.
+ * header by default, but it speaks HTTP/1.0 to the node, which modern clients do not.
  */
 function isForwarded({ headers, httpVersion }: IncomingMessage): boolean {
   return httpVersion === '1.0' || Object.keys(headers).some((name) => FORWARDING.test(name));

@@ -6,7 +6,7 @@ import type { IncomingMessage } from 'node:http';
 import { parseJsonExactly, type ExactJson } from './json.ts';
 import { HttpProblem } from '../errors.ts';
 
-/** Has no two `*` for the same blanks: trying all ways to share them takes quadratic time. */
+/** No two `*` can match the same spaces, which would make backtracking take quadratic time. */
 const JSON_TYPE = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
 
 /** @throws HttpProblem, or rejects with it */

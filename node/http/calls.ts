@@ -51,7 +51,7 @@ const WRITING: readonly ProblemSlug[] = [
   'too-few-zones',
   'too-few-acks',
 ];
-/** Reads fail with the store as well. */
+/** Reads also fail when the store fails. */
 const READING: readonly ProblemSlug[] = ['internal', 'healing', 'storage-failed', 'storage-full'];
 const WITH_BODY: readonly ProblemSlug[] = ['malformed-json', 'unsupported-media-type', 'too-large'];
 const WITH_KEY: readonly ProblemSlug[] = ['invalid-key', 'invalid-encoding', 'precondition-failed'];
@@ -359,7 +359,7 @@ const EARLY: ReadonlySet<string> = new Set(['/health', '/ready']);
 /** Served however many connections there are. Every other call can be answered with `unavailable`. */
 const VITAL: ReadonlySet<string> = new Set([...EARLY, '/api/lattice/p2p/status']);
 
-/** Reads for everybody. Others may be closed (`AETHEL_API_READS`) and answer for known host names only. */
+/** Reads that are always public. Other reads may need a token (`AETHEL_API_READS`) or a known host name. */
 const OPEN: ReadonlySet<string> = new Set([
   ...EARLY,
   '/openapi.json',

@@ -1,4 +1,4 @@
-/** What the node tells of its API: to programs at `/openapi.json`, to people at `/docs` and `/problems`. */
+/** Serves the API documentation: for programs at `/openapi.json`, for people at `/docs` and `/problems`. */
 import type { Request, Router } from 'express';
 import { HttpProblem, isProblem, PROBLEM_SLUGS, statusOf, titleOf } from '../errors.ts';
 import { docsPage } from './docs-page.ts';

@@ -1,6 +1,6 @@
 /**
- * What all streams of server-sent events have in common: a limited number of places, heartbeats, and an end with the
- * client or with the server.
+ * What all streams of server-sent events have in common: a limit on clients, heartbeats, and closing when the client
+ * disconnects or the server stops.
  *
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
  */
@@ -20,7 +20,7 @@ export class EventStreams {
     this.#places = new Places(max);
   }
 
-  /** Takes a place until the answer ends. @throws HttpProblem when there is none */
+  /** Holds a slot until the answer ends. @throws HttpProblem when no slot is free */
   admit(request: Request, response: Response): void {
     if (this.#context.closing.aborted)
       throw new HttpProblem('stopping', 'The node is stopping. Use another node.');
@@ -37,7 +37,7 @@ export class EventStreams {
   /**
    * Begins the stream. HEAD gets the headers only.
    *
-   * @param beat called again and again while the stream lasts
+   * @param beat called periodically while the stream is open
    * @param closed called once when it has ended
    * @returns false when nothing may be written
    */

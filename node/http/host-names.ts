@@ -9,7 +9,7 @@ import { isIP } from 'node:net';
 
 const PRIVATE = /(^|\.)(localhost|local|internal|cluster\.local|svc)$/;
 
-/** @param names of this node, in lower case, beside the safe ones; `*` means every name */
+/** @param names of this node, in lower case, in addition to the safe ones; `*` means every name */
 export function hostCheck(names: readonly string[]): (host: string) => boolean {
   const own = new Set(names);
   // Most clients send the same header again and again.

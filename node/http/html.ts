@@ -1,4 +1,4 @@
-/** Pages for people, made at the node: no script, no other file, so they work without a network. */
+/** HTML pages that the node renders. They load no scripts or other files, so they work offline. */
 import { hash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import { sendText } from './answer.ts';

@@ -28,7 +28,7 @@ export interface ReplaysOptions {
 }
 
 /**
- * Guesses: clients give up within minutes, and the bytes hold 10,000 answers to single writes or some large batches.
+ * Guesses: clients give up within minutes, and `bytesMax` fits 10,000 answers to single writes or some large batches.
  */
 export const REPLAYS_DEFAULTS: ReplaysOptions = { windowMs: 600_000, keysMax: 10_000, bytesMax: 8_388_608 };
 

@@ -3,8 +3,8 @@
  *
  *   two members of one name     it keeps the last one
  *   numbers                     it rounds what a double cannot hold
- *   a name like "\\n"           V8 of Node 24 and 26 takes a name that is one escape for the name "\\", once it has met
- *                               that name at the same place of another object (nodejs/node#63785)
+ *   a name like "\\n"           V8 in Node 24 and 26 misreads a name that is a single escape as "\\", once it has seen
+ *                               "\\" at the same position in another object (nodejs/node#63785)
  *
  * It tracks its position, so a refusal names the place as a JSON pointer (RFC 6901).
  */

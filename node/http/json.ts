@@ -4,7 +4,8 @@
  * one name. JSON.stringify drops the sign of -0. A store must not do any of that silently.
  *
  * JSON.parse decides what is valid JSON. One pass over the text then finds what it may have changed and counts members:
- * a value with fewer members had a name twice. Only such a body is read again, by json-careful.ts.
+ * if the parsed value has fewer members than the text, a name appeared twice. Only such a body is read again, by
+ * json-careful.ts.
  */
 import { readCarefully } from './json-careful.ts';
 import { survey } from './json-scan.ts';

@@ -1,5 +1,5 @@
 /**
- * Reads and writes of keys. These routes do not use Express, so they can be reached through it and past it
+ * Reads and writes of keys. These routes do not use Express, so requests can reach them with or without it
  * (short-way.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -122,7 +122,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       async () => {
         const outcome = writtenOf(request, await write(context, [entry], precondition, acks));
         const [one] = outcome.written;
-        if (one === undefined) throw new Error('a write of one entry was answered with none');
+        if (one === undefined) throw new Error('a write of one entry returned no result');
         const text = writeText(one, outcome, precondition !== null);
         if (entry.value === null) return { status: 200, text, headers: NO_HEADERS };
         return { status: one.created ? 201 : 200, text, headers: { ETag: etag(one.version) } };
@@ -147,7 +147,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
   function entryOf(key: string, json: ExactJson, given: PutRequest): WriteEntry {
     const { ttl_ms: ttlMs, expires_at: expiresAt } = given;
     if (ttlMs !== undefined && expiresAt !== undefined)
-      throw new HttpProblem('bad-request', 'Body: a value has either ttl_ms or expires_at.');
+      throw new HttpProblem('bad-request', 'Body: give ttl_ms or expires_at, not both.');
     const value = json.textOf(given.value);
     const bytesMax = limits.valueBytesMax - ((ttlMs ?? expiresAt) === undefined ? 0 : EXPIRY_BYTES);
     if (Buffer.byteLength(value) > bytesMax)

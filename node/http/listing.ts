@@ -1,6 +1,6 @@
 /**
  * Listings: pages of entries, of keys, or only their number, for a range of keys. Keys whose winner is a tombstone are
- * left out, whatever siblings they have. Those can be read one by one.
+ * left out, whatever siblings they have. Clients can still read such keys one by one.
  */
 import type { ServerResponse } from 'node:http';
 import { HttpProblem } from '../errors.ts';

@@ -1,6 +1,6 @@
 /**
- * What monitors ask all the time: health, readiness and status. These routes do not use Express, so they can be reached
- * through it and past it (short-way.ts).
+ * The routes that monitors poll: health, readiness and status. They do not use Express, so requests can reach them with
+ * or without it (short-way.ts).
  */
 import { sendJson } from './answer.ts';
 import { hasQuery, parseQuery } from './query.ts';
@@ -15,7 +15,7 @@ export interface MonitorRoutes {
   readonly status: PlainHandler;
 }
 
-/** Stands for the reasons where only clients with a token may know them. */
+/** Replaces the reasons for clients that may not see them. */
 const HIDDEN = 'send a token that may read to see the reasons';
 
 export function monitorRoutes({ api, closing, mayKnowReasons }: RouteContext): MonitorRoutes {

@@ -102,5 +102,5 @@ export function nodeRoutes(router: Router, context: RouteContext, hot: MonitorRo
 
 function peerId(text: string): NodeId {
   if (isNodeId(text)) return text;
-  throw new HttpProblem('bad-request', `${JSON.stringify(text)} is no peer id.`);
+  throw new HttpProblem('bad-request', `${JSON.stringify(text)} is not a peer id.`);
 }

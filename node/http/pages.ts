@@ -2,9 +2,9 @@
  * Limits the memory of listings. A page of large values takes up to 1 MiB from the moment it is built until its reader
  * has received it, and there can be hundreds of slow readers. So each page waits for its turn, and its real size counts
  * against a budget until it is received (receipts.ts). While others wait, a reader that takes too long is disconnected.
- * Whose address holds least goes first, so one that asks for a thousand pages delays nobody else.
+ * The address that holds the fewest bytes goes first, so a client that asks for a thousand pages delays nobody else.
  *
- * A full page keeps the thread for some milliseconds. After each page, everything else has the thread for as long,
+ * A full page blocks the thread for some milliseconds. After each page, listings pause for the same time,
  * and new connections are accepted first (lobby.ts).
  */
 import type { ServerResponse } from 'node:http';
@@ -33,7 +33,7 @@ export const PAGES_DEFAULTS: PagesOptions = {
   turnMaxMs: 15_000,
 };
 
-/** A page took longer only if others had the thread meanwhile. */
+/** Longest pause after a page. A page takes longer than this only if other work ran in between. */
 const REST_MAX_MS = 50;
 
 interface Turn {
@@ -59,7 +59,7 @@ export class Pages {
   readonly #turns: Turn[] = [];
   readonly #receipts = new Receipts();
   #isWatching = false;
-  /** a page is being built, or the thread rests from it */
+  /** a page is being built, or the pause after it is not over */
   #isBusy = false;
 
   constructor(options: PagesOptions) {
@@ -126,7 +126,7 @@ export class Pages {
   #rest(held: Held): void {
     if (held.isBuilt) return;
     held.isBuilt = true;
-    // Sending a page takes longer than building it. It follows in this turn of the event loop.
+    // Sending a page takes longer than building it. It happens later in this turn of the event loop.
     setImmediate(() => {
       const tookMs = Math.min(REST_MAX_MS, performance.now() - held.since);
       const goOn = (): void => {
@@ -150,7 +150,7 @@ export class Pages {
     return this.#bytesOf.get(address) ?? 0;
   }
 
-  /** Of the address that holds least; first come, first served among equals. */
+  /** The waiting request whose address holds the fewest bytes; first come, first served among equals. */
   #nextTurn(): Turn | undefined {
     let next: Turn | undefined;
     for (const turn of this.#turns)

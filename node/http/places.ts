@@ -1,6 +1,6 @@
 /**
- * Places for connections that last, such as event streams. One address gets at most half of them, and some are kept for
- * those who may operate the node, so that strangers cannot keep an operator out.
+ * Slots for long-lived connections, such as event streams. One address gets at most half of them. Some are reserved for
+ * operators, so that other clients cannot lock an operator out.
  */
 const ADDRESS_SHARE = 1 / 2;
 const RESERVE_SHARE = 1 / 8;
@@ -16,8 +16,8 @@ export class Places {
 
   /**
    * @param address see `addressGroup`
-   * @param isOperator is held back by the number of all places only
-   * @returns a function that frees the place; null when there is none
+   * @param isOperator operators are limited only by the total number of slots
+   * @returns a function that frees the slot; null when no slot is free
    */
   take(address: string, isOperator: boolean): (() => void) | null {
     const ofAddress = this.#byAddress.get(address) ?? 0;

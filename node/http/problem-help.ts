@@ -13,11 +13,11 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'A requisição tem um erro: um parâmetro desconhecido, um valor errado ou HTTP inválido. `detail` diz qual.',
   ],
   'malformed-json': [
-    'The body is no valid JSON, or has numbers or names that would be lost. `detail` says where.',
+    'The body is not valid JSON, or has numbers or names that would be lost. `detail` says where.',
     'O corpo não é JSON válido, ou tem números ou nomes que se perderiam. `detail` diz onde.',
   ],
   'invalid-key': [
-    'The key is empty, too long, reserved, or cannot stand in a URL.',
+    'The key is empty, too long, reserved, or cannot be used in a URL.',
     'A chave está vazia, é longa demais, é reservada ou não pode estar em uma URL.',
   ],
   'invalid-encoding': [
@@ -41,7 +41,7 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'A API não tem esse caminho. `/docs` mostra todos.',
   ],
   'method-not-allowed': [
-    'The path does not support this method. The header `Allow` has those that it does.',
+    'The path does not support this method. The `Allow` header lists the supported methods.',
     'O caminho não aceita esse método. O cabeçalho `Allow` mostra os que ele aceita.',
   ],
   'request-timeout': [
@@ -49,7 +49,7 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'A requisição não chegou inteira a tempo. Envie-a mais rápido, ou em partes menores.',
   ],
   'precondition-failed': [
-    'The key has changed: the condition in `If-Match` or `If-None-Match` does not hold. Read it again and decide anew.',
+    'The key has changed: the condition in `If-Match` or `If-None-Match` does not hold. Read it before you retry.',
     'A chave mudou: a condição em `If-Match` ou `If-None-Match` não vale. Leia-a de novo e decida outra vez.',
   ],
   'too-large': [
@@ -69,7 +69,7 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'O nó não conhece o nome de host da requisição. Acrescente-o a `AETHEL_HTTP_NAMES`, ou use um endereço.',
   ],
   'idempotency-key-reused': [
-    'This `Idempotency-Key` came before with a different request. Use a new one for each write.',
+    'This `Idempotency-Key` was already used for a different request. Use a new one for each write.',
     'Esta `Idempotency-Key` já veio com uma requisição diferente. Use uma nova para cada escrita.',
   ],
   'headers-too-large': [
@@ -93,7 +93,7 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'Há poucas zonas ao alcance. Nada foi escrito. Verifique as zonas em `unreachable_zones`, ou peça menos zonas.',
   ],
   'bad-clock': [
-    'The clock of the node differs too much from the others, so it takes no writes. Set it, or use another node.',
+    'The clock of the node differs too much from the others, so it takes no writes. Fix it, or use another node.',
     'O relógio do nó está longe demais dos outros, então ele não aceita escritas. Acerte o relógio, ou use outro nó.',
   ],
   'identity-in-use': [
@@ -136,7 +136,7 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
   ),
   'wrong-time': member('The clocks are too far apart.', 'Os relógios estão longe demais um do outro.'),
   'other-receiver': member('The message is for another node.', 'A mensagem é para outro nó.'),
-  replayed: member('The message came before.', 'A mensagem já veio antes.'),
+  replayed: member('The message is a replay.', 'A mensagem já veio antes.'),
   'other-body': member('The message was changed on its way.', 'A mensagem foi alterada no caminho.'),
   'not-understood': member(
     'The versions of the nodes may differ.',

@@ -1,6 +1,6 @@
 /**
  * What a token with limited rights may read, by path. Paths that are not listed here need the right to read all keys:
- * events name keys of everybody. So do listings and watches, unless they are limited to a prefix.
+ * events, for example, can name any key. Listings and watches need that right too, unless they are limited to a prefix.
  */
 import type { IncomingMessage } from 'node:http';
 import { covers, type Rights } from './tokens.ts';
@@ -8,7 +8,7 @@ import { covers, type Rights } from './tokens.ts';
 const STATE = '/api/lattice/state';
 const KEYS = `${STATE}/`;
 const WATCH = '/api/lattice/watch';
-/** They show no keys. */
+/** These paths reveal no keys. */
 const ABOUT_THE_NODE: ReadonlySet<string> = new Set([
   '/metrics',
   '/ready',

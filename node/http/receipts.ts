@@ -1,8 +1,7 @@
 /**
- * Finds out whether clients have received large pages. The kernel takes a megabyte from the node even if the client
- * reads nothing, so an answer that was sent may still take memory. Only the end of the connection shows that it does
- * not. So each address keeps a few connections for large pages, and on its other connections such a page is the last
- * answer (ADR 60).
+ * Finds out whether clients have received large pages. The kernel buffers a megabyte even if the client reads nothing,
+ * so a sent answer may still use memory. Only a closed connection proves that the memory is free. So each address gets
+ * a few keep-alive connections for large pages. Its other connections close after such a page (ADR 60).
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -18,7 +17,7 @@ export class Receipts {
   /**
    * Call it before the answer is sent.
    *
-   * @returns what emits `close` when the answer counts as received
+   * @returns the object that emits `close` when the answer counts as received
    */
   of(response: ServerResponse, address: string, bytes: number): ServerResponse | Socket {
     const { socket } = response;
@@ -43,7 +42,7 @@ export class Receipts {
   }
 }
 
-/** Ends a connection, and frees what the kernel holds for it. An orderly close would keep that for minutes. */
+/** Ends a connection, and frees what the kernel holds for it. A graceful close would keep those buffers for minutes. */
 export function cutOff(socket: Socket): void {
   // Node can reset neither a TLS socket nor one that is just sending its FIN.
   const canReset = !('encrypted' in socket) && socket.writableEnded === socket.writableFinished;

@@ -1,4 +1,4 @@
-/** What every group of routes receives, and how every route ends. */
+/** The context that every group of routes receives, and the fallback handler of every path. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RequestHandler } from 'express';
 import type { LatticeApi, OperatorAction } from '../ports.ts';
@@ -10,7 +10,7 @@ import { HttpProblem } from '../errors.ts';
 export interface RouteContext extends WriterCheck, Pick<ReaderCheck, 'mayKnowReasons'> {
   readonly api: LatticeApi;
   readonly metricsText: () => Promise<string>;
-  /** notes what an operator did */
+  /** records an operator's action in the audit log */
   readonly audit: (
     request: IncomingMessage,
     by: string,
@@ -38,7 +38,7 @@ interface RouteLimits {
 }
 
 /**
- * A route that does not use Express, so that it can also be reached past it (short-way.ts).
+ * A route that does not use Express, so that requests can also reach it directly (short-way.ts).
  *
  * @param key decoded from the path; '' where the path has none
  */

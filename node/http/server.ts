@@ -19,8 +19,8 @@ import { answerStarting } from './starting.ts';
 import type { TlsDoor, TlsOptions } from './tls-door.ts';
 
 /**
- * An Express app. `shortWay` answers hot routes past Express, and `isMembers` tells which requests claim to come from a
- * member.
+ * An Express app. `shortWay` answers hot routes without Express, and `isMembers` tells which requests claim to come
+ * from a member.
  */
 export type ServedApp = Express & {
   readonly shortWay?: ShortWay;
@@ -65,7 +65,7 @@ export class HttpServer {
   readonly #Response = messageClass(ServerResponse);
   /** requests that wait for earlier answers on their connection */
   readonly #pipelined = new WeakMap<Socket, number>();
-  /** the last answer on each connection, which may be under way */
+  /** the last answer on each connection; it may still be in progress */
   readonly #lastAnswers = new WeakMap<Duplex, ServerResponse>();
   readonly #connections: Connections;
   #door: TlsDoor | null = null;
@@ -96,7 +96,7 @@ export class HttpServer {
       },
       (request, response) => {
         this.#lastAnswers.set(request.socket, response);
-        // Without a socket, an earlier answer is still being sent on it.
+        // A response has no socket while an earlier answer is still being sent on its connection.
         if (response.socket !== null) this.#answer(request, response);
         else this.#queue(request, response);
       },
@@ -140,7 +140,7 @@ export class HttpServer {
     });
   }
 
-  /** Whole requests before the broken one get their answers first: a write that was done is not answered with 400. */
+  /** Complete requests before the broken one are answered first, so that an applied write never gets a 400. */
   #refuseBroken(error: NodeJS.ErrnoException, socket: Duplex): void {
     const answer = this.#lastAnswers.get(socket);
     const isUnderWay = answer !== undefined && answer.req.complete && !answer.writableFinished;
@@ -163,8 +163,8 @@ export class HttpServer {
   }
 
   /**
-   * Speaks TLS from now on, beside plain HTTP for those who need no TLS (tls-door.ts). Called again, it takes another
-   * certificate. Without one, nothing changes.
+   * Enables TLS. Plain HTTP stays available for clients that need no TLS (tls-door.ts). A later call replaces the
+   * certificate. A call without a certificate does nothing.
    *
    * @throws the system's error when certificate and key are not valid
    */
@@ -179,7 +179,7 @@ export class HttpServer {
 
   /** Hands over to the app from the next request on. Call it once. */
   serve(app: ServedApp): void {
-    // Express replaces the prototype of every message whose prototype is not its own. That would take half of its time.
+    // Express replaces the prototype of every message whose prototype is not its own. That would be half of its cost.
     this.#Request.prototype = app.request;
     this.#Response.prototype = app.response;
     this.#app = app;

@@ -1,7 +1,7 @@
 /**
  * Handles the hot routes on the raw request, before Express. Handlers, headers and problems are the same; a test sends
- * everything both ways. Requests that do not clearly match a hot route go through Express. Constant answers per second
- * on the reference machine, 64 connections: 33 k through Express, 53 k past it.
+ * everything both ways. Requests that do not clearly match a hot route go through Express. Measured with a constant
+ * answer and 64 connections on the reference machine: 33 k answers a second through Express, 53 k without it.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Logger } from '../ports.ts';

@@ -15,13 +15,13 @@ import { isLoopbackAddress } from './loopback.ts';
 export interface TlsOptions {
   readonly cert: Uint8Array;
   readonly key: Uint8Array;
-  /** who signs the certificates of clients; null: they need none */
+  /** the CA that signs client certificates; null: clients are not asked for one */
   readonly clientCa: Uint8Array | null;
 }
 
 /** The first byte of a TLS handshake (RFC 8446, 5.1). No method of HTTP begins with it. */
 const HANDSHAKE = 0x16;
-/** For the first byte, and for the handshake. A guess: slow clients take a second. */
+/** Timeout for the first byte, and again for the handshake. A guess: slow clients take a second. */
 const TIMEOUT_MS = 10_000;
 const PROBES: ReadonlySet<string> = new Set(['/health', '/ready']);
 
@@ -32,12 +32,12 @@ export class TlsDoor {
   readonly #arriving = new Map<string, Socket>();
 
   /**
-   * @param server gets all connections from now on, but only when they speak HTTP
-   * @param secured a connection is used through another socket from now on
+   * @param server from now on gets a connection only once it is known to be plain HTTP or has finished TLS
+   * @param secured called after a handshake, with the raw socket and the TLS socket that replaces it
    */
   constructor(server: Server, options: TlsOptions, secured: (raw: Socket, socket: TLSSocket) => void) {
     const [speak] = server.listeners('connection') as ((this: Server, socket: Socket) => void)[];
-    if (speak === undefined) throw new Error('the HTTP server takes no connections');
+    if (speak === undefined) throw new Error('the HTTP server has no connection listener');
     server.off('connection', speak);
     server.on('connection', (raw: Socket) => this.#arrived(raw, () => speak.call(server, raw)));
     this.#onSecure = (socket) => {
@@ -52,8 +52,8 @@ export class TlsDoor {
   }
 
   /**
-   * For new connections. They get a new server: `setSecureContext` would forget the version of TLS, and could not begin
-   * to ask for certificates.
+   * Applies to new connections. It creates a new TLS server, because `setSecureContext` would reset the minimum TLS
+   * version and cannot turn on client certificates.
    */
   renew(options: TlsOptions): void {
     this.#tls = this.#serverOf(options);
@@ -61,7 +61,7 @@ export class TlsDoor {
 
   readonly problemOf = plainnessProblem;
 
-  /** Ends what has not begun to speak HTTP. */
+  /** Closes the connections that the HTTP server has not taken over yet. */
   close(): void {
     for (const socket of this.#arriving.values()) socket.destroy();
   }
@@ -77,7 +77,7 @@ export class TlsDoor {
     this.#arriving.set(name, raw);
     raw.once('close', () => this.#arriving.delete(name));
     raw.setTimeout(TIMEOUT_MS, () => raw.destroy());
-    // Until the HTTP server listens for them.
+    // Ignores errors until the HTTP server adds its own listener.
     const ignore = (): void => undefined;
     raw.on('error', ignore);
     raw.once('data', (bytes) => {
@@ -94,7 +94,7 @@ export class TlsDoor {
   }
 }
 
-/** @returns why this request may not come without TLS; null: it may, or it came with it */
+/** @returns the problem for a plain request that needs TLS; null if it needs none or came over TLS */
 function plainnessProblem(
   request: IncomingMessage,
   isMembers: (request: IncomingMessage) => boolean,
@@ -113,7 +113,7 @@ function contextOf({ cert, key, clientCa }: TlsOptions): object {
   return clientCa === null ? context : { ...context, ca: Buffer.from(clientCa), requestCert: true };
 }
 
-/** The same for a connection and the TLS in it, and for no other one at the same time. */
+/** Identifies an open connection. Its raw socket and its TLS socket have the same name. */
 function nameOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }

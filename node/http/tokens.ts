@@ -4,12 +4,12 @@
  *   aethel_1f3a9c2e_<43 characters>    the token's id and 256 random bits in base64url
  *
  * The id leads to the token's salted hash, so a check costs one SHA-256 at most, however many tokens there are. Random
- * bits cannot be guessed, so they need no slow hash as passwords do. The token that a setting holds as text
- * (`AETHEL_API_TOKEN`) allows everything.
+ * bits cannot be guessed, so they need no slow hash as passwords do. The plain-text token in `AETHEL_API_TOKEN` allows
+ * everything.
  */
 import { hash } from 'node:crypto';
 
-/** Beginnings of the keys that a client may use. An empty one stands for all keys; without any, it may use none. */
+/** Key prefixes that a client may use. An empty prefix allows all keys; an empty list allows none. */
 export type Prefixes = readonly string[];
 
 export interface Rights {
@@ -22,7 +22,7 @@ export interface Rights {
   readonly holder?: string;
 }
 
-/** By id: eight hex digits. Rights of a client certificate stand under its subject, and have no salt and no hash. */
+/** By id: eight hex digits. A client certificate is listed by its subject, without salt or hash. */
 export type ApiTokens = ReadonlyMap<string, ApiToken>;
 
 export interface ApiToken {
@@ -36,7 +36,7 @@ export interface ApiToken {
 export interface Tokens {
   /** allows everything; null: there is none */
   readonly apiToken: string | null;
-  /** those of the file; null: there is no file. Without any token in it, nobody may do anything */
+  /** the tokens from the token file; null: there is no file. An empty file still makes tokens mandatory */
   readonly apiTokens?: ApiTokens | null;
 }
 
@@ -59,7 +59,7 @@ export function rightsOf(given: string, { apiToken, apiTokens }: Tokens): Rights
   return apiToken !== null && isSame(given, apiToken) ? EVERYTHING : null;
 }
 
-/** No token has such an id, so none gets the rights of a certificate. */
+/** No token id has this form, so a token can never get a certificate's rights. */
 export function subjectOf(commonName: string): string {
   return `CN=${commonName}`;
 }
@@ -73,7 +73,7 @@ export function covers(prefixes: Prefixes, key: string): boolean {
   return prefixes.some((prefix) => key.startsWith(prefix));
 }
 
-/** A hash costs a twentieth of a write, so a token that was right once is remembered, until the file is read again. */
+/** A hash costs a twentieth of a write, so a verified token is cached until the file is read again. */
 const proven = new WeakMap<ApiToken, string>();
 
 function isTextOf(token: ApiToken, given: string): boolean {
@@ -86,7 +86,7 @@ function isTextOf(token: ApiToken, given: string): boolean {
 
 /**
  * The time depends on the length of `given` alone, so it tells nothing of the secret. `timingSafeEqual` needs two
- * buffers, which take longer to make than this takes.
+ * buffers, and allocating them takes longer than this comparison.
  */
 function isSame(given: string, secret: string): boolean {
   let difference = given.length ^ secret.length;

@@ -1,5 +1,5 @@
 /**
- * Writes the node's own types as the contract does, in snake_case.
+ * Converts the node's own types to the snake_case of the HTTP contract.
  *
  * Entries are concatenated as text, with each value's JSON inserted as it is stored. Values are not parsed again, so a
  * record cannot lose digits or exhaust the stack here.

@@ -1,6 +1,6 @@
 /**
- * Changes of keys as server-sent events (ADR 48). The next piece of the stream is made when the system has taken the
- * last one, so a reader costs the same memory whatever its speed and the rate of writes.
+ * Changes of keys as server-sent events (ADR 48). The next chunk of the stream is built only after the kernel has
+ * accepted the previous one, so a reader costs the same memory whatever its speed and the rate of writes.
  */
 import type { NextFunction, Request, Response, Router } from 'express';
 import type { Watch, Watched } from '../ports.ts';
@@ -10,17 +10,17 @@ import { onlyMethods } from './route-context.ts';
 import type { RouteContext } from './route-context.ts';
 import { WatchQuery } from './schemas.ts';
 
-/** Keys and values of one piece; a single entry may be larger. A guess: larger pieces are hardly faster. */
+/** Bytes of keys and values in one chunk; a single entry may be larger. A guess: larger chunks are hardly faster. */
 const PIECE_BYTES = 16_384;
-/** Pieces in one turn of the event loop, some 2 ms: however many readers there are, other calls come in between. */
+/** Chunks per turn of the event loop, about 2 ms, so that other requests run however many readers there are. */
 const PIECES_PER_TURN = 16;
-/** A reader that takes nothing for so many heartbeats is disconnected. */
+/** A reader that reads nothing for this many heartbeats is disconnected. */
 const PATIENCE_BEATS = 4;
 
 export function watchRoutes(router: Router, context: RouteContext): void {
   const { api, limits } = context;
   const streams = new EventStreams(context, limits.watchersMax);
-  /** each makes the next piece of one reader */
+  /** each builds the next chunk for one reader */
   const due: (() => void)[] = [];
   let isWorking = false;
 
@@ -58,12 +58,12 @@ export function watchRoutes(router: Router, context: RouteContext): void {
     const watch: Watch = api.watch(prefix, cursor, () => {
       if (isSending || isWoken) return;
       isWoken = true;
-      // One piece for all that changes in this turn.
+      // All changes of this turn go into one chunk.
       soon(send);
     });
     const mayWrite = streams.begin(request, response, beat, () => watch.close());
     if (!mayWrite) return;
-    // A failure to begin is still answered with a problem.
+    // Runs before the headers are flushed, so that a failure can still be answered with a problem.
     send();
     response.flushHeaders();
 
@@ -73,10 +73,10 @@ export function watchRoutes(router: Router, context: RouteContext): void {
       try {
         const told = watch.next(PIECE_BYTES);
         isSending = told.length > 0;
-        // As bytes: for text, Node reserves three times as much until the system has taken it.
+        // Sent as bytes: for a string, Node reserves three times the memory until the kernel accepts it.
         if (isSending) response.write(Buffer.from(told.map(eventText).join('')), taken);
       } catch (error) {
-        // Nothing may follow what was not told.
+        // The stream must end here, or the reader would silently miss changes.
         fail(error);
       }
     }
@@ -86,7 +86,7 @@ export function watchRoutes(router: Router, context: RouteContext): void {
       if (!error) soon(send);
     }
 
-    /** Also tells how far the reader is, so that one with quiet keys can come back. */
+    /** The heartbeat carries the cursor, so that a reader whose keys rarely change can still resume. */
     function beat(): void {
       if (response.writableEnded || response.destroyed) return;
       if (!isSending) response.write(`: still here\nid: ${watch.cursor}\n\n`);

@@ -48,7 +48,7 @@ export function writtenOf(request: IncomingMessage, outcome: WriteAnswer): Writt
 
 /**
  * Conditions are checked against this node's own state. Another node may have a different one at the same moment, so
- * the answer says how far the condition reached.
+ * the answer says that the check was local.
  */
 export const LOCAL = 'local';
 
@@ -138,7 +138,7 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
   }
 }
 
-/** What an answer says of a limit that is reached. */
+/** How an answer describes each limit when it is reached. */
 const LIMITS = {
   memory: { what: 'of memory', field: 'state_bytes', setting: 'AETHEL_STATE_BYTES_MAX' },
   store: { what: 'in the store', field: 'store_bytes', setting: 'AETHEL_STORE_BYTES_MAX' },

@@ -4,7 +4,7 @@
  */
 import type { Clock, Logger } from '../ports.ts';
 
-/** ms. Members that start together need less. */
+/** Members that start together come up faster than this. */
 const PATIENCE_MS = 15_000;
 
 export class DeadAddresses {

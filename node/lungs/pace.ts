@@ -24,12 +24,12 @@ export interface Strain {
 
 export const CALM: Strain = { lagMs: 0, answerMs: 0 };
 
-/** With all processors merely busy, timers are rarely later: the worst in a minute was 113 ms, and the value decays. */
+/** On a busy but not overloaded machine, timers rarely lag more. The worst in a minute was 113 ms, and it decays. */
 const CALM_LAG_MS = 60;
 const PAUSE_MS_MAX = 10_000;
 const PATIENCE_MS_MAX = 15_000;
 const HEAD_START_MS_MAX = 20_000;
-/** Eight random links each connect a graph. */
+/** Eight random links per node keep a graph connected. */
 const LINKS_ENOUGH = 8;
 
 /** @param max the number for a calm node */
@@ -51,9 +51,9 @@ export function headStartMs({ lagMs }: Strain): number {
 }
 
 /**
- * How many places where no member was met yet are dialled at once. When each node has eight links to random others, the
- * graph is connected and gossip reaches everybody. The remaining dials can wait until the machine has time for them.
- * Places of earlier links are dialled as usual.
+ * Limit on concurrent dials to addresses where no member has answered yet. When each node has eight links to random
+ * others, the graph is connected and gossip reaches everybody. The remaining dials can wait until the machine has time
+ * for them. Places of earlier links are dialled as usual.
  *
  * @param links number of links that are up
  */

@@ -240,7 +240,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): Told {
         tag: 'RECONCILIATION',
         lines: [
           `${event.peer} says that ${counted(event.records, 'value')} of this node were replaced or deleted, but no ` +
-            'signature shows it; they are kept. Either it lies or fails, or this store is an old backup',
+            'signature shows it; they are kept. Either that member lies or is faulty, or this store is an old backup',
           `  Keys: ${event.keys.map((key) => JSON.stringify(key.slice(0, 80))).join(', ')}`,
         ],
       };
@@ -270,7 +270,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): Told {
         tag: 'STARTUP',
         lines: [
           `stamps of the lattice are ${Math.round(event.leadMs / 1000)} s ahead of the clocks: ` +
-            'they were ahead before, or are behind now; new writes use the present time and replace such records; ' +
+            'the clocks were ahead, or are behind now; new writes use the present time and replace such records; ' +
             `${counted(event.own, 'record')} of this node will be written again`,
         ],
       };

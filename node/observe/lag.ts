@@ -1,6 +1,6 @@
 /**
- * Measures how busy the machine is by how late this process's timers fire. A node that knows it waits longer for others
- * and does less at once. Existing timers are measured, so an idle node is not woken for this.
+ * Measures how busy the machine is by how late this process's timers fire. A node that knows it is busy waits longer
+ * for others and does less at once. Existing timers are measured, so an idle node is not woken for this.
  *
  * The value is the largest recent delay, halved every second.
  */

@@ -66,7 +66,7 @@ export function logFile(path: string, bytesMax: number): LineTarget {
   });
 }
 
-/** Renames the file if it is full. Links, pipes and devices stay. @returns bytes until the next look at it */
+/** Renames the file if it is full. Links, pipes and devices stay. @returns bytes until the next check */
 function rotate(path: string, bytesMax: number): number {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return bytesMax;

@@ -14,7 +14,7 @@ import type { Traces } from './traces.ts';
 export interface MetricsModules {
   /** null until the node is composed */
   readonly status: () => NodeStatus | null;
-  /** why the node is not ready, each reason with its name in front; absent: never */
+  /** why the node is not ready, each reason prefixed with its name; absent: always ready */
   readonly notReady?: () => readonly string[];
   /** log lines that were lost since the start */
   readonly dropped?: () => readonly DroppedLines[];
@@ -41,7 +41,7 @@ const SWITCH_REASONS = [
 ];
 const LUNGS: readonly LungName[] = ['p2p', 'http'];
 const LINK_STATES: readonly LinkState[] = ['unknown', 'alive', 'suspect', 'dead'];
-/** The names in front of the reasons why a node is not ready. The reason without a name is about the lungs. */
+/** The prefixes of the reasons why a node is not ready. A reason without a prefix counts as `lungs`. */
 const NOT_READY = ['healing', 'store', 'identity', 'state', 'members', 'clock', 'lungs'];
 /** Steps take microseconds; one above 10 ms delays heartbeats. */
 const STEP_BUCKETS = [0.000_01, 0.000_05, 0.000_1, 0.000_5, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5];
@@ -94,7 +94,7 @@ export class NodeMetrics {
   );
   readonly #hedged = this.#counter(
     'aethel_hedged_records_total',
-    'Fresh records sent over HTTP, while gossip carries, to members that it does not reach',
+    'Fresh records sent over HTTP, in P2P mode, to members that gossip does not reach',
     [],
   );
   readonly #reconciled = this.#counter('aethel_reconciled_records_total', 'Records moved by reconciliation', [
@@ -113,14 +113,14 @@ export class NodeMetrics {
   ]);
   readonly #bytes = this.#counter(
     'aethel_lung_bytes_total',
-    'Bytes between members: over HTTP all of a socket inside TLS, over P2P payloads without relayed gossip',
+    'Bytes between members: for HTTP all socket bytes inside TLS, for P2P payloads except relayed gossip',
     ['lung', 'direction', 'kind'],
   );
   readonly #logLines = this.#counter('aethel_log_lines_dropped_total', 'Log lines that were not written', [
     'sink',
     'reason',
   ]);
-  readonly #audited = this.#counter('aethel_audit_events_total', 'Lines that the audit log got', ['action']);
+  readonly #audited = this.#counter('aethel_audit_events_total', 'Lines added to the audit log', ['action']);
   readonly #writes = this.#counter('aethel_writes_total', 'Entries that clients asked this node to write', [
     'outcome',
   ]);
@@ -169,7 +169,7 @@ export class NodeMetrics {
     'Concurrent values that lost, and stay until the next write of their key',
     [],
   );
-  readonly #used = this.#gauge('aethel_state_bytes', 'About what the records take', ['in']);
+  readonly #used = this.#gauge('aethel_state_bytes', 'Approximate size of the records', ['in']);
   readonly #usedMax = this.#gauge(
     'aethel_state_bytes_max',
     'What the records may take; absent where there is no limit',
@@ -178,7 +178,7 @@ export class NodeMetrics {
   readonly #peers = this.#gauge('aethel_peers', 'Peers by their health over a lung', ['lung', 'state']);
   readonly #unequal = this.#gauge(
     'aethel_unequal_peers',
-    'Peers whose state was another one when last heard',
+    'Peers whose root differed from ours when they were last heard',
     [],
   );
   readonly #evidence = this.#gauge(
@@ -313,7 +313,7 @@ export class NodeMetrics {
     this.#unequal.set(status.peers.filter(({ root }) => root !== null && root !== status.root).length);
     this.#warnings.set(status.warnings.length);
     this.#members.set({ state: 'counted' }, status.members.counted);
-    // Who stopped on purpose is silent as well, but does not count for long.
+    // A member that stopped on purpose is silent too, but soon stops counting.
     const silent = status.members.absent.filter(({ countsUntilMs }) => countsUntilMs !== null);
     this.#members.set({ state: 'silent' }, silent.length);
     this.#readZones(status);

@@ -1,6 +1,6 @@
 /**
- * Lets timers that are not urgent run together with others. To wake from sleep costs an idle node more than most work
- * that it does then.
+ * Lets timers that are not urgent run together with others. On an idle node, waking up usually costs more than the work
+ * that follows.
  */
 import type { Clock } from '../ports.ts';
 

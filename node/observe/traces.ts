@@ -1,7 +1,7 @@
 /**
  * Traces of writes across all nodes, for any receiver of OTLP/HTTP (OpenTelemetry Protocol 1.x, JSON).
  *
- * Nothing travels with the records. A trace has the first 16 bytes of a record's id as its id, so every node knows the
+ * Nothing travels with the records. The trace id is the first 16 bytes of the record's id, so every node knows the
  * trace of each record that it gets. The id also decides which records are traced, so all nodes trace the same ones.
  *
  *   write   at the node that a client asked: until the client had its answer
@@ -22,7 +22,7 @@ import { VERSION } from '../version.ts';
 export interface TracesOptions {
   /** base URL of the receiver; spans go to `/v1/traces` */
   readonly url: string;
-  /** of all records, 0 to 1 */
+  /** the fraction of records that are traced, 0 to 1 */
   readonly share: number;
   readonly self: NodeId;
   readonly name: string;
@@ -69,10 +69,10 @@ export class Traces {
     this.#options = options;
   }
 
-  /** Remembers the client's trace for what is done for this request. */
+  /** Stores the client's trace in the async context of this request. */
   began({ headers }: IncomingMessage): void {
     const { traceparent } = headers;
-    // Without one as well: requests of a connection may share a context.
+    // Set it even without the header, because requests on one connection may share a context.
     this.#callers.enterWith(typeof traceparent === 'string' ? traceparent : '');
   }
 
@@ -97,7 +97,7 @@ export class Traces {
     }
   }
 
-  /** The same keeper, which also tells of what it stored. */
+  /** Wraps a keeper so that it adds a `store` span for each traced record. */
   around(keeper: Keeper): Keeper {
     return {
       keep: async (batch) => {
@@ -124,7 +124,7 @@ export class Traces {
     });
   }
 
-  /** Ids are random, so that many of them are below this share of the greatest. */
+  /** Ids are uniformly random, so this threshold selects the configured share of them. */
   #isTraced(id: string): boolean {
     return parseInt(id.slice(-12), 16) < this.#options.share * 2 ** 48;
   }
@@ -153,7 +153,7 @@ export class Traces {
     const spans = this.#waiting;
     this.#waiting = [];
     try {
-      // The receiver is near, so no proxy stands in between.
+      // The receiver is assumed to be on the local network, so proxies are bypassed.
       const options = { timeout: SEND_TIMEOUT_MS, proxy: false } as const;
       await axios.post(`${this.#options.url}/v1/traces`, this.#message(spans), options);
     } catch (error) {
@@ -180,7 +180,7 @@ export class Traces {
     if (clock.monotonicMs() - this.#toldAt < TELL_EVERY_MS) return;
     this.#toldAt = clock.monotonicMs();
     const reason = messageOf(error);
-    logger.warn('traces are lost, because their receiver does not take them', {
+    logger.warn('traces are lost, because sending them to the receiver failed', {
       url: this.#options.url,
       spans,
       reason,

@@ -75,7 +75,7 @@ export class Acquaintances {
     this.#cancel?.();
   }
 
-  /** Moves the next question forward, never back. */
+  /** Reschedules the next question, but only to an earlier time. */
   #askIn(ms: number): void {
     const { clock, rng } = this.#modules;
     const afterMs = ms * (0.75 + rng() / 2);

@@ -1,8 +1,8 @@
 /**
- * Answers members' questions. A member may ask for megabytes of records, so they are looked up in slices of some
- * thousand, between which the thread does other work, and written in pieces. The member gets one answer.
+ * Answers members' questions. A member may ask for megabytes of records, so they are looked up in slices of about a
+ * thousand and encoded in pieces. The thread does other work in between. The member gets one answer.
  *
- * What an answer costs is owed until the member has taken it (turns.ts).
+ * The member owes the cost of an answer until it has read the answer (turns.ts).
  */
 import type { Logger } from '../ports.ts';
 import { CodecError } from '../protocol/codec.ts';
@@ -16,7 +16,7 @@ import type { SyncReply, SyncRequest } from '../protocol/sync/messages.ts';
 import type { Driver } from './driver.ts';
 import type { Bill, Payer, Turns } from './turns.ts';
 
-/** Looked up at once: 5 to 15 ms. */
+/** Records looked up in one slice: 5 to 15 ms. */
 const SLICE_RECORDS = 1_000;
 
 export interface AnswersModules {
@@ -30,7 +30,7 @@ export interface Question {
   readonly lung: LungName;
   readonly payer: Payer;
   readonly message: SyncRequest<VerifiedRecord>;
-  /** whoever asked is still there */
+  /** whether the member still waits for the answer */
   readonly isAwaited: () => boolean;
 }
 
@@ -99,8 +99,8 @@ export class Answers {
 }
 
 /**
- * Two slices as one page. What the first one had seen is what the page is about: later changes are for the next page,
- * as they are between two pages.
+ * Joins two slices into one page. The page keeps the version vector of the first slice. Later changes belong to the
+ * next page, like changes between two pages.
  */
 function joined(page: Page, next: Page): Page {
   const vector = next.vector.size === 0 ? next.vector : page.vector;

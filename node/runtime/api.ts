@@ -43,14 +43,14 @@ interface Surroundings {
   readonly p2p: () => NodeStatus['p2p'];
   readonly httpUrls: () => readonly string[];
   readonly urlOf: (peer: NodeId) => string | null;
-  /** of the lungs */
+  /** warnings about the lungs */
   readonly warnings: () => readonly string[];
   readonly subscribe: (listener: (event: DatedEvent) => void) => () => void;
   /** a node that is alone by configuration is ready without members */
   readonly isAlone: boolean;
   /** signs certificates of members; null: nobody does */
   readonly operator: NodeId | null;
-  /** why nothing can be stored although the store accepts it; null: it can */
+  /** why writes would be lost even though the store accepts them; null: no such failure */
   readonly storeFailure: () => Error | null;
 }
 
@@ -266,7 +266,7 @@ export class Api implements LatticeApi {
   }
 }
 
-/** The limit that keeps records out. */
+/** Memory or store, whichever is closer to its limit. */
 function fullest({ memory, store }: ReturnType<ReadView['room']>): Use & { readonly where: string } {
   const isStore = store.bytes / store.bytesMax > memory.bytes / memory.bytesMax;
   return isStore ? { ...store, where: ' on disk' } : { ...memory, where: '' };

@@ -1,7 +1,7 @@
 /**
- * Writes a backup while the node goes on working (ADR 46). It walks once through the records that live now, a page at a
- * time. Keys that change meanwhile are told anew. At the end few are left, and those are told in one step together with
- * the signed root, so that the file has exactly the state of that moment.
+ * Writes a backup while the node goes on working (ADR 46). It walks the live records once, a page at a time. Keys that
+ * change meanwhile are sent again. The last few of them are sent in one step together with the signed root, so the file
+ * has exactly the state of that moment.
  *
  * Pages are small and far apart: while clients write, a backup takes a twentieth of the main thread.
  */
@@ -23,26 +23,26 @@ export interface BackupModules {
 }
 
 export const BACKUP_KNOBS = {
-  /** Of one page: 1 to 5 ms of work. A guess; raising it delays writes for longer at a time. */
+  /** Size of one page: 1 to 5 ms of work. A guess; raising it delays writes for longer at a time. */
   pageBytes: 131_072,
-  /** How much longer than a page the pause after it takes, while others write and while nobody does (ADR 46). */
+  /** The pause after a page, as a multiple of the page's time: with concurrent writes, and without (ADR 46). */
   pauseBusy: 19,
   pauseQuiet: 0.5,
-  /** A page can take long by accident. Meanwhile, fewer keys must change than `waitingKeys - laterKeys`. */
+  /** Caps the pause after an unusually slow page. Fewer than `waitingKeys - laterKeys` keys may change during it. */
   pauseMsMax: 250,
-  /** Changed keys that are told in one step with the root: a few ms. */
+  /** Changed keys that are sent in one step with the root: a few ms. */
   lastKeys: 200,
   /** Changed keys that may wait for the end of the walk. Only the part before the first of them can be resumed. */
   laterKeys: 50_000,
-  /** Changed keys that wait at most, about 20 MB. Beyond them, the reader is slower than the writers. */
+  /** Limit on waiting changed keys, about 20 MB. Above it, the backup fails: its reader is slower than the writers. */
   waitingKeys: 100_000,
 };
 
 /**
  * Returning early, as `break` does in a loop over it, ends the backup.
  *
- * @param held of these records, the walk tells only the ids
- * @throws when the node cannot go on with it
+ * @param held records that the reader already has; the walk sends only their ids
+ * @throws when the node cannot complete the backup
  */
 export async function* writeBackup(
   { driver, state, identity, clock }: BackupModules,
@@ -67,7 +67,7 @@ export async function* writeBackup(
   }
   try {
     yield writer.begin();
-    // Every dot that is seen later comes with a change.
+    // Dots that arrive later are picked up through `onChange`.
     const seen = state.vector.clone();
     let after: Dot | null = null;
     do {
@@ -89,7 +89,7 @@ export async function* writeBackup(
     const { size, root, log } = { size: state.size(), root: state.root(), log: state.log.end };
     const note = writeStateNote({ size, root, timestamp: driver.now().wallMs, log }, identity);
     parts.push(writer.end(note));
-    // What a crash could undo is not in a backup that is whole.
+    // A complete backup must not contain anything that a crash could undo.
     if (!(await driver.settled())) throw driver.failure ?? new Error('the store refuses records');
     yield Buffer.concat(parts);
   } finally {
@@ -97,7 +97,7 @@ export async function* writeBackup(
   }
 }
 
-/** The records of the next dots. @returns also where to go on; null: this was all */
+/** The records of the next dots. `next` is where to continue; null: this is the last page */
 function pageAfter(
   state: StateView,
   dots: Iterable<Dot>,
@@ -122,7 +122,7 @@ function tellPage(writer: BackupWriter, records: readonly SignedRecord[], held: 
   return Buffer.concat([writer.held(ids), writer.records(records.filter((record) => !isHeld(record)))]);
 }
 
-/** Takes keys from the set, and tells what lives of them now. */
+/** Removes keys from the set, and encodes their current live records. */
 function tellAnew(
   writer: BackupWriter,
   state: StateView,
@@ -141,7 +141,7 @@ function tellAnew(
     }
     if (bytes >= pageBytes) break;
   }
-  // Records of one commit share its signature where they stand together.
+  // Records of one commit share its signature if they are adjacent.
   records.sort((a, b) => compare(a.dot.author, b.dot.author) || a.dot.sequence - b.dot.sequence);
   return Buffer.concat([writer.anew(paths), writer.records(records)]);
 }

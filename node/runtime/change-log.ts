@@ -1,9 +1,9 @@
 /**
- * What the last commits changed, for watchers (ADR 48). It is kept from the first watcher until some time after the
- * last one has gone, up to a limit of memory. Without watchers, a commit costs one comparison.
+ * What the last commits changed, for watchers (ADR 48). The log is kept while there are watchers and for a while after
+ * the last one leaves, up to a memory limit. Without watchers, a commit costs one comparison.
  *
- * A commit changes what a key showed before it to what the key shows after it. Writes to one key that become durable
- * together are one change.
+ * A change is the difference in a key's visible value from before a commit to after it. Writes to one key that become
+ * durable together are one change.
  */
 import { randomBytes } from 'node:crypto';
 import { NodeHealingError } from '../errors.ts';
@@ -17,7 +17,7 @@ import { entryOf } from './entry.ts';
 import { bytesOf } from './page.ts';
 
 export interface ChangeLogOptions {
-  /** of keys and values, and CHANGE_BYTES for each change */
+  /** counts keys and values, plus CHANGE_BYTES for each change */
   readonly bytesMax: number;
   /** how long changes are still kept after the last watcher has gone, so that it can come back, ms */
   readonly lingerMs: number;
@@ -28,14 +28,14 @@ export interface ChangeLogOptions {
  */
 const CHANGE_LOG_DEFAULTS: ChangeLogOptions = { bytesMax: 8_388_608, lingerMs: 60_000 };
 
-/** What a change takes beside key and value: about, from V8's object sizes. */
+/** Overhead of a change besides key and value, estimated from V8's object sizes. */
 const CHANGE_BYTES = 250;
 
 export interface Change {
   readonly key: string;
   /** null: the key has no value any more */
   readonly entry: ReadEntry | null;
-  /** because its time has come */
+  /** the value was removed because it expired */
   readonly isExpired: boolean;
 }
 
@@ -52,7 +52,7 @@ export class ChangeLog {
   /** when the last watcher went; null: there never was one since the log began */
   #leftAt: number | null = null;
   #life = newLife();
-  /** from `#dropped` on; what is before was dropped and waits to be cut off */
+  /** valid from index `#dropped` on; earlier entries were dropped and are cut off later */
   #changes: (Change | null)[] = [];
   #dropped = 0;
   /** the position of `#changes[0]` */
@@ -64,7 +64,7 @@ export class ChangeLog {
     this.#options = options;
   }
 
-  /** Names this log. A position means nothing in another one. */
+  /** Identifies this log. Positions are only valid within one log. */
   get life(): string {
     return this.#life;
   }
@@ -83,7 +83,7 @@ export class ChangeLog {
     return this.#changes[position - this.#first] ?? null;
   }
 
-  /** @param wake called after each commit that changed something. @returns a function that ends it */
+  /** @param wake called after each commit that changed something. @returns a function that unsubscribes */
   join(wake: () => void): () => void {
     this.#wakes.add(wake);
     return () => {
@@ -92,7 +92,7 @@ export class ChangeLog {
     };
   }
 
-  /** A commit is on disk. To be called before anything else changes. */
+  /** Call it when a commit is on disk, before anything else changes. */
   kept(group: Pick<CommitGroup, 'before' | 'changedKeys'>): void {
     if (this.#wakes.size === 0 && !this.#isAwaited()) return;
     const end = this.end;
@@ -101,13 +101,13 @@ export class ChangeLog {
         if (!isReserved(key)) this.#compare(key, group.before(key) ?? []);
     } catch (error) {
       if (!(error instanceof NodeHealingError)) throw error;
-      // A value that this change shows is lost. Watchers begin anew, and are told so.
+      // The store lost a value of this change. Watchers start over with a snapshot.
       this.#forget();
     }
     if (this.end !== end) for (const wake of this.#wakes) wake();
   }
 
-  /** Whether somebody who has gone may still come back. */
+  /** Whether a watcher that has left may still come back. */
   #isAwaited(): boolean {
     if (this.#leftAt === null) return false;
     if (this.#modules.clock.monotonicMs() - this.#leftAt <= this.#options.lingerMs) return true;
@@ -129,7 +129,7 @@ export class ChangeLog {
   #dropOldest(): void {
     const oldest = this.#changes[this.#dropped];
     if (oldest === undefined || oldest === null)
-      throw new Error('the log of changes counts bytes that it has not');
+      throw new Error('the change log is empty, but its byte count is not zero');
     this.#bytes -= sizeOf(oldest);
     this.#changes[this.#dropped] = null;
     this.#dropped += 1;

@@ -7,7 +7,7 @@ import type { SignedRecord } from '../protocol/state/record.ts';
 
 type Persist = Extract<Effect, { readonly type: 'persist' }>;
 
-/** Effects that tell others of records, or promise something: nobody may hear them before the disk has it. */
+/** Effects that reveal records or promise something. They are held until the commit is on disk. */
 export type HeldEffect = Extract<
   Effect,
   { readonly type: 'reply' | 'publish' | 'acknowledge' | 'relay' | 'ask' | 'answer' }
@@ -41,7 +41,7 @@ export class CommitGroup {
     return { put: this.#put, remove: [...this.#remove], meta: { ...this.#meta, ...knowledge } };
   }
 
-  /** What lived of a key before this group; undefined when the group does not change the key. */
+  /** The live records of a key before this group; undefined when the group does not change the key. */
   before(key: string): readonly SignedRecord[] | undefined {
     return this.#before.get(key);
   }

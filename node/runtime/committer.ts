@@ -1,13 +1,14 @@
 /**
- * Makes durable what the core wants to keep, and only then lets out what depends on it: replies, gossip, questions and
- * answers (ADR 2).
+ * Makes the core's changes durable, and only then releases the effects that depend on them: replies, gossip, questions
+ * and answers (ADR 2).
  *
- * It also decides what happens together, because a step and a commit cost about as much for thirty records as for one
- * (ADR 10). The writes of one turn of the event loop become one step; the steps of one turn become one commit. While a
- * commit is under way, the next group gathers.
+ * It also batches work, because a step and a commit cost about as much for thirty records as for one (ADR 10). The
+ * writes of one turn of the event loop become one step; the steps of one turn become one commit. While a commit is
+ * under way, the next group gathers.
  *
  * A commit that fails is tried again until it succeeds. Meanwhile its writers and all later ones are refused, and
- * members are told nothing that is not durable. A writer that was refused does not know the fate of its write.
+ * members are told nothing that is not durable. A writer that was refused cannot know whether its write will take
+ * effect.
  */
 import type { Clock, Keeper, Logger } from '../ports.ts';
 import type { Effect, WriteRequest } from '../protocol/border.ts';
@@ -20,16 +21,17 @@ import { Company, COMPANY_DEFAULTS, type CompanyOptions } from './company.ts';
 
 export interface CommitterOptions {
   /**
-   * So many entries are stepped at once, before the turn ends. What is stepped together has one signature (ADR 30).
-   * Default 64, 2 ms: against 16 a write takes a tenth less processor time, and members verify a fourth.
+   * This many waiting entries are stepped at once, before the turn ends. Entries stepped together share one signature
+   * (ADR 30). Default 64, 2 ms: compared with 16, a write takes a tenth less processor time, and members verify a
+   * quarter as many signatures.
    */
   readonly stepEntries: number;
   /**
-   * A commit begins at once with so many records, before the turn ends. Default 32, measured: 16 loses 3 %; 64 leave
-   * the node nothing to do while they are committed (ADR 10). A larger step is committed whole.
+   * This many records start a commit at once, before the turn ends. Default 32, measured: 16 loses 3 %; with 64 the
+   * node is idle during the commit (ADR 10). A larger step is committed whole.
    */
   readonly commitRecords: number;
-  /** Fewer records wait for more as long as every turn brings some, but no longer than this. Default 2 ms, a guess. */
+  /** A smaller group keeps growing while every turn adds records, but at most this long. Default 2 ms, a guess. */
   readonly gatherMsMax: number;
   /** Pause before a failed commit is tried again. Default 500 ms. */
   readonly retryMs: number;
@@ -57,7 +59,7 @@ export interface CommitterModules {
   readonly refuse: (request: number, failure: Error) => void;
   /** duration of a commit */
   readonly committed?: (seconds: number) => void;
-  /** A group is durable, and nothing was stepped since the last one that is not in the next group. */
+  /** Called when a group is durable. Everything stepped since then is in the next group. */
   readonly kept?: (group: Pick<CommitGroup, 'before' | 'changedKeys'>) => void;
 }
 
@@ -76,9 +78,9 @@ export class Committer {
   #stepped = 0;
   readonly #company: Company;
   readonly #knowledge = new KnowledgeLog();
-  /** at the end of this turn */
+  /** a step is scheduled for the end of this turn */
   #isStepDue = false;
-  /** ends the wait for company */
+  /** cancels the wait for more writes */
   #stopWaiting: (() => void) | null = null;
   #gathering: CommitGroup | null = null;
   #committing: CommitGroup | null = null;
@@ -86,7 +88,7 @@ export class Committer {
   #isStopping = false;
   #failure: Error | null = null;
   #durableState: RootAndSize;
-  /** ends the wait for more */
+  /** ends the wait for more records */
   #leave = (): void => undefined;
 
   constructor(modules: CommitterModules, options: CommitterOptions) {
@@ -102,14 +104,14 @@ export class Committer {
   }
 
   /**
-   * Root and number of keys of the last commit that succeeded, or of the start. While others' records come in commit
-   * after commit, it is that of an earlier one.
+   * Root and number of keys of the last commit that succeeded, or of the start. During back-to-back commits of other
+   * members' records, it may be that of an earlier commit.
    */
   get durableState(): RootAndSize {
     return this.#durableState;
   }
 
-  /** Steps a write within this turn, after the commit under way, or a little later, in company. */
+  /** Steps a write within this turn, after the commit under way, or a little later together with other writes. */
   write(request: WriteRequest): void {
     this.#writes.push(request);
     this.#entries += request.entries.length;
@@ -156,7 +158,7 @@ export class Committer {
     });
   }
 
-  /** What a step changed becomes durable with the group that gathers. */
+  /** Adds a step's changes to the group that is committed next. */
   persist(effect: Extract<Effect, { readonly type: 'persist' }>): void {
     this.#gathering ??= new CommitGroup();
     if (!this.#isRunning) {
@@ -221,8 +223,8 @@ export class Committer {
       this.#gathering = null;
       const stepped = this.#stepped;
       this.#stepped = 0;
-      // Only writers ask for this root. Of one commit after another, as in a snapshot, each would take longer for it
-      // than for its records.
+      // Only writers need this root. In back-to-back commits, as during a snapshot, computing it would take longer than
+      // storing the records.
       const state = group.held.some(({ type }) => type === 'reply') ? this.#state() : null;
       // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
       const knowledge = this.#knowledge.next(this.#modules.core.knowledge());
@@ -232,7 +234,7 @@ export class Committer {
       if (this.#company.suffices(this.#writes.length)) this.stepWrites();
       this.#committing = null;
       this.#modules.kept?.(group);
-      // They wait for company, or a listener of that step has written.
+      // These writes are waiting for more, or a listener of that step has added them.
       if (this.#writes.length > 0) this.#stepSoon();
       await this.#tell(group.held);
       for (const resolve of group.waiting) resolve(true);
@@ -240,7 +242,7 @@ export class Committer {
     this.#isRunning = false;
   }
 
-  /** Writers get their answers first, because what members are told takes up to a millisecond. */
+  /** Writers get their answers first, because sending to members takes up to a millisecond. */
   async #tell(held: readonly HeldEffect[]): Promise<void> {
     const { perform } = this.#modules;
     const others = held.filter(({ type }) => type !== 'reply');
@@ -270,7 +272,7 @@ export class Committer {
     });
   }
 
-  /** Tries until the store accepts the group. @returns false when it refuses and we stop */
+  /** Tries until the store accepts the group. @returns false when the store refuses it and the node is stopping */
   async #commit(group: CommitGroup, knowledge: KnowledgePiece): Promise<boolean> {
     const { keeper, clock, logger, committed } = this.#modules;
     const batch = group.batch(knowledge);
@@ -315,8 +317,8 @@ export class Committer {
   }
 
   /**
-   * We stop while the store refuses: effects that wait are dropped, and no later commit may claim to know their
-   * records.
+   * The node stops while the store refuses commits. Held effects are dropped, and no later commit may claim to know
+   * their records.
    */
   #abandon(): void {
     for (const group of this.#groups()) {

@@ -12,7 +12,7 @@ export interface DiscoveryModules {
   readonly logger: Logger;
   /** @returns IP addresses; rejects when the name is not known (yet) */
   readonly resolve: (name: string) => Promise<readonly string[]>;
-  /** addresses of this machine, which are no peers */
+  /** addresses of this machine, which are not peers */
   readonly ownAddresses: () => ReadonlySet<string>;
   readonly found: (address: string) => void;
   /** settings that make this node listen on IPv4 only */

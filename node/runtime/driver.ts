@@ -132,12 +132,12 @@ export class Driver {
     return this.#write({ entries, precondition, acks });
   }
 
-  /** Signs that this node stops, and waits as for a write. */
+  /** Writes a signed record saying that this node stops, and waits as for any write. */
   part(parting: Rest, acks: AckDemand): Promise<WriteAnswer> {
     return this.#write({ entries: [], precondition: null, acks, parting });
   }
 
-  /** Signs what this node was told about others. */
+  /** Writes a signed record of an operator's verdict about other members. */
   judge(verdict: MemberVerdict): Promise<WriteAnswer> {
     return this.#write({ entries: [], precondition: null, acks: null, verdict });
   }
@@ -147,14 +147,14 @@ export class Driver {
     return this.#write({ entries: [], precondition: null, acks: null, auditEnd });
   }
 
-  /** Gives a member's question a number. The core's answer goes to `told` once it may be told. */
+  /** Assigns a number to a member's question. `told` gets the core's answer once it is safe to send. */
   expectAnswer(told: Told): number {
     const exchange = this.#nextExchange++;
     this.#answers.set(exchange, told);
     return exchange;
   }
 
-  /** See `Committer.settled`. When it is false, `durable` knows what may be shown. */
+  /** See `Committer.settled`. When it is false, `durable` returns what may be shown. */
   settled(): boolean | Promise<boolean> {
     return this.#committer.settled();
   }
@@ -278,7 +278,7 @@ export class Driver {
     else if (effect.type === 'ask') this.#unasked(effect, 'not_durable');
   }
 
-  /** The core hears in a later turn that its question was not sent, as if it had been. */
+  /** Reports an unsent question to the core as unanswered. It does so in a later turn, as a lung would. */
   #unasked({ peer, lung, exchange }: Effect & { type: 'ask' }, reason: string): void {
     setImmediate(() => this.dispatch({ type: 'unanswered', peer, lung, exchange, reason }));
   }
@@ -290,7 +290,7 @@ export class Driver {
     told?.(reply);
   }
 
-  /** @returns null when no lung could carry the message: one message is lost, not the node */
+  /** @returns null when no lung could carry the message: the message is dropped, and the node keeps running */
   #encoded(encode: () => Uint8Array): Uint8Array | null {
     try {
       return encode();

@@ -17,7 +17,7 @@ export interface Seen {
   readonly version: string | null;
 }
 
-/** @param live of the key, as the replica had it then */
+/** @param live the key's live records at that moment */
 export function seenOf(key: string, live: readonly SignedRecord[]): Seen {
   return { view: viewOf(key, live), version: versionOf(live) };
 }
@@ -51,7 +51,7 @@ export function withoutUndurable(effect: Telling, undurable: ReadonlySet<RecordI
         }
         case 'transferred':
           return { ...effect, message: { ...message, records: durable(message.records) } };
-        // From what lives here the member would conclude that everything else was replaced.
+        // From our live records the member would conclude that everything else was replaced.
         case 'cells':
         case 'differences':
           return { ...effect, message: { type: 'refused', reason: 'not_durable' } };

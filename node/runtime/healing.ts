@@ -1,11 +1,11 @@
 /**
  * A node whose store lost records takes part in anti-entropy only, until it has them again (loss.ts). Reads are refused
- * because they could show an older value, or none. Writes are refused because they could swallow a value that they do
- * not know. Until the node has healed, the store remembers the loss, and errors name it.
+ * because they could show an older value, or none. Writes are refused because they could silently replace a value that
+ * the node has lost. Until the node has healed, the store remembers the loss, and errors name it.
  *
- * Signed records end the loss at once: those that were missing, or such that replace them. Otherwise members must vouch
- * that nothing is missing, by having the same root. One of them could lie, so most must. A member that is healing
- * itself cannot vouch: it may have lost the same records.
+ * Healing ends at once when the missing records arrive, or signed records that replace them. Otherwise members must
+ * vouch that nothing is missing, by having the same root. A single member could lie, so a majority must vouch. A member
+ * that is healing itself cannot vouch: it may have lost the same records.
  */
 import { NodeHealingError } from '../errors.ts';
 import type { Clock, Logger, StoreFault } from '../ports.ts';
@@ -22,13 +22,13 @@ import { describeFault } from './restore.ts';
  */
 const LOOK_MS = 100;
 /**
- * For so long most of all members must vouch, then most of those that are there: else some that are gone for good would
- * keep this node from serving. A guess: a member that restarts is back by then.
+ * For this long, a majority of all members must vouch; after that, a majority of the reachable ones. Otherwise members
+ * that are gone for good would keep this node from serving. A guess: a member that restarts is back by then.
  */
 const ABSENT_COUNT_MS = 30_000;
-/** However few are there, one member alone proves nothing, unless the cluster has only one other. */
+/** However few members are reachable, a single one is not enough, unless the cluster has only one other. */
 const VOUCHING_MIN = 2;
-/** A store that forgot its members gives them so long to show up. A guess: links are there after 2 s. */
+/** If the store lost its list of members, the node waits this long for them. A guess: links are up after 2 s. */
 const STRANGERS_MS = 3_000;
 
 export interface HealingModules {

@@ -1,4 +1,4 @@
-/** Passes on in the order of arrival what took different times to be ready. */
+/** Passes values on in their order of arrival, even if they become ready in another order. */
 export class InOrder<T> {
   readonly #places: { ready: { readonly value: T } | null }[] = [];
   readonly #pass: (value: T) => void;

@@ -1,6 +1,6 @@
 /**
  * Turns what a lung delivers into inputs of the core: decodes it, has every signature verified, and refuses the rest.
- * What a member sends unasked is done at its expense (turns.ts).
+ * The time spent on unsolicited messages is charged to their sender (turns.ts).
  */
 import type { LungEvent, LungSink } from '../ports.ts';
 import type { Input } from '../protocol/border.ts';
@@ -60,7 +60,7 @@ export class Intake {
       case 'heard': {
         const { peer } = event;
         const hear = (): void => driver.dispatch({ ...event, lung });
-        // Over HTTP the request costs more than what follows from it.
+        // Not charged over HTTP: the request itself costs more than this step.
         return lung === 'http' ? hear() : this.#hear(peer, hear);
       }
       case 'silent':
@@ -107,7 +107,7 @@ export class Intake {
     }
   }
 
-  /** A small message that is worth nothing later. */
+  /** Handles a small message now or drops it, because it would be useless later. */
   #hear(peer: NodeId, take: () => void): void {
     const { turns } = this.#modules;
     if (turns.mayBeHeard(peer)) turns.spend(peer, take);

@@ -13,7 +13,7 @@ export interface IntroductionsModules {
   /** @returns addresses for the other lung, perhaps none yet; null when the member did not answer */
   readonly addressesOf: (peer: NodeId) => Promise<readonly string[] | null>;
   readonly introduce: (address: string) => void;
-  /** how long a strained node delays a question, in ms. By then it may be unnecessary. Default: no delay */
+  /** how long an overloaded node delays a question, in ms. By then it may be unnecessary. Default: no delay */
   readonly putOffMs?: () => number;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Takes this node out of the cluster for good: it takes no more writes, waits until most of the others have all that it
- * has, signs that it has left, and ends. If that fails, it stays and takes writes again. In a large lattice it waits
- * for most of its neighbours, because it sees no other roots.
+ * Takes this node out of the cluster for good: it stops taking writes, waits until most other members have all its
+ * data, writes a signed record that it has left, and exits. If that fails, it stays and takes writes again. In a large
+ * lattice it waits for most of its neighbours, because it sees no other roots.
  */
 import type { Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -12,15 +12,15 @@ export interface LeavingModules {
   readonly driver: Pick<Driver, 'part' | 'settled'>;
   readonly core: Pick<ReadView, 'members' | 'peers' | 'state'>;
   readonly clock: Clock;
-  /** ends the process; the answer to the caller leaves first */
+  /** ends the process; the caller's response is sent first */
   readonly end: () => void;
 }
 
-/** Members say with each heartbeat what they have: twice a second when nothing happens. */
+/** Members report their root with each heartbeat: twice a second when idle. */
 const LOOK_EVERY_MS = 100;
 /** Longest wait for the others, ms. A guess. */
 const HAND_OVER_MS = 30_000;
-/** Longest wait until most of them know that it has left, ms. */
+/** Longest wait until most members know that this node has left, ms. */
 const TOLD_MS = 5_000;
 
 export class Leaving {
@@ -36,7 +36,7 @@ export class Leaving {
     return this.#isUnderWay;
   }
 
-  /** @returns why it stays; null: it ends */
+  /** @returns why the node stays; null: it has left, and exits */
   async leave(): Promise<string | null> {
     if (this.#isUnderWay) return 'The node is leaving already.';
     this.#isUnderWay = true;

@@ -12,9 +12,9 @@ import type { Healing } from './healing.ts';
 import type { SecondLung } from './second-lung.ts';
 import type { Intake } from './intake.ts';
 
-/** Longest wait until the others have heard that this node stops, ms. Usually it takes a few. */
+/** Longest wait until the others have heard that this node stops, ms. Usually a few ms. */
 const REST_TOLD_MS = 1_000;
-/** Commits get so much time even if the others took all of it, ms. A commit takes a few. */
+/** Minimum time for commits, ms, even if notifying the members used up `drainMs`. A commit takes a few ms. */
 const DRAIN_MS_MIN = 1_000;
 
 export interface LifecycleModules {
@@ -120,8 +120,8 @@ export class Lifecycle {
   }
 
   /**
-   * Tells all others that the silence to come is meant: if several stop at once, one of them alone would not pass it
-   * on. A node that reaches nobody says nothing.
+   * Tells every reachable member that this node stops on purpose. Telling just one is not enough: that member may be
+   * stopping too. A node that reaches nobody skips this.
    */
   async #rest(): Promise<void> {
     const { driver, healing, logger, reachable } = this.#modules;
@@ -131,7 +131,7 @@ export class Lifecycle {
       const answer = await driver.part('rests', { need, timeoutMs: REST_TOLD_MS });
       logger.debug('said that this node stops', { tag: 'STARTUP', heard: answer.ok });
     } catch (error) {
-      logger.debug('stops without a word', { tag: 'STARTUP', reason: String(error) });
+      logger.debug('stopping without notifying the members', { tag: 'STARTUP', reason: String(error) });
     }
   }
 

@@ -44,7 +44,7 @@ export class Listing {
     return pageOf(this.#durableKeys(listed), limits, (key) => entryOf(this.#modules.driver.durable(key)));
   }
 
-  /** Some keys of the state are not on disk yet, and some are only there. */
+  /** Some keys of the state are not on disk yet, and some exist only on disk. */
   #durableKeys(listed: Listed): Iterable<string> {
     const { driver, core } = this.#modules;
     const { isReverse = false, areReserved = false } = listed;

@@ -51,7 +51,7 @@ export function keyPageOf(
   return { keys: shown, next: null };
 }
 
-/** Of keys and values, siblings included. */
+/** The size of the key and its values, siblings included. */
 export function bytesOf({ key, value, siblings }: ReadEntry): number {
   let bytes = Buffer.byteLength(key) + Buffer.byteLength(value ?? '');
   for (const sibling of siblings) bytes += Buffer.byteLength(sibling.value ?? '');

@@ -18,7 +18,7 @@ export class Pending<T> {
 
   add(item: T): number {
     const at = this.#free.pop() ?? this.#places.length;
-    if (at >= PLACES_MAX) throw new RangeError(`more than ${PLACES_MAX} wait`);
+    if (at >= PLACES_MAX) throw new RangeError(`more than ${PLACES_MAX} items are pending`);
     const place = (this.#places[at] ??= { number: at, item });
     place.number += PLACES_MAX;
     place.item = item;

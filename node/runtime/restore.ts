@@ -21,9 +21,9 @@ import { keyHint } from '../protocol/state/record-key.ts';
 const FAULTS_TOLD_MAX = 20;
 
 /**
- * Loading pauses for the event loop every so many ms, so that requests are answered meanwhile. V8 needs the pauses too:
- * a garbage collection that is almost finished waits for the end of a turn. With 20 ms the heap grows by 18 MB until
- * then, with 4 ms by 9 MB, with 2 ms by 2 MB, and it never shrinks again (ADR 12).
+ * Loading pauses for the event loop at this interval, in ms, so that requests are answered meanwhile. V8 needs the
+ * pauses too: a garbage collection that is almost finished waits for the end of a turn. With 20 ms the heap grows by 18
+ * MB until then, with 4 ms by 9 MB, with 2 ms by 2 MB, and it never shrinks again (ADR 12).
  */
 const TURN_EVERY_MS = 2;
 
@@ -66,7 +66,7 @@ export async function restore(
   await inTurns(unknowing.loading(vital, again.records, modules.clock.wallMs()), modules);
   const stored = again.meta?.knowledge ? decodeKnowledge(again.meta.knowledge) : null;
   const seen = stored === null || stored.hasGap ? null : stored.vector;
-  // What was collected is only kept as evidence, and members have it too.
+  // Collected tombstones are kept only as evidence, and members have them too.
   const lost = faults.filter(({ bytes }) => bytes === null || !isBuried(canonicalOf(bytes)));
   const loss = new Loss({ seen, sound: unknowing.state.vector.clone(), ...extentOf(lost) });
   return { core: unknowing, faults, loss, believed: vital };

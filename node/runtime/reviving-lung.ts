@@ -26,7 +26,7 @@ export class RevivingLung<L extends Lung> implements Lung {
   readonly #modules: RevivingModules<L>;
   readonly #options: RevivingOptions;
   readonly #addresses = new Set<string>();
-  /** the core says it only when it changes, so each new lung must be told */
+  /** the core sends the view only when it changes, so it is replayed to each new lung */
   #view: LungEffect | null = null;
   #lung: L;
   #sink: LungSink | null = null;

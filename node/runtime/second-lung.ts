@@ -1,6 +1,6 @@
 /**
  * Warns when one lung reaches no member although the other one does. Such a node is ready, but it has no second lung
- * when it needs one. After a while the warning is logged once, and it stands in `/ready` and in the status as long as
+ * when it needs one. After a while the warning is logged once, and it appears in `/ready` and in the status as long as
  * it is true. The usual reason: the container inherited HTTP_PROXY, and the proxy swallows requests to members.
  */
 import { lookAgain } from '../look-again.ts';

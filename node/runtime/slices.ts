@@ -1,7 +1,7 @@
 /**
- * Keeps other members from stopping this thread. One message can take a tenth of a second to handle, and many may come
- * at once. So what is done for members has some milliseconds in each turn of the event loop, and the rest waits for the
- * next turn: after heartbeats, timers and clients.
+ * Keeps other members from blocking this thread. One message can take a tenth of a second to handle, and many may come
+ * at once. So work for members gets a few milliseconds in each turn of the event loop. The rest waits for the next
+ * turn, behind heartbeats, timers and clients.
  */
 export class Slices {
   readonly #sliceMs: number;
@@ -25,13 +25,13 @@ export class Slices {
     return this.#usedMs >= this.#sliceMs;
   }
 
-  /** So much processor time was used for members. */
+  /** Counts processor time that was used for members. */
   use(ms: number): void {
     this.#usedMs += ms;
     this.#awaitNext();
   }
 
-  /** Runs it now, or in a later turn. What is given first runs first. */
+  /** Runs it now, or in a later turn. Work runs in the order of the calls. */
   soon(run: () => void): void {
     if (this.#waiting.length === 0 && !this.isOver) run();
     else this.later(run);

@@ -1,15 +1,16 @@
 /**
- * How much of this thread other members may take. Bytes are no measure of it: a question of 40 bytes can ask for
+ * How much of this thread other members may take. Bytes are a poor measure: a question of 40 bytes can ask for
  * megabytes of records, which takes 80 ms, and whoever asks need not read the answer. So each member has an account of
  * time. What it sends is charged to it, and once it has used up its share, its next messages wait.
  *
- * All members together have a share as well. When that is used up, those go first who have used least, so a crowd of
- * liars leaves time for clients and for honest members.
+ * All members together have a share as well. When that is used up, the members that have used least go first. So even
+ * many malicious members leave time for clients and honest members.
  *
- * Answers cost more for whoever does not take them. A question of 40 bytes is cheap to send, and its answer has
- * megabytes. So a member that lets answers lie gets a small share only, until it takes them (ADR 50).
+ * Unread answers cost extra. A question of 40 bytes is cheap to send, and its answer has megabytes. So a member that
+ * leaves answers unread gets only a small share until it reads them (ADR 50).
  *
- * Time is processor time, not time that passes: on a busy machine nobody uses up more of it than on an idle one.
+ * The accounts count processor time, not elapsed time, so a member is charged no more on a busy machine than on an idle
+ * one.
  */
 import type { Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -17,23 +18,23 @@ import type { Pieces } from '../protocol/pieces.ts';
 import { Slices } from './slices.ts';
 
 export interface TurnsOptions {
-  /** Of the time that passes, for one member. Default 0.5: who sends a snapshot works a third of the time. */
+  /** One member's share of elapsed time. Default 0.5: sending a snapshot takes a third of the time. */
   readonly share: number;
   /** The same for all members together. Default 0.8, a guess: a fifth is enough for heartbeats and health. */
   readonly shareOfAll: number;
   /**
-   * Processor time that may be used at once, ms. Default 2000: a whole snapshot of 200,000 records. Raising it delays
-   * others for longer until a member that asks without end has to wait.
+   * Processor time that may be used at once, ms. Default 2000: a whole snapshot of 200,000 records. A higher value lets
+   * a member that floods this node delay the others for longer before it is throttled.
    */
   readonly burstMs: number;
   /**
-   * Of the time that passes, for answers that a member does not take. Default 0.05: enough for one whose connections
-   * break again and again.
+   * The share of elapsed time for answers that a member does not read. Default 0.05: enough for a member whose
+   * connections keep breaking.
    */
   readonly shareUntaken: number;
   /**
-   * For all members, in one turn of the event loop, ms. Default 20, and 10 for the last piece: more would delay
-   * heartbeats. Less costs a look at the clock and at the sockets for every few records.
+   * Time for all members in one turn of the event loop, ms. Default 20, plus 10 for the last piece. More would delay
+   * heartbeats. Less would mean checking the clock and the sockets every few records.
    */
   readonly sliceMs: number;
   /** Messages of one member that wait. Default 64: an honest member sends one or two at a time. */
@@ -55,13 +56,13 @@ export const TURNS_DEFAULTS: TurnsOptions = {
   waitingMsMax: 2_000,
 };
 
-/** Who pays: a member that has proved who it is. All others share one account, or they would use up each other's. */
+/** The account to charge. Senders without a proven identity share one, so that they cannot drain a member's. */
 export type Payer = NodeId | 'unproven';
 
 export interface Turn {
-  /** of the message, which is kept while it waits */
+  /** size of the message, which is kept while it waits */
   readonly bytes: number;
-  /** it wants an answer: nobody gets one who lets others lie */
+  /** it needs an answer, so it waits while its sender owes time for unread answers */
   readonly isQuestion: boolean;
   readonly run: () => void;
   /** called instead when too many wait, or when it waited for too long */
@@ -90,7 +91,7 @@ interface Member extends Account {
   /** messages that are being read, or answers that are being written */
   underWay: number;
   /**
-   * All that it used, in ms. Who comes back after a pause begins where the others are.
+   * Total time used, in ms. A member that returns after a pause starts level with the others.
    *
    * @see Goyal, Vin, Cheng, "Start-time Fair Queueing", SIGCOMM 1996
    */
@@ -103,12 +104,12 @@ export class Turns {
   readonly #options: TurnsOptions;
   readonly #members = new Map<Payer, Member>();
   readonly #all: Account;
-  /** members of which something waits */
+  /** members that have waiting messages */
   readonly #waiting = new Set<Member>();
   #waitingBytes = 0;
-  /** what the last one that had waited had used */
+  /** `used` of the member that was last served from the queue */
   #usedByLast = 0;
-  /** when the next one that waits has its turn */
+  /** when the next waiting message is due */
   #dueAt = Infinity;
   #cancel = (): void => undefined;
   #isNext = false;
@@ -154,10 +155,10 @@ export class Turns {
   }
 
   /**
-   * Does something for a member, on its account. What is done inside of that is paid once.
+   * Runs work and charges its time to a member. Nested calls are charged only once.
    *
-   * @param payer null: this node has asked for it
-   * @param bill of an answer, until the member takes it
+   * @param payer null: this node requested the work, so nobody is charged
+   * @param bill collects the cost of an answer, which is owed until the member reads it
    */
   spend<T>(payer: Payer | null, work: () => T, bill: Bill | null = null): T {
     if (this.#isSpending) return work();
@@ -173,7 +174,7 @@ export class Turns {
     }
   }
 
-  /** As `spend`, now or in a later turn of the event loop. What is given first is done first. */
+  /** As `spend`, now or in a later turn of the event loop. Work runs in the order of the calls. */
   soon(payer: Payer | null, work: () => void, bill: Bill | null = null): void {
     this.#soon(() => this.spend(payer, work, bill));
   }
@@ -213,7 +214,7 @@ export class Turns {
     member.used += ms;
   }
 
-  /** What is under way is counted at its end, so what follows from it waits. */
+  /** Running work is only charged when it ends, so any work that it triggers waits for a later turn. */
   #soon(run: () => void): void {
     if (this.#isSpending) this.#slices.later(run);
     else this.#slices.soon(run);
@@ -246,7 +247,7 @@ export class Turns {
     this.#earnAt(member.untaken, this.#options.shareUntaken);
   }
 
-  /** How long this message has to wait, in ms; it waits for what is under way as well, without an end. */
+  /** How long this message has to wait, in ms. Infinity while other work for the member is under way. */
   #owedMs({ left, untaken, underWay }: Member, { isQuestion }: Turn): number {
     if (underWay > 0) return Infinity;
     const { share, shareOfAll, shareUntaken } = this.#options;
@@ -268,7 +269,7 @@ export class Turns {
     account.at = now;
   }
 
-  /** Comes back when the first member that waits owes nothing more. */
+  /** Schedules the next run for when the first waiting member has paid off its debt. */
   #wake(): void {
     let owedMs = Infinity;
     for (const member of this.#waiting) {
@@ -296,7 +297,7 @@ export class Turns {
     });
   }
 
-  /** Who has used least goes first. */
+  /** The member that has used least goes first. */
   #runWaiting(): void {
     while (!this.#slices.isOver) {
       this.#earn();
@@ -317,7 +318,7 @@ export class Turns {
     }
   }
 
-  /** Whoever owes nothing needs no account. */
+  /** Deletes the accounts of idle members that owe nothing. */
   #forgetIdle(): void {
     const { burstMs } = this.#options;
     for (const [payer, member] of this.#members) {
@@ -328,7 +329,7 @@ export class Turns {
   }
 }
 
-/** From this many on, accounts of members that owe nothing are forgotten. */
+/** At this many accounts, those of members that owe nothing are deleted. */
 const MEMBERS_MAX = 1_024;
 
 function threadMs(): number {

@@ -27,7 +27,7 @@ export interface VerificationOptions {
    */
   readonly partRecords: number;
   /**
-   * The same for what a member sends unasked. Default 128: 5 ms, and 40 where the code is new to the compiler or the
+   * The same for what a member sends unasked. Default 128: 5 ms, and 40 when the code is not optimised yet or the
    * records contradict each other. Honest batches are rarely longer.
    */
   readonly unaskedPartRecords: number;
@@ -38,7 +38,7 @@ export interface VerificationOptions {
   readonly waitingMax: number;
   /** Bytes of the records that may wait. Default 32 MiB. */
   readonly waitingBytesMax: number;
-  /** What a signature costs whoever sends it unasked, in ms of processor time. Default 0.07, measured. */
+  /** What the sender is charged for an unsolicited signature, in ms of processor time. Default 0.07, measured. */
   readonly signatureMs: number;
 }
 
@@ -54,7 +54,7 @@ export const VERIFICATION_DEFAULTS: VerificationOptions = {
 interface Received {
   readonly lung: LungName;
   readonly peer: NodeId;
-  /** at whose expense; null: this node has asked for them */
+  /** who is charged; null: this node requested the records */
   readonly payer: Payer | null;
   readonly records: readonly SignedRecord[];
 }
@@ -146,7 +146,7 @@ export class Verification {
     judge: (position: number, verdict: VerifiedRecord) => void,
   ): readonly Unknown[] {
     const unknown: Unknown[] = [];
-    /** what the last unknown record shares with its neighbours: it must be verified anyway */
+    /** the signature of the last unknown record. It must be verified anyway, and adjacent records may share it */
     let needed: SignedRecord['signed'];
     for (const [at, record] of records.slice(from, to).entries()) {
       const isNeeded = record.signed !== undefined && record.signed === needed;
@@ -175,7 +175,7 @@ export class Verification {
   }
 
   /**
-   * A record that lives here was verified when it came. Another one with its id is the same fact, whatever its
+   * A record in the local state was verified when it arrived. Another one with its id is the same fact, whatever its
    * signature.
    */
   #known({ id }: SignedRecord): VerifiedRecord | null {
@@ -184,7 +184,7 @@ export class Verification {
   }
 }
 
-/** Neighbours of one commit share a signature. */
+/** Adjacent records of one commit share a signature. */
 function signaturesIn(records: readonly SignedRecord[]): number {
   let count = 0;
   let last: SignedRecord['signed'];

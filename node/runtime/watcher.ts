@@ -1,10 +1,10 @@
 /**
  * One reader of the changes under a prefix (ADR 48). All that it keeps is its cursor:
  *
- *   position   the next change to tell
- *   last       in a snapshot, the last key that was told; the changes of later keys are left to later pages
+ *   position   the next change to send
+ *   last       in a snapshot, the last key that was sent; the changes of later keys are left to later pages
  *
- * So a reader gets each key in order, its memory does not depend on its speed, and it can go on from any cursor.
+ * So a reader gets each key in order, its memory does not depend on its speed, and it can resume from any cursor.
  */
 import { hash } from 'node:crypto';
 import type { Watch, Watched } from '../ports.ts';
@@ -26,7 +26,7 @@ export class Watcher implements Watch {
   readonly #prefix: string;
   readonly #leave: () => void;
   #life = '';
-  /** of `#life` and the prefix */
+  /** a hash of `#life` and the prefix */
   #mark = '';
   #position = 0;
   /** null: the snapshot is complete */
@@ -34,7 +34,7 @@ export class Watcher implements Watch {
 
   /**
    * @param cursor of an earlier watcher, or `now`; null: begin with a snapshot
-   * @param wake called when there may be more to tell
+   * @param wake called when there may be more events
    */
   constructor(modules: WatcherModules, prefix: string, cursor: string | null, wake: () => void) {
     const { changes } = modules;
@@ -47,7 +47,7 @@ export class Watcher implements Watch {
       this.#begin(known.position, known.last);
   }
 
-  /** Where another watcher of this prefix would go on. */
+  /** Where another watcher of this prefix would resume. */
   get cursor(): string {
     const place = `w1.${this.#mark}.${this.#position}`;
     return this.#last === null ? place : `${place}.${Buffer.from(this.#last).toString('base64url')}`;
@@ -95,7 +95,7 @@ export class Watcher implements Watch {
     return Math.max(left, 0);
   }
 
-  /** All changes so far were told, so the page shows what they led to. */
+  /** All changes so far have been sent, so the page shows the state after them. */
   #tellPage(told: Watched[], last: string, bytesMax: number): void {
     const range = inBoth(keysWithPrefix(this.#prefix), keysBehind(last));
     const page = this.#modules.listing.durableEntries(range, { limit: PAGE_ENTRIES, bytesMax });
@@ -109,7 +109,7 @@ export class Watcher implements Watch {
   }
 }
 
-/** Binds a cursor to a log and a prefix: with another prefix, it would lead past changes that were never told. */
+/** Binds a cursor to a log and a prefix: with another prefix, it would skip changes that were never sent. */
 function markOf(life: string, prefix: string): string {
   return hash('sha256', `${life}\0${prefix}`, 'base64url').slice(0, 16);
 }

@@ -1,14 +1,14 @@
 /**
- * The signatures behind some records, each once: all records of a commit share theirs. Signatures of commits that were
- * found genuine lately are remembered, because the records of a commit may come in several messages.
+ * Deduplicates the signatures of records: all records of a commit share one. Recently verified commit signatures are
+ * cached, because the records of a commit may arrive in several messages.
  */
 import { signedOf, type Signed, type SignedRecord } from '../protocol/state/record.ts';
 
-/** Commits remembered, half a MiB. Default a guess: what a busy cluster writes in some seconds. */
+/** Commits remembered, half a MiB. A guess: what a busy cluster writes in some seconds. */
 const GENUINE_MAX = 1_024;
 
 export interface Signatures {
-  /** each once */
+  /** without duplicates */
   readonly signed: readonly Signed[];
   /** for each record the position of its signature */
   readonly of: readonly number[];
@@ -55,7 +55,7 @@ export class GenuineCommits {
   }
 }
 
-/** A signature names what it is of, unless somebody copied it to something else. */
+/** The signature is the lookup key. It could be copied onto another message, so `isSame` compares the messages. */
 function nameOf({ signature }: Signed): string {
   return Buffer.from(signature.buffer, signature.byteOffset, signature.length).toString('latin1');
 }

@@ -32,8 +32,8 @@ export interface VerifyingThreadsOptions {
   /** Signatures verified in place before the event loop continues. Default 32: 2–4 ms (measured). */
   readonly slice: number;
   /**
-   * So many signatures in large batches within a second start the threads. Default 1024: 60 ms of work, which is less
-   * than the start of a thread costs. The heal of a short cut brings a few hundred.
+   * This many signatures in large batches within a second start the threads. Default 1024: 60 ms of work, which is less
+   * than the start of a thread costs. Healing a short partition brings a few hundred.
    */
   readonly wakePerSecond: number;
 }
@@ -45,7 +45,7 @@ export const VERIFYING_DEFAULTS: Omit<VerifyingThreadsOptions, 'threads'> = {
   wakePerSecond: 1_024,
 };
 
-/** In the sources, and in the bundle. */
+/** The worker's path, whether it runs from the sources or from the bundle. */
 const PROGRAM = new URL(
   import.meta.url.endsWith('.ts') ? './verifying-worker.ts' : './verifying-worker.mjs',
   import.meta.url,
@@ -138,7 +138,7 @@ export class VerifyingThreads implements Verifier {
   }
 
   /**
-   * Batches of all threads that are up. A thread gets everything there is, so that it never waits for the event loop.
+   * The running thread with the fewest batches. All batches are sent at once, so no thread waits for the event loop.
    */
   #idlest(): BatchThread | null {
     let idlest: BatchThread | null = null;

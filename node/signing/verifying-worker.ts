@@ -6,9 +6,9 @@ import { setPriority } from 'node:os';
 import { parentPort } from 'node:worker_threads';
 import { verifyBatch } from './signature-batch.ts';
 
-/** On a busy machine the thread that answers clients goes first: a third of its weight. */
+/** On a busy machine the thread that answers clients goes first: this one gets a third of its scheduling weight. */
 const NICENESS = 5;
-// Elsewhere it would be that of the whole process.
+// On other systems this would lower the priority of the whole process.
 if (process.platform === 'linux') setPriority(0, NICENESS);
 
 parentPort?.on('message', (batch: ArrayBuffer) => {

@@ -17,7 +17,7 @@ const WAYS_OUT =
   'to start as a new node with what the store holds';
 
 export interface IdentityOptions {
-  /** Whether a missing key may be created. Default true. False when the directory had one: then it is lost. */
+  /** Whether a missing key may be created. Default true. False if the directory had a key: that is a loss. */
   readonly mayCreate: boolean;
 }
 
@@ -77,8 +77,8 @@ async function create(file: string): Promise<Uint8Array> {
 }
 
 /**
- * A hard link, unlike a rename, never replaces the file of another process that starts at the same time. A file system
- * without hard links gets a rename, by the process that owns the directory.
+ * A hard link, unlike a rename, never replaces the file of another process that starts at the same time. Without hard
+ * links, the process takes ownership of the directory and then renames.
  *
  * @returns false when another process made the file
  */

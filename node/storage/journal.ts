@@ -7,12 +7,12 @@
  *             the next sector of 512 bytes
  *     mark    u64 name, u32 number of the first frame that LMDB lacks; LMDB keeps the mark (JOURNAL_KEY)
  *
- * All numbers are little-endian. Each time a half is filled anew, its frames get the next name, even in the first half,
- * so frames of earlier rounds are never mistaken for current ones. Names start at a random number. Frame numbers
- * continue from round to round.
+ * All numbers are little-endian. Each time a half is refilled (a round), its frames get the next name: even names in
+ * the first half, odd ones in the second. So frames of earlier rounds are never mistaken for current ones. Names start
+ * at a random number. Frame numbers continue from round to round.
  *
- * A broken frame was being written when the power failed, and nobody was told of it. If a whole frame follows, the
- * broken one was whole once, and the file is damaged.
+ * A broken last frame is a write torn by a power failure, and was never acknowledged. If an intact frame follows a
+ * broken one, the file is damaged.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -169,7 +169,7 @@ export class Journal {
 
 export interface JournalContent {
   readonly frames: readonly Buffer[];
-  /** a frame that was whole once is broken; the frames behind it are in `frames` */
+  /** a frame that was fully written is now broken; the frames after it are in `frames` */
   readonly isDamaged: boolean;
 }
 

@@ -13,7 +13,7 @@ import { MISSING_UNKNOWN } from './tally.ts';
 import { decodeBatch, encodeBatch } from './writing-message.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
-/** Of the store's description without the caller's knowledge. */
+/** Maximum size of the store's description, without the caller's knowledge. */
 const META_BYTES_MAX = 512;
 const SEAL_BYTES = 4;
 
@@ -21,7 +21,7 @@ export class JournaledWriter {
   readonly #writer: LmdbWriter;
   readonly #journal: Journal | null;
   readonly #waits: boolean;
-  /** in the half of the journal whose turn it is */
+  /** batches in the half of the journal that is being filled */
   #filling: StoreBatch[] = [];
   /** in the other half */
   #leaving: StoreBatch[] = [];
@@ -30,7 +30,9 @@ export class JournaledWriter {
   #settling: Promise<void> | null = null;
   #isBegun = false;
 
-  /** @param waits whether the caller's thread waits for the disk: that is cheaper, and for a thread that only writes */
+  /**
+   * @param waits whether the caller's thread waits for the disk: that is cheaper, and suits a thread that only writes
+   */
   constructor(writer: LmdbWriter, dir: string, { waits }: { readonly waits: boolean }) {
     this.#writer = writer;
     this.#journal = journalIn(dir);
@@ -45,13 +47,13 @@ export class JournaledWriter {
   /**
    * Resolves when all are durable; one call at a time.
    *
-   * @param batches whose bytes stay as they are; null: drop what the last load found damaged
+   * @param batches their bytes must not change; null: drop what the last load found damaged
    * @throws what `failureOf` names
    */
   async write(...batches: readonly (StoreBatch | null)[]): Promise<void> {
     const journal = this.#journal;
     const [batch = null] = batches;
-    // LMDB holds no mark of a journal before its first frame.
+    // The first write goes to LMDB, which must hold the journal's mark before any frame is appended.
     const isForLmdb = batches.length > 1 || !this.#isBegun || this.#writer.hasLoss;
     if (journal === null || batch === null || isForLmdb) return this.#writeThrough(batches);
     const content = encodeBatch(batch);
@@ -64,7 +66,7 @@ export class JournaledWriter {
       await this.#settling.catch(() => undefined);
       takeBack = this.#size.add(batch, this.#writer.slotMax);
     }
-    // Before the first await: a write to LMDB that ends meanwhile counts anew what is in here.
+    // Push before the next await: a write to LMDB that ends meanwhile recomputes `#size` from this list.
     this.#filling.push(batch);
     try {
       await this.#writer.reserve(this.#size);
@@ -124,8 +126,8 @@ export class JournaledWriter {
   }
 
   /**
-   * Room is reserved for the most that LMDB may need for the whole journal. Where that is too much, the journal is
-   * emptied first, so that a batch is refused only if there is no room for it alone, and then again when it is retried.
+   * Room is reserved for the most that LMDB may need for the whole journal. If that fails, the journal is emptied
+   * first. So a batch is refused only if it does not fit on its own, and a retry gets the same result.
    */
   async #writeAlone(batch: StoreBatch): Promise<void> {
     while (this.#filling.length + this.#leaving.length > 0) await this.settle();
@@ -154,7 +156,7 @@ class PendingSize implements CommitSize {
   metaBytes = 0;
   #slotMax = -1;
 
-  /** @param slotMax none beyond is in LMDB. @returns takes it out again, before the next one is added */
+  /** @param slotMax LMDB has no greater slot. @returns an undo function, valid until the next `add` */
   add({ put, remove, meta }: StoreBatch, slotMax: number): () => void {
     const before = [this.appended.length, this.scattered.length] as const;
     this.#slotMax = Math.max(this.#slotMax, slotMax);
@@ -197,8 +199,7 @@ export async function recover(
   const mark = db.get(JOURNAL_KEY);
   if (mark === undefined) return [];
   const { frames, isDamaged } = readJournal(dir, decodeMark(mark));
-  const detail =
-    'the journal is not whole, or holds a batch that is not what was written, with later ones behind it';
+  const detail = 'the journal is not whole, or has a corrupt batch followed by intact ones';
   if (isDamaged && !maySalvage) throw new StorageCorruptError({ slot: null, detail });
   writer.forget();
   await writer.write(frames.map(decodeBatch), { journal: null, missing: isDamaged ? MISSING_UNKNOWN : 0 });

@@ -1,19 +1,19 @@
 /** All knobs of the storage room. Those that group writes before they come here are in runtime/committer.ts. */
 export const STORAGE_KNOBS = {
   /**
-   * Batches with so many own records count towards the start of the writing thread. Default 3: for fewer, the round
-   * trip to a thread costs about as much as writing in place.
+   * Batches with at least this many of the node's own records count towards the start of the writing thread. Default 3:
+   * for fewer, the round trip to a thread costs about as much as writing in place.
    */
   threadRecords: 3,
   /**
-   * So many records in such batches within a second start the thread. Default 1500. Below some 300 a second, measured,
-   * the main thread does it with a tenth less processor time and answers sooner, because each use of an idle thread
-   * wakes it. The thread also takes 25 MB.
+   * This many records in such batches within a second start the thread. Default 1500. Below some 300 a second,
+   * measured, the main thread does it with a tenth less processor time and answers sooner, because each use of an idle
+   * thread wakes it. The thread also takes 25 MB.
    */
   threadRecordsPerSecond: 1_500,
   /**
-   * So many records of other members within a second start it too. Default 4096: a snapshot. In place they take about 4
-   * µs each; a heal brings fewer.
+   * This many records of other members within a second start it too. Default 4096: a snapshot. In place they take about
+   * 4 µs each; a heal brings fewer.
    */
   threadOthersPerSecond: 4_096,
 
@@ -23,21 +23,21 @@ export const STORAGE_KNOBS = {
    */
   journalHalfBytes: 1_048_576,
   /**
-   * So much in a half of the journal is written to LMDB. Default 256 KiB, some 600 records. Below `journalHalfBytes`.
+   * A half of the journal is written to LMDB at this size. Default 256 KiB, some 600 records. Below `journalHalfBytes`.
    */
   journalDueBytes: 262_144,
   /**
-   * The journal is also written to LMDB when no batch has come for so long. Default 250 ms, five times the longest gap
-   * between two batches of gossip: each write to LMDB costs as much as two batches in the journal.
+   * The journal is also written to LMDB when no batch has come for this long. Default 250 ms, five times the longest
+   * gap between two batches of gossip: each write to LMDB costs as much as two batches in the journal.
    */
   journalQuietMs: 250,
 
   /**
-   * LMDB's file grows by so much at once (preallocation.ts). Default 1 MiB: some 90 commits of 32 records, little for
+   * LMDB's file grows by this much at once (preallocation.ts). Default 1 MiB: some 90 commits of 32 records, little for
    * a small store.
    */
   preallocatedBytes: 1_048_576,
-  /** It grows when less than this is left behind the next commit. Default 256 KiB. Below `preallocatedBytes`. */
+  /** It grows when less than this is free for the next commit. Default 256 KiB. Below `preallocatedBytes`. */
   preallocatedBytesMin: 262_144,
 
   /**
@@ -51,11 +51,11 @@ export const STORAGE_KNOBS = {
    * start together take their slots within a second or two of each other.
    */
   slotPatienceMs: 3_000,
-  /** Pause between two looks at the slots while it waits. Default 50 ms. */
+  /** Pause between two checks of the slots while a replica waits. Default 50 ms. */
   slotLookMs: 50,
   /**
-   * Starters choose one after the other; a frozen one delays the others by no more than this. Default 2 s; choosing
-   * takes 1–2 ms.
+   * Starting replicas choose their slots one at a time; a frozen one delays the others by no more than this. Default 2
+   * s; choosing takes 1–2 ms.
    */
   slotTurnMsMax: 2_000,
 } as const;

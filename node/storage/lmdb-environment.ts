@@ -21,8 +21,8 @@ export const OWNER_KEY = -3;
 export const JOURNAL_KEY = -4;
 
 /**
- * Returns each value where it lies, valid until the next one is read. By default lmdb copies every value: a million
- * copies at a start, all of them garbage at once.
+ * Returns each value without copying it, valid until the next one is read. By default lmdb copies every value: a
+ * million copies at a start, all of them garbage at once.
  */
 const IN_PLACE = {
   encode: (value: Buffer): Buffer => value,

@@ -103,7 +103,7 @@ function look(
   return { faults: told, left: entriesOf(vital), close };
 }
 
-/** Files that exist only beside a store that was durable once. */
+/** Whether there are files which prove that this directory once had a durable store. */
 function hasTraces(dir: string): boolean {
   return [JOURNAL_NAME, DAMAGED_NAME].some((name) => existsSync(join(dir, name)));
 }
@@ -209,7 +209,7 @@ function isKey(key: Buffer): boolean {
 
 /** A number as lmdb writes it. */
 const KEY_BYTES_MAX = 10;
-/** By length. Making a view of the bytes of each key would take longer than everything else, for a million keys. */
+/** One scratch buffer per key length. For a million keys, a new view per key would take longer than all the rest. */
 const ROOMS = Array.from({ length: KEY_BYTES_MAX + 1 }, (_, length) => Buffer.alloc(length));
 
 function corrupt(dir: string, details: readonly string[]): StorageCorruptError {

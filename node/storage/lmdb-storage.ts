@@ -10,7 +10,7 @@
  * ends the process. For the same reason the asynchronous `transaction()` is not used: after a failed commit it never
  * settles.
  *
- * The caller's thread writes at first. Once this node writes much, a thread of its own does (writing-thread.ts). If
+ * The caller's thread writes at first. Under a heavy write load, a dedicated thread takes over (writing-thread.ts). If
  * that dies, the caller's thread takes over, beginning with the batches that the thread had.
  */
 import { join, resolve as resolvePath } from 'node:path';
@@ -41,8 +41,8 @@ import { STORAGE_KNOBS } from './knobs.ts';
 
 const FORMAT = 'aethel-store/8';
 /**
- * Opening such a store upgrades it. Version 7 had no addenda in its knowledge, 6 kept a longer version vector, 5 no
- * collected tombstones, 4 had no commits; those before had no journal.
+ * A store in one of these formats is upgraded when it is opened. Version 7 had no addenda in its knowledge, 6 kept a
+ * longer version vector, 5 no collected tombstones, 4 had no commits; those before had no journal.
  */
 const FORMATS_BEFORE = [2, 3, 4, 5, 6, 7].map((version) => `aethel-store/${version}`);
 
@@ -69,7 +69,7 @@ export interface LmdbStorageOptions {
 
 /** What the writing thread needs. Without it, the caller's thread always writes, and without a journal. */
 export interface LmdbStorageModules extends WritingThreadModules {
-  /** this node: its own writes are the ones that come in numbers */
+  /** this node's id, to count its own writes separately from other members' records */
   readonly self: NodeId;
 }
 
@@ -91,10 +91,10 @@ export class LmdbStorage implements Storage, Keeper {
   readonly #inPlace: WritingInPlace;
   readonly #thread: WritingThread | null;
   #waiting: Waiting[] = [];
-  /** how many of them, from the first, come from a thread that died */
+  /** how many jobs at the front of `#waiting` came back from a thread that died */
   #revived = 0;
   #flushing: Promise<void> | null = null;
-  /** own records in larger batches, and those of others, within a second from then on */
+  /** own records in larger batches, and other members' records, counted for one second from `since` */
   #recent = { since: -Infinity, own: 0, others: 0 };
   /** only the thread writes */
   #isThreads = false;
@@ -245,8 +245,8 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   /**
-   * The thread when it writes, else null. It takes over between two commits, but not while there is a loss, of which it
-   * knows nothing.
+   * The writing thread if it is in charge, else null. It takes over between two commits, but not while the store has a
+   * loss, because the thread does not know about the loss.
    */
   #threadFor(job: Job): WritingThread | null {
     const thread = this.#thread;
@@ -259,12 +259,12 @@ export class LmdbStorage implements Storage, Keeper {
     return this.#isThreads ? thread : null;
   }
 
-  /** Whether another writer may begin with what it finds. */
+  /** Whether another writer may take over: nothing is lost, and no journal needs recovery. */
   get #isWhole(): boolean {
     return !this.#writer.hasLoss && !this.#mustRecover;
   }
 
-  /** Brings the journal to LMDB, as the thread begins another one. Jobs wait meanwhile. */
+  /** Writes the journal to LMDB, because the thread starts its own journal. Jobs wait meanwhile. */
   async #handOver(): Promise<void> {
     await this.#inPlace.close().catch(() => {
       this.#mustRecover = true;
@@ -348,9 +348,9 @@ export class LmdbStorage implements Storage, Keeper {
   async #close(): Promise<void> {
     await this.#flushing;
     await this.#thread?.end();
-    // If it died instead, its work is done here.
+    // If the thread died instead, this thread writes its batches.
     while (this.#flushing !== null) await this.#flushing;
-    // What does not reach LMDB stays in the journal, and the next opening brings it there.
+    // What does not reach LMDB stays in the journal, and is recovered when the store is next opened.
     await this.#inPlace.close().catch(() => undefined);
     await this.#writer.close();
     await this.#db.close();

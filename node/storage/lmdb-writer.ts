@@ -72,7 +72,7 @@ export class LmdbWriter {
     return damaged.size > 0 || tally.records !== 0 || tally.sum !== 0;
   }
 
-  /** Another writer may have written. */
+  /** Drops the cached description, because another writer may have changed the store. */
   forget(): void {
     this.#described = undefined;
   }

@@ -1,7 +1,7 @@
 /**
- * Shows that the owner of a store lives where no socket can be made: on FAT, on many network and FUSE file systems, or
- * when the path is too long. The owner locks the first byte of a file with a fresh random name (an open file
- * description lock, as in slot-lock.ts); the kernel drops the lock when the process ends.
+ * Proves that the owner of a store is alive when no socket can be created: on FAT, on many network and FUSE file
+ * systems, or when the path is too long. The owner locks the first byte of a file with a fresh random name (an open
+ * file description lock, as in slot-lock.ts); the kernel drops the lock when the process ends.
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, rmSync } from 'node:fs';
@@ -47,8 +47,8 @@ export function isLockName(name: string): boolean {
 }
 
 /**
- * Whether the process that made the file lives. The check takes a shared lock, so that two checks do not mistake each
- * other for the owner.
+ * Whether the process that made the file is still running. The check takes a shared lock, so that two checks do not
+ * mistake each other for the owner.
  *
  * @throws StorageFailedError when that cannot be determined
  */

@@ -23,7 +23,7 @@ import { codeOf, isLocked, isLockName, lockOwn } from './owner-lock.ts';
 
 export interface OwnerCell {
   read(): string | null;
-  /** Puts `next` if `expected` still stands; durable and atomic against every other process. */
+  /** Writes `next` if the value is still `expected`; durable and atomic against every other process. */
   swap(expected: string | null, next: string): boolean;
 }
 
@@ -55,7 +55,7 @@ export async function takeOwnership(dir: string, cell: OwnerCell): Promise<() =>
  * most one succeeds, because each listens before it checks. Windows needs no check: a file that another process has
  * open cannot be replaced there.
  *
- * @throws StorageLockedError when another process in the directory lives
+ * @throws StorageLockedError when another running process uses the directory
  */
 export async function takeAlone(dir: string): Promise<() => Promise<void>> {
   const { name, release } = await showLife(dir);

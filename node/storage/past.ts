@@ -1,6 +1,6 @@
 /**
- * What a state directory tells of its past. The file `store.made` is written when the store is created, before its
- * first record. From then on, a missing key or a missing or empty store is a loss, not a first start.
+ * What a state directory shows about earlier runs. The file `store.made` is written when the store is created, before
+ * its first record. From then on, a missing key or a missing or empty store is a loss, not a first start.
  *
  * A loss that no member can repair needs the operator, who creates the file `accept-loss`. The node then removes that
  * file and records the loss in a file that stays.

@@ -79,8 +79,8 @@ export interface CommitSize {
 
 /**
  * The most bytes that a commit may write behind the pages in use. LMDB copies every page that it changes, and has free
- * pages only sometimes. Counted are: leaves, which split in half; for each existing key one leaf and a neighbour; the
- * branches above them; and the lists of free pages, all of which may be rewritten.
+ * pages only sometimes. The bound counts leaves, which split in half; for each existing key one leaf and a neighbour;
+ * the branches above them; and the lists of free pages, all of which may be rewritten.
  *
  * @see lmdb dependencies/lmdb/libraries/liblmdb/mdb.c, mdb_page_touch, mdb_page_split, mdb_rebalance, mdb_freelist_save
  */

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import locks from 'fs-native-extensions';
 import { StorageFailedError } from '../errors.ts';
 
-/** A starter holds this byte while it chooses, so that its checks never keep another one from taking a slot. */
+/** A starter holds this byte while it chooses, so that its checks never keep another starter from taking a slot. */
 const CHOOSING = 1 << 20;
 /** The lock file may be removed between opening and locking it. That never happens many times in a row. */
 const ROUNDS_MAX = 8;

@@ -1,5 +1,5 @@
 /**
- * What a start logs about its slot. An unexpected slot without state means lost data: the volume is another one, or a
+ * What a start logs about its slot. An unexpected slot without state means lost data: the wrong volume is mounted, or a
  * slot was removed, while everything looks healthy.
  */
 import type { Logger } from '../ports.ts';

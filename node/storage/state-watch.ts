@@ -1,6 +1,6 @@
 /**
- * Checks twice a second that key and store under their paths are still the files that the node opened. Open files alone
- * do not show that the state directory was removed, moved or replaced.
+ * Checks twice a second that the paths of the key and the store still lead to the files that the node opened. Open
+ * files alone do not show that the state directory was removed, moved or replaced.
  *
  * What is lost on disk is still in memory and in the open file, and perhaps nowhere else. So the node does not exit: it
  * serves reads and members, refuses writes, and says why it is not ready. When the directory is back, it accepts writes
@@ -13,7 +13,7 @@ import type { StorageFailedError } from '../errors.ts';
 import { goneError, OpenFile } from './open-file.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
-/** Half of the pause is slack, so that a look seldom wakes an idle node. */
+/** Half of the pause is slack, so that a check seldom wakes an idle node. */
 const LOOK_MS = STORAGE_KNOBS.watchMs / 2;
 
 export class StateWatch {
@@ -59,7 +59,7 @@ export class StateWatch {
   }
 }
 
-/** Without promises, which would wake a thread for each file: a third of all wake-ups of an idle node. */
+/** Synchronous, because promises would wake a thread for each file: a third of all wake-ups of an idle node. */
 function wrongWith(file: OpenFile): StorageFailedError | null {
   try {
     return file.is(statSync(file.path))

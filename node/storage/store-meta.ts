@@ -21,7 +21,7 @@ interface Text {
   readonly hasKnowledge: boolean;
 }
 
-/** The meta of a store after a batch. Knowledge that follows none is dropped, because nobody could read it. */
+/** The meta of a store after a batch. An addendum without stored knowledge to extend is unreadable, and is dropped. */
 export function metaAfter(before: StoreMeta | null, { follows, ...meta }: BatchMeta): StoreMeta {
   if (follows === undefined) return meta;
   const stored = before?.knowledge ?? null;

@@ -52,7 +52,7 @@ export class WritingInPlace {
     await journaled?.close();
   }
 
-  /** If this fails, the next write that needs it reports the error. A write under way comes back for it. */
+  /** If this fails, the next write that needs it reports the error. A running write restarts the timer. */
   #settle(): void {
     if (!this.#isWriting) this.#journaled?.settle().catch(() => undefined);
   }

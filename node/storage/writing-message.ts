@@ -21,7 +21,7 @@ const FAILED = 1;
 const HEAD_BYTES = 8 * 4 + 3 * 8;
 const ENTRY_HEAD_BYTES = 8 + 4;
 const ANSWER_HEAD_BYTES = 2 * 4;
-/** Escaped and wrapped in JSON, so much text fits into the smallest message. */
+/** Even when escaped and wrapped in JSON, this much text fits into the smallest message. */
 const DETAIL_CHARS_MAX = 300;
 
 /** A slot with its canonical or stored bytes. */
@@ -30,7 +30,7 @@ interface Entry {
   readonly bytes: Uint8Array;
 }
 
-/** @param memoryOf returns at least so many bytes, and enough for any answer */
+/** @param memoryOf returns at least the requested size, and enough for any answer */
 export function writeBatch(
   batch: KeptBatch | StoreBatch,
   epoch: number,
@@ -52,7 +52,7 @@ export function writeBatch(
   return message.memory;
 }
 
-/** Records that came from members have their stored form already; the thread makes that of the others. */
+/** Records that came from members have their stored form already; the thread converts the others. */
 function entriesOf(batch: KeptBatch | StoreBatch): Readonly<Record<'records' | 'values', readonly Entry[]>> {
   if (!isKept(batch)) return { records: [], values: batch.put };
   const records: Entry[] = [];
@@ -63,7 +63,7 @@ function entriesOf(batch: KeptBatch | StoreBatch): Readonly<Record<'records' | '
   return { records, values };
 }
 
-/** Whether its records are as the core has them. */
+/** Whether the batch holds the core's records rather than stored bytes. */
 export function isKept(batch: KeptBatch | StoreBatch): batch is KeptBatch {
   return batch.put instanceof Map;
 }
@@ -72,7 +72,7 @@ export function isKept(batch: KeptBatch | StoreBatch): batch is KeptBatch {
 export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readonly batch: StoreBatch } {
   const message = new Reader(memory);
   const [kind, epoch, drafts, follows = 0] = times(4, () => message.u32());
-  if (kind !== BATCH || drafts !== 0) throw new Error('a message that is no batch');
+  if (kind !== BATCH || drafts !== 0) throw new Error('the message is not a batch');
   const [records, values, removes] = times(3, () => message.u32()) as Numbers;
   const knowledgeBytes = message.u32();
   const [sequence, wallMs, counter] = times(3, () => message.f64()) as Numbers;

@@ -8,7 +8,7 @@ import type { StorageFailedError } from '../errors.ts';
 import { readAnswer, writeBatch } from './writing-message.ts';
 import type { WritingWorkerData } from './writing-worker.ts';
 
-/** In the sources, and in the bundle. */
+/** The worker's path, whether it runs from the sources or from the bundle. */
 const PROGRAM = new URL(
   import.meta.url.endsWith('.ts') ? './writing-worker.ts' : './writing-worker.mjs',
   import.meta.url,
@@ -40,12 +40,12 @@ export class WritingThread {
     return this.#thread.isUp;
   }
 
-  /** Once; later calls do nothing. */
+  /** Starts the thread; later calls do nothing. */
   wake(): void {
     this.#thread.wake();
   }
 
-  /** Only while it is up. Outcomes come in the order of the calls. */
+  /** Call only while the thread is up. Outcomes come in the order of the calls. */
   write(batch: KeptBatch | StoreBatch, told: (outcome: Outcome) => void): void {
     const epoch = this.#epoch;
     const memory = writeBatch(batch, epoch, (bytes) => this.#thread.memoryOf(bytes));

@@ -1,4 +1,4 @@
-/** Relative links in Markdown that lead nowhere, and source files that it names and that are gone. */
+/** Finds dead relative links in Markdown, and mentions of source files that no longer exist. */
 import path from 'node:path';
 
 const LINK = /\]\(([^)\s]+)\)/g;

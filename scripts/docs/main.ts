@@ -1,5 +1,5 @@
 /**
- * `npm run check:docs`: what is written stays true to what is there.
+ * `npm run check:docs`: checks that the documents match the code.
  *
  *   - docs/HTTP.md is what the OpenAPI document says;
  *   - relative links in Markdown lead to a file and a heading that exist, and so do names of source files;

@@ -1,6 +1,6 @@
 /**
- * Log messages that a page quotes in backticks, but that the node does not say. A quote is taken for a message if it
- * has three words or more and is no command. `…`, `N` and numbers stand for what varies.
+ * Finds log messages that a page quotes in backticks but that are not in the node's source. A quote counts as a message
+ * if it has three words or more and is not a command. `…`, `N` and numbers are placeholders.
  */
 const COMMAND = /^(\/|GET |docker |npm |npx |aethel |strace |up |prune |rm |[A-Z_]+=)/;
 const VARYING = /…|\bN\b|\d+/;
@@ -18,7 +18,7 @@ export function unknownQuotes(page: string, source: string): readonly string[] {
 }
 
 function quotesOf(page: string): readonly string[] {
-  // A quote may go on in the next line, but not in the next paragraph or row.
+  // A quote may continue on the next line, but not in the next paragraph or row.
   const paragraphs = page.replaceAll(/^```[^]*?^```/gm, '').split(/\n\n|\n(?=\|)/);
   const quotes = paragraphs.flatMap((text) =>
     text

@@ -1,6 +1,6 @@
-/** Lines above 120 characters. Exempt are tables and lines with a URL, which cannot wrap, and generated files. */
+/** Finds lines above 120 characters. Generated files are exempt, and so are tables and URLs, which cannot wrap. */
 const WIDTH = 120;
-const CHECKED = /(\.(md|yml|ts|tsx|js|cjs|mjs|css|html|sh|bat|pl)|Dockerfile|^\.ci\/run)$/;
+const CHECKED = /(\.(md|yml|ts|tsx|js|cjs|mjs|css|html|sh|bat|pl|lua|npmrc)|Dockerfile|^\.ci\/run)$/;
 const GENERATED = /^docs\/peers\/|^(docs\/HTTP\.md$|test\/vectors\/)/;
 const UNWRAPPABLE = /^\s*(\||!\[)|https?:\/\//;
 

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 export interface ChildOptions {
   readonly root: string;
   readonly envFile: string;
-  /** over the inherited environment, under the file's own values */
+  /** overrides the inherited environment; the `.env` file overrides both */
   readonly env: Readonly<Record<string, string>>;
   /** every line that the node writes, of either stream */
   readonly onLine: (line: string) => void;
@@ -56,7 +56,7 @@ export class NodeChild {
 
   async stop(): Promise<void> {
     if (this.#isGone) return;
-    // Windows knows no SIGTERM: there the console's Ctrl-C has reached the node as well.
+    // Windows has no SIGTERM: there the console's Ctrl-C has reached the node as well.
     if (!IS_WINDOWS) this.#process.kill('SIGTERM');
     const impatience = setTimeout(() => this.#process.kill('SIGKILL'), STOP_BUDGET_MS);
     await this.ended;

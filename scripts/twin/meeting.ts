@@ -1,4 +1,4 @@
-/** When the twin has met: each node hears the other by P2P, and a write made on A shows on B under an equal root. */
+/** Checks that the two nodes have met: each hears the other over P2P, a write on A shows on B, and roots match. */
 import { LatticeClient, NodeUnreachableError } from '../../chaos/worlds/client.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { NodeEndedError } from './child.ts';
@@ -51,7 +51,7 @@ export async function meet(
   }
 }
 
-/** No answer now may be one at the next look. */
+/** Treats an unreachable node as not ready yet, so that polling continues. */
 function patiently<T>(ask: () => Promise<T | null>): () => Promise<T | null> {
   return async () => {
     try {

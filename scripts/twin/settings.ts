@@ -1,4 +1,4 @@
-/** What the twin is told: its command line, and what it must know of the two nodes' own `.env` files. Pure. */
+/** Parses the twin's command line, and the settings that it needs from the two nodes' `.env` files. Pure. */
 import { parseArgs } from 'node:util';
 import dotenv from 'dotenv';
 

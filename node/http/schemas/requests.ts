@@ -11,12 +11,12 @@ const ACK_TIMEOUT_MS_MAX = 60_000;
 export const WAIT_SECONDS_MAX = 30;
 const PAGE_ENTRIES_MAX = 1000;
 export const PAGE_ENTRIES_DEFAULT = 100;
-/** Keys that one answer counts: some 20 ms of the node's time. */
+/** Most keys that one answer counts. Counting them takes about 20 ms. */
 export const COUNTED_MAX = 10_000;
 
 /** Ten years. */
 const TTL_MS_MAX = 315_576_000_000;
-/** A record has 48 bits for it. */
+/** A record stores its expiry time in 48 bits. */
 const EXPIRES_AT_MAX = 2 ** 48 - 1;
 
 const valueFields = {
@@ -55,7 +55,7 @@ export const BatchRequest = z.strictObject({
 });
 export type BatchRequest = z.infer<typeof BatchRequest>;
 
-/** A node's store remembers as many members. */
+/** The number of members that a node's store can remember. */
 const CERTIFICATES_MAX = 4096;
 
 export const MembersRequest = z.union([
@@ -156,7 +156,7 @@ export const StateQuery = z.strictObject({
     .optional(),
   cursor: z
     .string()
-    .max(1000, 'is no cursor')
+    .max(1000, 'is not a cursor')
     .describe('`next_cursor` of the previous page. Only with `entries=1`.')
     .optional(),
   after: Key.describe(

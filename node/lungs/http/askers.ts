@@ -1,5 +1,5 @@
 /**
- * The member whose request is being answered. It stands at the response itself: a WeakMap would keep every response
+ * The member whose request is being answered. It is stored on the response itself: a WeakMap would keep every response
  * until the next full garbage collection, 10 KB each.
  */
 import type { Response } from 'express';

@@ -5,8 +5,8 @@
  *   unknown URL ── a probe is answered ──▶ link up       probes: after 250 ms, doubling with jitter to 10 s
  *   3 failures in a row, or an answer of another member ──▶ the URL is probed again; the member keeps it until then
  *
- * Silence is evidence for the failure detector and takes no link down. A link goes down when another member answers at
- * its last URL, or when that URL is forgotten.
+ * Silence does not take a link down; it is only reported to the failure detector. A link goes down when another member
+ * answers at its last URL, or when that URL is forgotten.
  */
 import type { Clock, Logger, LungEvent } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
@@ -25,7 +25,7 @@ export interface DirectoryModules {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly calls: RunningCalls;
-  /** asks when this question's turn comes; never rejects */
+  /** sends the request once the concurrency limit allows; never rejects */
   readonly ask: (site: Site, call: Call) => Promise<Answer>;
   readonly emit: (event: LungEvent) => void;
 }
@@ -51,7 +51,7 @@ export class Directory {
   readonly #siteOf = new Map<NodeId, Site>();
   /** URLs that turned out to be this node's own, with the monotonic ms of that discovery */
   readonly #own = new Map<string, number>();
-  /** cancel the next try at the configured ones among them: an address can change hands */
+  /** cancel the retries of configured URLs in `#own`, which are retried because an address can be reassigned */
   readonly #agains = new Set<() => void>();
   readonly #dead: DeadAddresses;
   /** the URL at which each asking member was last tried, with the monotonic ms of the try */
@@ -180,7 +180,8 @@ export class Directory {
     site.cancelProbe = null;
     if (this.#state === 'stopped' || site.isProbed || !this.has(site)) return;
     site.isProbed = true;
-    // A starved newcomer accepts a few connections a second. Probes that give up early would keep its queue full.
+    // A new node that is short of CPU accepts only a few connections a second. Probes that give up early would keep its
+    // queue full.
     const limitMs = Math.max(this.#knobs.answerMs, site.peer === null ? site.probeMs : 0);
     const call = getOf('probe', '', STATE_PATH, '', limitMs);
     this.#modules.calls.run(call, async () => {
@@ -198,7 +199,7 @@ export class Directory {
     });
   }
 
-  /** This member, or another process with our own identity, should get some news before its next poll. */
+  /** Probes this member, or another process with our own identity, so that it gets news before the next poll. */
   tellSoon(peer: NodeId): void {
     setImmediate(() => {
       for (const site of this.#sites.values()) {

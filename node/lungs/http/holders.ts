@@ -92,7 +92,7 @@ export class Holders {
   }
 
   /**
-   * @param onNews there is news for this member, or for another process with our identity: ask it at once
+   * @param onNews called when this member, or another process with our identity, should be probed at once to get news
    */
   listen(onNews: (peer: NodeId) => void, onTwin: (twin: Twin) => void): void {
     this.#onNews = onNews;

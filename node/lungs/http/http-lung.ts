@@ -67,7 +67,7 @@ export class HttpLung implements Lung {
   readonly #client: MemberClient;
   readonly #calls = new RunningCalls();
   readonly #directory: Directory;
-  /** asks questions that can wait: who answers at a URL, and where a member listens */
+  /** sends low-priority requests under a concurrency limit: who answers at a URL, and where a member listens */
   readonly #askInTurn: (site: Site, call: Call) => Promise<Answer>;
   readonly #polls = new Map<NodeId, AbortController>();
   #isStopped = false;
@@ -297,7 +297,7 @@ export class HttpLung implements Lung {
         return answer.reason;
       case 'failed':
       case 'unbelieved':
-        // A refused size says nothing about the member. The next question is smaller and will show whether it answers.
+        // A 413 says nothing about the member. The next request is smaller and will show whether it answers.
         if (isKnown && !isTooLarge(answer)) this.#directory.failed(site, answer);
         return answer.reason;
       case 'aborted':

@@ -4,7 +4,7 @@
  *
  *   aethel-identity   Ed25519 of "aethel/http-identity/v1\0" and the MAC as it is in its header, base64
  *
- * The MAC covers the sender's name, and a nonce that is new with every request, so nobody can use a proof again.
+ * The MAC covers the sender's name, and a nonce that is new with every request, so a proof cannot be replayed.
  */
 import { publicKeyOf, type NodeId } from '../../protocol/ids.ts';
 import { verifySignature } from '../../protocol/state/signature.ts';

@@ -1,6 +1,6 @@
 /**
- * Answers members of the version before this one. They send their requests open, with a MAC, and get signed answers.
- * This node never asks in that way (ADR 40). Other requests pass unchanged.
+ * Answers members on the previous version. They send unencrypted requests with a MAC and get signed answers. This node
+ * never sends such requests (ADR 40). Other requests pass unchanged.
  */
 import type { RequestHandler } from 'express';
 import type { CountBytes } from '../../ports.ts';
@@ -84,8 +84,8 @@ export function memberMiddleware(
       readBody: (limitMs) => readBody(request, claim, { clock, sink }, limitMs),
     });
     modules.holders?.hear(claim.member, headerOf(request, HOLDER_HEADER), headerOf(request, TWINS_HEADER));
-    // A probe names no receiver, so a recorded one could be replayed once at every member. It is therefore no evidence
-    // that its sender lives.
+    // A probe names no receiver, so a recorded one could be replayed once at every member. So it does not prove that
+    // its sender is alive.
     if (claim.to !== '' && claim.member !== modules.self) {
       const isProven = isProofOf(
         claim.member,

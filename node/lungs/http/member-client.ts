@@ -1,7 +1,7 @@
 /**
- * One exchange with a member, sealed in both directions (seal/). It opens a session where there is none, believes only
- * answers of that session, and limits both in time and size. Two failures are corrected and retried once: a session
- * that the member no longer knows, and a kept-alive socket that the other side had already closed.
+ * One exchange with a member, sealed in both directions (seal/). It opens a session if there is none, accepts only
+ * answers from that session, and limits time and size. Two failures are corrected and retried once: a session that the
+ * member no longer knows, and a kept-alive socket that the other side had already closed.
  */
 import type { Agent as HttpAgent } from 'node:http';
 import type { Agent as HttpsAgent } from 'node:https';
@@ -46,7 +46,7 @@ export interface Door {
   readonly agent: HttpAgent | HttpsAgent;
   /** the agent connects through a proxy */
   readonly isProxied: boolean;
-  /** with the member that answered here last; null: with none yet */
+  /** the session with the member that last answered here; null: none yet */
   session: Session | null;
 }
 
@@ -169,7 +169,7 @@ export class MemberClient {
       : this.#read(message, session.peer, reply.rttMs);
   }
 
-  /** Opens a session with whoever lives there. @returns null when that succeeded */
+  /** Opens a session with the member that answers at this URL. @returns null when that succeeded */
   async #greet(door: Door, call: Call): Promise<Attempt | null> {
     const start = new SessionStart(this.#credentials, this.#modules.keys().own.psk);
     const reply = await this.#post(door, { ...call, ...HELLO }, start.bytes);
@@ -247,7 +247,7 @@ export class MemberClient {
   }
 }
 
-/** Room for what stands before the sealed message. */
+/** Room for the session fields that precede the sealed message. */
 const MARGIN_BYTES = 1024;
 
 function replyIn({ status, data }: AxiosResponse<unknown>, rttMs: number): Reply | Attempt {

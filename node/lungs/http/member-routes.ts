@@ -1,4 +1,4 @@
-/** Everything with which a node answers members over HTTP. */
+/** All the handlers that answer members over HTTP. */
 import type { RequestHandler } from 'express';
 import { memberMiddleware, type MemberModules } from './member-check.ts';
 import type { NonceOptions, SyncRouteOptions } from './options.ts';
@@ -15,8 +15,8 @@ export interface MemberRoutesOptions {
 /**
  * Mount them before every route that members read.
  *
- * An open request proves only that its sender has the cluster's key. Where an operator admits members, that is not
- * enough: with the key, a revoked node could ask under the name of another one.
+ * An unencrypted request proves only that its sender has the cluster key. That is not enough where an operator admits
+ * members: a revoked node could use the key to impersonate another node.
  */
 export function memberRoutes(
   modules: MemberModules,

@@ -57,11 +57,11 @@ export interface MemberKey {
   readonly mac: KeyObject;
 }
 
-/** The keys in force. They may change while the node runs, so ask for them each time. */
+/** The current keys. They may change while the node runs, so ask for them each time. */
 export interface MemberKeys {
-  /** with which this node asks */
+  /** the key that this node uses for its own requests */
   readonly own: MemberKey;
-  /** the second one with which members may ask while the cluster's key is being changed */
+  /** a second key that members may use while the cluster key is being rotated */
   readonly accepted: MemberKey | null;
 }
 
@@ -153,7 +153,7 @@ export function steadyTime(clock: Clock): () => number {
   return () => Math.round(offset + clock.monotonicMs());
 }
 
-/** @returns null for a header that is no whole number */
+/** @returns null for a header that is not a whole number */
 export function numberIn(header: string): number | null {
   return /^[0-9]{1,15}$/.test(header) ? Number(header) : null;
 }

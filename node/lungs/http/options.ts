@@ -1,12 +1,13 @@
 /**
- * The knobs of the HTTP lung, of the side that asks and of the side that answers. What a deployment must decide itself
- * has no default.
+ * The knobs of the HTTP lung, for both its client and its server side. Settings that depend on the deployment have no
+ * default.
  */
 import type { Proxies } from './proxies.ts';
 
 export interface HttpLungSettings {
   /**
-   * base URLs of members; probed for ever, but one that turns out to be this node's own only every `addressForgetMs`
+   * base URLs of members; probed for ever. A URL that turns out to be this node's own is probed only every
+   * `addressForgetMs`
    */
   readonly urls: readonly string[];
   /** proxies on the way to members; default none */
@@ -71,8 +72,8 @@ export const HTTP_LUNG_DEFAULTS: HttpLungKnobs = {
 };
 
 /**
- * Probes and other questions that can wait, at once, on a calm node. A guess: 64 silent hosts delay the others by a
- * second.
+ * Limit on concurrent probes and other low-priority requests when the node is not strained. A guess: 64 silent hosts
+ * delay the others by a second.
  */
 export const PROBES_AT_ONCE = 64;
 

@@ -1,4 +1,4 @@
-/** Refuses nodes that have the cluster's key, but that the operator does not want. They ask once a second. */
+/** Refuses nodes that have the cluster key but are revoked or not admitted. Such nodes retry once a second. */
 import type { Response } from 'express';
 import type { Clock, LungSink } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
@@ -7,7 +7,7 @@ import { refuse } from './refusals.ts';
 export interface OutsiderModules {
   readonly clock: Clock;
   readonly sink: LungSink;
-  /** it has the cluster's key, but the operator does not want it; absent: nobody is one */
+  /** whether the operator has revoked this node or never admitted it; absent: there are no outsiders */
   readonly isOutsider?: (member: NodeId) => boolean;
 }
 

@@ -9,7 +9,7 @@ const AGAIN_SOON = { 'Retry-After': '1' };
 const REFUSALS = {
   'not-a-member': ['This call needs a request signed with the cluster’s key.', CLOSE],
   outsider: ['The cluster’s operator has revoked this node, or has not admitted it.', CLOSE],
-  'unknown-session': ['The node does not know this session, or no longer. Open a new one.', {}],
+  'unknown-session': ['This session is unknown or has expired. Open a new one.', {}],
   'wrong-time': ['The request is signed, but its time differs too much from the clock of this node.', {}],
   'other-receiver': ['The request is signed, but for another member.', {}],
   'too-many-requests': [
@@ -23,12 +23,12 @@ const REFUSALS = {
   'request-timeout': ['The body did not arrive in time.', CLOSE],
   busy: ['Too many exchanges are running. Try again.', AGAIN_SOON],
   'not-understood': ['The node does not understand this message.', {}],
-  'no-answer': ['The node found no answer in time.', {}],
+  'no-answer': ['The node could not answer in time.', {}],
 } as const satisfies Partial<Record<ProblemSlug, readonly [string, Readonly<Record<string, string>>]>>;
 
 export type Refusal = keyof typeof REFUSALS;
 
-/** @param extra members beside those of RFC 9457 */
+/** @param extra JSON fields in addition to those of RFC 9457 */
 export function refuse(
   response: Response,
   refusal: Refusal,

@@ -18,7 +18,7 @@ export interface Site extends Door {
   peer: NodeId | null;
   /** monotonic ms of the last signed answer */
   answeredAt: number | null;
-  /** of the last beacon */
+  /** record count in the last beacon */
   records: number | null;
   /** failures in a row */
   failures: number;

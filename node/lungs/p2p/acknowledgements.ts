@@ -1,7 +1,7 @@
 /**
- * Acknowledgements of gossip, from a member that has it on its disk to its author: small messages that get no answer.
- * Each side of a connection opens one stream for its own with the first of them, because a stream for each would cost
- * more than the message. What does not arrive is asked for.
+ * Acknowledgements of gossip: a member tells the author that a message is on its disk. They are small and get no reply.
+ * Each side of a connection opens one stream with its first acknowledgement and reuses it, because a stream per message
+ * would cost more than the message. The author asks for acknowledgements that do not arrive.
  */
 import type { NodeId } from '../../protocol/ids.ts';
 import { isNodeId } from '../../protocol/ids.ts';

@@ -2,8 +2,8 @@
  * The address book: where members may be, and when to dial each address next. It is pure; the dialer provides time,
  * random numbers and outcomes.
  *
- * An address is a place and not a member. An unknown node, a member with a new identity or this node itself may answer
- * there. So each successful dial tells the id, and the node's own addresses are dropped for good.
+ * An address does not identify a member. An unknown node, a member with a new identity or this node itself may answer
+ * there. So each successful dial reports who answered, and the node's own addresses are dropped for good.
  */
 import { isNodeId } from '../../protocol/ids.ts';
 import type { NodeId } from '../../protocol/ids.ts';
@@ -52,28 +52,28 @@ interface Entry {
   enoughMs: number | null;
   /** when it was last added or proven */
   freshAt: number;
-  /** when the reason to dial it arose: it was added, or its member was lost */
+  /** when it became worth dialling: when it was added, or when its member was lost */
   wantedAt: number;
-  /** the member there is expected to dial until then */
+  /** until then this node waits for the member there to dial first */
   yieldsUntil: number;
   /** random position among addresses that are due at once, so that nodes do not all dial the same one */
   readonly lot: number;
   dialing: boolean;
-  /** it is dialled once although nobody who is wanted is known to be there */
+  /** allows one dial even though no wanted member is known to be there */
   isExplored: boolean;
   /** failed dials since a member answered there, or since it was added */
   failures: number;
 }
 
 const GROWTH = 1.5;
-/** The next answer may take half as long again as the last one. */
+/** The next answer may take 1.5 times as long as the last one. */
 const ANSWER_MARGIN = 1.5;
 /** Failed dials, about ten minutes of them, until a place that once answered gets longer timeouts too. */
 const TIMEOUTS_TRUSTED = 600;
 /** One dial with each timeout except the longest. */
 const TOLD_DIALS_MAX = 3;
 const OWN_KEPT_MAX = 1024;
-/** A handshake takes up to this long while a busy machine heals. A member that cannot dial is linked so much later. */
+/** Longest handshake on a busy machine after a heal. If the member cannot dial, its link is delayed by this long. */
 const YIELD_MS = 600;
 const PLACE = /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
 
@@ -117,7 +117,7 @@ export class AddressBook {
     this.#isWanted = isWanted;
   }
 
-  /** @param peer the member that is said to be there. The dial decides */
+  /** @param peer the member reported to be there; only a dial confirms it */
   add(
     text: string,
     origin: AddressOrigin,
@@ -131,10 +131,10 @@ export class AddressBook {
     if (known !== undefined) {
       known.freshAt = now;
       if (known.origin === 'told') known.origin = origin;
-      // The place may have changed hands, and no dial would show it while its last member is not wanted.
+      // The address may have a new owner. No dial would reveal that while its previous owner is not wanted.
       const said = parsed.peer ?? peer;
       if (said === null || (known.peer !== null && this.#isWanted(known.peer))) return 'known';
-      // A dial of a text that names another member would fail.
+      // Dialling a multiaddr with another member's id would fail.
       if (known.origin !== 'fixed' && said !== known.peer) known.text = parsed.place;
       known.peer = said;
       return 'known';
@@ -277,8 +277,8 @@ export class AddressBook {
   }
 
   /**
-   * This member is reachable again, and it has noticed the same of this node. If both dialled now, they would pay for
-   * two handshakes and keep one. So the one that goes second waits.
+   * This member and this node have both noticed that they can reach each other again. If both dialled now, they would
+   * pay for two handshakes and keep one. So the one that goes second waits.
    */
   yieldTo(peer: NodeId, now: number): void {
     for (const [place, entry] of this.#entries)

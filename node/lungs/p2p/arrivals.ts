@@ -3,8 +3,9 @@
  * delay heartbeats and HTTP, and all of them would finish too late. A waiting connection has already received the
  * private network's nonce, so its dialler knows to be patient.
  *
- * A turn ends with the handshake or after a time limit, so a stranger cannot block others for long. Nobody gets a turn
- * before it has said something (`greeting`): who dials speaks first. Too many that stay silent make room for others.
+ * A turn ends with the handshake or after a time limit, so a stranger cannot block others for long. A connection gets
+ * no turn until it has sent data (`greeting`), because the dialler always sends first. When too many connections stay
+ * silent, old ones are closed.
  */
 import type { Clock } from '../../ports.ts';
 
@@ -14,7 +15,7 @@ export interface ArrivalsModules {
   readonly atOnce: () => number;
   /** ms after which a turn ends without a handshake */
   readonly turnMs: () => number;
-  /** connections that have said nothing yet */
+  /** limit on connections that have sent nothing yet */
   readonly silentMax: number;
 }
 
@@ -30,7 +31,7 @@ export class Arrivals {
   /** each admitted connection, with the function that cancels its time limit */
   readonly #admitted = new Map<Arrival, () => void>();
   readonly #waiting = new Map<Arrival, () => void>();
-  /** those that have said nothing yet, by host, oldest first */
+  /** connections that have sent nothing yet, by host, oldest first */
   readonly #silent = new Map<string, Set<Arrival>>();
   #silentCount = 0;
 
@@ -48,7 +49,7 @@ export class Arrivals {
       let most: ReadonlySet<Arrival> = new Set();
       for (const ofHost of this.#silent.values()) if (ofHost.size > most.size) most = ofHost;
       const [oldest] = most;
-      oldest?.abort(new Error('said nothing while others came'));
+      oldest?.abort(new Error('too many silent connections'));
     }
     const ofHost = this.#silent.get(host) ?? new Set();
     this.#silent.set(host, ofHost.add(arrival));
@@ -56,7 +57,7 @@ export class Arrivals {
     arrival.addEventListener('close', () => this.#heard(arrival));
   }
 
-  /** It said something. Resolves when its turn comes, or when it closes. */
+  /** Call it when the connection has sent data. Resolves when its turn comes, or when it closes. */
   async enter(arrival: Arrival): Promise<void> {
     this.#heard(arrival);
     if (arrival.status !== 'open') return;

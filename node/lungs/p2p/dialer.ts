@@ -49,7 +49,7 @@ export class Dialer {
   #costly = 0;
   /** by address */
   readonly #silent = new Map<string, SilentDial>();
-  /** addresses whose last dial was abandoned. Their next dial may take its time */
+  /** addresses whose last dial was abandoned. Their next dial is not abandoned */
   readonly #abandoned = new Set<string>();
   #running = false;
   #cancelTimer: (() => void) | null = null;
@@ -94,8 +94,8 @@ export class Dialer {
 
   /**
    * The network has healed somewhere. The first packet of a dial that began during the cut is lost, and the kernel
-   * sends it again only after a second. So dials that stay silent begin again. Of two dials in a row to one address
-   * only the first is abandoned: a peer that connects again and again cannot keep this node from a distant member.
+   * sends it again only after a second. So unanswered dials are restarted. An address never has two dials in a row
+   * abandoned; otherwise a peer that keeps reconnecting could stop this node from ever reaching a distant member.
    */
   healed(): void {
     const { clock, strain } = this.#modules;
@@ -176,7 +176,7 @@ export class Dialer {
  * longer counts as costly.
  */
 const SILENT_MS = 100;
-/** Longer than a packet needs to the other side of the earth and back. */
+/** Longer than a round trip to the other side of the earth. */
 const LOST_MS = 250;
 /** Time until the next check whether more dials are allowed, unless a dial ends before. */
 const FULL_NAP_MS = 100;

@@ -30,7 +30,7 @@ export interface GateModules {
   readonly onKnock: (raw: RawConnection) => void;
   /** the handshake of an inbound connection has ended */
   readonly onArrived: (raw: RawConnection) => void;
-  /** it has the cluster's key, but the operator does not want it; absent: nobody is one */
+  /** whether the operator has revoked this peer or never admitted it; absent: there are no outsiders */
   readonly isOutsider?: (peer: NodeId) => boolean;
   /** an inbound connection failed in its handshake */
   readonly onStranger: (address: string, reason: string) => void;
@@ -103,7 +103,7 @@ export class Gate {
     const now = this.#modules.clock.monotonicMs();
     const { raceMs, aliveMs, stretched = (ms) => ms } = this.#options;
     const heardMs = this.#modules.lastHeardMs(peer);
-    // To replace a connection that already carries would look like a lung that flickers, and delay the failback.
+    // Replacing a connection that already carries traffic would look like flapping and delay the failback.
     const hasCarried = heardMs !== null && heardMs >= seat.sinceMs;
     if (!hasCarried && now - seat.sinceMs < stretched(raceMs)) {
       if (seat.direction === direction) return false;

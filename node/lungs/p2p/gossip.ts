@@ -19,7 +19,7 @@ export interface GossipModules extends AcknowledgementsModules {
   readonly isBounded: () => boolean;
 }
 
-/** gossipsub forwards a message once we report this of it. Only stack.ts may import the value itself. */
+/** gossipsub forwards a message once we report this validation result. Only stack.ts may import the value itself. */
 const FORWARD = 'accept' as TopicValidatorResult;
 
 export class Gossip {
@@ -79,7 +79,7 @@ export class Gossip {
     return peers.map((peer) => peer.toString()).filter(isNodeId);
   }
 
-  /** @param isLazy what its last heartbeat said; false when it is gone */
+  /** @param isLazy the flag in the peer's last heartbeat; false when the peer has disconnected */
   setLazy(peer: NodeId, isLazy: boolean): void {
     if (isLazy) this.#lazy.add(peer);
     else this.#lazy.delete(peer);
@@ -87,7 +87,7 @@ export class Gossip {
 
   /**
    * Forwards a message to the peers that are not lazy and did not get it from its author. gossipsub forwards only to
-   * its mesh, and does so before it returns. So these peers are the mesh for the length of the call.
+   * its mesh, and does so before it returns. So these peers replace the mesh during the call.
    */
   #feed(id: string, from: NodeId, bytes: Uint8Array): void {
     const { gossip } = this.#modules.stack.services;

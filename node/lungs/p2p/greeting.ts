@@ -1,10 +1,10 @@
 /**
- * Waits until the other side of an inbound connection says something. Whoever dials a member greets it at once, so this
- * costs a member nothing. A stranger that stays silent never gets a turn for its handshake (arrivals.ts).
+ * Waits until the other side of an inbound connection sends data. A member that dials sends at once, so members lose no
+ * time. A stranger that stays silent never gets a turn for its handshake (arrivals.ts).
  */
 import type { ConnectionProtector } from './types.ts';
 
-/** What the private network's protector makes of a socket. */
+/** A socket after the private network's protector has wrapped it. */
 type Protected = Awaited<ReturnType<ConnectionProtector['protect']>>;
 
 /** Resolves with the first bytes, which are left to the next reader. Rejects when the connection closes. */

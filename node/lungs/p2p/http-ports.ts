@@ -1,7 +1,7 @@
 /**
  * Asks members met over P2P where they answer HTTP, so that the other lung can reach them too. The answer is only a
- * port. The host is the address from which the member connects, so a member can name nobody but itself. Whoever answers
- * at the URL must authenticate there.
+ * port. The host is the address from which the member connects, so a member cannot point to another host. Whoever
+ * answers at the URL must authenticate there.
  *
  *   frame: empty ──▶      ◀── frame: u16 port; 0: none that you could reach
  */

@@ -26,7 +26,7 @@ export interface LinksModules {
   /** number of connections in a row on which small messages pass and large ones do not; 0: large ones pass again */
   readonly onNarrow: (peer: NodeId, times: number) => void;
   readonly strain: () => Strain;
-  /** see `GateModules`. The operator's word may come while a connection is on its way to be a link */
+  /** see `GateModules`. The operator may revoke a peer after it has connected but before it becomes a link */
   readonly isOutsider?: (peer: NodeId) => boolean;
 }
 

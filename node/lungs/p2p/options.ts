@@ -1,5 +1,5 @@
 /**
- * The knobs of the P2P lung. `P2P_DEFAULTS` is the tuned set; what a deployment must decide itself has no default.
+ * The knobs of the P2P lung. `P2P_DEFAULTS` is the tuned set; settings that depend on the deployment have none.
  */
 import type { PrivateNetwork } from './private-network.ts';
 
@@ -12,7 +12,7 @@ export interface P2pSettings {
   readonly clusterKey: Uint8Array;
   /** second secret that peers may use to dial in, while the secret is being changed */
   readonly acceptedKey?: Uint8Array | null;
-  /** where the keys may change; default: a network with these two for ever */
+  /** pass one if the keys may change at run time; default: a network with these two fixed keys */
   readonly network?: PrivateNetwork;
   /** multiaddrs with or without `/p2p/…`; dialled for ever */
   readonly bootstrap: readonly string[];

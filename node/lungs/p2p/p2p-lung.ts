@@ -8,7 +8,7 @@
  *   wanted, dialer, dial      find the peers that the core wants, and find them again after a cut
  *   links, passage            tell which peers can be reached by gossip and by large messages
  *   gossip, beats, exchanges  carry fresh records, heartbeats and anti-entropy
- *   recipients                say who need not be sent a message again
+ *   recipients                list who already got a message from its author
  *   hearing                   turns whatever arrives into evidence
  *   http-ports, tellings      tell members where this node answers HTTP, and which members it knows
  *

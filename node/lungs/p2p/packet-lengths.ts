@@ -1,5 +1,5 @@
 /**
- * Behind each packet, Noise looks for the length of the next one, which has rarely arrived. It then throws a new
+ * After each packet, Noise looks for the length of the next one, which has rarely arrived. It then throws a new
  * RangeError, and its decoder catches it. Collecting the stack for it took 2.7 % of a busy node's main thread, as much
  * as writing to the sockets. So our connections read lengths with a function that throws nothing.
  *
@@ -24,7 +24,7 @@ export function withQuickLengths(make: MakeEncrypter): MakeEncrypter {
   };
 }
 
-/** Another version of Noise may have no such decoder. Then it works as it did. */
+/** Another version of Noise may have no such decoder. In that case nothing is patched. */
 function hasten<T extends { readonly connection: object }>(secured: T): T {
   const decoder = 'decoder' in secured.connection ? secured.connection.decoder : null;
   if (typeof decoder === 'object' && decoder !== null && 'lengthDecoder' in decoder)

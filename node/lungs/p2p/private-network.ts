@@ -1,8 +1,8 @@
 /**
  * The private network that all connections belong to. Its key may change while the lung runs (ADR 41).
  *
- * After a change, connections whose key is gone end at once. If a key is only accepted from now on, the node that
- * dialled with it dials again with the new one: at random times, so that most links stay up.
+ * After a change, connections that use a removed key close at once. If a key is demoted to merely accepted, the node
+ * that dialled with it redials with the new key. It does so at random times, so that most links stay up.
  */
 import type { Clock, ClusterKeys } from '../../ports.ts';
 import type { eitherKey } from './either-key.ts';
@@ -11,7 +11,7 @@ import type { ConnectionProtector, MakeProtector, RawConnection } from './types.
 
 /**
  * Time in which a node replaces all connections that it dialled, in ms. A link is back after 60 to 100 ms, or 2 s on a
- * busy machine. There, each of five nodes was without any link for 2 s when this was 3 s.
+ * busy machine. With a value of 3 s on a busy machine, each of five nodes had no link at all for 2 s.
  */
 const REPLACE_ALL_MS = 8_000;
 
@@ -69,7 +69,7 @@ export class PrivateNetwork {
   #opened(connection: RawConnection, key: Uint8Array): void {
     this.#connections.set(connection, key);
     connection.addEventListener('close', () => this.#connections.delete(connection));
-    // The keys may have changed during the handshake, which is still at work in this turn.
+    // The keys may have changed during the handshake, which is still running in this turn.
     if (!this.#isValid(key)) setImmediate(() => connection.abort(new Error('its cluster key is gone')));
   }
 

@@ -1,7 +1,7 @@
 /**
  * The author of a gossip message sends it to every member that it is linked with, and names them in front of the
- * message. So receivers know whether a neighbour still needs it. Where everybody is linked with everybody, nobody
- * forwards anything: five nodes used to send each message up to sixteen times.
+ * message. So receivers know whether a neighbour still needs it. When all members are linked with each other, nobody
+ * forwards anything. Without the names, five nodes would send each message up to sixteen times.
  *
  *   u8 n, n × 4 bytes: the end of the public key of each recipient, message
  *
@@ -32,7 +32,7 @@ export function messageOf(bytes: Uint8Array): Uint8Array | null {
   return named > NAMED_MAX || bytes.length < start ? null : bytes.subarray(start);
 }
 
-/** @param bytes of which `messageOf` is not null */
+/** @param bytes a message that `messageOf` accepts */
 export function isRecipient(peer: NodeId, bytes: Uint8Array): boolean {
   const name = publicKeyOf(peer).subarray(-NAME_BYTES);
   const end = 1 + (bytes[0] ?? 0) * NAME_BYTES;

@@ -115,7 +115,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     connectionMonitor: { enabled: false },
     connectionManager: {
       maxConnections: options.connectionsMax,
-      // arrivals.ts limits them, and knows whom to close.
+      // arrivals.ts limits pending connections and chooses which to close.
       maxIncomingPendingConnections: Number.MAX_SAFE_INTEGER,
       inboundConnectionThreshold: options.connectionsMax,
       // libp2p's own limits cannot grow with strain, and include the wait for a turn. So they are longer than ours,

@@ -20,7 +20,7 @@ export type Connection = Awaited<ReturnType<Stack['dial']>>;
 export type Stream = Awaited<ReturnType<Connection['newStream']>>;
 export type PeerId = Stack['peerId'];
 export type MakeProtector = NonNullable<Libp2pOptions['connectionProtector']>;
-/** makes what encrypts a connection between two nodes */
+/** factory for the encrypter of a connection between two nodes */
 export type MakeEncrypter = NonNullable<Libp2pOptions['connectionEncrypters']>[number];
 export type MakeTransport = NonNullable<Libp2pOptions['transports']>[number];
 export type Gater = NonNullable<Libp2pOptions['connectionGater']>;

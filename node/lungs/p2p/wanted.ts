@@ -1,9 +1,9 @@
 /**
- * Which members the lung links with. In a small lattice these are all. In a large one the core names its active view
- * (ADR 67), and only those members are dialled.
+ * Which members the lung links with. In a small cluster it links with all of them. In a large one the core names its
+ * active view (ADR 67), and only those members are dialled.
  *
- * A node closes only the surplus connections that it dialled itself. So two nodes with different views never take turns
- * in opening and closing one.
+ * A node closes only the surplus connections that it dialled itself. So two nodes with different views never keep
+ * opening and closing the same connection.
  */
 import type { Clock } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
@@ -16,7 +16,7 @@ import type { Stack } from './types.ts';
 export interface WantedModules {
   readonly clock: Clock;
   readonly strain: () => Strain;
-  /** called when a member enters the view, so that somebody finds its address */
+  /** called when a member enters the view, so that its address can be looked up */
   readonly onWanted: (peer: NodeId) => void;
 }
 
@@ -27,11 +27,11 @@ export interface WantedParts {
   readonly dialer: Pick<Dialer, 'wake'>;
 }
 
-/** A connection is closed at the second look that finds it surplus. By then its heartbeats have slowed down. */
+/** A connection is closed when two checks in a row find it surplus. By then its heartbeats have slowed down. */
 const LOOK_MS = 2_500;
-/** With fewer links to wanted members, a node keeps all connections. Three random links each connect a graph. */
+/** With fewer links to wanted members, a node closes none. Three random links per node keep a graph connected. */
 const LINKS_ENOUGH = 3;
-/** Looks between two dials of unknown addresses by a node that has enough links. A guess: once a minute. */
+/** Checks between two dials of unknown addresses by a node that has enough links. A guess: once a minute. */
 const EXPLORE_EVERY = 24;
 
 export class Wanted {
@@ -91,7 +91,7 @@ export class Wanted {
     if (!hasEnough || this.#looks % EXPLORE_EVERY === 0) this.#explore(parts, view);
   }
 
-  /** Where HTTP does not tell the address of a wanted member, it may be an unknown one, or a seed may know it. */
+  /** Dials an unidentified address or a seed, in case HTTP has not supplied the address of a wanted member. */
   #explore({ links, book, dialer }: WantedParts, view: readonly NodeId[]): void {
     const placed = new Set(book.list().map(({ peer }) => peer));
     if (view.every((peer) => placed.has(peer) || links.isConnected(peer))) return;

@@ -1,4 +1,4 @@
-/** Reads a request piece by piece, at the pace of whoever reads. */
+/** Reads a request body in pieces, only as fast as the caller asks for them. */
 import type { IncomingMessage } from 'node:http';
 
 export class BodyReader {
@@ -9,7 +9,7 @@ export class BodyReader {
     this.#chunks = (request as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]();
   }
 
-  /** @returns so many bytes; fewer at the end of the request, or when the client has disconnected */
+  /** @returns `size` bytes; fewer at the end of the request, or when the client has disconnected */
   async take(size: number): Promise<Uint8Array> {
     const chunks = [this.#rest];
     let length = this.#rest.length;
@@ -25,7 +25,7 @@ export class BodyReader {
   }
 
   /**
-   * Reads the rest and forgets it, because a client that is still sending would not read an answer.
+   * Reads and discards the rest, because a client that is still sending would not read an answer.
    *
    * @returns false when there is more than `max`
    */

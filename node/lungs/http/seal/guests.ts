@@ -1,6 +1,6 @@
 /**
- * The sessions in which members ask this node. They live in memory only: after a restart every earlier message is of an
- * unknown session, so nothing that was recorded before can be sent again.
+ * The server side of sessions with members. Sessions live in memory only, so messages recorded before a restart cannot
+ * be replayed: their session is unknown.
  */
 import { randomBytes } from 'node:crypto';
 import type { NodeId } from '../../../protocol/ids.ts';
@@ -11,13 +11,13 @@ import { ID_BYTES, isSame, SESSION_MS } from './session.ts';
 const PER_MEMBER_MAX = 8;
 /** All sessions, about 2 KB each. A guess: several times a large cluster. */
 const SESSIONS_MAX = 4_096;
-/** Hellos without thanks yet, and hellos remembered so that a recorded one costs nothing when it is sent again. */
+/** Limits on unfinished handshakes, and on hellos that are remembered so that replays are rejected cheaply. */
 const WELCOMED_MAX = 256;
 const HELLOS_MAX = 4_096;
 /** The asker replaces a session at `SESSION_MS`, and may have sent a request just before. */
 const KEPT_MS = SESSION_MS + 60_000;
 const SWEEP_MS = 60_000;
-/** Requests that may overtake each other. An asker has eight connections. */
+/** Size of the replay window: how many requests may arrive out of order. An asker has eight connections. */
 const WINDOW = 256;
 
 /** A session, as the member that is asked sees it. */
@@ -27,7 +27,7 @@ export class Guest {
   readonly psk: Uint8Array;
   /** monotonic ms */
   readonly startedAt: number;
-  /** for each remainder of `WINDOW`, the latest number that came, plus one */
+  /** for each remainder of `WINDOW`, the highest request number seen, plus one */
   readonly #seen = new Uint32Array(WINDOW);
 
   constructor(member: Acquaintance, psk: Uint8Array, startedAt: number) {
@@ -36,7 +36,7 @@ export class Guest {
     this.startedAt = startedAt;
   }
 
-  /** @returns false when the number has come before, or is far behind the others */
+  /** @returns false when the number was seen before, or is far behind the others */
   admits(number: number): boolean {
     const at = number % WINDOW;
     if (number < (this.#seen[at] ?? 0)) return false;
@@ -51,12 +51,12 @@ export class Guests {
   readonly #now: () => number;
   readonly #hellos = new Set<string>();
   readonly #welcomed = new Map<string, Welcome>();
-  /** the one that was used longest ago first */
+  /** least recently used first */
   readonly #guests = new Map<string, Guest>();
   #sweptAt = 0;
 
   /**
-   * @param psks of the cluster's keys that members may use now
+   * @param psks returns the pre-shared keys that members may use now
    * @param now monotonic ms
    */
   constructor(credentials: Credentials, psks: () => readonly Uint8Array[], now: () => number) {
@@ -65,7 +65,7 @@ export class Guests {
     this.#now = now;
   }
 
-  /** @returns id ‖ welcome; null when the sender does not have the cluster's key, or the hello is an old one */
+  /** @returns id ‖ welcome; null when the sender does not have the cluster's key, or the hello is a replay */
   welcome(hello: Uint8Array): Uint8Array | null {
     const text = textOf(hello);
     if (this.#hellos.has(text)) return null;
@@ -80,8 +80,8 @@ export class Guests {
   }
 
   /**
-   * @param thanks they end the handshake; null when the asker did so before
-   * @returns null when the session is not known, or no longer
+   * @param thanks the last message of the handshake; null when the asker has already finished it
+   * @returns null when the session is unknown or has expired
    */
   find(id: Uint8Array, thanks: Uint8Array | null): Guest | null {
     this.#sweep();

@@ -5,7 +5,7 @@
  *   ← e, ee, s, es   ‖ identity
  *   → s, se          ‖ identity
  *
- * The static key `s` is new with each process. The identity, by which everybody knows a member, signs it, as in
+ * The static key `s` is new with each process. The member signs it with its identity key, as in
  * libp2p's Noise:
  *
  *   identity = Ed25519 public key, 32 bytes ‖ signature over "aethel/noise-static-key/v1\0" ‖ s, 64 bytes
@@ -34,7 +34,7 @@ export const HELLO_BYTES = X25519_BYTES + TAG_BYTES;
 export const WELCOME_BYTES = 2 * X25519_BYTES + IDENTITY_BYTES + 2 * TAG_BYTES;
 export const THANKS_BYTES = X25519_BYTES + IDENTITY_BYTES + 2 * TAG_BYTES;
 
-/** What a process proves its identity with. */
+/** What a process uses to prove its identity. */
 export interface Credentials {
   readonly staticKey: KeyPair;
   readonly identity: Uint8Array;
@@ -75,11 +75,11 @@ export class Introduction {
 
 export interface Welcome {
   readonly welcome: Uint8Array;
-  /** the one that the hello uses */
+  /** the pre-shared key that the hello uses */
   readonly psk: Uint8Array;
   /**
-   * @returns null when the thanks do not come from whoever said hello, or from no member. They may still come: anybody
-   *   who listens could have sent these
+   * @returns null when `thanks` is not from the member that sent the hello. The real message may still arrive, because
+   *   any eavesdropper could have sent this one
    */
   readonly end: (thanks: Uint8Array) => Acquaintance | null;
 }

@@ -5,8 +5,8 @@
  *   plain = u32 size of the head ‖ u32 size of the body ‖ head, JSON ‖ body
  *   nonce of a part = number of the message × 2^16 + number of the part
  *
- * Requests and answers may overtake each other. So, as the specification says of such transports, each message names
- * its number, and the receiver takes each number once. An answer has the number of its request.
+ * Requests and answers may arrive out of order. So, as the specification advises for such transports, each message
+ * carries its number, and the receiver accepts each number only once. An answer has the number of its request.
  */
 import { openPart, sealPart, TAG_BYTES, type CipherKey } from './cipher.ts';
 
@@ -14,7 +14,7 @@ export const PART_BYTES = 65_535;
 const PLAIN_BYTES = PART_BYTES - TAG_BYTES;
 const PARTS_MAX = 2 ** 16;
 const SIZES_BYTES = 8;
-/** Room for the headers that a proxy would take, too. */
+/** As much room for headers as a proxy would allow. */
 const HEAD_BYTES_MAX = 16_384;
 
 export interface Message {
@@ -53,7 +53,7 @@ export function open(key: CipherKey, number: number, sealed: Uint8Array): Messag
   return head === undefined || body === null ? null : { head, body };
 }
 
-/** Opens a message part by part, so that nobody has to wait for the end to know whether a member sent it. */
+/** Opens a message part by part, so that the receiver knows after the first part whether a member sent it. */
 export class Opening {
   readonly #key: CipherKey;
   readonly #number: number;
@@ -97,7 +97,7 @@ export class Opening {
     return true;
   }
 
-  /** @returns what the first part has of the body; null when it is malformed */
+  /** @returns the body bytes in the first part; null when it is malformed */
   #begin(plain: Uint8Array): Uint8Array | null {
     const bytes = Buffer.from(plain.buffer, plain.byteOffset, plain.length);
     if (bytes.length < SIZES_BYTES) return null;

@@ -91,7 +91,7 @@ export class Handshake {
     return this.#symmetric.split();
   }
 
-  /** The same handshake at the same message. One of both can read a message that may not be valid. */
+  /** Copies the current state, so that the copy can try an invalid message without breaking the original. */
   copy(): Handshake {
     const copy = new Handshake(this.#options);
     copy.#symmetric = this.#symmetric.copy();

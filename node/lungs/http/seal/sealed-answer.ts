@@ -12,7 +12,7 @@ export interface Question {
   readonly isOfState: boolean;
 }
 
-/** Headers that tell nothing about the answer. */
+/** Headers that stay unencrypted, because they reveal nothing about the answer. */
 const OPEN_HEADERS: ReadonlySet<string> = new Set([
   'connection',
   'content-security-policy',
@@ -28,7 +28,7 @@ export function sealAnswer(response: Response, modules: SignerModules, question:
   const { req: request } = response;
   const end = response.end.bind(response) as (body: Uint8Array) => Response;
   const sealingEnd = (...args: unknown[]): Response => {
-    // One answer to a request: a second one would use the same nonce.
+    // Only one answer per request: a second one would reuse the nonce.
     response.end = () => response;
     if (response.headersSent) return response.destroy();
     const { statusCode: status } = response;
@@ -43,7 +43,7 @@ export function sealAnswer(response: Response, modules: SignerModules, question:
     response.status(200).setHeader('Cache-Control', 'no-store');
     response.setHeader('Content-Type', 'application/octet-stream');
     response.setHeader('Content-Length', String(sealed.length));
-    // The server looks at the request again, to see whose connection this is.
+    // Restores the outer request: the server later checks it to see whether a member owns the connection.
     request.method = 'POST';
     request.url = SYNC_PATH;
     return end(sealed);

@@ -47,7 +47,7 @@ interface Opened {
 const INNER_HEADERS = ['if-none-match', PORT_HEADER, HOLDER_HEADER, TWINS_HEADER, WALL_HEADER] as const;
 const REQUEST_BYTES_MAX = sealedBytesMax(EXCHANGE_BYTES_MAX);
 
-/** Mount it before every route that members read. Requests of others pass unchanged. */
+/** Mount it before every route that members read. Other requests pass unchanged. */
 export function sealedRoute(modules: MemberModules): RequestHandler {
   const { self, sign, keys, clock, sink, holders } = modules;
   const psks = (): readonly Uint8Array[] => acceptedOf(keys()).map(({ psk }) => psk);
@@ -74,7 +74,7 @@ export function sealedRoute(modules: MemberModules): RequestHandler {
     sealAnswer(response, modules, { guest, number, isOfState: inner.target.startsWith(STATE_PATH) });
     show(request, inner);
     response.once('close', () => bytes?.take(socket, trafficOf(inner)));
-    // What a refused exchange left unread would block the next request of this connection.
+    // The unread body of a refused exchange would block the next request on this connection.
     response.once('finish', () => void reader.skip(REQUEST_BYTES_MAX));
     if (refusesOutsider(member, response)) return;
     setAsker(response, { member, isProven: true, readBody: (limitMs) => bodyOf(reader, opening, limitMs) });
@@ -118,7 +118,7 @@ export function sealedRoute(modules: MemberModules): RequestHandler {
       sink({ type: 'refused', peer, what: 'message', reason });
       return refusal;
     };
-    // Anybody who listens knows the session's id, so this need not come from the member.
+    // An eavesdropper knows the session id, so this request may not be from the member.
     if (!opening.take(await reader.take(PART_BYTES)))
       return refused('a request that its member did not seal', 'unknown-session', null);
     if (!guest.admits(number)) return refused('a replayed request', 'replayed');
@@ -149,7 +149,7 @@ export function sealedRoute(modules: MemberModules): RequestHandler {
   }
 }
 
-/** Whoever handles the request next sees the one that was inside. */
+/** Rewrites the request, so that later handlers see the decrypted one. */
 function show(request: Request, { method, target, headers }: Inner): void {
   request.method = method;
   request.url = target;

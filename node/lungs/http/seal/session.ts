@@ -31,7 +31,7 @@ export interface SealedRequest {
 interface SessionFacts {
   readonly id: Uint8Array;
   readonly member: Acquaintance;
-  /** end the handshake */
+  /** the last message of the handshake */
   readonly thanks: Uint8Array;
   /** of the handshake */
   readonly psk: Uint8Array;
@@ -44,7 +44,7 @@ export class Session {
   readonly #member: Acquaintance;
   readonly #psk: Uint8Array;
   readonly #startedAt: number;
-  /** null once the member has answered, so it has them */
+  /** null once the member has answered, which proves that it finished the handshake */
   #thanks: Uint8Array | null;
   #next = 0;
 
@@ -61,7 +61,7 @@ export class Session {
   }
 
   /**
-   * @param psk of the cluster's present key. A session under another one ends
+   * @param psk derived from the current cluster key. A session opened under another key is stale
    * @param now monotonic ms
    */
   isFresh(psk: Uint8Array, now: number): boolean {
