@@ -62,7 +62,7 @@ export interface PackCommand {
   readonly key: string;
   /** null: beside the run's directory */
   readonly out: string | null;
-  /** the authority that stamps its time; null: none */
+  /** the time stamp authority; null: none */
   readonly tsa: { readonly url: string; readonly certificate: string } | null;
 }
 
@@ -455,7 +455,7 @@ function checkArguments(
   if (rest.length < argumentsMin) throw new UsageError(`${command} needs ${takes}`);
 }
 
-/** As `openssl` or a person writes it. */
+/** Accepts upper case, colons and spaces, as `openssl` prints them or a person types them. */
 function fingerprintOf(text: string): string {
   const fingerprint = text.toLowerCase().replaceAll(/[:\s]/g, '');
   if (!/^[0-9a-f]{64}$/.test(fingerprint))

@@ -170,7 +170,7 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   const { schedule, ...order } = orderOf(directory);
   if (schedule === null)
     throw new UsageError(
-      `${order.scenario.name} plays by hand and has no schedule: try fewer --rounds or --nodes`,
+      `${order.scenario.name} has no schedule that could be shrunk: try fewer --rounds or --nodes`,
     );
   const resultsIn = path.join(path.resolve(command.results), `shrink-${newRunId()}`);
   const options = { ...optionsOf(command.results, signal), ...order, resultsIn, schedule };

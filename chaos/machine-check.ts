@@ -49,7 +49,7 @@ export async function diagnose(say: (line: string) => void): Promise<number> {
   const runId = `doctor-${process.pid}`;
   try {
     const netem = await whyFails(engine, runId, TRY_NETEM, ['NET_ADMIN']);
-    report('netem', netem === null, netem ?? 'the kernel has it; the lab delays by forwarders all the same');
+    report('netem', netem === null, netem ?? 'the kernel has it; the lab still delays with proxies');
     const faults = await diagnoseContainers(engine, runId);
     tellFaults('containers', faults);
     return faults.some(({ kind, reason }) => kind === 'partition' && reason !== null) ? 3 : 0;

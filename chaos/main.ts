@@ -14,7 +14,9 @@ import { ScenarioUnsupportedError } from './player/stage.ts';
 import { SCENARIOS } from './scenarios/index.ts';
 import { BadFileError } from './kernel/files.ts';
 
-/** `npm run` forwards Ctrl-C although the terminal has sent it to us as well. Two signals in this time are one. */
+/**
+ * `npm run` forwards Ctrl-C although the terminal has sent it to us as well. Two signals within this time count as one.
+ */
 const SAME_SIGNAL_MS = 1_000;
 
 /** These errors are explained by their message. Any other is a bug of the lab and is printed with its stack. */

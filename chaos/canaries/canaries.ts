@@ -1,6 +1,6 @@
 /**
- * Sabotaged nodes. A lab that passes everything proves nothing: each of these must make the scenario that is named
- * fail, by a checker that is named, or the lab has a blind spot there.
+ * Sabotaged nodes. A lab that passes everything proves nothing: each canary must fail its scenario in one of the listed
+ * checkers. Otherwise the lab has a blind spot.
  */
 import {
   dropsAcknowledged,
@@ -17,11 +17,11 @@ export interface Canary {
   readonly edits: readonly Edit[];
   /** the scenario that must fail */
   readonly scenario: string;
-  /** the checkers, by name, of which one at least must say so */
+  /** names of checkers; at least one of them must fail */
   readonly caughtBy: readonly string[];
 }
 
-/** Tells node.ts which one. */
+/** Tells node.ts which canary to run. */
 export const CANARY_VARIABLE = 'AETHEL_CANARY';
 
 export const CANARIES: readonly Canary[] = [

@@ -1,6 +1,6 @@
 /**
- * The mutation score of the lab: for each canary the scenario that must catch it, on processes; before them the same
- * scenarios without sabotage, or a lab that fails everything would score best.
+ * Measures the lab's mutation score: runs each canary, on processes, in the scenario that must catch it. The same
+ * scenarios run first without sabotage, because otherwise a lab that fails everything would score best.
  */
 import { fileURLToPath } from 'node:url';
 import type { Verdict } from '../kernel/verdict.ts';
@@ -25,7 +25,7 @@ export interface Outcome {
   /** null: no sabotage, the control */
   readonly canary: string | null;
   readonly scenario: string;
-  /** a canary: caught by a checker that is named for it; the control: nothing is broken */
+  /** for a canary: one of its listed checkers caught it; for the control: no claim broke */
   readonly isRight: boolean;
   /** which checkers failed, by name */
   readonly failed: readonly string[];
@@ -56,7 +56,7 @@ export async function hunt(options: HuntOptions): Promise<Hunt> {
     options.progress(`without sabotage: ${scenario}`);
     const { results } = await play(options, directory, scenario, null);
     const outcome = told(results);
-    // A machine too busy to judge a budget leaves it open; what matters here is that nothing is broken.
+    // A busy machine can leave a budget undecided. Here it only matters that no claim broke.
     const isSound =
       results.verdict === 'pass' || (results.verdict === 'inconclusive' && outcome.failed.length === 0);
     take({ ...outcome, canary: null, isRight: isSound });

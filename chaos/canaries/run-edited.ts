@@ -2,20 +2,20 @@
 import assert from 'node:assert/strict';
 import { editOnLoad, type Edit } from './seams.ts';
 
-/** The node loads its rooms once its configuration is read; by its first breath everything is there. */
+/** The node loads its modules after reading its configuration. All of them are loaded by this time. */
 const LOADED_MS = 20_000;
 
-/** @param variable of the environment; `editsOf` gets its value */
+/** @param variable the name of an environment variable; `editsOf` gets its value */
 export async function runEdited(
   variable: string,
   editsOf: (name: string) => readonly Edit[] | undefined,
 ): Promise<void> {
   const edits = editsOf(process.env[variable] ?? '');
-  assert(edits !== undefined, `${variable} names nothing that is known`);
+  assert(edits !== undefined, `${variable} has an unknown value`);
   // The node refuses settings that it does not know.
   delete process.env[variable];
   const missing = editOnLoad(edits);
-  // Only what is imported from here on is changed. By its address: the lab sees no more of the node than anybody.
+  // The edits apply only to later imports. Imported by URL, because the lab must not depend on the node's internals.
   await import(new URL('../../node/main.ts', import.meta.url).href);
   setTimeout(() => {
     const seams = missing();

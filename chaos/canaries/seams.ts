@@ -5,9 +5,9 @@
  *     // seam: persist-first
  *     return [persist, ...effects];
  *
- * An edit names its seam and says what stands there instead. The source changes only as it is loaded, so nothing on
- * disk needs to be put back, and several changed programs can run at a time. Names are unique in node/: a marked
- * statement may move to another file with its comment.
+ * An edit names its seam and gives the code that replaces the statement. The source changes only as it is loaded, so
+ * nothing on disk needs to be put back, and several changed programs can run at a time. Names are unique in node/: a
+ * marked statement may move to another file with its comment.
  */
 import assert from 'node:assert/strict';
 import { registerHooks } from 'node:module';
@@ -21,7 +21,7 @@ export interface Edit {
 const MARK = /^ *\/\/ seam: (\S+)\n/gm;
 const NODE = new URL('../../node/', import.meta.url).href;
 
-/** The names of the seams that a module's text has, in its order. */
+/** The names of the seams in a module's text, in order. */
 export function seamsIn(text: string): readonly string[] {
   return Array.from(text.matchAll(MARK), ([, name = '']) => name);
 }

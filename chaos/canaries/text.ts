@@ -1,4 +1,4 @@
-/** What became of the canaries, as plain text. */
+/** The results of the canaries, as plain text. */
 import { table } from '../reports/text.ts';
 import type { Hunt, Outcome } from './hunt.ts';
 

@@ -48,7 +48,7 @@ class Availability implements Judge {
   readonly #attempts = new Map<number, Attempt>();
   /** by node and kind */
   readonly #waiting = new Map<string, Set<Attempt>>();
-  /** by node and kind: what has failed since the last success */
+  /** by node and kind: the run of failures since the last success */
   readonly #vain = new Map<string, Outage>();
   readonly #outages: Outage[] = [];
   readonly #counts: Record<Kind, number> = { reads: 0, writes: 0 };
@@ -120,12 +120,12 @@ class Availability implements Judge {
     );
   }
 
-  /** Nearly all are as short as one answer, and are not worth their memory. */
+  /** Most outages last only as long as one answer, and are dropped to save memory. */
   #worthKeeping(outage: Outage): readonly Outage[] {
     return outage.to - outage.from > SHORT_MS ? [outage] : [];
   }
 
-  /** The outage without the times in which the lab had struck the node, and shortly after. */
+  /** Removes from the outage the times in which a fault excused the node, and the aftermath of each. */
   #unexcused(outage: Outage): readonly Outage[] {
     const { kind, node } = outage;
     return excuses(this.#windows.all, node, kind).reduce<readonly Outage[]>(

@@ -30,7 +30,7 @@ class Carried implements Judge {
   readonly #stalls = new Stalls();
   readonly #writes = new Writes();
   readonly #facts: { readonly key: string; readonly node: string; readonly at: number }[] = [];
-  /** by key: when it was readable, by node */
+  /** by key, then by node: when the key became readable */
   readonly #seen = new Map<string, Map<string, number>>();
 
   constructor(nodes: readonly string[]) {

@@ -1,7 +1,7 @@
 /**
  * P5: no conflict is swallowed. Two writes to one key, made on nodes that a partition kept apart, are concurrent. In
- * the end every node has both, shows the same one as the winner, and reports the conflict. A value that a later write
- * has replaced knowingly does not come back.
+ * the end every node has both, shows the same one as the winner, and reports the conflict. A value does not come back
+ * after a later write has read and replaced it.
  */
 import { SHARED_PREFIX } from '../history/keys.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
@@ -122,7 +122,7 @@ class ConflictsSurfaced implements Judge {
     );
   }
 
-  /** There is no way round either, over any number of other nodes. */
+  /** True if no path joins the two nodes, not even through other nodes. */
   #separates(window: FaultWindow, a: string, b: string): boolean {
     const reached = new Set([a]);
     for (const from of reached) {
@@ -136,8 +136,8 @@ class ConflictsSurfaced implements Judge {
 }
 
 /**
- * The records that a write knew. Of a conflict it named the version of all records together, then the siblings; the
- * winner follows from these.
+ * The records that a write replaced. For a conflict, `knew` holds the combined version and then the siblings. The
+ * winner is derived from these.
  */
 function replacedBy({ knew }: Write, writes: readonly Write[]): readonly string[] {
   const [named, ...siblings] = knew ?? [];

@@ -28,7 +28,7 @@ class HonestRoot implements Judge {
   readonly #violations: Violation[] = [];
   #trie = new MerkleTrie();
   #keys = 0;
-  /** entries in the trie that are the cluster's own, which the node does not count */
+  /** reserved entries in the trie; the node does not count them in its size */
   #reserved = 0;
 
   constructor(nodes: readonly string[]) {

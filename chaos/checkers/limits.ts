@@ -1,6 +1,6 @@
 /**
- * No step of a scenario exceeds its hard time limit. A scenario that times out notes it and ends there. Limits are
- * generous, so that a timeout means a broken node and not a slow machine. Only a timeout before the steady state, on an
+ * No step of a scenario exceeds its hard time limit. A timeout is recorded and ends the scenario. Limits are generous,
+ * so that a timeout means a broken node and not a slow machine. Only a timeout before the steady state, on an
  * overloaded machine, leaves the verdict open: nothing has been tried yet.
  */
 import type { HistoryLine, LineOf } from '../history/line.ts';

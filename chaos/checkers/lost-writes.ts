@@ -1,7 +1,7 @@
 /**
  * P1: no acknowledged write is lost. In the final read of every node:
  *
- * - every acknowledged version is there with its value, unless a write that may have known it replaced it;
+ * - every acknowledged version is there with its value, unless another write may have replaced it;
  * - no refused write is there, and no value that nobody wrote;
  * - a write with an unknown outcome (`info`) may be there or not, but must be there if it was readable before.
  *

@@ -1,6 +1,6 @@
 /**
  * No node shows an older value after a newer one. Registers count upwards, each written by one client on one node. No
- * node may show a smaller value than before, and the register's own node none below the last one it acknowledged.
+ * node may show a smaller value than before. The register's own node may not show less than it last acknowledged.
  */
 import { REGISTER_PREFIX } from '../history/keys.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
@@ -15,7 +15,7 @@ export const monotonicReads: Checker = {
   begin: () => new MonotonicReads(),
 };
 
-/** Fewer reads that could have shown an older value prove little. */
+/** Minimum number of reads that could have shown an older value. Fewer prove little. */
 const READS_MIN = 20;
 
 class MonotonicReads implements Judge {

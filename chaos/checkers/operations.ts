@@ -73,8 +73,8 @@ function versionsOf(line: LineOf<'ok' | 'fail' | 'info'>): readonly string[] {
 }
 
 /**
- * Whether a write may have known and replaced an earlier one of the same key. It may, unless it had ended before the
- * other one began. Writes that did not know each other are both kept.
+ * Whether `later` may have replaced `earlier`, a write of the same key. That is possible unless `later` failed, or
+ * ended before `earlier` began. Concurrent writes are both kept.
  */
 export function mayReplace(later: Write, earlier: Write): boolean {
   return later !== earlier && later.outcome !== 'fail' && later.endedAt > earlier.invokedAt;

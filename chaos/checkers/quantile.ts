@@ -2,6 +2,6 @@
 export function quantile(values: readonly number[], share: number): number {
   const sorted = values.toSorted((a, b) => a - b);
   const value = sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)];
-  if (value === undefined) throw new RangeError('a quantile of nothing');
+  if (value === undefined) throw new RangeError('no values for a quantile');
   return value;
 }

@@ -1,7 +1,7 @@
 /**
- * Tells late nodes from an overloaded machine. Times mean nothing while the lab's own timers fire late, some task waits
- * for a processor nearly all the time, or the disk delays the lab's own writes as much as the nodes were late. A miss
- * in such a time leaves the verdict open.
+ * Distinguishes slow nodes from an overloaded machine. The machine is overloaded if the lab's own timers fire late, if
+ * some task waits for a processor nearly all the time, or if the disk delays the lab's writes as much as the nodes were
+ * late. A limit missed in such a time leaves the verdict open.
  */
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
@@ -16,7 +16,10 @@ const LAG_MS_MIN = 20;
  * Share of the time in which some task waits for a processor; a lab and five nodes on two quiet cores stay far below.
  */
 const STALLED_SHARE_MAX = 0.9;
-/** A disk that serves only the nodes is quicker. The reference machine mostly takes 0.4 ms, and 590 ms at times. */
+/**
+ * A flush this slow means that something else loads the disk. The reference machine mostly takes 0.4 ms, and 590 ms at
+ * times.
+ */
 const HELD_MS_MIN = 100;
 /** A lag line covers the second before it. */
 const LINE_MS = 1_000;
@@ -36,7 +39,7 @@ export class Stalls {
     if (line.type === 'lag') this.#lags.push(line);
   }
 
-  /** Late things fail, except while the machine was overloaded. @param firm these fail on any machine */
+  /** Missed limits fail unless the machine was overloaded. @param firm violations that fail regardless of load */
   judge(
     firm: readonly Violation[],
     lates: readonly Late[],

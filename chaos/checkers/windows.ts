@@ -8,7 +8,7 @@ import type { HistoryLine, LineOf } from '../history/line.ts';
 export interface FaultWindow {
   readonly id: number;
   readonly spec: FaultSpec;
-  /** whose process, disk or clock it strikes; empty for a partition, which strikes links */
+  /** the nodes whose process, disk or clock it affects; empty for a partition, which affects only links */
   readonly nodes: readonly string[];
   readonly begunAt: number;
   /** in force everywhere; Infinity: never */
@@ -115,7 +115,7 @@ export function isReachable(
   const on = windows.filter(({ begunAt, goneAt }) => begunAt <= at && goneAt >= at);
   const isWhole = ({ completeAt, liftingAt }: FaultWindow): boolean => completeAt <= at && liftingAt > at;
   const cuts = on.filter((window) => cutsLink(window, from, to, lung) && window.liftedAt > at);
-  // Until it is lifted, nobody answers there; a node that restarts by itself may answer at any time.
+  // A stopped or frozen node is silent until the fault is lifted; a restarting node may answer at any time.
   const stops = on.filter(
     ({ spec, nodes }) => ['stopped', 'frozen'].includes(kindOf(spec).effect) && nodes.includes(to),
   );

@@ -17,7 +17,7 @@ export type DemoArgs =
       /** where the nodes run: processes and containers are started here, those of docker compose already run */
       readonly cluster: DemoCluster;
       readonly nodes: number;
-      /** of each node, in their order; empty: they have none */
+      /** the zone of each node, in node order; empty: no zones */
       readonly zones: readonly string[];
       /** of the page; null: the usual one, or the next one that is free */
       readonly port: number | null;
@@ -79,7 +79,7 @@ export function parseDemoArgs(
   return { kind: 'run', show, cluster, nodes: count, zones, port, language };
 }
 
-/** Spreads the nodes evenly over so many zones. @returns null when that is no number of zones for them */
+/** Spreads the nodes evenly over zones. @returns null unless `text` is a number from 2 to `nodes` */
 function zonesOf(text: string, nodes: number): readonly string[] | null {
   const count = /^[0-9]{1,2}$/.test(text) ? Number(text) : 0;
   if (count < 2 || count > nodes) return null;

@@ -20,7 +20,7 @@ export class Clients {
 
   to(node: ClusterNode): LatticeClient {
     const client = this.#clients.get(node.name);
-    if (client === undefined) throw new RangeError(`${node.name} is not of this cluster`);
+    if (client === undefined) throw new RangeError(`${node.name} is not in this cluster`);
     return client;
   }
 

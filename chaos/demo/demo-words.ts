@@ -62,7 +62,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
       '  npm run demo -- --zones 3      spreads the nodes over zones',
       '  npm run demo -- --lang pt      en | pt (default: the system language)',
       '',
-      'Exit code: 0 pass, 1 fail, 2 inconclusive (a fault is not proven), 3 error of the demo, 130 Ctrl-C.',
+      'Exit code: 0 pass, 1 fail, 2 inconclusive (a fault is not proven), 3 demo error, 130 Ctrl-C.',
     ].join('\n'),
     mistake: (message) => `${message}\nnpm run demo -- --help lists all options.`,
     starting: {
@@ -109,7 +109,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     stopping: 'Stopping',
     stopped: 'Stopped; nothing left behind.',
     leftover: (what) => `left behind: ${what}`,
-    broken: (reason) => `Error of the demo: ${reason}`,
+    broken: (reason) => `Demo error: ${reason}`,
   },
   pt: {
     help: [

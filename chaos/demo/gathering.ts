@@ -1,6 +1,6 @@
 /**
- * Waits until a crowd of new nodes is one lattice. Joining takes them minutes on two cores, and the control room's own
- * load would prolong that without end.
+ * Waits until the nodes of a large new cluster are linked. Joining takes minutes on two cores, and the control room's
+ * own load would prolong that indefinitely.
  */
 import type { Cluster } from '../faults/cluster.ts';
 import { isLinkedWithAll } from '../worlds/linked.ts';
@@ -11,7 +11,7 @@ const LOOK_EVERY_MS = 10_000;
 /** Fifty nodes took 10 s each on two cores. */
 const BUDGET_PER_NODE_MS = 30_000;
 
-/** Returns when all have their links, or when the budget is used up. @param tell gets how many have them */
+/** Returns when all nodes are linked, or the budget is used up. @param tell gets the number of linked nodes */
 export async function gather(
   cluster: Cluster,
   tell: (linked: number) => void,
@@ -26,7 +26,7 @@ export async function gather(
     tell(linked.length);
     return linked.length === nodes.length;
   };
-  // Closing ends the questions that are under way.
+  // Closing the clients cancels the requests in flight.
   signal.addEventListener('abort', () => clients.close(), { once: true });
   try {
     await until(areLinked, { everyMs: LOOK_EVERY_MS, budgetMs: nodes.length * BUDGET_PER_NODE_MS, signal });

@@ -66,7 +66,7 @@ async function run(args: Run, words: DemoWords): Promise<number> {
     cluster = await start(args, (line) => show.tell(line), interrupt.signal);
     const { length } = cluster.nodes;
     const tell = (linked: number): void => show.tell(words.linked(linked, length));
-    // The control room opens even if some are missing, and shows which.
+    // The control room opens even if some nodes are not linked yet, and shows which.
     if (args.cluster === 'containers' && isCrowd(length)) await gather(cluster, tell, interrupt.signal);
     interrupt.signal.throwIfAborted();
     show.result(words.started(seconds(Date.now() - show.startedAt)));
@@ -116,7 +116,7 @@ async function stayOpen(
   return EXIT.pass;
 }
 
-/** @returns the exit code of the verdict, at once or after the cluster was left to the user */
+/** @returns the exit code of the verdict, at once if `once` is set, otherwise after Ctrl-C */
 async function play(cluster: Cluster, show: Show, once: boolean, interrupt: AbortSignal): Promise<number> {
   const clients = new Clients(cluster);
   const ledger = new Ledger(clients, show.apply);

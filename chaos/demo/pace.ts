@@ -1,9 +1,9 @@
 /**
  * Limits the load that the demo puts on its nodes.
  *
- * - Nodes tell of changes by events. Beside that, each of five nodes is asked for its status five times a second. The
- *   answer names all members, so the load grows with the square of the nodes: more nodes are asked less often by the
- *   same factor. So is a node that answers slowly.
+ * - Nodes report changes as events. The demo also polls each node's status, five times a second with five nodes.
+ *   The status names all members, so the load grows with the square of the nodes, and the poll interval grows by the
+ *   same factor. A node that answers slowly is also polled less often.
  * - A write costs every node something, so the load grows with writes × nodes; this product stays constant.
  */
 
@@ -16,7 +16,7 @@ const FULL_RATE_NODES = 5;
 const NAMED_MAX = 20;
 /** A healthy node answers in some milliseconds; a client that waits longer asks another node. */
 const ANSWER_TIMEOUT_MS = 2000;
-/** Up to this many nodes answer in that time on two cores. */
+/** Up to this many nodes answer within that timeout on two cores. */
 const QUICK_NODES_MAX = 10;
 /** Up to this many nodes keep their default heartbeats. */
 const USUAL_HEARTBEATS_MAX = 20;
@@ -35,7 +35,7 @@ export function pauseBetween(everyMs: number, nodes: number, tookMs: number): nu
   );
 }
 
-/** Whether so many nodes saturate a small machine whenever something happens. */
+/** Whether this many nodes saturate a small machine whenever something happens. */
 export function isCrowd(nodes: number): boolean {
   return nodes > QUICK_NODES_MAX;
 }
@@ -47,17 +47,17 @@ export function settingsFor(nodes: number): Readonly<Record<string, string>> {
     : {};
 }
 
-/** In a crowd, a client that gave up early and asked again would only add to the load: 20 s among fifty. */
+/** Longer in a large cluster, where early retries would only add to the load: 20 s with fifty nodes. */
 export function answerTimeoutMs(nodes: number): number {
   return isCrowd(nodes) ? (ANSWER_TIMEOUT_MS * nodes) / FULL_RATE_NODES : ANSWER_TIMEOUT_MS;
 }
 
-/** @returns clients write and books are read once in so many beats: in each of five nodes, every fourth of twenty */
+/** @returns the beats between two rounds of writing and reading the books: 1 with five nodes, 4 with twenty */
 export function beatsPerRound(nodes: number): number {
   return Math.max(1, Math.round(nodes / FULL_RATE_NODES));
 }
 
-/** @returns how many clients write in such a beat: all of five nodes, two of ten, one of twenty */
+/** @returns how many clients write in a round: all with five nodes, two with ten, one with twenty */
 export function writersPerBeat(nodes: number): number {
   return Math.min(nodes, Math.max(1, Math.floor(FULL_RATE_NODES ** 2 / nodes)));
 }

@@ -67,7 +67,7 @@ export class Screen {
     this.#output.write(`  ${renderLine(view, this.#options.language)}\n`);
   }
 
-  /** Up to the table's first line, clear from there, and write anew: at once, so that no terminal shows the gap. */
+  /** Moves up to the table's first line, clears from there and redraws, all in one write to avoid flicker. */
   #redraw(lasting: readonly string[], table: readonly string[]): void {
     const erase = this.#drawn.length === 0 ? '' : `\u001b[${this.#drawn.length}A\u001b[0J`;
     this.#output.write(erase + [...lasting, ...table].map((line) => `${line}\n`).join(''));

@@ -59,7 +59,7 @@ export async function playStory(stage: Stage): Promise<void> {
   await judgeTheEnd(stage, first);
 }
 
-/** @returns whether there is one to disturb */
+/** @returns whether the cluster reached a steady state */
 async function seeSteadyState(stage: Stage): Promise<boolean> {
   const { nodes } = stage.cluster;
   stage.announce(stage.words.expectSteady(nodes.length - 1));

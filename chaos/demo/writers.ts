@@ -8,7 +8,7 @@ import type { Cluster } from '../faults/cluster.ts';
 import type { Clients } from './clients.ts';
 import { pause } from './patience.ts';
 
-/** A write every 100 ms over five nodes: enough to see, little beside what two slow cores carry. */
+/** A write every 100 ms over five nodes: enough to watch, and a light load for two slow cores. */
 const WRITE_EVERY_MS = 500;
 
 export class Ledger {

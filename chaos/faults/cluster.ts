@@ -34,7 +34,7 @@ export async function openLabCluster(
   return breakable(await openSite(world, options));
 }
 
-/** Adds the faults that are possible there to the site itself. */
+/** Adds `supports` and `fault` to the site object, in place. */
 export function breakable<S extends AnySite>(site: S): S & Breakable {
   const supports = (spec: FaultSpec): Spoken | null => whyNotHere(spec, site);
   const fault = (spec: FaultSpec): Fault => {

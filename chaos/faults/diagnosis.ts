@@ -39,7 +39,7 @@ export function diagnoseProcesses(): readonly FaultDiagnosis[] {
   return byKind((spec) => whyNot(spec, 'processes', equipment));
 }
 
-/** @param runId labels what is made for it */
+/** @param runId labels the containers that the diagnosis creates */
 export async function diagnoseContainers(
   engine: ContainerRuntimeClient,
   runId: string,

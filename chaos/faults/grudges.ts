@@ -26,7 +26,7 @@ export function split(nodes: readonly string[], groups: readonly (readonly strin
   });
 }
 
-/** Two halves in the given order; of an odd number the second is the larger. */
+/** Two halves in the given order; with an odd number of nodes, the second half is larger. */
 export function halves(nodes: readonly string[]): Grudges {
   const middle = Math.floor(nodes.length / 2);
   return split(nodes, [nodes.slice(0, middle), nodes.slice(middle)]);
@@ -40,7 +40,7 @@ export function minorityThird(nodes: readonly string[]): Grudges {
 
 /**
  * Every node reaches a majority, each a different one: its nearest neighbours on a ring in the given order (Jepsen's
- * majorities-ring). Needs four nodes; of three, the neighbours are all others.
+ * majorities-ring). Needs four nodes; with three, every node is a neighbour of both others.
  */
 export function majoritiesRing(nodes: readonly string[]): Grudges {
   if (nodes.length < 4) throw new RangeError(`a ring of majorities needs 4 nodes, not ${nodes.length}`);
@@ -62,7 +62,7 @@ export function bridge(nodes: readonly string[], between: string): Grudges {
   );
 }
 
-/** true when `node` takes no packet of `other` */
+/** true when `node` drops all packets from `other` */
 export function holdsGrudge(grudges: Grudges, node: string, other: string): boolean {
   return Object.hasOwn(grudges, node) && grudges[node]?.includes(other) === true;
 }

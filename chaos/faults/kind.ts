@@ -21,7 +21,7 @@ export interface FaultKind<Schema extends z.ZodType<{ readonly kind: string }>> 
 
 export interface Breaking<Spec> {
   readonly effect: Effect;
-  /** absent: nothing that every cluster does not have */
+  /** special equipment that the fault needs; absent: none */
   readonly needs?: Need;
   /** Whether the cluster must start with the previous version. Default: no. */
   startsOld?(spec: Spec): boolean;
@@ -43,10 +43,10 @@ export interface Breaking<Spec> {
  * What it does to the nodes that it strikes, so that checkers know what to excuse.
  * `none`: nothing, every node must go on as before.
  * `links`: it cuts links, and the grudges of the spec tell which.
- * `blurred`: they answer, and nobody can say how well or over which lung.
+ * `blurred`: they answer, but it is unknown how fast or over which lung.
  * `no-writes`: they answer and may refuse writes.
  * `stopped`: they are down until it is lifted, and start then.
- * `frozen`: they are down until it is lifted, and go on then.
+ * `frozen`: they are down until it is lifted, and then resume.
  * `restarted`: they are down for a while, and start by themselves.
  */
 export type Effect = 'none' | 'links' | 'blurred' | 'no-writes' | 'stopped' | 'frozen' | 'restarted';
@@ -56,11 +56,11 @@ export interface Trial<Spec> {
   readonly spec: Spec;
 }
 
-/** How one world does it. */
+/** How one world implements a kind of fault. */
 export interface Way<Spec, S extends Site> {
   /** by what means, as sentences for the docs */
   readonly by: string;
-  /** @returns why this world does not support exactly this spec, although it supports the kind; null: it does */
+  /** @returns why this world supports the kind but not this spec; null: it supports the spec */
   whyNot?(spec: Spec, equipment: Equipment): Message | null;
   /** Changes nothing yet. */
   make(spec: Spec, site: S): Fault;
@@ -69,7 +69,7 @@ export interface Way<Spec, S extends Site> {
 export interface ContainerWay<Spec> extends Way<Spec, ContainerSite> {
   /** also possible on containers that compose manages */
   readonly onAdopted?: true;
-  /** where it is done by rules: what they are */
+  /** the nftables rules, if the fault is made of rules */
   rules?(spec: Spec): Ruling;
   /** one rule of each sort that it loads, so that the doctor can test whether the kernel accepts them */
   readonly tries?: readonly Block[];

@@ -84,7 +84,7 @@ export function trialsFor(names: readonly string[]): readonly Trial<FaultSpec>[]
   return [...KINDS.values()].flatMap((kind) => kind.trials(names));
 }
 
-/** What a cluster must be opened with, for these faults to be possible on it. */
+/** The preparation that a cluster needs to support these faults. */
 export function preparationFor(specs: readonly FaultSpec[]): Preparation {
   const needs = new Set(specs.map((spec) => kindOf(spec).needs));
   return {

@@ -24,7 +24,7 @@ export class History {
   #startedEpoch = MACHINE_TIME.epochMs();
   #ops = 0;
 
-  /** @param file null: only those who listen hear of it */
+  /** @param file null: lines go only to the listeners */
   constructor(file: string | null) {
     this.#file = file === null ? null : createWriteStream(file, { flags: 'wx' });
   }
@@ -51,12 +51,12 @@ export class History {
     return this.#ops;
   }
 
-  /** From now on, every line as it is noted. */
+  /** Calls the listener with every line that is added from now on. */
   listen(listener: (line: HistoryLine) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** @returns the time it was noted under */
+  /** @returns the time recorded in the line */
   add(happening: Happening, at: number = this.now()): number {
     const { type, ...rest } = happening;
     const line = { type, at: tenths(at), ...rest } as HistoryLine;

@@ -1,4 +1,4 @@
-/** How the workloads name their keys, so that a checker finds in a history the writes that it is about. */
+/** Key prefixes of the workloads. A checker uses them to find its writes in a history. */
 
 /** unique facts: each is written once and looked for on every other node */
 export const FACT_PREFIX = 'fact/';

@@ -11,12 +11,12 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { History } from './history.ts';
 
 const EVERY_MS = 1_000;
-/** The timer that measures looks so often; what it always sees is taken off. */
+/** Sampling interval of the event loop monitor. Every sample includes it, so it is subtracted. */
 const RESOLUTION_MS = 10;
 /** Linux tells how long some process waited for a processor, in µs since the start of the machine. */
 const PRESSURE_FILE = '/proc/pressure/cpu';
 
-/** @returns what ends it */
+/** @returns a function that stops the recording */
 export function watchLag(history: History): () => void {
   const delays = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   delays.enable();
@@ -45,17 +45,14 @@ export function watchLag(history: History): () => void {
 
 /** One block is enough: only the flush takes time. */
 const BLOCK = Buffer.alloc(4_096);
-/** Between two flushes: a disk that is held up for longer is seen. A node at work flushes more often. */
+/** Pause between two flushes, so any longer disk stall is detected. A busy node flushes more often. */
 const FLUSH_EVERY_MS = 100;
 
-/**
- * Writes one block of a file without a name, again and again, to the disk on which nodes that are processes keep
- * theirs.
- */
+/** Repeatedly writes and flushes one block of an unlinked file, on the disk where process nodes keep their state. */
 class DiskWatch {
   #isOver = false;
   #longestMs = 0;
-  /** of the flush under way */
+  /** start of the flush in progress */
   #since: number | null = null;
   #isKnown = false;
 
@@ -64,7 +61,7 @@ class DiskWatch {
     this.#run().catch(() => (this.#isKnown = false));
   }
 
-  /** Of a flush that ended since the last call, or is under way, in whole ms; null: not known. */
+  /** The longest flush since the last call, including one in progress, in whole ms; null: unknown. */
   longestMs(): number | null {
     const underWayMs = this.#since === null ? 0 : performance.now() - this.#since;
     const longestMs = Math.max(this.#longestMs, underWayMs);

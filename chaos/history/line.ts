@@ -14,7 +14,7 @@ const ENTRIES_MAX = 1_000;
 const NODES_MAX = 10_000;
 const OPS_MAX = 1_000_000_000;
 const MS_MAX = 1_000_000_000;
-/** A fault may begin a moment before the run's first line, by the machine's other clock. */
+/** A fault may begin a moment before the run's first line, because it is timed by the wall clock. */
 const MS_MIN = -60_000;
 
 const at = z.number().min(MS_MIN).max(MS_MAX);
@@ -28,14 +28,14 @@ const ms = z.number().min(0).max(MS_MAX);
 const mode = z.enum(['P2P', 'HTTP', 'NONE']);
 const forced = z.enum(['P2P', 'HTTP']).nullable();
 
-/** A value that lost against the one shown, and is kept. */
+/** A value that lost a conflict and is kept beside the winner. */
 const Sibling = z.strictObject({ version, value }).readonly();
 const siblings = z.array(Sibling).max(1_000).readonly();
 const Found = z.strictObject({ value, version, conflict: z.boolean(), siblings }).readonly();
 
 const started = { type: z.literal('invoke'), at, op, node };
 const Invoke = z.discriminatedUnion('f', [
-  /** `knew`: the versions that the client had read of this key; given, the write replaces these and no others */
+  /** `knew`: the versions that the client had read of this key; if present, the write replaces only these */
   z
     .strictObject({
       ...started,
@@ -80,7 +80,7 @@ const Ok = z.discriminatedUnion('f', [
 ]);
 
 /**
- * steady: everything is as it should be, the workloads go · healed: the last fault is lifted · fresh: a write (key)
+ * steady: the cluster is healthy and the workloads run · healed: the last fault is lifted · fresh: a write (key)
  * acknowledged after the heal, which the final state must contain · recovered: all nodes in P2P with equal roots and
  * the fresh writes
  */
@@ -107,7 +107,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('info'), ...ended, reason: text }).readonly(),
   /** the key was readable on this node for the first time */
   z.strictObject({ type: z.literal('seen'), at, node, key }).readonly(),
-  /** a change in what a node says of itself; up: peers that it counts as alive, or suspects and still waits for */
+  /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */
   z
     .strictObject({
       type: z.literal('status'),
@@ -123,9 +123,9 @@ export const HistoryLine = z.discriminatedUnion('type', [
   /** the first digits of the node's Merkle root, whenever it has changed */
   z.strictObject({ type: z.literal('root'), at, node, root: z.string().max(64) }).readonly(),
   /**
-   * A fault begins at the first place, is complete at the last one, begins to be lifted, is lifted, and is seen to be
-   * gone; unproven: nobody knows whether it was in force. `nodes`: those whose own process, disk or clock it strikes; a
-   * partition strikes links alone.
+   * A phase of a fault. begun: in force somewhere · complete: in force everywhere · lifting · lifted · gone: checked to
+   * be gone · unproven: it may not have been in force. `nodes`: the nodes whose process, disk or clock it affects;
+   * empty for a partition.
    */
   z
     .strictObject({
@@ -137,7 +137,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
       nodes: z.array(node).max(NODES_MAX).readonly(),
     })
     .readonly(),
-  /** somebody without the cluster's key asks for what is the members', or offers a record; `status` of the answer */
+  /** an intruder without the cluster's key sent a members-only request; `status`: the HTTP status of the answer */
   z
     .strictObject({
       type: z.literal('intrusion'),
@@ -147,10 +147,10 @@ export const HistoryLine = z.discriminatedUnion('type', [
       status: z.int().min(100).max(599),
     })
     .readonly(),
-  /** the operator forces a lung, or gives the choice back */
+  /** the operator forces a lung, or returns to automatic (null) */
   z.strictObject({ type: z.literal('force'), at, node, mode: forced }).readonly(),
   z.strictObject({ type: z.literal('mark'), at, mark: Mark, node, key: key.optional() }).readonly(),
-  /** `ms` null: it never happened; `budgetMs` null: there is none. `from`: when it began */
+  /** `ms` null: it never happened; `budgetMs` null: no budget. `from`: when it began */
   z
     .strictObject({
       type: z.literal('measured'),
@@ -162,7 +162,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
       round: z.int().min(0),
     })
     .readonly(),
-  /** something with a budget of which nobody knows how long it took, and why */
+  /** something that has a budget but could not be measured, and why */
   z
     .strictObject({
       type: z.literal('unmeasured'),
@@ -175,8 +175,9 @@ export const HistoryLine = z.discriminatedUnion('type', [
     })
     .readonly(),
   /**
-   * How much too late the lab's own timers came in the last second; how long something waited for a processor, where
-   * the kernel tells; how long the disk took at most for a block of the lab's own, which older histories do not say.
+   * The machine's load in the last second. `loopMs`: how late the lab's own timers fired. `stalledMs`: how long some
+   * task waited for a processor, if the kernel reports it. `flushMs`: the lab's slowest flush of one block; absent in
+   * older histories.
    */
   z
     .strictObject({
@@ -187,13 +188,13 @@ export const HistoryLine = z.discriminatedUnion('type', [
       flushMs: ms.nullable().optional(),
     })
     .readonly(),
-  /** a node that served ended, and nobody had made it; `said`: the end of its log, `exitCode` null: a signal */
+  /** a serving node exited unexpectedly; `said`: the end of its log; `exitCode` null: ended by a signal */
   z.strictObject({ type: z.literal('died'), at, node, exitCode: z.int().nullable(), said: text }).readonly(),
-  /** what must happen did not within its hard limit: the scenario ended here */
+  /** a step exceeded its hard time limit, and the scenario ended here */
   z.strictObject({ type: z.literal('limit'), at, what: Spoken, limitMs: ms, seen: Spoken }).readonly(),
   /**
-   * A page of all that this node has in the end; `final` ends its pages. `id`: the record that is shown; `version` is
-   * the same, or of a conflict stands for all its records.
+   * One page of a node's final state; a `final` line follows the last page. `id`: the winning record. `version`: the
+   * same as `id`, or for a conflict a hash over all its records.
    */
   z
     .strictObject({
@@ -226,7 +227,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
       at,
       node,
       root: z.string().max(64),
-      /** of keys, as the node counts them */
+      /** number of keys, as the node reports it */
       size: z.int().min(0),
     })
     .readonly(),

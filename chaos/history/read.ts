@@ -24,7 +24,7 @@ export class HistoryUnreadableError extends Error {
   }
 }
 
-/** Throws HistoryUnreadableError; what the file system says comes through as it is. */
+/** Throws HistoryUnreadableError; file system errors pass through unchanged. */
 export function readHistory(file: string): AsyncGenerator<HistoryLine, void, undefined> {
   return readLines(file, HistoryLine);
 }
@@ -76,5 +76,5 @@ async function* rows(source: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array, 
       throw new HistoryUnreadableError(number, `longer than ${LINE_BYTES_MAX} bytes`);
     if (from < chunk.length) pieces.push(chunk.subarray(from));
   }
-  if (held > 0) throw new HistoryUnreadableError(number, 'cut short: it does not end');
+  if (held > 0) throw new HistoryUnreadableError(number, 'cut short: no final newline');
 }

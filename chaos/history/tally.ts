@@ -1,4 +1,4 @@
-/** How many writes came to what, an acknowledged batch as many as its entries; and how many faults have struck. */
+/** Counts writes by outcome, and counts faults. Each entry of a batch counts as one write. */
 import type { HistoryLine } from './line.ts';
 
 export class Tally {

@@ -1,6 +1,6 @@
 /**
- * A cluster as machines: nodes that can be started, stopped, killed and frozen. It does not say what runs on them: that
- * is for ../worlds, whose `Site` (../worlds/site.ts) adds it.
+ * A cluster as machines: nodes that can be started, stopped, killed and frozen. `Site` (../worlds/site.ts) adds what
+ * runs on them.
  */
 import type { Time } from './time.ts';
 
@@ -17,7 +17,7 @@ export type FreezeHow = 'sigstop' | 'cgroup';
 
 export interface ClusterNode {
   readonly name: string;
-  /** Base URL of the node's HTTP API as seen from here. A restart may change it: read it anew, don't keep it. */
+  /** Base URL of the node's HTTP API as seen from here. A restart may change it: do not cache it. */
   readonly url: string;
   readonly state: NodeState;
   /** Starts a stopped node on the state it had; resolves when it serves. Throws NodeStartError. */
@@ -41,11 +41,11 @@ export interface ClusterNode {
 
 /** Milliseconds since the epoch. */
 export interface StartReport {
-  /** its process was made */
+  /** its process was created */
   readonly launchedAt: number;
-  /** it was seen to answer `/health`: it lives */
+  /** it first answered `/health` */
   readonly answersAt: number;
-  /** its API was seen to answer: it has its state */
+  /** its API first answered, so its state was loaded */
   readonly servesAt: number;
 }
 
@@ -73,7 +73,7 @@ export interface CloseReport {
   readonly removed: number;
 }
 
-/** A node that served has ended by itself. */
+/** A serving node exited unexpectedly. */
 export interface Death {
   readonly node: string;
   /** null: a signal ended it */
@@ -99,19 +99,19 @@ export interface ClusterOptions {
   /** 1–20 */
   readonly nodes: number;
   readonly runId: string;
-  /** nothing where not given */
+  /** default: no preparation */
   readonly prepare?: Preparation;
-  /** told about slow steps, one line each */
+  /** called with one line for each slow step */
   readonly progress?: (line: string) => void;
-  /** Aborted while the cluster starts: the start is given up, cleaned up, and rejects with the signal's reason. */
+  /** Aborting it during the start cleans up, and the start rejects with the signal's reason. */
   readonly signal?: AbortSignal;
-  /** told of every node that ended although nobody made it */
+  /** called for every node that exits unexpectedly */
   readonly died?: (death: Death) => void;
-  /** told what the clean-up came to, where the start fails */
+  /** called with the result of the clean-up if the start fails */
   readonly cleanedUp?: (report: CloseReport) => void;
-  /** The zones of the first nodes, in their order. None where not given */
+  /** The zones of the first nodes, in their order. Default: no zones */
   readonly zones?: readonly string[];
-  /** further environment for every node, over the cluster's own */
+  /** further environment for every node, overriding the cluster's own */
   readonly env?: Readonly<Record<string, string>>;
 }
 

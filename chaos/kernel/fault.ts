@@ -33,7 +33,7 @@ export interface Fault {
 export interface Injected {
   /** in effect on the first node: detection times count from here */
   readonly beganAt: number;
-  /** in effect everywhere: what still gets through took another way */
+  /** in effect everywhere: anything that arrives after this took another path */
   readonly completeAt: number;
 }
 
@@ -41,7 +41,7 @@ export interface Evidence {
   /** true: every check below holds */
   readonly ok: boolean;
   readonly checks: readonly Check[];
-  /** packets dropped since the fault was injected; chunks of a stream where packets cannot be seen */
+  /** packets dropped since the fault was injected; stream chunks in worlds that cannot see packets */
   readonly dropped: number;
   readonly droppedBytes: number;
 }
@@ -51,7 +51,7 @@ export interface Check {
   readonly holds: boolean;
 }
 
-/** For the way out of an error: what went wrong before is what counts. */
+/** For error paths: ignores a failure to lift, so that the original error is reported. */
 export async function liftQuietly(fault: Fault): Promise<void> {
   await fault.lift().catch(() => undefined);
 }

@@ -56,7 +56,7 @@ export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): 
   );
 }
 
-/** Of a missing value: where the value begins that should contain it. */
+/** The offset of a value in the file. For a missing value, the offset of the nearest parent that exists. */
 function offsetOf(document: Document, place: readonly PropertyKey[]): number {
   for (let length = place.length; length > 0; length -= 1) {
     const found = document.getIn(place.slice(0, length), true) as {
@@ -80,5 +80,5 @@ export const Duration = z
   })
   .refine((ms) => ms >= 0 && ms <= DURATION_MAX_MS, 'must be a time like 250ms, 5s or 2m, at most 10m');
 
-/** Of a target, an experiment, a port or a variable. It is safe in the names of files and images. */
+/** The name of a target, an experiment, a port or a variable. It is safe to use in file and image names. */
 export const Name = z.string().regex(/^[a-z0-9][a-z0-9-]{0,39}$/, 'must be 1 to 40 of a-z, 0-9 and -');

@@ -11,7 +11,7 @@ export interface PollOptions {
 }
 
 /**
- * Asks until an answer comes that is not null.
+ * Calls `ask` until it returns something other than null.
  *
  * @returns null when the budget is spent. Throws the signal's reason when it is aborted.
  */

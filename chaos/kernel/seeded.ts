@@ -1,4 +1,4 @@
-/** mulberry32: small, and the same everywhere; nothing here needs more of a generator. @returns numbers in [0, 1) */
+/** mulberry32: small, portable, and good enough for the lab. @returns numbers in [0, 1) */
 export function seeded(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -9,7 +9,7 @@ export function seeded(seed: number): () => number {
   };
 }
 
-/** Fisher and Yates. @returns all of them, in an order that `random` says */
+/** Fisher–Yates shuffle. @returns a shuffled copy */
 export function shuffled<T>(items: readonly T[], random: () => number): readonly T[] {
   const left = [...items];
   const order: T[] = [];

@@ -1,8 +1,8 @@
-/** A node whose clock is ten minutes ahead from its start, so that nobody ever hears the right time from it. */
+/** A node whose clock is ten minutes ahead from its start, so that it never reports the right time. */
 const AHEAD_MS = 600_000;
 const now = Date.now.bind(Date);
 
 Date.now = () => now() + AHEAD_MS;
 
-// By its address: the lab sees no more of the node than anybody.
+// Imported by URL, because the lab must not depend on the node's internals.
 await import(new URL('../../node/main.ts', import.meta.url).href);

@@ -9,7 +9,7 @@ import { Liar, type LiarModules } from '../../sim/liar.ts';
 import { LIES, type LieName } from '../../sim/lies/table.ts';
 import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
 
-/** Least time between two messages of gossip with records, ms. */
+/** Minimum time between two gossip messages with records, ms. */
 const SPREAD_EVERY_MS = 100;
 /** From the first heartbeat until gossip reaches everybody, ms. The liar sends its own records only once. */
 const MESH_MS = 1_000;
@@ -18,7 +18,7 @@ const KNOWN_MAX = 100;
 
 export class LyingCore {
   readonly #modules: LiarModules;
-  /** what is true */
+  /** the true state */
   readonly #state: StateView;
   readonly #step: Core['step'];
   readonly #isLinked: () => boolean;
@@ -57,7 +57,7 @@ export class LyingCore {
     this.#told = 0;
   }
 
-  /** Somebody could hear the lie. */
+  /** Whether the current lie has been sent at least once. */
   get hasTold(): boolean {
     return this.#told > 0;
   }
@@ -77,8 +77,8 @@ export class LyingCore {
   }
 
   /**
-   * A busy member drops gossip and leaves it to anti-entropy, which needs somebody who has the records. The liar keeps
-   * none of its own: its core would take them for those of a twin.
+   * A busy member drops gossip and leaves it to anti-entropy, which needs somebody who has the records. So the liar
+   * stores the records that it spreads, except those it authored: its core would conclude that it has a twin.
    */
   #keep(spread: readonly VerifiedRecord[], now: Now): readonly Effect[] {
     const { self, members } = this.#modules;
@@ -88,7 +88,7 @@ export class LyingCore {
     return this.#step({ type: 'gossip', peer: member.id, records, awaited: null }, now);
   }
 
-  /** Says so once for each lie, so that the lab knows that it was told. */
+  /** Logs each lie once, so that the lab knows that it was told. */
   #count(told: number): void {
     if (this.#told === 0 && told > 0) console.log(`[LIAR] tells the lie ${this.#name}`);
     this.#told += told;

@@ -4,8 +4,8 @@
  *
  *     AETHEL_LIES=covers,crowds AETHEL_LIE_MS=3000 node chaos/liars/node.ts
  *
- * It tells the first of these lies. Every so many ms it goes on with the next one, if somebody could hear the last one.
- * After all of them it begins again.
+ * It starts with the first lie. Every AETHEL_LIE_MS it moves on to the next one, provided it has told the current one.
+ * After the last lie it starts over.
  */
 import assert from 'node:assert/strict';
 import type { Core } from '../../node/protocol/core.ts';
@@ -44,5 +44,5 @@ Reflect.set(globalThis, 'lieWith', lieWith);
 editOnLoad([untrueCore]);
 if (lieMs > 0) setInterval(tellNext, lieMs).unref();
 
-// Only what is imported from here on is changed. By its address: the lab sees no more of the node than anybody.
+// The edit applies only to later imports. Imported by URL, because the lab must not depend on the node's internals.
 await import(new URL('../../node/main.ts', import.meta.url).href);

@@ -38,7 +38,7 @@ const AboutArchive = z.object({
 export interface Attestation {
   readonly envelope: Envelope;
   readonly statement: unknown;
-  /** their fingerprints, each once */
+  /** key fingerprints, without duplicates */
   readonly signers: readonly string[];
 }
 
@@ -63,14 +63,14 @@ export function attest(pack: string, contents: Contents, before: Attestation | n
   writeFileSync(envelopeFileOf(pack), `${JSON.stringify(envelope)}\n`);
 }
 
-/** @param sha256 of the archive. @returns null if no envelope lies beside it. Throws PackRefusedError. */
+/** @param sha256 of the archive. @returns null if it has no envelope file. Throws PackRefusedError. */
 export function readAttestation(pack: string, sha256: string): Attestation | null {
   const file = envelopeFileOf(pack);
   if (!existsSync(file)) return null;
   try {
     if (statSync(file).size > ENVELOPE_BYTES_MAX) throw new Error('it is too large');
     const envelope = Envelope.safeParse(JSON.parse(readFileSync(file, 'utf8'))).data;
-    if (envelope === undefined) throw new Error('it is no DSSE envelope of an in-toto statement');
+    if (envelope === undefined) throw new Error('it is not an in-toto DSSE envelope');
     const signers = signersOf(envelope);
     const statement: unknown = JSON.parse(Buffer.from(envelope.payload, 'base64').toString());
     if (AboutArchive.safeParse(statement).data?.subject[0].digest.sha256 !== sha256)

@@ -54,7 +54,7 @@ export function performVerify({ pack, trust, tsaCertificate }: VerifyCommand): P
   });
 }
 
-/** Judges the pack again first. */
+/** Verifies the pack, then adds a signature. */
 export function performCountersign({ pack, trust, key: keyFile }: CountersignCommand): Promise<number> {
   return unlessRefused(pack, async () => {
     const verified = await verifyPack(pack, trust);
@@ -82,11 +82,11 @@ function readAuthority(file: string): X509Certificate {
   try {
     return new X509Certificate(readFileSync(file));
   } catch (cause) {
-    throw new UsageError(`--tsa-cert: ${file} is not the file of a certificate`, { cause });
+    throw new UsageError(`--tsa-cert: ${file} is not a certificate file`, { cause });
   }
 }
 
-/** A reader who names an authority demands a stamp. Otherwise, removing the file would be enough to pass. */
+/** If the user names an authority, the stamp is required. Otherwise, removing the file would be enough to pass. */
 function readStamp(file: string, sha256: string, authority: X509Certificate): TimeStamp {
   if (!existsSync(file)) throw new PackRefusedError(`it has no time stamp: there is no file ${file}`);
   if (statSync(file).size > STAMP_BYTES_MAX) throw new PackRefusedError(`${file}: it is too large`);

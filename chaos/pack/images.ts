@@ -13,7 +13,7 @@ import { LISTS, sbomOf } from './sbom.ts';
 import { imagesOf, subjectOf } from './statement.ts';
 import type { PackedRun, UsedImage } from './statement.ts';
 
-/** @returns for each image that the engine cannot show, why. A pack without their papers is still evidence. */
+/** @returns a message for each image that the engine cannot inspect. The pack is still valid without its SBOM. */
 export async function describeImages(
   directory: string,
   runs: readonly PackedRun[],
@@ -39,7 +39,7 @@ export function testedImagesOf(runs: readonly PackedRun[]): readonly UsedImage[]
   return imagesOf(runs).filter(({ name }) => name !== FAULTS_IMAGE);
 }
 
-/** The names of their files. */
+/** The file names of an image's SBOM and provenance. */
 export function papersOf(image: UsedImage): { readonly sbom: string; readonly provenance: string } {
   const name = `image-${subjectOf(image).digest.sha256.replaceAll(/\W/g, '').slice(0, 12)}`;
   return { sbom: `${name}.sbom.cdx.json`, provenance: `${name}.provenance.json` };

@@ -1,9 +1,9 @@
 /**
  * Judges a finished run again from its files alone: every checker reads the history once more, and the verdict is
- * worked out anew. Whatever differs from what was written down is reported.
+ * worked out anew. Every difference from the recorded results is reported.
  *
- * What is compared are messages, numbers and verdicts, not their wording, which may change from one lab to the next.
- * Runs of older labs have texts only; of these the wording cannot be compared.
+ * It compares message codes, numbers and verdicts, but not wording, which may change between versions of the lab. Runs
+ * of older versions have texts without codes, so their messages are not compared.
  */
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -29,10 +29,10 @@ import { verdictOf } from '../runner/verdict.ts';
 import { readTrouble } from '../reports/trouble.ts';
 
 export interface Judgement {
-  /** as written down */
+  /** as recorded */
   readonly results: Results;
   readonly checks: readonly CheckResult[];
-  /** in English; empty: everything came out as written down */
+  /** in English; empty: everything matches the recorded results */
   readonly differences: readonly string[];
 }
 
@@ -84,7 +84,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
   };
 }
 
-/** What a history says of all that results.json repeats. */
+/** The parts of results.json that can be recomputed from the history. */
 interface Again {
   /** each line that names a run */
   readonly begun: readonly Omit<LineOf<'run'>, 'type' | 'at' | 'version'>[];

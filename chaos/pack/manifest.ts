@@ -24,7 +24,7 @@ export function isPackable(name: string): boolean {
 }
 
 const PackedFile = z.strictObject({
-  path: z.string().refine(isPackable, 'is no path that a pack may have'),
+  path: z.string().refine(isPackable, 'is not a valid path in a pack'),
   bytes: z.int().min(0).max(FILE_BYTES_MAX),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
 });
@@ -32,7 +32,7 @@ export type PackedFile = z.infer<typeof PackedFile>;
 
 export const Manifest = z.strictObject({
   format: z.literal(MANIFEST_FORM.format),
-  version: z.literal(MANIFEST_FORM.version, 'is that of a newer lab; this one reads version 1'),
+  version: z.literal(MANIFEST_FORM.version, 'is from a newer lab; this one reads version 1'),
   /** of the run, or of the gate */
   run: z.string().max(120),
   verdict: Verdict,

@@ -1,7 +1,7 @@
 /**
  * Unpacks an evidence pack without trusting it. The seal is checked first, then the manifest and its signature, then
- * the size and hash of every file. Files that the manifest does not name are refused, as are files beyond their size
- * and paths that lead elsewhere.
+ * the size and hash of every file. Files that the manifest does not name are refused, as are oversized files and paths
+ * that lead outside the directory.
  */
 import { createHash, createPublicKey, verify } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
@@ -34,7 +34,7 @@ export class PackRefusedError extends Error {
 /** headers, names and padding of tar, on top of the files themselves */
 const OVERHEAD_BYTES_MAX = 2 ** 26;
 
-/** An archive whose seal is valid. Nothing of it is unpacked yet. */
+/** An archive whose seal is valid. It is not unpacked yet. */
 export interface Sealed {
   readonly file: string;
   /** where the seal begins */
@@ -53,7 +53,7 @@ export async function checkSeal(file: string): Promise<Sealed> {
   const sealBytes = readAt(file, end, SEAL_BYTES);
   const seal = readSeal(sealBytes);
   if (seal === null)
-    throw new PackRefusedError('its end is not a seal: cut short, added to, or no evidence pack');
+    throw new PackRefusedError('no seal at its end: truncated, extended, or not an evidence pack');
   const hash = createHash('sha256');
   for await (const chunk of createReadStream(file, { end: end - 1 })) hash.update(chunk);
   if (hash.copy().digest('hex') !== seal.sha256)
@@ -99,7 +99,7 @@ class Unpacking {
       parser.on('end', resolve);
       parser.on('error', reject);
     });
-    // A failure is reported to whoever awaits it later, and must not crash the process before.
+    // `parsed` is awaited later. Until then, a rejection must not crash the process.
     parsed.catch(() => undefined);
     try {
       let bytes = 0;
@@ -130,7 +130,7 @@ class Unpacking {
 
   async #take(entry: ReadEntry): Promise<void> {
     const name = entry.path;
-    if (entry.type !== 'File') throw new PackRefusedError(`${shown(name)} is no plain file`);
+    if (entry.type !== 'File') throw new PackRefusedError(`${shown(name)} is not a plain file`);
     if (this.#found.has(name)) throw new PackRefusedError(`${shown(name)} is in it twice`);
     this.#found.add(name);
     switch (name) {
@@ -166,7 +166,7 @@ class Unpacking {
 
   #checkSigner(pem: Buffer): void {
     if (fingerprintOf(createPublicKey(pem)) !== this.#fingerprint)
-      throw new PackRefusedError(`${MANIFEST.signer} is another key than the one that sealed it`);
+      throw new PackRefusedError(`${MANIFEST.signer} is not the key that sealed the pack`);
   }
 
   async #takeFile(entry: ReadEntry, name: string): Promise<void> {
@@ -185,7 +185,7 @@ class Unpacking {
     file.end();
     await finished(file);
     if (hash.digest('hex') !== wanted.sha256)
-      throw new PackRefusedError(`${name} has another hash than its manifest says`);
+      throw new PackRefusedError(`${name} does not match its hash in the manifest`);
   }
 }
 
@@ -208,7 +208,7 @@ function jsonOf(bytes: Buffer): unknown {
 /** An archive from outside may make the library throw anything. That is a refusal, not a crash. */
 function refusal(error: unknown): PackRefusedError {
   if (error instanceof PackRefusedError) return error;
-  return new PackRefusedError(`no readable archive: ${errorMessage(error)}`);
+  return new PackRefusedError(`unreadable archive: ${errorMessage(error)}`);
 }
 
 function drained(stream: EventEmitter): Promise<void> {

@@ -118,17 +118,17 @@ describe('a pack that a stranger has sealed himself', () => {
   it.each([
     ['removes a file', { ...honest, 'history.jsonl': 'x' }, honest, 'history.jsonl is missing'],
     ['adds a file', honest, { ...honest, 'extra.json': 'x' }, '"extra.json" is not in its manifest'],
-    ['edits a verdict', honest, { 'results.json': 'abd' }, 'results.json has another hash'],
+    ['edits a verdict', honest, { 'results.json': 'abd' }, 'results.json does not match'],
     ['edits a length', honest, { 'results.json': 'abcd' }, 'results.json has 4 bytes, not 3'],
-    ['climbs out', { '../evil': 'x' }, { '../evil': 'x' }, 'is no path that a pack may have'],
+    ['climbs out', { '../evil': 'x' }, { '../evil': 'x' }, 'is not a valid path in a pack'],
     [
       'climbs out behind the manifest',
       honest,
       { ...honest, '../evil': 'x' },
       '"../evil" is not in its manifest',
     ],
-    ['names an absolute path', { '/tmp/evil': 'x' }, { '/tmp/evil': 'x' }, 'is no path that a pack may have'],
-    ['goes deeper than a gate', { 'a/b/c': 'x' }, { 'a/b/c': 'x' }, 'is no path that a pack may have'],
+    ['names an absolute path', { '/tmp/evil': 'x' }, { '/tmp/evil': 'x' }, 'is not a valid path in a pack'],
+    ['goes deeper than a gate', { 'a/b/c': 'x' }, { 'a/b/c': 'x' }, 'is not a valid path in a pack'],
     ['names one file in two cases', { a: 'x', A: 'x' }, { a: 'x', A: 'x' }, 'names a file twice'],
     ['names nothing', {}, {}, 'files'],
   ])('and %s is refused', async (_what, said, holds, line) => {
@@ -153,7 +153,7 @@ describe('a pack that a stranger has sealed himself', () => {
 
 it('says of a manifest in a later form that a newer lab wrote it', () => {
   const [issue] = Manifest.safeParse({ ...MANIFEST_FORM, version: 2, more: true }).error?.issues ?? [];
-  expect(issue?.message).toBe('is that of a newer lab; this one reads version 1');
+  expect(issue?.message).toBe('is from a newer lab; this one reads version 1');
 });
 
 describe('the key', () => {

@@ -1,7 +1,7 @@
 /**
- * Where a tested image comes from, as SLSA provenance v1. The packer writes it after the build, so it is the packer's
- * word and earns no SLSA level above 1. The lab builds our node's image itself and knows its source. Of any other image
- * it knows only what the image says about itself.
+ * Where a tested image comes from, as SLSA provenance v1. The packer writes it after the build, so it is only the
+ * packer's claim and reaches at most SLSA level 1. The lab builds our node's image itself and knows its source. For any
+ * other image, it knows only the image's own metadata.
  *
  * @see https://slsa.dev/spec/v1.0/provenance
  */

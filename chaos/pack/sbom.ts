@@ -1,7 +1,7 @@
 /**
  * The SBOM of an image in CycloneDX 1.5, from the lists that the image itself holds: Debian's packages, the version of
  * Node, and the npm packages in our node's NOTICE. Programs that were copied into an image are in none of these lists,
- * so the SBOM always calls itself incomplete.
+ * so the SBOM is always marked incomplete.
  *
  * @see https://cyclonedx.org/docs/1.5/json/
  */
@@ -74,7 +74,7 @@ function nodeOf(env: readonly string[]): readonly Component[] {
   return [{ type: 'application', name: 'node', version, purl: `pkg:generic/node@${version}` }];
 }
 
-/** In the NOTICE of scripts/licences.ts, each licence begins with a rule and the packages that have it. */
+/** In the NOTICE of scripts/licences.ts, each licence begins with a line of `=` and the packages that use it. */
 function npmPackagesOf(notice: string): readonly Component[] {
   const blocks = Array.from(notice.matchAll(/^={80}\n\n((?:.+\n)+)/gm), ([, block]) => block).join('');
   const packages = new Set(blocks.match(/^(@[\w.-]+\/)?[\w.-]+@\d[\w.+-]*$/gm));

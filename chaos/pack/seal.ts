@@ -1,7 +1,7 @@
 /**
  * The seal of an evidence pack: a second gzip member behind the archive, with a signature over every byte before it.
- * `tar xzf` does not see it. A verifier checks it first, so that no byte of the file can be changed, not even one
- * without meaning.
+ * `tar xzf` does not see it. A verifier checks it first, so that no byte of the file can be changed, not even one that
+ * tar and gzip ignore.
  *
  * The seal itself has exactly one valid form: a verifier renders it again and compares.
  */

@@ -1,7 +1,6 @@
 /**
- * What a pack says, in the words of the standards: an in-toto Statement with the predicate `test-result`. It follows
- * from the pack alone, so a verifier makes it again and compares. Changing it for old packs would refuse their
- * envelopes.
+ * A pack's result in a standard format: an in-toto Statement with the predicate `test-result`. It depends only on the
+ * pack, so a verifier rebuilds it and compares. If its content changed, the envelopes of old packs would be refused.
  *
  * @see https://github.com/in-toto/attestation/blob/main/spec/predicates/test-result.md
  */
@@ -63,7 +62,7 @@ export function statementOf({ manifest, sha256, runs }: Contents): object {
 
 export type UsedImage = Results['environment']['images'][number];
 
-/** Each once. */
+/** The images of these runs, without duplicates. */
 export function imagesOf(runs: readonly PackedRun[]): readonly UsedImage[] {
   const all = runs.flatMap(({ results }) => results.environment.images);
   return [...new Map(all.map((image) => [image.id, image])).values()];
@@ -73,13 +72,13 @@ export function subjectOf({ name, id }: UsedImage) {
   return { name, digest: { sha256: id.replace('sha256:', '') } };
 }
 
-/** An experiment that breaks a claim as known lets its gate pass, but is never listed as passed. */
+/** An experiment that breaks a claim as expected lets its gate pass, but is never listed as passed. */
 function resultOfRun({ results, known }: PackedRun): Result {
   if (known === undefined) return resultOf(results.verdict);
   return known.verdict === 'pass' && results.verdict !== 'pass' ? 'WARNED' : resultOf(known.verdict);
 }
 
-/** The standard has no result for a run that proves nothing. It becomes WARNED, and `verdict` has our word. */
+/** The standard has no result for a run that proves nothing. It becomes WARNED, and `verdict` keeps ours. */
 function resultOf(verdict: Verdict): Result {
   return verdict === 'pass' ? 'PASSED' : verdict === 'fail' ? 'FAILED' : 'WARNED';
 }

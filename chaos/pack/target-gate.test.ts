@@ -41,14 +41,14 @@ describe('the pack of the gate of a target', () => {
 
   it.each([
     ['a better verdict', () => ({ verdict: 'pass' }), 'the verdict of its runs is fail'],
-    ['another target', () => ({ target: 'etcd' }), 'tells otherwise of calm'],
+    ['another target', () => ({ target: 'etcd' }), 'disagrees with the run calm'],
     [
       'a failed run counted as passed',
       ({ runs }: GateResults) => ({
         verdict: 'pass',
         runs: runs.map((run) => ({ ...run, known: { breaks: [], verdict: 'pass' } })),
       }),
-      'tells otherwise of crash',
+      'disagrees with the run crash',
     ],
   ])('with %s is refused, though it is signed', async (_what, forge, refusal) => {
     await expect(verifiedGate([], forge)).rejects.toThrow(refusal);

@@ -89,7 +89,7 @@ async function ask(url: string, body: ArrayBuffer, signal: AbortSignal): Promise
   return answer;
 }
 
-/** @param nonce that of our own query, if the stamp answers one. Throws TimeStampError. */
+/** @param nonce the nonce of our query, if we have just requested the stamp. Throws TimeStampError. */
 export function checkStamp(
   answer: Uint8Array,
   sha256: string,
@@ -107,7 +107,7 @@ export function checkStamp(
     const [signerInfo] = signerInfos;
     const content = encapContentInfo.eContent?.single?.buffer;
     if (encapContentInfo.eContentType !== id_ct_tstInfo || content === undefined || signerInfo === undefined)
-      throw new TimeStampError('it is no time stamp');
+      throw new TimeStampError('it is not a time stamp');
     const issued = Array.from(certificates ?? [])
       .flatMap(({ certificate }) => certificate ?? [])
       .map((certificate) => new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))))
@@ -131,7 +131,7 @@ export function checkStamp(
     // Bytes from outside may make the library throw anything.
     throw error instanceof TimeStampError
       ? error
-      : new TimeStampError('it is no time stamp', { cause: error });
+      : new TimeStampError('it is not a time stamp', { cause: error });
   }
 }
 

@@ -111,7 +111,7 @@ describe('the in-toto statement of a pack', () => {
       sig: sign(null, signed, privateKey).toString('base64'),
     }));
     writeFileSync(envelopeFileOf(pack), JSON.stringify({ ...forged, signatures }));
-    await expect(verifyPack(pack, null)).rejects.toThrow('not that of this pack');
+    await expect(verifyPack(pack, null)).rejects.toThrow('does not match this pack');
   });
 });
 
@@ -124,7 +124,7 @@ describe('a pack that is judged again', () => {
 
   it.each([
     ['a verdict', 'results.json', '"verdict": "fail"', '"verdict": "pass"', 'the verdict is fail, not pass'],
-    ['a check', 'results.json', '"detail": "', '"detail": "more than ', 'comes out otherwise'],
+    ['a check', 'results.json', '"detail": "', '"detail": "more than ', 'has another result'],
     [
       'a reason',
       'results.json',
@@ -134,9 +134,9 @@ describe('a pack that is judged again', () => {
     ],
     ['a seed', 'results.json', '"seed": 7', '"seed": 8', 'the history belongs to another run'],
     ['a count', 'results.json', '"ok": 2', '"ok": 200', 'the counts of writes differ from the history'],
-    ['a value in the history', 'history.jsonl', '"value":"one"', '"value":"won"', 'comes out otherwise'],
+    ['a value in the history', 'history.jsonl', '"value":"one"', '"value":"won"', 'has another result'],
     ['a line of the history', 'history.jsonl', '{"type":"seen"', '{"type":"scene"', 'history.jsonl: line'],
-    ['a proof', 'evidence.json', '"holds":true', '"holds":false', 'comes out otherwise'],
+    ['a proof', 'evidence.json', '"holds":true', '"holds":false', 'has another result'],
     ['a version', 'results.json', '"version": 1', '"version": 2', 'results.json: version'],
     [
       'a scenario',
@@ -162,7 +162,7 @@ describe('a pack that is judged again', () => {
 
   it('with fewer proofs than faults is refused', async () => {
     const none = { ...files, 'evidence.json': '{"version":1,"proofs":[]}\n' };
-    await expect(verifyPack(await packed(none), null)).rejects.toThrow('comes out otherwise');
+    await expect(verifyPack(await packed(none), null)).rejects.toThrow('has another result');
   });
 
   it('does not take the history of another run, or of none, for its own', async () => {
@@ -187,12 +187,12 @@ describe('a pack that is judged again', () => {
 
   it('names the source that its run names', async () => {
     const pack = await packed(files, { commit: 'f'.repeat(40), dirty: false });
-    await expect(verifyPack(pack, null)).rejects.toThrow('another source');
+    await expect(verifyPack(pack, null)).rejects.toThrow('different sources');
   });
 
   it('has nothing in it that nobody judges', async () => {
     const more = { ...files, 'below/history.jsonl': '{}\n' };
-    await expect(verifyPack(await packed(more), null)).rejects.toThrow('below is no part of a run');
+    await expect(verifyPack(await packed(more), null)).rejects.toThrow('below is not part of a run');
   });
 
   it('in a form that this lab cannot read names the source that it was packed from', async () => {
@@ -256,7 +256,9 @@ describe('the pack of a gate', () => {
   it('tells of its runs what they are', async () => {
     const known = { breaks: ['lost-writes'], verdict: 'pass' } as const;
     for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { acknowledged: 200 }, { known }])
-      await expect(verifyPack(await packed(gateOf(change)), null)).rejects.toThrow('tells otherwise of one');
+      await expect(verifyPack(await packed(gateOf(change)), null)).rejects.toThrow(
+        'disagrees with the run one',
+      );
   });
 
   it('has no scenario of a user, although a single run may have one', async () => {
@@ -267,14 +269,14 @@ describe('the pack of a gate', () => {
     const { runs } = await verifyPack(await packed({ ...renamed(files), 'scenario.yml': source }), null);
     expect(runs.map(({ results }) => results.scenario)).toEqual(['node-kil']);
     const gate = { ...renamed(gateOf({})), 'one/scenario.yml': source };
-    await expect(verifyPack(await packed(gate), null)).rejects.toThrow('tells otherwise of one');
+    await expect(verifyPack(await packed(gate), null)).rejects.toThrow('disagrees with the run one');
   });
 
   it('has each of its runs in it, once', async () => {
     const { runs } = JSON.parse(gateOf({})['results.json'] ?? '') as GateResults;
     await expect(verifyPack(await packed(gateOf({}, ...runs)), null)).rejects.toThrow('one twice');
     await expect(verifyPack(await packed(gateOf({ directory: 'two' })), null)).rejects.toThrow(
-      'no run of this gate',
+      'not a run of this gate',
     );
   });
 

@@ -28,7 +28,7 @@ type Judged = Judgement & PackedRun;
 
 export interface Verified extends Contents {
   readonly runs: readonly Judged[];
-  /** null: no envelope lies beside the archive */
+  /** null: the archive has no envelope file */
   readonly attestation: Attestation | null;
 }
 
@@ -42,7 +42,7 @@ export async function verifyPack(file: string, trusted: string | null): Promise<
     throw new PackRefusedError(`signed by ${signers.join(' and ')}, not by the trusted ${trusted}`);
   const verified = { ...(await unpackAndJudge(sealed)), sha256, attestation };
   if (attestation !== null && !isDeepStrictEqual(attestation.statement, statementOf(verified)))
-    throw new PackRefusedError(`${envelopeFileOf(file)}: its statement is not that of this pack`);
+    throw new PackRefusedError(`${envelopeFileOf(file)}: its statement does not match this pack`);
   return verified;
 }
 
@@ -52,7 +52,7 @@ async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest'
   try {
     mkdirSync(directory);
     const manifest = await openPack(sealed, directory);
-    // Files and judges change from one lab to the next, so an honest pack can end here too.
+    // File formats and judges change between versions of the lab, so an honest pack can be refused here too.
     const refusal = (why: string): PackRefusedError =>
       new PackRefusedError(
         `${why.replaceAll(`${directory}/`, '')}. If another version of the lab made it, verify it with that one ` +
@@ -64,7 +64,7 @@ async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest'
     const differing = runs.find(({ differences }) => differences.length > 0);
     if (differing === undefined) return { manifest, runs };
     const { results, differences } = differing;
-    throw refusal(`judged again, ${results.scenario} comes out otherwise: ${differences.join('; ')}`);
+    throw refusal(`judged again, ${results.scenario} has another result: ${differences.join('; ')}`);
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
@@ -84,7 +84,7 @@ async function judgeOne(
   manifest: Manifest,
   [spare]: readonly string[],
 ): Promise<Judgement> {
-  if (spare !== undefined) throw new PackRefusedError(`${spare} is no part of a run`);
+  if (spare !== undefined) throw new PackRefusedError(`${spare} is not part of a run`);
   const judgement = await judgeAgain(directory);
   const { runId, environment } = judgement.results;
   if (runId !== manifest.run) throw new PackRefusedError(`its manifest names another run, ${manifest.run}`);
@@ -104,7 +104,7 @@ async function judgeGate(
   checkSource(manifest, gate.environment);
   const wanted = gate.runs.map((one) => one.directory);
   const spare = below.find((name) => !wanted.includes(name));
-  if (spare !== undefined) throw new PackRefusedError(`${spare} is no run of this gate`);
+  if (spare !== undefined) throw new PackRefusedError(`${spare} is not a run of this gate`);
   const missing = wanted.find((name) => !below.includes(name));
   if (missing !== undefined) throw new PackRefusedError(`the run ${missing} is not in it`);
   const twice = wanted.find((name, i) => wanted.indexOf(name) !== i);
@@ -118,7 +118,7 @@ async function judgeGate(
       !isDeepStrictEqual(toldByGate(results, one.directory), one) ||
       !belongsTo(gate, results, known, place)
     )
-      throw new PackRefusedError(`the gate tells otherwise of ${one.directory} than the run itself`);
+      throw new PackRefusedError(`the gate disagrees with the run ${one.directory}`);
     judgements.push({ ...judgement, known });
   }
   const worst =
@@ -130,7 +130,7 @@ async function judgeGate(
   return judgements;
 }
 
-/** An experiment of a target may have a seed of its own, and counts by whether it broke what it is known to break. */
+/** A target's experiment may have its own seed. It passes if it broke exactly the claims it is known to break. */
 function belongsTo(
   gate: GateResults,
   results: Results,
@@ -138,7 +138,7 @@ function belongsTo(
   directory: string,
 ): boolean {
   if (results.world !== gate.world || results.target !== gate.target) return false;
-  // A scenario of a user names its own checkers, so it is no part of our gate.
+  // A user's scenario chooses its own checkers, so it cannot be part of our gate.
   if (gate.target === undefined)
     return known === undefined && results.seed === gate.seed && SCENARIOS.has(results.scenario);
   const { proofs } = readEvidence(directory);
@@ -147,7 +147,7 @@ function belongsTo(
 
 function checkSource({ commit, dirty }: Manifest, environment: Results['environment']): void {
   if (commit !== environment.commit || dirty !== environment.dirty)
-    throw new PackRefusedError('its manifest names another source than its results');
+    throw new PackRefusedError('its manifest and its results name different sources');
 }
 
 function same(judgement: Judgement, verdict: Verdict): Judgement {

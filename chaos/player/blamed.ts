@@ -1,4 +1,4 @@
-/** Tells whether the node or the fault is at fault when a step of a fault fails. */
+/** Decides whether to blame the node or the fault injection when a step of a fault fails. */
 import { errorMessage } from '../kernel/error-message.ts';
 import { NodeStartError } from '../kernel/cluster.ts';
 import { FaultError } from '../kernel/fault.ts';

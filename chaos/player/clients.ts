@@ -32,7 +32,7 @@ export class Clients implements Workload {
     await Promise.all([this.#facts, ...this.#others].map((one) => one.pause()));
   }
 
-  /** The facts only pause: the player still waits until all have arrived, and stops them itself. */
+  /** Only pauses the facts workload. The player waits until all facts have arrived, and then stops it. */
   async stop(): Promise<void> {
     await Promise.all([this.#facts.pause(), ...this.#others.map((one) => one.stop())]);
   }

@@ -1,6 +1,6 @@
 /**
- * A strike whose end somebody decides later: a person in the control room, or a later step of a tour. As in every
- * strike, the fault is proven before it is lifted and checked to be gone.
+ * A fault that stays in force until the caller ends it, for a person in the control room or a later step of a tour. As
+ * in every strike, the fault is proven before it is lifted and checked to be gone.
  */
 import type { Evidence, EvidenceOptions, Fault, Injected } from '../kernel/fault.ts';
 import { strike } from './strike.ts';

@@ -71,7 +71,7 @@ function claim(member: string, to: string, body: Buffer): Readonly<Record<string
   };
 }
 
-/** A node that does not answer has let nobody in. The checker requires one answer from each node. */
+/** Records the answer, if there is one. The checker requires one answer from each node. */
 async function knock({ history }: Stage, { node }: Member, attempt: Attempt): Promise<void> {
   const { what, method, path, headers, body } = attempt;
   const at = history.now();

@@ -25,7 +25,7 @@ export interface Struck {
 
 const NOTICE_LIMIT_MS = 30_000;
 
-/** Resolves when all others count a killed node as gone. @returns null for whatever is not the kill of one node */
+/** Resolves when all others count a killed node as gone. @returns null unless the fault kills exactly one node */
 export async function untilNoticed(play: Play, spec: FaultSpec): Promise<number | null> {
   const [victim, ...more] = spec.kind === 'kill' ? spec.nodes : [];
   if (victim === undefined || more.length > 0) return null;
@@ -59,7 +59,7 @@ export function measureInForce(play: Play, struck: Struck): void {
   }
 }
 
-/** Of the writes made when the cut was complete, so that only HTTP can have carried them. */
+/** Measures only writes made after the cut was complete, because only HTTP can have carried them. */
 function measureFirstOverHttp(play: Play, { wholeAt, begunAt: from, id: round }: Struck, node: string): void {
   const crossing = play.facts.facts.filter(({ invokedAt }) => invokedAt > wholeAt);
   const outgoing = crossing.filter((fact) => fact.node === node).flatMap(arrivals);
@@ -88,7 +88,7 @@ export function measureLifted(
       budgetMs: null,
       round,
     });
-  // With one lung left between any two, a write stays unseen for no longer than the change of lung takes.
+  // While every pair has one lung left, a write stays invisible no longer than the failover takes.
   if (spec.kind !== 'partition' || spec.scope === 'both') return;
   const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
   const names = members.map(({ node }) => node.name);

@@ -1,4 +1,4 @@
-/** Sets the stage for a player: a client of every node, and an observer that follows what the nodes say. */
+/** Sets the stage for a player: a client for every node, and an observer that polls their status. */
 import type { LabCluster } from '../faults/cluster.ts';
 import type { History } from '../history/history.ts';
 import { seeded } from '../kernel/seeded.ts';
@@ -13,7 +13,7 @@ interface StageOptions extends Pick<Stage, 'signal' | 'progress' | 'measured' | 
   readonly seed: number;
 }
 
-/** also the error of every measured change of mode */
+/** also the measurement error of every mode change */
 const STATUS_EVERY_MS = 40;
 const REQUEST_TIMEOUT_MS = 5_000;
 

@@ -38,7 +38,7 @@ type FaultStep = Extract<Step, { readonly do: 'fault' }>;
 type ForceStep = Extract<Step, { readonly do: 'force' }>;
 type IntrudeStep = Extract<Step, { readonly do: 'intrude' }>;
 
-/** @returns why this cluster cannot play it, the first reason; null: it can */
+/** @returns the first reason why this cluster cannot play the schedule; null: it can */
 function whyUnsupported(cluster: LabCluster, { steps }: Schedule): Spoken | null {
   for (const step of steps) {
     const reason = step.do === 'fault' ? cluster.supports(step.spec) : null;
@@ -75,7 +75,7 @@ export async function playSchedule(stage: Stage, schedule: Schedule): Promise<vo
   });
 }
 
-/** The steps of one round under way. */
+/** Runs the steps of one round. */
 class Strikes {
   readonly #play: Play;
   readonly #schedule: Schedule;
@@ -94,7 +94,7 @@ class Strikes {
     play.signal.addEventListener('abort', () => this.#ending.abort(play.signal.reason), { once: true });
   }
 
-  /** Resolves when every fault is lifted. @returns since when */
+  /** Resolves when every fault is lifted. @returns when the last one was lifted */
   async all(): Promise<number> {
     const { history } = this.#play;
     this.#startedAt = history.now();
@@ -148,7 +148,7 @@ class Strikes {
     const named = { id, kind: sayKnown(`fault.${fault.name}`) ?? fault.name };
     this.#play.progress(`#${id} ${fault.name}: ${fault.means}`);
     const isNear = this.#overlaps(step);
-    // Watch from before the fault on: the engine may report the end of a node long after the others noticed it.
+    // Start watching before the injection: the engine may report the end of a node long after the others noticed it.
     const noticing = isNear ? Promise.resolve(null) : untilNoticed(this.#play, spec);
     noticing.catch(() => undefined);
     let struck: Struck | null = null;

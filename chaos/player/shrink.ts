@@ -29,7 +29,7 @@ export interface Shrunk<Schedule> {
 const SHORT_MS = 500;
 
 /**
- * @param fails whether the schedule fails as the first one did; asked for each candidate, never for the first one
+ * @param fails whether a candidate fails like the original schedule; never called for the original
  * @returns the schedule itself where nothing can be left out
  */
 export async function shrinkSchedule<Schedule extends Steps>(

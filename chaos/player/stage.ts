@@ -16,7 +16,7 @@ export interface Stage {
   readonly recorder: Recorder;
   readonly observer: Observer;
   readonly time: Time;
-  /** 0 ≤ x < 1, from the run's seed: what clients do */
+  /** 0 ≤ x < 1, from the run's seed; decides what clients do */
   readonly random: () => number;
   /** aborted when the run is interrupted */
   readonly signal: AbortSignal;
@@ -48,7 +48,7 @@ export class ScenarioUnsupportedError extends Error {
   }
 }
 
-/** The scenario cannot go on, because what must happen did not happen within its hard limit: the product's failure. */
+/** A step exceeded its hard time limit, so the scenario cannot go on. This counts as a failure of the product. */
 export class LimitExceededError extends Error {
   readonly code = 'limit_exceeded';
   readonly what: Spoken;

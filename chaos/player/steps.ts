@@ -20,7 +20,7 @@ const CARRY_LIMIT_MS = 30_000;
 const EQUAL_LIMIT_MS = 30_000;
 /** for writes that are still under way when a scenario ends early */
 const SETTLE_LIMIT_MS = 15_000;
-/** acknowledged writes per node that make a rhythm */
+/** acknowledged writes per node that show that clients write steadily */
 const RHYTHM_WRITES = 4;
 const LOOK_EVERY_MS = 5;
 
@@ -68,7 +68,7 @@ function areRootsEqual({ members, observer }: Play): boolean {
   return new Set(roots).size === 1 && roots[0] !== undefined;
 }
 
-/** Waits until `claim` holds of what the observer saw last. @returns when, on the history's clock */
+/** Waits until `claim` holds for the observer's latest data. @returns when, on the history's clock */
 export async function until(
   stage: Stage,
   what: Spoken,
@@ -129,7 +129,7 @@ export async function untilEqual(stage: Play, fresh: readonly Fact[]): Promise<n
   if (!(await stage.facts.allSeen(fresh, EQUAL_LIMIT_MS, stage.signal))) {
     throw new LimitExceededError(say('wait.fresh'), EQUAL_LIMIT_MS, seen(stage));
   }
-  // Asked after the fresh writes were seen everywhere, so that equal roots contain them.
+  // Accept only statuses read after the fresh writes were seen everywhere, so that equal roots contain them.
   const seenAt = stage.history.now();
   return until(stage, say('wait.equal-roots'), EQUAL_LIMIT_MS, () => {
     const latest = stage.members.map(({ node }) => stage.observer.latest(node.name));

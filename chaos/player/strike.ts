@@ -12,7 +12,7 @@ export interface StrikeHooks {
   readonly proven: (evidence: Evidence) => void;
   /** @param at ms since the epoch. The check that the fault is gone waits until this resolves */
   readonly lifted: (at: number) => Promise<void> | void;
-  /** How evidence is gathered, in force and when gone. Default: once. */
+  /** Wraps each collection of evidence, before and after the lift. Default: collects once. */
   readonly look?: (evidence: () => Promise<Evidence>) => Promise<Evidence>;
   /** Must lift the fault. If it does not throw, the strike goes on to check that the fault is gone. Default: throws. */
   readonly failed?: (error: unknown) => Promise<void>;

@@ -1,13 +1,14 @@
 /**
  * journal.json: a run in the format of the Chaos Toolkit's journal. The claims are its steady-state hypothesis; faults,
- * their evidence and the measured times are its method. It is a record: the Chaos Toolkit cannot play its experiment.
+ * their evidence and the measured times are its method. It is only a record: the Chaos Toolkit cannot run the
+ * experiment.
  *
  * @see https://chaostoolkit.org/reference/api/journal/
  */
 import type { Verdict } from '../kernel/verdict.ts';
 import type { Activity, Course } from './activities.ts';
 
-/** The format has no word for a run that proves nothing. Readers take `completed` for green, so it is `aborted`. */
+/** The format has no status for a run that proves nothing. We use `aborted`, because `completed` reads as a pass. */
 const STATUS: Readonly<Record<Verdict, string>> = {
   pass: 'completed',
   fail: 'failed',

@@ -1,7 +1,7 @@
 /**
- * Files keep messages as English text, for people and scripts. Beside the texts lies a list that gives the code and the
- * parameters behind each of them, so that a report can word it in another language and a verifier can compare facts
- * instead of words. A text that is not in the list stands for itself.
+ * Files keep messages as English text, for people and scripts. Each file also lists the code and the parameters of each
+ * text, so that a report can word it in another language and a verifier can compare facts instead of words. A text that
+ * is not in the list is used as it is.
  */
 import { z } from 'zod';
 import { english, Message } from '../kernel/messages/message.ts';

@@ -75,5 +75,5 @@ function rulesOf(spec: FaultSpec, names: readonly string[]): readonly string[] {
 }
 
 function asksNobody(): never {
-  throw new Error('a plan asks nobody');
+  throw new Error('a plan must not contact nodes');
 }

@@ -1,6 +1,6 @@
 /**
  * The schemas of results.json, evidence.json and schedule.json, used to write and to read them. A file of another
- * `VERSION` is refused. What an older lab did not write is optional.
+ * `VERSION` is refused. Fields that older versions of the lab did not write are optional.
  */
 import { z } from 'zod';
 import { Verdict } from '../kernel/verdict.ts';
@@ -104,7 +104,7 @@ export const Results = z.strictObject({
   interrupted: z.boolean(),
   cleanUp: z.strictObject({ leftovers: Texts, removed: Count }),
   environment: Environment,
-  /** for each text above the message that it words; missing in older runs */
+  /** the message code and parameters of each text above; missing in older runs */
   messages: Phrases.optional(),
 });
 export type Results = z.infer<typeof Results>;

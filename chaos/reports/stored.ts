@@ -1,4 +1,4 @@
-/** Findings as they are while a lab runs, and as files keep them: the same facts, with texts in place of messages. */
+/** Converts findings between their in-memory form, with messages, and their stored form, with texts. */
 import type { CheckResult } from '../checkers/checker.ts';
 import type { Evidence } from '../kernel/fault.ts';
 import type { Spoken } from '../kernel/messages/message.ts';
@@ -46,7 +46,7 @@ export function readProof({ what, at, evidence }: Proof, book: Phrasebook): Prov
   return { what: book.read(what), at, evidence: { ...evidence, checks } };
 }
 
-/** JSON knows no Infinity: a time that never came is null. */
+/** JSON has no Infinity, so "never" is stored as null. */
 export function writeMeasurement(
   { what, ms, ...rest }: Measurement,
   book: Phrasebook,

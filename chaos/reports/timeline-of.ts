@@ -27,7 +27,7 @@ interface GrowingBand {
   readonly nodes: readonly string[];
 }
 
-/** Changes kept per lane. Beyond, every other one is dropped, as often as necessary; a page has fewer pixels anyway. */
+/** Changes kept per lane. At this limit, every other one is dropped; a page has fewer pixels anyway. */
 const CHANGES_MAX = 20_000;
 /** Writes drawn at most: 20 a second for almost three hours. */
 const WRITES_MAX = 200_000;
@@ -58,7 +58,7 @@ export class TimelineOf {
       case 'root':
         return change(this.#lanes.get(line.node)?.roots, line.at, line.root);
       case 'invoke':
-        // Only for these does the lab observe when they are readable on which node.
+        // The lab tracks when a write becomes readable on each node only for these keys.
         if (line.f === 'write' && line.key.startsWith(FACT_PREFIX)) this.#asked.set(line.op, line.key);
         return;
       case 'ok':

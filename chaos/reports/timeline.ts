@@ -34,7 +34,7 @@ export interface Write {
   readonly key: string;
   readonly node: string;
   readonly ackedAt: number;
-  /** from its acknowledgement until readable on all observed nodes; null: it never was on some */
+  /** from its acknowledgement until readable on all observed nodes; null: some node never showed it */
   readonly tookMs: number | null;
 }
 

@@ -44,7 +44,7 @@ export function traceOf({ results, end, activities }: Course): object {
 }
 
 /**
- * Sends the trace over HTTP, if the standard's variables name a receiver. One attempt; never throws.
+ * Sends the trace over HTTP, if the OTEL_EXPORTER_OTLP_* variables name a receiver. One attempt; never throws.
  *
  * @returns why it did not arrive, without the URL and the headers, which may hold secrets; null: sent, or not asked for
  */
@@ -75,7 +75,7 @@ function attributesOf(facts: Readonly<Record<string, string>>): readonly object[
   }));
 }
 
-/** What nobody knows is neither ok nor an error. */
+/** An unknown outcome is neither ok nor an error. */
 function statusOf(verdict: string, message: string): object {
   if (verdict === 'fail' || verdict === 'error') return { code: STATUS.error, message };
   return { code: verdict === 'pass' ? STATUS.ok : STATUS.unset };

@@ -1,4 +1,4 @@
-/** What kept a scenario from being played to its end, other than the nodes. */
+/** Reasons why a scenario ended early that are not the nodes' fault. */
 import { say, type Spoken } from '../kernel/messages/message.ts';
 import type { Phrasebook } from './phrasebook.ts';
 
@@ -14,7 +14,7 @@ export function trouble(kind: TroubleKind, what: Spoken): Trouble {
   return { kind, said: say(`trouble.${kind}`, { what }) };
 }
 
-/** @param text as results.json has it. Files from before the message codes name the kind in front of the text */
+/** @param text as results.json has it. Older files have no message codes and prefix the text with the kind */
 export function readTrouble(text: string, book: Phrasebook): Trouble {
   const said = book.read(text);
   const isOf = (kind: TroubleKind): boolean =>

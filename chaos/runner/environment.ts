@@ -8,7 +8,7 @@ import { connectEngine } from '../worlds/containers/engine.ts';
 import { FAULTS_IMAGE, inspectImage, NODE_IMAGE, SOURCE_LABEL } from '../worlds/containers/image.ts';
 import type { Environment } from '../reports/results.ts';
 
-/** The package has no source of its own, so its reports name that of the project which it breaks. */
+/** The packaged lab has no git checkout, so its reports name the commit of the project under test. */
 const ROOT = IS_PACKAGED ? process.cwd() : fileURLToPath(new URL('../../', import.meta.url));
 
 /** @param images those that the nodes run */

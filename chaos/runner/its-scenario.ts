@@ -7,8 +7,8 @@ import type { Scenario } from '../scenarios/scenario.ts';
 import { FILES, RunUnreadableError } from './run-directory.ts';
 
 /**
- * The run's copy of the file counts only where the lab has no scenario of this name. Otherwise a pack could bring
- * milder checkers for one of ours.
+ * Uses the run's copy of the scenario file only if the lab has no scenario of this name. Otherwise a pack could replace
+ * the checkers of a built-in scenario with weaker ones.
  *
  * @throws RunUnreadableError
  */

@@ -26,7 +26,7 @@ it('believes a run whose faults are proven as its world proves them', () => {
 it('says what contradicts the world that a run names, also within a claim', () => {
   const dropped = provenBy(say('evidence.during', { claim: say('evidence.all-dropped') }));
   expect(contradictionsOfWorld({ world: 'containers', environment: WITH_ENGINE }, dropped)).toEqual([
-    'it names containers, and its faults were proven as those of simulated',
+    'it names containers, but its fault evidence comes from simulated',
   ]);
   expect(contradictionsOfWorld({ world: 'processes', environment: WITH_ENGINE }, [])).toEqual([
     'it names processes and a container engine',

@@ -1,6 +1,7 @@
 /**
- * Whether a run took place where it says. Each world proves its faults in its own way: rules of the kernel around
- * containers, forwarders between processes, the simulator's own state. So a run that is relabelled contradicts itself.
+ * Checks that a run took place in the world that its results name. Each world proves its faults in its own way: rules
+ * of the kernel around containers, forwarders between processes, the simulator's own state. So a run that is relabelled
+ * contradicts itself.
  */
 import type { Spoken } from '../kernel/messages/message.ts';
 import type { Results } from '../reports/results.ts';
@@ -8,7 +9,7 @@ import type { Proven } from '../reports/stored.ts';
 
 type World = Results['world'];
 
-/** Claims that one world alone makes. */
+/** Claims that only one world makes. */
 const CLAIMS_OF: Readonly<Record<string, World>> = {
   'evidence.rules': 'containers',
   'evidence.rules-again': 'containers',
@@ -38,7 +39,7 @@ export function contradictionsOfWorld(
     ...(hadEngine === (world === 'containers')
       ? []
       : [`it names ${world} and ${hadEngine ? 'a' : 'no'} container engine`]),
-    ...Array.from(others, (other) => `it names ${world}, and its faults were proven as those of ${other}`),
+    ...Array.from(others, (other) => `it names ${world}, but its fault evidence comes from ${other}`),
   ];
 }
 

@@ -1,6 +1,6 @@
 /**
- * The directory of a run, `chaos-results/<run>/`, with everything needed to judge it again without the cluster. `chaos-
- * results/latest` points to the newest one.
+ * The directory of a run, `chaos-results/<run>/`, with everything needed to judge it again without the cluster.
+ * `chaos-results/latest` points to the newest one.
  */
 import { mkdirSync, readFileSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -42,7 +42,7 @@ export function makeRunDirectory(resultsIn: string, runId: string): string {
     mkdirSync(directory, { recursive: true });
   } catch (cause) {
     const why = errorMessage(cause);
-    throw new ResultsUnwritableError(`no place for reports: ${why}`, { cause });
+    throw new ResultsUnwritableError(`cannot write reports: ${why}`, { cause });
   }
   const link = path.join(resultsIn, LATEST);
   try {
@@ -107,9 +107,7 @@ function readAs<T>(schema: ZodType<T>, directory: string, name: string): T {
   const parsed = schema.safeParse(found);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw new RunUnreadableError(
-    `${file}: ${issue?.path.join('.') ?? ''} ${issue?.message ?? 'is not as it should be'}`,
-  );
+  throw new RunUnreadableError(`${file}: ${issue?.path.join('.') ?? ''} ${issue?.message ?? 'is invalid'}`);
 }
 
 function isFile(name: string): boolean {

@@ -47,9 +47,9 @@ export interface RunOptions {
   readonly resultsIn: string;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
-  /** played instead of what the seed would make; default null */
+  /** replaces the schedule that the seed would generate; default null */
   readonly schedule?: Schedule | null;
-  /** starts as a node instead of the product's own program; processes only */
+  /** the program that nodes run instead of the real one; processes only */
   readonly program?: Program;
 }
 
@@ -83,7 +83,7 @@ export async function run(options: RunOptions): Promise<Run> {
   });
 }
 
-/** For everything that the schedule may hold; what the world then cannot do, it says itself. */
+/** Prepares for every fault that the schedule may contain. The world reports later which ones it does not support. */
 function preparationOf({ scenario, schedule, nodes, seed, rounds, durationMs }: RunOptions): Preparation {
   const names = Array.from({ length: nodes }, (_, i) => `node${i + 1}`);
   const planned =
@@ -152,7 +152,7 @@ async function playAndClose(
     await play(cluster, options, history, schedule, {
       measured: (measurement) => {
         const { ms, what, from, budgetMs, round } = measurement;
-        // A state that was there before its cause was not caused by it, so its time is unknown.
+        // The new state appeared before its supposed cause, so there is no time to measure.
         if (ms < 0) {
           options.progress(`not measured, the new state was there before its cause: ${english(what)}`);
           if (budgetMs !== null)

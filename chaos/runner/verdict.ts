@@ -14,7 +14,7 @@ export interface Findings {
   readonly proofs: readonly Proven[];
   readonly troubles: readonly Trouble[];
   readonly leftovers: readonly string[];
-  /** faults that were injected, by the history */
+  /** faults that were injected, according to the history */
   readonly strikes: number;
   readonly interrupted: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Draws the strikes of a random run: one after the other with a time to breathe between them, now and then a second one
- * on top of a partition. Links are struck by one fault at a time, so that each can prove itself.
+ * Draws the faults of a random run, one after the other with pauses between them. Sometimes a second fault overlaps a
+ * partition. Only one fault affects the links at a time, so that each can be proven.
  */
 import type { Spoken } from '../kernel/messages/message.ts';
 import { bridge, deafen, halves, isolate, majoritiesRing, minorityThird } from '../faults/grudges.ts';
@@ -24,9 +24,9 @@ interface Drawn {
 const FIRST_AT_MS = 1_000;
 const HOLD_MS = [2_000, 12_000] as const;
 const BREATH_MS = [3_000, 8_000] as const;
-/** of the partitions, those during which a process is struck as well */
+/** share of the partitions that get a process fault on top */
 const DOUBLE_SHARE = 0.25;
-/** On top of a partition, a strike begins and ends so long before and after it. */
+/** A fault on top of a partition begins this long after the partition begins, and ends this long before it ends. */
 const INSIDE_MS = 500;
 const DRAWS_MAX = 50;
 
@@ -52,7 +52,7 @@ function grudges(nodes: readonly string[], random: () => number): Grudges {
   return oneOf(kinds, random)();
 }
 
-/** Strikes at processes, which may come on top of a partition. */
+/** Process faults, which may come on top of a partition. */
 const STRUCK: readonly Make[] = [
   (nodes, random) => ({ kind: 'kill', nodes: someOf(nodes, random) }),
   (nodes, random) => ({
@@ -88,7 +88,7 @@ const MACHINES: readonly Make[] = [
 
 const ANY: readonly Make[] = [partition, partition, partition, partition, ...STRUCK, ...STRUCK, ...MACHINES];
 
-/** @returns strikes by time, the last of them over before the time is */
+/** @returns the faults in order of time; all end within `durationMs` */
 export function drawStrikes(cast: DrawCast, durationMs: number): readonly Drawn[] {
   const strikes: Drawn[] = [];
   let at = FIRST_AT_MS;
@@ -104,13 +104,13 @@ export function drawStrikes(cast: DrawCast, durationMs: number): readonly Drawn[
   }
 }
 
-/** What this world cannot do is drawn again. */
+/** Draws again if this world does not support the fault. */
 function drawOne(makes: readonly Make[], { nodes, random, supports }: DrawCast): FaultSpec {
   for (let draws = 0; draws < DRAWS_MAX; draws += 1) {
     const spec = oneOf(makes, random)(nodes, random);
     if (supports(spec) === null) return spec;
   }
-  throw new RangeError('this world can do none of the faults');
+  throw new RangeError('this world supports none of the faults');
 }
 
 /** One or two, never all. */

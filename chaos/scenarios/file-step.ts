@@ -19,7 +19,7 @@ const Who = z.union(
   `must be each, or one or several of ${Place.options.join(', ')}`,
 );
 
-/** Of three nodes, each hears both others. */
+/** In a ring of three nodes, nothing would be cut. */
 const RING_MIN = 4;
 
 const PARTITIONS = {
@@ -36,7 +36,7 @@ const PARTITIONS = {
 } as const satisfies Readonly<Record<string, (nodes: readonly string[], first: string) => Grudges>>;
 const Partition = z.enum(Object.keys(PARTITIONS) as (keyof typeof PARTITIONS)[]);
 
-/** Clients would not meet a shorter fault. It also catches `for: 6`, which means 6 ms. */
+/** Clients would not notice a shorter fault. The limit also catches `for: 6`, which means 6 ms. */
 const HOLD_MIN_MS = 100;
 /** With `each` of 20 nodes, the step still ends within the day that a schedule may last. */
 const SPAN_MAX_MS = 3_600_000;

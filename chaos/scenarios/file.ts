@@ -83,7 +83,7 @@ export function readScenario(file: string): Scenario {
   return { ...scenario, source };
 }
 
-/** The operator's choice of a lung ends with the next choice, or with the process of the node. */
+/** Rejects too many faults, and a `force` that is cut short: another `force` or a restart of the node ends it. */
 function problemOf(strikes: readonly Strike[]): string | null {
   if (strikes.length > STEPS_MAX) return `make more than ${STEPS_MAX} faults on ${NODES_MAX} nodes`;
   const disturbs = (other: Strike, node: string): boolean =>

@@ -1,4 +1,4 @@
-/** One member more joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
+/** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
 import { LIE_NAMES } from '../../sim/lies/table.ts';
 import { say } from '../kernel/messages/message.ts';
 import { shuffled } from '../kernel/seeded.ts';

@@ -1,4 +1,4 @@
-/** Everything at random, from a seed: for as long as one likes, with many writes. */
+/** Random faults drawn from a seed, for any duration, under many writes. */
 import { say } from '../kernel/messages/message.ts';
 import { conflictsSurfaced } from '../checkers/conflicts.ts';
 import { conservation } from '../checkers/conservation.ts';

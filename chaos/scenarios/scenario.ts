@@ -1,4 +1,4 @@
-/** A scenario: what shall happen, from a seed, and who judges it. */
+/** A scenario: a schedule made from a seed, and the checkers that judge the run. */
 import type { Checker } from '../checkers/checker.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import type { Spoken } from '../kernel/messages/message.ts';
@@ -11,17 +11,17 @@ export interface Scenario {
   readonly checkers: readonly Checker[];
   /** the text of its file; absent: it is written in TypeScript */
   readonly source?: string;
-  /** Everything that will happen. Throws ScenarioUnsupportedError where these nodes are too few. */
+  /** Everything that will happen. Throws ScenarioUnsupportedError if there are too few nodes. */
   schedule(options: ScheduleOptions): Schedule;
 }
 
 export interface ScheduleOptions {
   readonly nodes: readonly string[];
   readonly seed: number;
-  /** how often everything happens, each time to other nodes */
+  /** how often the steps are repeated; the nodes are shuffled for each round */
   readonly rounds: number;
   /** how long faults may strike; null: as long as the scenario needs */
   readonly durationMs: number | null;
-  /** null where the cluster can do it; only a schedule that may choose its faults asks */
+  /** returns null if the cluster supports the fault; used only by scenarios that choose their faults */
   readonly supports: (spec: FaultSpec) => Spoken | null;
 }

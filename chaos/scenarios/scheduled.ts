@@ -1,6 +1,6 @@
 /**
- * A scenario that is a schedule: say whom the seed strikes with what, and when, and the rest is the same for all. Every
- * scenario is judged by the promises that always hold, and by those checkers that it names besides.
+ * Defines a scenario by its steps: which fault hits which nodes, and when. The rest is the same for all scenarios. The
+ * standard checkers judge every scenario, together with any that it names.
  */
 import { availability } from '../checkers/availability.ts';
 import { budgets } from '../checkers/budgets.ts';
@@ -20,22 +20,22 @@ export interface Scheduled {
   readonly says: Spoken;
   /** besides facts and registers, which are always there */
   readonly clients?: Partial<Workloads>;
-  /** besides those that always judge */
+  /** in addition to the standard checkers */
   readonly checkers?: readonly Checker[];
   /**
-   * Those that always judge; default ALWAYS. A pack of an old run is judged again by the scenario as it is now, so the
-   * checkers of a scenario that exists can only be changed at the price of refusing its old packs.
+   * The standard checkers; default ALWAYS. An old pack is verified against the current scenario, so changing the
+   * checkers of an existing scenario makes its old packs fail verification.
    */
   readonly always?: readonly Checker[];
-  /** from the last heal to P2P everywhere and equal roots; DESIGN section 8 has it for a lifted block */
+  /** from the last heal to P2P everywhere and equal roots; DESIGN section 8 gives the budget after a cut */
   readonly recoveryBudgetMs?: number | undefined;
-  /** how often every node is asked for its status: the error of every measured change of mode; default 100 ms */
+  /** how often every node is asked for its status: the measurement error of every mode change; default 100 ms */
   readonly statusEveryMs?: number | undefined;
   /** in any order */
   readonly steps: (cast: Cast) => readonly Strike[];
 }
 
-/** Who plays: the nodes in the order in which the seed has put them. */
+/** The options of one round, with the nodes shuffled by the seed. */
 interface Cast extends ScheduleOptions {
   /** as the cluster names them, shuffled by the seed */
   readonly nodes: readonly string[];
@@ -58,10 +58,10 @@ const CLIENTS: Workloads = {
   facts: { writeEveryMs: 250, readEveryMs: 40 },
   registers: { writeEveryMs: 1_000, readEveryMs: 250 },
 };
-/** Every 40 ms, the lab and five nodes spent 0.7 of a slow core on it. The error only lengthens measured times. */
+/** Polling every 40 ms cost the lab and five nodes 0.7 of a slow core. Slower polls only lengthen measured times. */
 const STATUS_EVERY_MS = 100;
 
-/** What holds whatever happens. */
+/** The checkers whose claims must hold under any fault. */
 export const ALWAYS: readonly Checker[] = [lostWrites, convergence, honestRoot, monotonicReads, availability];
 
 export function scheduled(plan: Scheduled): Scenario {
@@ -100,7 +100,7 @@ function stepsOf(plan: Scheduled, options: ScheduleOptions): readonly Step[] {
 function castOf(options: ScheduleOptions, random: () => number): Cast {
   const nodes = shuffled(options.nodes, random);
   const [victim] = nodes;
-  if (victim === undefined) throw new RangeError('nobody plays');
+  if (victim === undefined) throw new RangeError('the scenario has no nodes');
   return { ...options, nodes, victim, random };
 }
 

@@ -1,10 +1,10 @@
-/** What a module must export to be an adapter. The package aethel-chaos has this file as its types. */
+/** What a module must export to be an adapter. This file is the type declaration of the aethel-chaos package. */
 
 /** One operation on one node. */
 export interface Call {
   readonly node: Asked;
   readonly key: string;
-  /** those of the target and the experiment */
+  /** the variables of the target and the experiment */
   readonly variables: Readonly<Record<string, string>>;
   /** aborted when the lab no longer waits */
   readonly signal: AbortSignal;
@@ -20,7 +20,7 @@ export interface Adapter {
   write(call: Call, value: string): Promise<boolean>;
   /** writes only if the key has the value `from` */
   cas?(call: Call, from: string, value: string): Promise<boolean>;
-  /** keys that have a value; the lab reads those that it misses one by one */
+  /** keys that have a value; the lab reads any unlisted keys one by one */
   list?(call: Call): Promise<readonly string[]>;
   /** atomically takes 1 from the account `from` and adds 1 to `to`; accounts start at 0, and may be negative */
   transfer?(call: Call, from: string, to: string): Promise<boolean>;
@@ -28,7 +28,7 @@ export interface Adapter {
   balances?(call: Call): Promise<Readonly<Record<string, number>>>;
 }
 
-/** A node, as far as a probe or an adapter needs it. */
+/** The part of a node that a probe or an adapter needs. */
 export interface Asked {
   readonly name: string;
   /** @param role absent: the port for clients */

@@ -35,7 +35,7 @@ export function stop(struck: Struck): Fault {
   }));
 }
 
-/** The lab does not start the node again. Whether the project does is for the judges to say. */
+/** The lab does not start the node again. The judges check whether the project restarts it. */
 export function crash(struck: Struck): Fault {
   return each(struck, (node) => {
     let [at, startedAt] = [0, ''];
@@ -72,7 +72,7 @@ export function freeze(struck: Struck, cluster: TargetCluster): Fault {
   }));
 }
 
-/** A disk loses its power after the last of its users was killed. */
+/** Kills all nodes that use a disk, then cuts the disk's power. */
 export function powerCut(struck: Struck, cluster: TargetCluster): Fault {
   return onEachDisk(struck, cluster, (disk, users, node) => {
     let isLost = false;
@@ -83,7 +83,7 @@ export function powerCut(struck: Struck, cluster: TargetCluster): Fault {
       strike: async () => {
         const others = (await cluster.usersOf(disk)) - users.length;
         if (others > 0) throw new FaultUnsupportedError(`${others} other containers use the disk of ${node}`);
-        // Written before the kill, so that a flush between the kill and the cut shows.
+        // Written before the kill, to detect a flush between the kill and the cut.
         writeUnflushed(disk);
         const { beganAt } = await killing.inject();
         isLost = cutPower(disk);
@@ -107,7 +107,7 @@ export function fillDisk(struck: Struck, cluster: TargetCluster): Fault {
       means: `a file fills the disk of ${node}`,
       strike: async () => {
         disks.fillDisk(disk);
-        // Read at once: a system that runs out of room may delete files.
+        // Read at once: a system that runs out of space may delete files.
         free = disks.freeBytes(disk);
         return Date.now();
       },

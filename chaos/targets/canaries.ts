@@ -1,6 +1,6 @@
 /**
- * Tests the lab on a target: it plants a defect between the lab and the target, and must notice it. The same
- * experiment runs first without a defect, or a lab that fails everything would score best.
+ * Tests the lab on a target: plants a defect between the lab and the target, which the lab must notice. The same
+ * experiment runs first without a defect, because otherwise a lab that fails everything would score best.
  */
 import type { Fault } from '../kernel/fault.ts';
 import { english } from '../kernel/messages/message.ts';
@@ -16,16 +16,16 @@ import type { Run } from '../reports/results.ts';
 export interface Canary {
   readonly name: string;
   readonly options: Pick<ExperimentOptions, 'target' | 'experiment' | 'tamper'>;
-  /** @returns what shows that the lab judged rightly; null: it did not */
+  /** @returns the evidence that the lab's verdict was right; null: it was wrong */
   readonly proofIn: (run: Pick<Run, 'results' | 'proofs'>) => string | null;
 }
 
-/** Which request a planted defect treats differently. */
+/** A planted defect treats the nth request differently: every nth write, or the nth read of a key. */
 const EVERY = 3;
-/** Nothing listens there in any target that we know. */
+/** No target that we know listens on this port. */
 const UNUSED_PORT = 9;
 
-/** Those that this target can show: a defect of data needs a claim that it breaks. */
+/** The canaries that apply to this target. A data defect applies only if the target makes a claim that it breaks. */
 export function canariesOf(target: Target): readonly Canary[] {
   const { adapter, claims, variables } = target;
   const experimentOf = (name: string, step: object): Experiment =>
@@ -83,7 +83,7 @@ export function canariesOf(target: Target): readonly Canary[] {
 }
 
 /**
- * A caching proxy in front of one node. It keeps its first answer for each key. One read passes it, so that
+ * A caching proxy in front of one node. It keeps its first answer for each key. One read bypasses it, so that
  * the client also sees a value go back.
  */
 function behindCache(honest: Adapter): Adapter {
@@ -98,7 +98,7 @@ function behindCache(honest: Adapter): Adapter {
   return Object.assign(Object.create(honest) as Adapter, { read });
 }
 
-/** It reports success for writes that it never sent. */
+/** An adapter that reports success for writes that it never sent. */
 function lying(honest: Adapter): Adapter {
   let writes = 0;
   const write: Adapter['write'] = async (call, value) =>

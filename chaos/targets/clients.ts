@@ -32,13 +32,13 @@ export interface ClientsModules {
   readonly record: (operation: Operation) => void;
 }
 
-/** Few, so that requests of different clients meet. */
+/** Few, so that different clients contend for them. */
 const REGISTERS = ['register-a', 'register-b', 'register-c'];
 const READ_SHARE = 0.5;
 const CAS_SHARE = 0.2;
-/** Requests of one client that wait for their answers, at most. */
+/** The maximum number of requests in flight per client. */
 const UNANSWERED_MAX = 32;
-/** Final reads that go to one node at once. */
+/** Concurrent final reads per node. */
 const READERS = 8;
 /** Final reads ask what a node has, not how fast it is. They come in a burst, which a busy machine answers slowly. */
 const FINAL_TIMEOUT_MS = 10_000;
@@ -98,7 +98,7 @@ export class Clients {
     const reader = async (): Promise<void> => {
       for (const key of unread) {
         const value = deadline.aborted ? undefined : await read(key);
-        // A key with another value than its own is as lost as a missing one.
+        // A key with the wrong value counts as missing.
         if (value !== undefined) (value === key ? shown : missing).push(key);
       }
     };
@@ -187,7 +187,7 @@ export class Clients {
     const result = await this.#call(node, asking.key, work).then(
       (answer) => resultOf(asking, answer),
       (error: unknown) => ({
-        // What changes nothing has certainly not happened if it has no answer.
+        // Reads and probes change nothing, so an unanswered one counts as failed.
         outcome: isRead(asking) || asking.f === 'probe' ? ('fail' as const) : ('info' as const),
         reason: errorMessage(error).slice(0, 250),
       }),
@@ -218,7 +218,7 @@ export class Clients {
   }
 }
 
-/** A module is code of others: whatever it returns beside the agreed values tells nothing. */
+/** An adapter module is third-party code, so a return value outside the contract tells us nothing. */
 function resultOf(asking: Asking, answer: unknown): Pick<Operation, 'outcome'> & Partial<Operation> {
   if (!isRead(asking) && typeof answer === 'boolean') return { outcome: answer ? 'ok' : 'fail' };
   if (asking.f === 'read' && (answer === null || typeof answer === 'string'))

@@ -23,12 +23,12 @@ export interface TargetClusterOptions {
   readonly variables: Variables;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
-  /** The services that name a disk get one that can be full or lose its power. */
+  /** The services that name a disk get one that the lab can fill up or cut the power of. */
   readonly hasDisks: boolean;
   readonly onDeath: (node: string, isAllowed: boolean) => void;
 }
 
-/** Of the lab's own questions, such as readiness. A guess: a busy machine takes a second to run a command. */
+/** For the lab's own probes, such as readiness. A guess: a busy machine takes a second to run a command. */
 const PROBE_TIMEOUT_MS = 3_000;
 
 export class TargetCluster {
@@ -54,7 +54,7 @@ export class TargetCluster {
     return this.#nodes;
   }
 
-  /** Those that clients use. */
+  /** The nodes that clients use. */
   get servers(): readonly TargetNode[] {
     return this.#nodes.filter(({ service }) => servesClients(service, this.target));
   }
@@ -77,7 +77,7 @@ export class TargetCluster {
     // Without -p, COMPOSE_PROJECT_NAME would win over the file's name, and compose would replace the user's project.
     const copy = ['-p', name, '-f', '-'];
     await compose([...copy, 'build'], { input, signal });
-    // The engine completes what an interrupted compose has asked for, and the clean-up would come too early for that.
+    // Not abortable: the engine would go on creating containers after an interrupt, and the clean-up would miss them.
     await compose([...copy, 'up', '--no-start', '--no-build', '--quiet-pull'], { input });
     await this.#find(name);
     for (const disk of this.#disks.keys()) mountDisk(disk);
@@ -86,7 +86,7 @@ export class TargetCluster {
       if (!container.endsWith('-faults'))
         for (const node of this.#nodes) node.refresh().catch(() => undefined);
     });
-    // All settle before anything is thrown: nothing may still be starting while the clean-up runs.
+    // Wait for all nodes before throwing: nothing may still be starting while the clean-up runs.
     const found = await Promise.allSettled(this.#nodes.map((node) => node.refresh()));
     for (const result of found) if (result.status === 'rejected') throw result.reason;
   }
@@ -107,7 +107,7 @@ export class TargetCluster {
     if (node.service.ready !== undefined) return this.trouble(node, node.service.ready);
     const { Health } = await node.inspect();
     if (Health !== undefined && Health.Status !== 'healthy') return `health check: ${Health.Status}`;
-    // Images expose ports that nobody may listen on, so one is enough.
+    // An image may expose ports that nothing listens on, so one open port is enough.
     const forClients = node.service.ports[this.target.clients.port];
     const ports = forClients === undefined ? node.ports : [forClients];
     const reaches = await node.sidecar.probe(ports.map((port) => ({ host: node.address, port })));

@@ -29,7 +29,7 @@ import type { Target } from './target.ts';
 type Common = Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'>;
 type Chosen = Common & Pick<ExperimentOptions, 'nodes' | 'seed'>;
 
-/** Enough to halve a fault of 10 s down to the shortest one. */
+/** Enough to halve a fault of 10 s down to the minimum duration. */
 const PEERS_SHRINK_RUNS = 6;
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 

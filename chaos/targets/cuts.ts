@@ -27,7 +27,7 @@ export function isolate(struck: Struck, { nodes, rules }: TargetCluster, step: S
   const listens = (node: TargetNode): boolean => portsOf([node], step).length > 0;
   const sides = [struck, nodes.filter((node) => !struck.includes(node))];
   const apart = split(namesOf(nodes), sides.map(namesOf));
-  // A cut needs a network that both are in, and its proof needs a port to probe.
+  // A cut needs a network that both nodes share, and its proof needs a port to probe.
   const grudges = nodes.map((node) => {
     const others = nodes.filter(
       (other) =>
@@ -81,7 +81,7 @@ export function noDns(struck: Struck, { rules }: TargetCluster): Fault {
   return new RuleFault(dnsRuling(namesOf(struck), service), rules);
 }
 
-/** The target may talk on other ports than its file says. Then only the lab's probes would be stopped. */
+/** Checks that the fault hit real traffic: the target may use ports that its file does not list. */
 async function ownPackets(_rules: unknown, standings: readonly Standing[]): Promise<readonly Check[]> {
   return [ownTraffic(standings.map(({ stopped }) => stopped.packets))];
 }

@@ -8,7 +8,7 @@ import { mapValues } from './project.ts';
 import type { Project } from './project.ts';
 import type { Service, Target } from './target.ts';
 
-/** Room for the logs that etcd and PostgreSQL allocate ahead. The file is sparse. */
+/** Space for the logs that etcd and PostgreSQL preallocate. The file is sparse. */
 const DISK_MEGABYTES = 1_024;
 
 interface Mount {
@@ -19,7 +19,7 @@ interface Mount {
 
 /**
  * Gives each disk a volume, unless it has one. Each replica gets its own.
- * @throws FaultUnsupportedError if the data would lie anywhere else than in a plain volume
+ * @throws FaultUnsupportedError if the data would not be in a plain volume
  */
 export function withDisks(project: Project, target: Pick<Target, 'services'>): Project {
   const services = mapValues(project.services, (service, name) => {
@@ -41,21 +41,21 @@ export function diskOf(mounts: readonly Mount[], { disk }: Pick<Service, 'disk'>
   const below = mounts.find(({ Destination }) => Destination.startsWith(`${disk}/`));
   if (below !== undefined) throw new FaultUnsupportedError(`${below.Destination} is not on the disk ${disk}`);
   const mount = mounts.find(({ Type, Destination }) => Type === 'volume' && Destination === disk);
-  if (mount === undefined) throw new FaultUnsupportedError(`${disk} is no volume`);
+  if (mount === undefined) throw new FaultUnsupportedError(`${disk} is not a volume`);
   return mount.Source;
 }
 
-/** Before the containers start. @throws FaultUnsupportedError */
+/** Call this before the containers start. @throws FaultUnsupportedError */
 export function mountDisk(directory: string): void {
   if (!mountPowerDisk(directory, DISK_MEGABYTES))
-    throw new FaultUnsupportedError('faults of disks need root, loop devices, and an engine on this machine');
+    throw new FaultUnsupportedError('disk faults need root, loop devices, and an engine on this machine');
 }
 
 /**
- * What the project wrote while it was set up must survive a power cut, as after a day of service.
- * @throws FaultError if it wrote nothing: then its data lies elsewhere, and a fault of this disk proves nothing
+ * Flushes what the project wrote during set-up, so that it survives a power cut as it would after a day in service.
+ * @throws FaultError if it wrote nothing: then its data is elsewhere, and a fault of this disk proves nothing
  */
 export async function flushDisk(directory: string, node: string): Promise<void> {
-  if (readdirSync(directory).length === 0) throw new FaultError(`${node} keeps no file on its disk`);
+  if (readdirSync(directory).length === 0) throw new FaultError(`${node} has no files on its disk`);
   await promisify(execFile)('sync', ['--file-system', directory]);
 }

@@ -1,8 +1,8 @@
-/** An experiment is a file: which faults strike whom, one after the other, and which claims are to hold. */
+/** An experiment is a file: which faults strike whom, one after the other, and which claims must hold. */
 import { z } from 'zod';
 import { Duration, Name } from '../kernel/files.ts';
 
-/** `false` takes back a claim of the target. */
+/** `false` withdraws a claim of the target. */
 export const Claims = z.strictObject({
   'no-lost-writes': z.boolean().optional(),
   'no-stale-reads': z.boolean().optional(),
@@ -37,7 +37,7 @@ export const ABOUT_DATA: readonly ClaimName[] = [
   ...ABOUT_BANK,
 ];
 
-/** The seed chooses among equals. A minority and a majority include the leader. */
+/** If several nodes fit a role, the seed chooses. A minority and a majority include the leader. */
 export const ROLES = ['leader', 'follower', 'one', 'minority', 'majority', 'all'] as const;
 
 const Who = z
@@ -46,7 +46,7 @@ const Who = z
   .max(100)
   .describe(`${ROLES.join(', ')}, or the name of a service or a node`);
 
-/** By the word of a step: the name of the fault in histories and reports, and the fields that such a step may have. */
+/** By a step's verb: the name of the fault in histories and reports, and the fields that such a step may have. */
 const VERBS = {
   kill: { kind: 'kill', takes: [], says: 'SIGKILL; they start again when the fault ends' },
   stop: { kind: 'restart', takes: [], says: 'as docker stop; they start again when the fault ends' },
@@ -69,11 +69,11 @@ const VERB_FIELDS = Object.fromEntries(
 
 const DETAILS = {
   ports: z.array(Name).min(1).max(32).optional().describe('only these roles; default: all'),
-  how: z.enum(['drop', 'reset']).optional().describe('of isolate; default: drop'),
-  percent: z.int().min(1).max(99).optional().describe('of lose; default: 20'),
+  how: z.enum(['drop', 'reset']).optional().describe('for isolate; default: drop'),
+  percent: z.int().min(1).max(99).optional().describe('for lose; default: 20'),
   by: Duration.refine((ms) => Number.isInteger(ms) && ms >= 1 && ms <= 10_000, 'must be 1ms to 10s')
     .optional()
-    .describe('of delay, for each way; default: 100ms'),
+    .describe('for delay, in each direction; default: 100ms'),
 };
 
 const Step = z

@@ -19,9 +19,9 @@ import type { ExperimentOptions } from './run.ts';
 export interface Tried {
   readonly run: Run;
   readonly breaks: readonly string[];
-  /** pass: it came out as known */
+  /** pass: the result was the expected one */
   readonly verdict: Verdict;
-  /** why not */
+  /** why it did not pass */
   readonly reason: string;
 }
 
@@ -60,7 +60,7 @@ export async function runTargetGate(options: Omit<ExperimentOptions, 'experiment
   return gate;
 }
 
-/** results.json of the gate, with which `pack` and `verify` take it as a whole. */
+/** The gate's results.json, which lets `pack` and `verify` handle the gate as a whole. */
 export function resultsOf(
   { tried, verdict, directory }: TargetGate,
   about: Pick<GateResults, 'target' | 'seed' | 'startedAt' | 'environment'>,
@@ -86,7 +86,7 @@ export function comparedWith(
   { results, proofs }: Pick<Run, 'results' | 'proofs'>,
 ): Pick<Tried, 'verdict' | 'reason'> {
   const { verdict, checks, reasons } = results;
-  // Every experiment of a gate was asked for, so one that cannot run here is never green.
+  // The user listed every experiment of the gate, so one that cannot run here must not pass.
   if (verdict === 'unsupported') return { verdict: 'inconclusive', reason: reasons[0] ?? '' };
   if (verdict !== 'pass' && verdict !== 'fail') return { verdict, reason: reasons[0] ?? '' };
   const broken = checks.find((check) => check.verdict === 'fail' && !breaks.includes(check.checker));
@@ -117,7 +117,7 @@ export function renderTargetGate({ tried, verdict, directory }: TargetGate): str
   return ['', ...table(head, rows), `reports: ${directory}`, `verdict: ${verdict.toUpperCase()}`].join('\n');
 }
 
-/** For CI, a claim that is known to break is a test that it does. */
+/** For CI, inverts the check of each claim that is known to break: the test passes if the claim broke. */
 function asKnown({ run, breaks, verdict }: Tried): Run {
   const OTHER = { pass: 'fail', fail: 'pass', unknown: 'unknown' } as const;
   const checks = run.results.checks.map((check) =>

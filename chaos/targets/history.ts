@@ -45,7 +45,7 @@ export const Line = z.discriminatedUnion('type', [
   Operation,
   /** from `steady` to `end`, clients ask without a pause */
   z.strictObject({ type: z.literal('mark'), mark: z.enum(['steady', 'end']), at }),
-  /** of all running nodes together; processor time counts from the start of each */
+  /** summed over all running nodes; CPU time counts from each node's start */
   z.strictObject({ type: z.literal('usage'), at, cpuMs: z.number(), memoryBytes: z.number() }),
   z.strictObject({
     type: z.literal('fault'),
@@ -59,7 +59,7 @@ export const Line = z.discriminatedUnion('type', [
   }),
   /** `isAllowed`: the target says that this service may end and restart by itself */
   z.strictObject({ type: z.literal('death'), node, at, isAllowed: z.literal(true).optional() }),
-  /** What a node showed in the end. Of new keys in neither list, it gave no answer. */
+  /** What a node showed in the end. A new key is in neither list if the node gave no answer for it. */
   z.strictObject({
     type: z.literal('final'),
     node,

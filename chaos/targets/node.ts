@@ -24,13 +24,13 @@ export interface TargetNodeOptions {
   /** where this machine sees its data; null: not on a disk of the lab */
   readonly disk: string | null;
   readonly runId: string;
-  /** It has a new network namespace. @param since ms since the epoch */
+  /** Called when the node has a new network namespace. @param since ms since the epoch */
   readonly onNamespace: (name: string, since: number) => Promise<void>;
-  /** It ended although the lab did not end it. */
+  /** Called when the node exits without the lab stopping it. */
   readonly onDeath: (name: string) => void;
 }
 
-/** Commands that have not ended, at most. The engine cannot end one that the lab no longer waits for. */
+/** The maximum number of commands running at once. The engine cannot cancel a command that has timed out. */
 const COMMANDS_MAX = 16;
 
 export class TargetNode implements RuledNode, Asked {
@@ -64,7 +64,7 @@ export class TargetNode implements RuledNode, Asked {
     return this.#state;
   }
 
-  /** Clients can ask it. After a start, this is so before `state` says that it runs. */
+  /** Whether clients can send it requests. After a start, this is true before `state` becomes `running`. */
   get isUp(): boolean {
     return this.#info !== null;
   }
@@ -109,12 +109,12 @@ export class TargetNode implements RuledNode, Asked {
     return executeIn(this.#container, ['sh', '-c', script]);
   }
 
-  /** What the engine says of it now. */
+  /** The container's current state, from the engine. */
   async inspect(): Promise<Inspection['State']> {
     return (await this.#container.inspect()).State;
   }
 
-  /** Memory is without the page cache. */
+  /** Memory excludes the page cache. */
   async usage(): Promise<{ readonly cpuMs: number; readonly memoryBytes: number }> {
     const { cpu_stats: cpu, memory_stats: memory } = await this.#container.stats({
       stream: false,
@@ -191,11 +191,11 @@ export class TargetNode implements RuledNode, Asked {
     return this.#serial.run(async () => undefined);
   }
 
-  /** As the kernel kills a process that is out of memory. Only a process outside the container can do that. */
+  /** Kills the node the way the OOM killer would. Only a process outside the container can do that. */
   async #crash(): Promise<void> {
     const { Pid, StartedAt } = await this.inspect();
     if (Pid < 2) throw new FaultError(`${this.name} does not run`);
-    // If the process ends first, another one may get its number.
+    // If the process ends first, another one may get its PID.
     const script = `grep -q ${this.#options.id} /proc/${Pid}/cgroup && kill -KILL ${Pid}`;
     const errand = { runId: this.#options.runId, image: FAULTS_IMAGE, script };
     const { code, output } = await runOnce(this.#engine, {

@@ -46,16 +46,16 @@ const LEADER_LIMIT_MS = 20_000;
 const READ_LIMIT_MS = 60_000;
 /** How long nodes may still differ after the clients have stopped. */
 const SETTLE_LIMIT_MS = 15_000;
-/** Clients go on for so long after the last recovery. */
+/** How long clients continue after the last recovery. */
 const AFTERMATH_MS = 2_000;
 const LOOK_EVERY_MS = 200;
 
 export class Play {
   readonly #modules: PlayModules;
   readonly #clients: Clients;
-  /** Only for the choice of nodes: how many numbers the clients draw depends on timing. */
+  /** Only for choosing nodes. Clients have their own generator, because their number of draws depends on timing. */
   readonly #random: () => number;
-  /** when the newest request began that succeeded */
+  /** start time of the newest successful request */
   #servedAt = -Infinity;
   #lastTrouble = '';
 
@@ -106,7 +106,7 @@ export class Play {
     await cluster.flushDisks();
   }
 
-  /** A node that may restart is excused only if it does. */
+  /** A `may-restart` node may exit, but counts as dead if it does not come back. */
   async #awaitRestarts(limitMs: number): Promise<void> {
     const { cluster, now, record } = this.#modules;
     const missing = (): readonly TargetNode[] =>
@@ -219,7 +219,7 @@ export class Play {
     const { cluster } = this.#modules;
     const troubles = await Promise.all(
       cluster.nodes.map(async (node) => {
-        // It may end while it is asked.
+        // The node may exit during the probe.
         const trouble = await cluster.whyNotReady(node).catch((error: unknown) => (error as Error).message);
         return trouble === null ? [] : `${node.name}: ${trouble}`;
       }),

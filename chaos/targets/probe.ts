@@ -3,7 +3,7 @@
  * text as its answer, and regular expressions say what that text means:
  *
  *   http      the status, a blank, the body       `200 {"value":"7"}`
- *   tcp       all that came, up to `until`        `+OK\r\n`
+ *   tcp       all data received, up to `until`    `+OK\r\n`
  *   command   the exit code, a blank, the output  `0 PONG`
  */
 import http from 'node:http';
@@ -33,7 +33,7 @@ export const PROBE_FIELDS = {
     .regex(/^(GET|HEAD|PUT|POST|PATCH|DELETE) \/\S{0,2000}$/, 'must be a method and a path, like GET /health')
     .optional(),
   headers: z.record(z.string().regex(/^[\w-]{1,100}$/), Text).optional(),
-  body: Text.optional().describe('of the HTTP request; for tcp, it is the variable {{body}}'),
+  body: Text.optional().describe('the HTTP request body; for tcp, the variable {{body}}'),
   tcp: Text.optional().describe('what is sent'),
   until: Pattern.optional().describe(
     'the answer over TCP is complete when it matches; default: at the close',
@@ -50,7 +50,7 @@ const Fields = z.strictObject(PROBE_FIELDS);
 export type Probe = z.infer<typeof Fields>;
 export const Probe = Fields.refine(isOneKind, ONE_KIND);
 
-/** A guess: listings of some ten thousand keys. */
+/** A guess: enough for a listing of tens of thousands of keys. */
 const ANSWER_BYTES_MAX = 8_388_608;
 
 /** @returns the answer. Rejects when none comes before the signal; `code` is ECONNREFUSED if nothing was sent */
@@ -70,7 +70,7 @@ export async function ask(node: Asked, probe: Probe, given: Variables, signal: A
   const [method, path] = filled(probe.http ?? '').split(' ');
   const headers = Object.entries(probe.headers ?? {}).map(([name, text]) => [name, filled(text)] as const);
   const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-    // A connection of its own: on a kept one, a request that was never sent could not be told from a lost answer.
+    // No keep-alive: on a reused connection, an unsent request looks the same as a lost answer.
     const options = { ...endpoint, method, path, headers: Object.fromEntries(headers), agent: false, signal };
     http.request(options, resolve).on('error', reject).end(body);
   });
@@ -83,7 +83,7 @@ export function isOk(probe: Probe, answer: string): boolean {
   return (probe.command === undefined ? /^2\d\d / : /^0 /).test(answer);
 }
 
-/** The texts of a probe that may have holes. */
+/** The texts of a probe that may contain placeholders. */
 export function templatesOf({
   http: request,
   headers = {},
@@ -94,7 +94,7 @@ export function templatesOf({
   return [request, body, tcp, ...Object.values(headers), ...command].filter((text) => text !== undefined);
 }
 
-/** Rejects at the signal, also if the work does not listen to it. */
+/** Rejects when the signal aborts, even if the work ignores the signal. */
 export async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   const giveUp = (): void => reject(signal.reason);

@@ -1,6 +1,7 @@
 /**
- * The lab never touches a project that runs. It starts a copy of its own, with other names for containers, networks,
- * volumes and ports, and with the labels by which `chaos clean` finds them. What cannot be copied is refused.
+ * The lab never touches a running project. It starts a copy of its own, with other names for containers, networks,
+ * volumes and ports, and with the labels by which `chaos clean` finds them. It refuses a project that it cannot copy
+ * safely.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -59,7 +60,7 @@ export const Project = z.looseObject({
 export type Project = z.infer<typeof Project>;
 
 export interface ComposeOptions {
-  /** beside the environment of this process */
+  /** added to the environment of this process */
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: string;
   /** without it, not even Ctrl-C ends the command */
@@ -68,7 +69,7 @@ export interface ComposeOptions {
 
 const LINES_KEPT = 20;
 
-/** Runs `docker compose`. @returns what it printed. @throws BadFileError with the end of its complaints */
+/** Runs `docker compose`. @returns what it printed. @throws BadFileError with the last lines of its output */
 export async function compose(args: readonly string[], options: ComposeOptions): Promise<string> {
   const { env, input = '', signal } = options;
   const child = spawn('docker', ['compose', ...args], {
@@ -105,7 +106,7 @@ const ENGINE = /^\/(var|(var\/)?run)?\/?$|docker\.sock$/;
 
 type Copied = Pick<Target, 'name' | 'file' | 'services' | 'writable-mounts'>;
 
-/** @throws BadFileError with all reasons why a copy would touch something else */
+/** @throws BadFileError listing every way in which a copy could affect something outside itself */
 export function copyOf(project: Project, target: Copied, labels: Readonly<Record<string, string>>): Project {
   const refusals = [...refusalsOf(project, target)];
   if (refusals.length > 0) throw new BadFileError(refusals.map((why) => `${target.file}: ${why}`).join('\n'));
@@ -132,7 +133,7 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
       ...(fixed !== undefined && aliased(rest['networks'], fixed)),
       ...(struck !== undefined &&
         struck.ready === undefined && { healthcheck: { ...service.healthcheck, ...EAGER } }),
-      // By the user's labels, a proxy on this machine could send real requests to the copy.
+      // Drop the user's labels: with them, a proxy on this machine could send real requests to the copy.
       labels,
       deploy: { ...deploy, replicas: struck?.replicas ?? scale ?? deploy?.replicas ?? 1 },
       ports: [...new Set(Object.values(struck?.ports ?? {}))].map((port) => ({

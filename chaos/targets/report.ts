@@ -17,7 +17,7 @@ const LANE = 58;
 const STRIP = 13;
 /** pixels per mark */
 const COLUMN = 6;
-/** Of several requests in one column, the first of these outcomes is drawn. */
+/** If a column has several outcomes, the one listed first here is drawn. */
 const OUTCOMES = [
   ['ok', 'p2p', both('succeeded', 'bem-sucedida')],
   ['info', 'none', both('outcome unknown', 'resultado desconhecido')],

@@ -8,7 +8,7 @@ import type { ComposeService, Project } from './project.ts';
 
 const COMPOSE_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
 
-/** Roles of ports on which nothing speaks HTTP. Every other port is taken for an HTTP port. */
+/** Roles of well-known non-HTTP ports. Every other port is assumed to speak HTTP. */
 const ROLES: ReadonlyMap<number, string> = new Map([
   [2181, 'zookeeper'],
   [3306, 'mysql'],
@@ -35,7 +35,7 @@ export async function scaffold(
 ): Promise<readonly string[]> {
   const file = given ?? COMPOSE_FILES.find((name) => existsSync(name));
   if (file === undefined)
-    throw new BadFileError(`here is none of ${COMPOSE_FILES.join(', ')}; name the file`);
+    throw new BadFileError(`found no ${COMPOSE_FILES.join(', ')}; name the compose file`);
   const project = await readProject([file], null, {});
   const texts = Object.entries(await draftsOf(project, path.relative(out, file), exposedBy));
   const taken = texts.find(([name]) => existsSync(path.join(out, name)));
@@ -47,7 +47,7 @@ export async function scaffold(
   });
 }
 
-/** @returns the texts by the names of their files */
+/** @returns the file contents, by file name */
 export async function draftsOf(project: Project, compose: string, exposedBy: ExposedBy) {
   const jobs = new Set(Object.values(project.services).flatMap(awaitedJobsOf));
   const lasting = Object.entries(project.services).filter(
@@ -120,7 +120,7 @@ const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, lose, dela
 # To limit outages, add: claims: { availability: 5s }
 `;
 
-/** Services that others wait for until they have ended, such as migrations. */
+/** The services that must complete before this one starts, such as migrations. */
 function awaitedJobsOf(service: ComposeService): readonly string[] {
   const awaited = (service['depends_on'] ?? {}) as Readonly<Record<string, { readonly condition?: string }>>;
   return Object.keys(awaited).filter((name) => awaited[name]?.condition === 'service_completed_successfully');

@@ -83,7 +83,7 @@ describe('an experiment', () => {
   });
 
   it.each([
-    ['  - kill: db\n  - kill: web-3', 'e.yml:5: steps.1: web-3 is none of'],
+    ['  - kill: db\n  - kill: web-3', 'e.yml:5: steps.1: web-3 is not one of'],
     ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0.ports: shop has no port peer'],
     ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of kill, stop,'],
     ['  - { kill: db, how: reset }', 'kill takes no how'],

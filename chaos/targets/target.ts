@@ -62,7 +62,7 @@ const Fields = z.strictObject({
     every: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),
     timeout: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(1_000),
   }),
-  leader: Probe.optional().describe('is ok on the leader only'),
+  leader: Probe.optional().describe('succeeds only on the leader'),
   setup: z.array(Probe).max(20).default([]).describe('each is repeated until it is ok on one node'),
   steady: Probe.optional().describe('what clients ask of a target without an adapter'),
   adapter: Operations.optional(),
@@ -87,7 +87,7 @@ export interface Target extends Omit<Fields, 'adapter' | 'adapter-module' | 'gat
   readonly gate: readonly Trial[];
 }
 
-/** An experiment with the claims and variables of its target, and what is known to come of it. */
+/** An experiment with the claims and variables of its target, and the claims that it is known to break. */
 interface Trial {
   readonly experiment: Experiment;
   readonly nodes: number | null;
@@ -110,7 +110,7 @@ export async function readTarget(given: string): Promise<Target> {
     const experiment = readExperiment(beside(file), scaled(target, nodes), more);
     const unclaimed = breaks.find((name) => (experiment.claims[name] ?? false) === false);
     if (unclaimed !== undefined)
-      throw new BadFileError(`${given}: ${experiment.name} cannot break ${unclaimed}, which nobody claims`);
+      throw new BadFileError(`${given}: ${experiment.name} cannot break ${unclaimed}, as it is not claimed`);
     return { experiment, nodes, breaks };
   });
   return { ...target, gate: trials };
@@ -141,7 +141,7 @@ export function readExperiment(
   };
 }
 
-/** With so many replicas of the services that clients use. */
+/** The target, with this many replicas of each service that clients use. */
 export function scaled(target: Target, replicas: number | null): Target {
   const services = Object.entries(target.services).map(
     ([name, service]) =>
@@ -211,7 +211,7 @@ function* misfitsOf(experiment: Experiment, target: Target): Generator<Problem> 
   const roles = new Set(services.flatMap(([, { ports }]) => Object.keys(ports)));
   for (const [i, step] of experiment.steps.entries()) {
     const { who } = faultOf(step);
-    if (!known.includes(who)) yield [['steps', i], `${who} is none of ${known.join(', ')}`];
+    if (!known.includes(who)) yield [['steps', i], `${who} is not one of ${known.join(', ')}`];
     if (needsDisk(step) && services.every(([, { disk }]) => disk === undefined))
       yield [['steps', i], `no service of ${target.name} names its disk`];
     for (const role of step.ports ?? [])

@@ -1,4 +1,4 @@
-/** Texts with holes: `{{key}}`, `{{value|base64}}`, `{{body|length}}`. */
+/** Templates with placeholders: `{{key}}`, `{{value|base64}}`, `{{body|length}}`. */
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -9,7 +9,7 @@ const FILTERS: ReadonlyMap<string, (text: string) => string> = new Map([
   ['length', (text) => String(Buffer.byteLength(text))],
 ]);
 
-/** A value is put in as it is; holes in it stay. `problemsOf` has ruled out unknown names. */
+/** Placeholders inside a value are not expanded. `problemsOf` has ruled out unknown names. */
 export function fill(template: string, variables: Variables): string {
   return template.replaceAll(HOLE, (_hole, name: string, filter: string | undefined) => {
     const value = variables[name] ?? '';
@@ -17,7 +17,7 @@ export function fill(template: string, variables: Variables): string {
   });
 }
 
-/** @returns what is wrong with the holes of this text, if only these variables exist */
+/** @returns what is wrong with the template's placeholders, given the known variables */
 export function problemsOf(template: string, known: readonly string[]): readonly string[] {
   return [...template.matchAll(HOLE)].flatMap(([hole, name = '', filter]) => {
     if (!known.includes(name)) return `${hole}: the variables here are ${known.join(', ')}`;

@@ -1,4 +1,4 @@
-/** Single requests of a fault to a node, each over its own connection. */
+/** Single requests that a fault sends to a node, each over its own connection. */
 import http from 'node:http';
 import { LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
@@ -19,7 +19,7 @@ export type Answer = 'answered' | 'silent' | 'refused';
 /** A healthy node may take this long to answer if the machine is busy. */
 export const ANSWER_LIMIT_MS = 5_000;
 
-/** @returns whether the node at this address says that it lives */
+/** @returns whether the node at this address answers `/health` */
 export async function answers(url: string): Promise<boolean> {
   return (await ask(url, ANSWER_LIMIT_MS)) === 'answered';
 }

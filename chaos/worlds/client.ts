@@ -40,7 +40,7 @@ export type FoundEntry = Pick<EntryResponse, 'value' | 'version' | 'conflict' | 
 export interface NodeClient {
   /** @throws NodeUnreachableError */
   status(): Promise<StatusResponse>;
-  /** @param ifMatch only where the key is at this version */
+  /** @param ifMatch write only if the key is at this version */
   put(key: string, value: unknown, ifMatch?: string): Promise<WriteResult>;
   /** all of them or none */
   batch(entries: readonly (readonly [key: string, value: unknown])[]): Promise<BatchResult>;
@@ -48,7 +48,7 @@ export interface NodeClient {
   get(key: string): Promise<FoundEntry | null>;
   /** One page of the keys with this prefix that follow `after`, in order. @throws NodeUnreachableError */
   keys(prefix: string, after: string): Promise<readonly string[]>;
-  /** The id of the record that this node shows of a key, whatever lost against it. @throws NodeUnreachableError */
+  /** The id of the winning record of a key on this node. @throws NodeUnreachableError */
   winnerOf(key: string): Promise<string>;
   /**
    * Entries in key order, page by page. @param after where to begin; null: at the first. @throws NodeUnreachableError
@@ -56,7 +56,7 @@ export interface NodeClient {
   pages(after: string | null): AsyncIterable<EntriesResponse>;
   /** The entries that the cluster keeps for itself, page by page. @throws NodeUnreachableError */
   reservedPages(): AsyncIterable<EntriesResponse>;
-  /** null gives the choice back. @throws NodeUnreachableError */
+  /** null returns to automatic. @throws NodeUnreachableError */
   force(mode: 'P2P' | 'HTTP' | null): Promise<void>;
   close(): void;
 }
@@ -93,12 +93,12 @@ export class LatticeClient implements NodeClient {
     });
   }
 
-  /** Its process lives; it may still be starting. */
+  /** The node's process is up; it may still be starting. */
   async isHealthy(): Promise<boolean> {
     return this.#isFine('/health');
   }
 
-  /** It has its state, and answers for it. */
+  /** The node has loaded its state and serves its API. */
   async isServing(): Promise<boolean> {
     return this.#isFine('/api/lattice/p2p/status');
   }
@@ -244,7 +244,7 @@ export class LatticeClient implements NodeClient {
     }
   }
 
-  /** Past axios, which takes three times the processor time: the lab reads hundreds of times a second. */
+  /** Bypasses axios, which takes three times the processor time. The lab reads hundreds of times a second. */
   async #get(path: string): Promise<Answer> {
     try {
       const options = { agent: this.#agent, headers: this.#headers, timeout: this.#timeoutMs };
@@ -287,7 +287,7 @@ function parsed<T>(schema: Schema<T>, response: Answer): T {
   if (response.status !== 200) throw new NodeUnreachableError(`${response.path}: ${response.status}`);
   const result = schema.safeParse(response.data);
   if (!result.success) {
-    throw new NodeUnreachableError(`${response.path}: not as the schema says: ${result.error.message}`);
+    throw new NodeUnreachableError(`${response.path}: does not match the schema: ${result.error.message}`);
   }
   return result.data;
 }

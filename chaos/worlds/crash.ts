@@ -2,10 +2,10 @@
 import os from 'node:os';
 
 const FAULTS = ['SIGILL', 'SIGTRAP', 'SIGABRT', 'SIGBUS', 'SIGFPE', 'SIGSEGV', 'SIGSYS'] as const;
-/** How a container's exit code tells of a signal. */
+/** A container that a signal ended exits with this number plus the signal's. */
 const SIGNAL_CODES = 128;
 
-/** @param exitCode null where a signal is told instead */
+/** @param exitCode null if `signal` is given instead */
 export function isCrash(exitCode: number | null, signal: NodeJS.Signals | null): boolean {
   return FAULTS.some(
     (fault) => fault === signal || exitCode === SIGNAL_CODES + (os.constants.signals[fault] ?? Number.NaN),

@@ -5,7 +5,7 @@
 import type { ClusterNode, StartReport } from '../kernel/cluster.ts';
 
 export interface LabNode extends ClusterNode {
-  /** when its process was made, ms since the epoch */
+  /** when its process was created, ms since the epoch */
   readonly launchedAt: number;
   /** Kills it and starts it again at another address. @returns both addresses */
   startElsewhere(): Promise<{ readonly launchedAt: number; readonly from: string; readonly to: string }>;
@@ -13,24 +13,19 @@ export interface LabNode extends ClusterNode {
   upgrade(): Promise<StartReport>;
   /** Starts this many busy processes where the node runs. */
   hog(count: number): Promise<Hogs>;
-  /**
-   * Writes the file that tells libfaketime what time it is. Throws FaultError where the node has the machine's clock.
-   */
+  /** Writes the file that tells libfaketime what time it is. Throws FaultError if the node uses the machine's clock. */
   setClock(text: string): Promise<void>;
-  /** its own time, now, ms since the epoch; null: it does not say */
+  /** its own time, now, ms since the epoch; null: it does not answer */
   time(): Promise<number | null>;
-  /** Fills what is left of its disk. Throws FaultError where the disk is not its own. */
+  /** Fills what is left of its disk. Throws FaultError if it has no disk of its own. */
   fillDisk(): Promise<void>;
   emptyDisk(): Promise<void>;
   freeBytes(): Promise<number>;
-  /**
-   * Writes a value of so many characters, under the lab's own key. @returns whether it was taken, and the answer in
-   * words
-   */
+  /** Writes a value of this length under a trial key. @returns whether it was accepted, and the answer as text */
   tryWrite(characters: number): Promise<{ readonly taken: boolean; readonly said: string }>;
   /** Copies the store of the stopped node, then damages it. */
   damageStore(how: 'torn' | 'flipped', seed: number): Promise<Damage>;
-  /** Gives the stopped node the copy back. */
+  /** Restores the store of the stopped node from the copy. */
   restoreStore(): Promise<void>;
   /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
   onState(script: string): Promise<string>;
@@ -43,14 +38,14 @@ export const PREVIOUS_VERSION = {
 } as const;
 
 export interface Hogs {
-  /** how many of them live */
+  /** how many are still running */
   alive(): Promise<number>;
-  /** processor time that they, or everything beside them in their container, have used, ms */
+  /** processor time in ms that they have used; in a container, that of the whole container */
   cpuMs(): Promise<number>;
   stop(): Promise<void>;
 }
 
-/** After it, a hog ends by itself: the lab may have died. */
+/** A hog exits by itself after this time, in case the lab has died. */
 export const HOG_SECONDS_MAX = 600;
 
 /** What was done to the store's file; offsets and sizes in bytes, digests of the whole file. */
@@ -61,15 +56,15 @@ export interface Damage {
   readonly after: string;
 }
 
-/** LMDB's two heads lie there; a store without them is no store, which is another fault. */
+/** LMDB's two meta pages. Damage there would make the whole store unreadable, which is a different fault. */
 const HEAD_BYTES = 8_192;
 
 /**
- * Where a file of so many bytes is damaged: the same place for the same seed. @returns a byte behind the heads, and one
- * of its bits
+ * Chooses where to damage a file of this size; the same seed gives the same place. @returns a byte after the meta
+ * pages, and one of its bits
  */
 export function placeOfDamage(seed: number, bytes: number): { readonly at: number; readonly bit: number } {
-  // One step of splitmix32: neighbouring seeds lead far apart.
+  // One step of splitmix32: similar seeds give very different results.
   let mixed = (seed + 0x9e37_79b9) >>> 0;
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x21f0_aaad);
   mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a_2d97);
@@ -80,7 +75,7 @@ export function placeOfDamage(seed: number, bytes: number): { readonly at: numbe
 /** libfaketime reads its file once a second; until then the old clock goes on. */
 export const CLOCK_READ_EVERY_MS = 1_000;
 
-/** Makes a node run on the clock that `file` tells; the monotonic clock stays the machine's. */
+/** Makes a node run on the clock that `file` sets; the monotonic clock stays the machine's. */
 export function clockEnvironment(library: string, file: string): Readonly<Record<string, string>> {
   return {
     LD_PRELOAD: library,

@@ -7,7 +7,7 @@ const [world, subject] = process.argv.slice(2);
 if (subject === undefined) throw new Error('usage: last-will.ts containers|processes <run or directory>');
 
 if ((await text(process.stdin)) !== DISMISSED) {
-  // Loaded only now: a guardian that waits costs next to nothing.
+  // Loaded only now: this keeps a waiting guardian cheap.
   if (world === 'containers') await (await import('./containers/continue.ts')).continueContainers(subject);
   else continueProcesses(subject);
 }

@@ -3,7 +3,7 @@ import type { StatusResponse } from '../../node/http/schemas.ts';
 
 /**
  * In a small lattice a node links with all others. In a large one it links with the living members of its active view,
- * and takes all others for up.
+ * and assumes that all others are up.
  *
  * @param running nodes that run, this one included
  */

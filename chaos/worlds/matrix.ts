@@ -8,13 +8,13 @@ import type { Spoken } from '../kernel/messages/message.ts';
 
 const LOOKS_MAX = 3;
 
-/** One probe, and what to say of it where it found something else. */
+/** The result of one probe. `found` describes it if it was unexpected. */
 export interface Cell {
   readonly isAsWanted: boolean;
   readonly found: string;
 }
 
-/** @param look asks everybody once @param everything what is asked, in words */
+/** @param look runs all probes once. @param everything describes what is probed */
 export async function checkMatrix(look: () => Promise<readonly Cell[]>, everything: Spoken): Promise<Check> {
   for (let looks = 1; ; looks += 1) {
     const cells = await look();
@@ -25,7 +25,7 @@ export async function checkMatrix(look: () => Promise<readonly Cell[]>, everythi
         unlike.length === 0
           ? say('evidence.probes-right', { count: cells.length, everything, looks })
           : say('evidence.probes-wrong', { found: unlike.map(({ found }) => found) }),
-      // Where nobody was asked, nothing was found.
+      // A matrix without probes proves nothing.
       holds: unlike.length === 0 && cells.length > 0,
     };
   }

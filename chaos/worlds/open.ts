@@ -10,7 +10,7 @@ import type { SimulatedSite } from './simulated/cluster.ts';
 export type AnySite = ContainerSite | ProcessSite | SimulatedSite;
 
 export interface OpenOptions extends ClusterOptions {
-  /** what is started as a node, in processes; the product's own main where not given */
+  /** the program that runs as a node in the process world; default: the product's main */
   readonly main?: string;
   /** further environment for that program, which guests do not get */
   readonly mainEnv?: Readonly<Record<string, string>>;

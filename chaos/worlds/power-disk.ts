@@ -1,7 +1,7 @@
 /**
  * File systems that can lose their power: ext4 on a file, each for the state of one node. A power cut shuts
  * the file system down without flushing anything (ext4's own ioctl for it), so that what was written and not flushed is
- * gone for good, and what was flushed is there after the journal is played. Needs root, loop devices, and ext4.
+ * gone for good, and what was flushed is there after the journal is replayed. Needs root, loop devices, and ext4.
  */
 import assert from 'node:assert';
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -15,8 +15,8 @@ const SHUT_DOWN =
   'open(my $d, "<", $ARGV[0]) or die $!; my $how = pack("L", 2); ioctl($d, 0x8004587D, $how) or die $!';
 
 /**
- * Seen at `directory`, with the same files, owner and mode, and kept in a file beside it.
- * @returns whether this machine lets us
+ * Mounts a disk at `directory`, with the same files, owner and mode. Its image is a file beside the directory.
+ * @returns whether the mount succeeded
  */
 export function mountPowerDisk(directory: string, megabytes: number): boolean {
   try {
@@ -36,22 +36,22 @@ export function mountPowerDisk(directory: string, megabytes: number): boolean {
   }
 }
 
-/** Does nothing if there is no such disk. Those who still use it keep it until they end. */
+/** Does nothing if there is no such disk. The unmount is lazy: processes that use the disk keep it until they exit. */
 export function releasePowerDisk(directory: string): void {
   if (!path.isAbsolute(directory) || !existsSync(imageOf(directory))) return;
   spawnSync('umount', ['--lazy', directory], { stdio: 'ignore' });
   rmSync(imageOf(directory), { force: true });
 }
 
-/** Writes a file and does not flush it. Its loss shows that a power cut takes what is not flushed. */
+/** Writes a file and does not flush it. Its loss shows that a power cut discards unflushed data. */
 export function writeUnflushed(directory: string): void {
   // `wx` follows no link that a container may have put there.
   writeFileSync(path.join(directory, CANARY), 'written, not flushed', { flag: 'wx' });
 }
 
 /**
- * Takes the power away and gives it back. Nobody may have a file open there.
- * @returns whether the file of `writeUnflushed` is gone. Throws where the file system does not come back.
+ * Shuts the file system down without a flush, and mounts it again. No file on it may be open.
+ * @returns whether the file of `writeUnflushed` is gone. Throws if the mount fails.
  */
 export function cutPower(directory: string): boolean {
   const canary = path.join(directory, CANARY);
@@ -63,7 +63,7 @@ export function cutPower(directory: string): boolean {
   run('perl', ['-e', SHUT_DOWN, directory]);
   run('umount', [directory]);
   mount(directory);
-  // The journal may have saved its name meanwhile, but not its content.
+  // The journal may have saved the file's name meanwhile, but not its content.
   const isGone = (lstatSync(canary, { throwIfNoEntry: false })?.size ?? 0) === 0;
   rmSync(canary, { force: true });
   return isGone;

@@ -13,7 +13,7 @@ export interface Site extends Machines {
   readonly world: LabWorld;
   /** bearer token of the write API; null where loopback may write without one */
   readonly apiToken: string | null;
-  /** a client of a node that has no HTTP; absent: it is asked at its url */
+  /** makes a client for a node without HTTP; absent: clients use the node's URL */
   readonly clientOf?: (node: ClusterNode) => NodeClient;
   readonly equipment: Equipment;
 }

@@ -16,7 +16,7 @@ export type DiskKind = 'ext4' | 'tmpfs';
 export const NO_MOUNTS = 'mounting a file system is not permitted here';
 export const NO_EXT4 = 'mounting ext4 on a file is not permitted here';
 
-/** @returns what the directory lies on now; null: on what it did, this machine does not let us */
+/** @returns the kind of disk that was mounted; null: this machine does not allow mounts */
 export function mountDisk(directory: string): DiskKind | null {
   if (mountPowerDisk(directory, DISK_MEGABYTES)) return 'ext4';
   try {
@@ -28,7 +28,7 @@ export function mountDisk(directory: string): DiskKind | null {
   }
 }
 
-/** Every file system mounted below this directory. @returns how many could not be unmounted */
+/** Unmounts every file system below this directory. @returns how many could not be unmounted */
 export function unmountDisks(directory: string): number {
   let left = 0;
   for (const line of mountsText().split('\n')) {
@@ -43,7 +43,7 @@ export function unmountDisks(directory: string): number {
   return left;
 }
 
-/** Most of it at once where the file system can, then block by block, then byte by byte, until there is no room. */
+/** Fills the disk: first with fallocate if that works, then block by block, then byte by byte. */
 export function fillDisk(directory: string): void {
   emptyDisk(directory);
   // `x` follows no link that a container may have put there.

@@ -3,19 +3,19 @@ import { LatticeClient } from './client.ts';
 import { poll } from '../kernel/poll.ts';
 import type { StartReport } from '../kernel/cluster.ts';
 
-/** A starved node answers after seconds. With a short limit, every question would be given up before its answer. */
+/** A starved node answers after seconds. With a short limit, every request would time out. */
 const ANSWER_LIMIT_MS = 20_000;
 
 export interface StartWatch {
   readonly url: () => string;
-  /** looked at between two questions; a string ends the watch */
+  /** called between two requests; a string ends the watch */
   readonly over: () => Promise<string | null>;
-  /** the error of a measured start */
+  /** also the measurement error of a start time */
   readonly everyMs: number;
   readonly budgetMs: number;
 }
 
-/** @returns when it was first seen to live and to serve; what `over` said; null when the budget is spent */
+/** @returns when the node first answered and first served, or the string from `over`, or null on a timeout */
 export async function watchStart(
   watch: StartWatch,
 ): Promise<Omit<StartReport, 'launchedAt'> | string | null> {
@@ -33,8 +33,8 @@ export async function watchStart(
 }
 
 /**
- * How often and how long to look at a container that starts among so many nodes. Each look asks the engine, and many
- * nodes that start together share the processors.
+ * How often and how long to poll a starting container in a cluster of this size. Each poll calls the engine, and nodes
+ * that start together share the processors.
  */
 export function patienceAmong(nodes: number): Pick<StartWatch, 'everyMs' | 'budgetMs'> {
   return nodes <= 20 ? { everyMs: 20, budgetMs: 60_000 } : { everyMs: 2_000, budgetMs: 12_000 * nodes };

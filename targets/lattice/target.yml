@@ -1,4 +1,4 @@
-# Our own compose file, as anybody else's. The lab's scenarios know more of it: its modes, its roots, its conflicts.
+# Our own compose file, treated like any other target. The lab's scenarios also check modes, roots and conflicts.
 name: lattice
 compose: [../../docker-compose.yml]
 env: { AETHEL_API_TOKEN: '{{secret}}' }

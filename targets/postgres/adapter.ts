@@ -45,7 +45,7 @@ async function change(call: Call, text: string, values: string[]): Promise<boole
   }
 }
 
-/** A statement that the lab no longer waits for loses its connection. */
+/** Closes the connection if the lab stops waiting for the statement. */
 async function query({ node, signal }: Call, text: string, values: string[]) {
   const client = await poolOf(node.endpoint()).connect();
   const { promise: aborted, reject } = Promise.withResolvers<never>();

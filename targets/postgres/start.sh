@@ -13,6 +13,6 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
     pg_basebackup --host "$(name_of 1)" --pgdata "$PGDATA" --write-recovery-conf --checkpoint fast --no-sync
   fi
 fi
-# After a kill, the number in this file may belong to a new process.
+# After a kill, the PID in this file may belong to a new process.
 rm -f "$PGDATA/postmaster.pid"
 exec postgres

@@ -12,6 +12,6 @@ services:
     environment:
       PREFIX: ${COMPOSE_PROJECT_NAME}-redis
       REPLICAS: ${LAB_REPLICAS:-3}
-    # Nobody listens there. Otherwise Docker would ask other DNS servers for the name of a killed replica.
+    # A dead DNS address, so that Docker does not ask other DNS servers for the name of a killed replica.
     dns: [127.0.0.1]
     dns_search: [.]

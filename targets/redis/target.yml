@@ -42,7 +42,7 @@ adapter:
     value: '\n([a-z][\w-]*)\r\n\$\d+\r\n(-?\d+)'
 claims: { no-lost-writes: true, convergence: true, conservation: true, recovery: 40s }
 gate:
-  # Whether a kill or a freeze loses the last writes depends on the moment.
+  # Whether a kill or a freeze loses the last writes depends on timing.
   - { experiment: ../experiments/kill.yml, claims: { no-lost-writes: false } }
   - { experiment: ../experiments/freeze.yml, claims: { no-lost-writes: false } }
   # The old master goes on acknowledging writes behind the cut. It drops them when it becomes a replica.

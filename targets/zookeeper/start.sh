@@ -1,4 +1,4 @@
-# One server of ZooKeeper, with ticks of half a second: a follower gives up its leader after 2.5 s.
+# One server of ZooKeeper, with ticks of half a second: a follower gives up on its leader after 2.5 s.
 . /members.sh
 echo "$NUMBER" >myid
 {

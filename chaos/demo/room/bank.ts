@@ -3,8 +3,8 @@
  * under a key of its own. Each node has a client; the clients write in turns (../pace.ts). A client goes to another
  * node when its own does not answer, as a bank's application would, and sends a transfer until it is acknowledged.
  *
- * The books of a node are made of that node's own entries and of nothing else: read in key order from the first
- * transfer that it lacks. Money moves between accounts, so every node's balances must add up to what was issued.
+ * A node's books are built only from its own entries, read in key order from the first transfer that it lacks. Money
+ * moves between accounts, so every node's balances must add up to what was issued.
  */
 import { z } from 'zod';
 import type { Books, NodeBooks, RoomEvent, Transfer } from '../../../dashboard/room/model.ts';
@@ -30,23 +30,22 @@ const ISSUED_EACH = 1_000_000_000;
 const AMOUNT_MAX = 25_000_000;
 
 /**
- * The bank works in beats: once a second each client sends some transfers, then all are quiet. Between two beats
- * everything has arrived, so roots that are equal are seen to be equal; with writes spread evenly there would always be
- * one on its way.
+ * The bank works in beats: once a second each client sends some transfers, then all are quiet. Everything arrives
+ * between two beats, so the page can show equal roots. With evenly spread writes, one would always be in flight.
  */
 const BEAT_MS = 1000;
-/** Within each second, so that a second's count is one beat. */
+/** The beat's offset within each second, chosen so that a per-second count covers one beat. */
 const BEAT_AT_MS = 150;
-/** Of one client, when it is its turn. Twenty a second on five nodes: lively, and a small share of two slow cores. */
+/** Per client and turn. Twenty a second on five nodes: lively, and a small share of two slow cores. */
 const TRANSFERS_PER_BEAT = 4;
-/** When the beat has arrived everywhere. */
+/** The offset within each second at which the books are read. By then the beat's writes are on all nodes. */
 const READ_AT_MS = 850;
-/** In a crowd, a client misses its turn while so many others still wait. Else retries would pile up without limit. */
+/** In a large cluster, a client skips its turn while this many others are waiting, so retries cannot pile up. */
 const WAITING_CLIENTS_MAX = 2;
-/** How long a client stays away from a node that did not answer; twice as long each time, up to the most. */
+/** How long a client avoids a node that did not answer. It doubles each time, up to the maximum. */
 const SHUN_MS = 2000;
 const SHUN_MOST_MS = 30_000;
-/** Where no node answers. */
+/** The pause before a retry when no node answers. */
 const TRY_AGAIN_MS = 250;
 const RECENT = 12;
 
@@ -81,11 +80,11 @@ export interface Audit {
   readonly at: number;
   readonly issued: number;
   /**
-   * by nodes that run: what another acknowledged right before it was struck down may be with it alone until it is back
+   * by running nodes only: a stopped node may hold the only copy of what it acknowledged last
    */
   readonly acknowledged: number;
   readonly nodes: readonly NodeBooks[];
-  /** acknowledged transfers that are missing or other than acknowledged, on any of these nodes */
+  /** acknowledged transfers that are missing or altered on any of these nodes */
   readonly wrong: number;
 }
 
@@ -129,7 +128,7 @@ export class Bank {
     this.#shunned.delete(node);
   }
 
-  /** Reads everything anew from these nodes and holds it against the ledger as it was before the reading. */
+  /** Reads everything anew from these nodes and compares it with the ledger as it was before the read. */
   async audit(nodes: readonly ClusterNode[]): Promise<Audit> {
     const ledger = new Map(this.#ledger);
     let wrong = 0;
@@ -168,7 +167,7 @@ export class Bank {
       if (!isTurnOf(nodes.indexOf(home), Math.floor(Date.now() / BEAT_MS), nodes.length)) continue;
       if (isCrowd(nodes.length) && this.#waiting >= WAITING_CLIENTS_MAX) continue;
       this.#waiting += 1;
-      // At once: the node can make one commit of them.
+      // Sent concurrently, so that the node can put them into one commit.
       await Promise.all(Array.from({ length: TRANSFERS_PER_BEAT }, () => this.#transfer(home, signal)));
       this.#waiting -= 1;
     }
@@ -201,7 +200,7 @@ export class Bank {
     }
   }
 
-  /** Its own node unless that one was silent lately; then the next in the round that was not. */
+  /** The client's own node, unless it failed to answer recently. Then the next node that did not fail. */
   #choose(home: ClusterNode, retries: number): ClusterNode {
     const { nodes } = this.#cluster;
     const start = nodes.indexOf(home) + retries;
@@ -230,7 +229,7 @@ export class Bank {
     }
   }
 
-  /** A transfer counts as missing once it was acknowledged an answer's time-out ago. Before, it is on its way. */
+  /** A transfer counts as missing only once its acknowledgement is older than the answer timeout. */
   #books(): Books {
     return {
       accounts: ACCOUNTS,
@@ -244,7 +243,7 @@ export class Bank {
   }
 }
 
-/** One node's entries of the bank, read again from the first hole. */
+/** One node's entries of the bank, read again from the first gap. */
 class Reader {
   readonly #issued = new Map<string, number>();
   readonly #transfers = new Map<number, TransferFact>();
@@ -291,7 +290,7 @@ class Reader {
     }
   }
 
-  /** @param until what was acknowledged later is not missed */
+  /** @param until transfers acknowledged after this time do not count as missing */
   books(node: string, ledger: ReadonlyMap<number, Acknowledged>, until: number): NodeBooks {
     const balances: number[] = ACCOUNTS.map((account) => this.#issued.get(account) ?? 0);
     for (const { from, to, amount } of this.#transfers.values()) {
@@ -310,7 +309,7 @@ class Reader {
   }
 }
 
-/** @returns ms until the wall clock is next at this part of a second */
+/** @returns ms until the wall clock next reaches this offset within a second */
 function untilNext(ms: number): number {
   return BEAT_MS - ((Date.now() + BEAT_MS - ms) % BEAT_MS);
 }

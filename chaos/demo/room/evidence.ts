@@ -35,7 +35,7 @@ interface SessionEvidence {
     /** null: it does not run */
     readonly url: string | null;
     readonly state: string;
-    /** null: it gave none */
+    /** null: the node returned no signed root */
     readonly root: StateResponse | null;
   }[];
   readonly writes: RoomView['cluster']['writes'];

@@ -1,16 +1,14 @@
 /**
- * The room's events to the pages that watch, as server-sent events: a snapshot, then what changes it, several events to
- * a message. A page that comes back names the last message it had (`Last-Event-ID`) and gets what it missed, or a
- * snapshot.
+ * Streams the room's events to open pages as server-sent events: first a snapshot, then batches of events. A page that
+ * reconnects names its last message (`Last-Event-ID`) and gets what it missed, or a snapshot.
  *
- * One ring of the latest events serves everybody: a page that reads slowly has no queue of its own that could grow. It
- * is passed over until its socket is free, continues from the ring, and starts anew from a snapshot when the ring has
- * moved on.
+ * All pages share one ring buffer of the latest events, so a slow page has no queue that could grow. A slow page is
+ * skipped until its socket drains. It then continues from the ring, or from a snapshot if the ring has moved on.
  */
 import { randomBytes } from 'node:crypto';
 import type { RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
 
-/** Of a response, what the feed needs. */
+/** The part of an HTTP response that the feed needs. */
 export interface Listener {
   /** @returns false when the socket is full; `drain` follows when it is free again */
   write(text: string): boolean;
@@ -19,7 +17,7 @@ export interface Listener {
 }
 
 export interface FeedOptions {
-  /** events kept for those that come back or read slowly */
+  /** events kept for pages that reconnect or read slowly */
   readonly kept?: number;
   /** events within this time go out together */
   readonly gatherMs?: number;
@@ -28,7 +26,7 @@ export interface FeedOptions {
 
 /** About four seconds of fifty nodes with twenty events a second each. */
 const KEPT = 4096;
-/** Three frames of a screen: nobody sees it, and a burst is one message. */
+/** Three screen frames: too short to notice, but long enough to send a burst as one message. */
 const GATHER_MS = 50;
 const LISTENERS_MAX = 32;
 
@@ -64,7 +62,7 @@ export class Feed {
     this.#timer ??= setTimeout(() => this.flush(), this.#options.gatherMs).unref();
   }
 
-  /** @returns false when there are already as many as there may be */
+  /** @returns false if the limit of listeners is reached */
   connect(listener: Listener, lastEventId: string | undefined): boolean {
     if (this.#clients.size >= this.#options.listenersMax) return false;
     const client: Client = { listener, has: this.#numberOf(lastEventId), blocked: false };
@@ -78,7 +76,7 @@ export class Feed {
     return true;
   }
 
-  /** Sends what has gathered, now. */
+  /** Sends the pending events now. */
   flush(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;

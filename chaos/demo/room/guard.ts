@@ -1,9 +1,9 @@
 /**
  * Who may talk to the control room: the page that it served itself, on this machine. The room breaks nodes on request,
- * so a page of another site that the same browser shows must neither steer it nor read it.
+ * so other sites open in the same browser must not be able to control or read it.
  *
  *   Host     must be a loopback name with our port; foreign names that resolve here (DNS rebinding) are refused
- *   Origin   where the browser names one, it must be ours; what changes something must name it
+ *   Origin   must be ours if present, and is required on every request that changes something
  *   token    every request that changes something carries the token of this start in its own header. The page has the
  *            token in its HTML. Forms cannot send the header; foreign scripts would need a CORS preflight, which fails
  */
@@ -12,7 +12,7 @@ import { TOKEN_HEADER } from '../../../dashboard/room/commands.ts';
 
 export interface Door {
   readonly token: string;
-  /** as a browser on this machine names us: `127.0.0.1:7000` */
+  /** the Host headers that a browser on this machine sends: `127.0.0.1:7000` */
   readonly hosts: readonly string[];
 }
 
@@ -21,12 +21,12 @@ interface Visit {
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
 }
 
-/** The names by which loopback is called; `port` is the one that the browser sees. */
+/** The host names of loopback; `port` is the one that the browser sees. */
 export function loopbackHosts(port: number): readonly string[] {
   return [`127.0.0.1:${port}`, `localhost:${port}`, `[::1]:${port}`];
 }
 
-/** @returns why the visit is refused, as the detail of a 403; null: come in */
+/** @returns why the visit is refused, as the detail of a 403; null: it is allowed */
 export function refusalOf(visit: Visit, door: Door): string | null {
   const { host, origin } = visit.headers;
   if (typeof host !== 'string' || !door.hosts.includes(host.toLowerCase())) {

@@ -61,13 +61,13 @@ export class Harm {
     return this.#inTurn(() => this.#begin(deed));
   }
 
-  /** A cut of a lung, or of both: nobody hears these nodes over it, and they hear nobody. */
+  /** A cut of one lung, or of both, that isolates these nodes in both directions. */
   cutOf(nodes: readonly string[], lung: CutLung): FaultDeed {
     const everywhere = this.#cluster.nodes.every(({ name }) => nodes.includes(name));
     return { kind: 'cut', nodes, everywhere, lung };
   }
 
-  /** @returns since when it is lifted, ms since the epoch */
+  /** @returns when it was lifted, ms since the epoch */
   end(id: number): Promise<number> {
     return this.#inTurn(() => this.#end(this.#inForce(id)));
   }
@@ -95,7 +95,7 @@ export class Harm {
     });
   }
 
-  /** Checks the faults that have been active for at least this time. Before, a cut may have had nothing to stop. */
+  /** Checks the faults that have been active for at least this time. A newer cut may not have blocked anything yet. */
   look(forMs: number): Promise<void> {
     return this.#inTurn(async () => {
       for (const active of this.#active.values()) {
@@ -110,7 +110,7 @@ export class Harm {
     return evidence;
   }
 
-  /** A cut that ends early may have had nothing to stop. The evidence says so; the page does not call it unproven. */
+  /** A short cut may not have blocked anything. Its evidence is kept, but the page does not show it as unproven. */
   #provenAtEnd(id: number, evidence: Evidence): void {
     if (evidence.ok) this.#proven(id, evidence);
     else this.#keep(id, 'in force', evidence);

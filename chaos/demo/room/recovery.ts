@@ -40,7 +40,7 @@ export class Recoveries {
     this.#apply({ type: 'recovery', at: from, recovery });
   }
 
-  /** @returns null while it is not known */
+  /** Whether this recovery is still being measured. */
   of(fault: number, after: Recovery['after']): 'running' | 'over' {
     return [...this.#running.values()].some(
       ({ recovery }) => recovery.fault === fault && recovery.after === after,

@@ -176,7 +176,7 @@ export class Room {
     throw new RoomRefusal('The writes came one after the other each time; try again.');
   }
 
-  /** A write on a node that knows both replaces both. */
+  /** Settles the conflict: a write on a node that has both values replaces both. */
   async #settle(): Promise<void> {
     const { conflict } = this.#view;
     const [node] = this.#running();
@@ -204,7 +204,7 @@ export class Room {
     );
   }
 
-  /** @returns null while no node shows siblings, unless `also` those without are wanted */
+  /** @returns null while no node shows siblings; with `also`, an entry without siblings counts too */
   async #readConflict(key: string, also = false): Promise<ConflictView | null> {
     const shown = await Promise.all(
       this.#running().map(async (node) => {
@@ -286,7 +286,7 @@ const FACTUAL: ReadonlySet<RoomEvent['type']> = new Set([
   'fact',
 ]);
 
-/** Of a large lattice only the links of the active view are shown. Others are in contact for a moment. */
+/** In a large cluster, only the links of the active view are shown. Other links are short-lived. */
 function slimStatus(status: StatusSnapshot): StatusSnapshot {
   const view = status.members?.active_view;
   const peers = status.peers.filter(({ peer_id: id }) => view?.includes(id) ?? true);

@@ -1,6 +1,6 @@
 /**
  * The control room over HTTP, on this machine only: the page, its live events, its commands, the evidence. Everything
- * is behind the guard (guard.ts); what is asked is checked against the schemas of dashboard/room/commands.ts.
+ * is behind the guard (guard.ts); commands are checked against the schemas of dashboard/room/commands.ts.
  */
 import http from 'node:http';
 import { once } from 'node:events';
@@ -25,7 +25,7 @@ export class RoomRefusal extends Error {
   readonly code = 'room_refusal';
 }
 
-/** Stands in the page's HTML where the token of this start belongs. */
+/** The placeholder in the page's HTML for this session's token. */
 const TOKEN_PLACE = '%AETHEL_ROOM_TOKEN%';
 
 /** No foreign origin, no inline script; inline style attributes are set by script only, which this allows. */
@@ -102,7 +102,7 @@ export function roomApp(
     response.type(file.type).send(body);
   });
 
-  app.use((_request, response) => problem(response, 405, 'Method not allowed', 'Not here, or not so.'));
+  app.use((_request, response) => problem(response, 405, 'Method not allowed', 'No such method and path.'));
 
   app.use((error: unknown, _request: Request, response: Response, next: NextFunction) => {
     if (response.headersSent) {

@@ -36,12 +36,10 @@ export interface TourPace {
   readonly transfers: number;
 }
 
-/** For people in a room. About six seconds of looking at twenty transfers a second. */
+/** The pace for a live audience. At twenty transfers a second, they watch for about six seconds. */
 export const PITCH_PACE: TourPace = { readMs: 6000, transfers: 120 };
 
-/**
- * Many times what is usual (DESIGN, section 8), since the machine may be small and busy: the measured time is shown.
- */
+/** Many times the usual time (DESIGN, section 8), because the machine may be busy. The measured time is shown. */
 const BUDGET_MS = 20_000;
 const LOOK_EVERY_MS = 50;
 
@@ -154,7 +152,7 @@ export class Tour {
     const carried = await this.#patiently(() => this.#isOver(id, 'fault'), signal);
     await this.#watchTransfers(signal);
     const isProven = await this.#isProven(id, signal);
-    // Requests to a dead node fail before its clients turn to another one. They send them again, so these do not count.
+    // Requests to a dead node fail before its clients turn to another one. The clients retry, so these do not count.
     return this.#judged(carried === null ? null : this.#recoveryMs(id), 0, isProven);
   }
 
@@ -230,8 +228,8 @@ export class Tour {
   }
 
   /**
-   * Looks again and again until the fault is proven: while P2P carries, nodes send so little over HTTP that a cut may
-   * have nothing to stop at first.
+   * Checks repeatedly until the fault is proven. In P2P mode, nodes send so little over HTTP that a cut may have
+   * nothing to block at first.
    */
   async #isProven(fault: number, signal: AbortSignal): Promise<boolean> {
     const look = async (): Promise<boolean> => (await this.#modules.harm.prove(fault)).ok;

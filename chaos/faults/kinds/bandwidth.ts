@@ -136,7 +136,7 @@ async function transferThrough({ from, to, forwarder }: Link, kBps: number): Pro
 }
 
 /**
- * The node's own description of its HTTP contract: tens of kilobytes that are always there.
+ * Downloads the node's OpenAPI document, which is always available and has tens of kilobytes.
  * @returns bytes, 0 when it fails
  */
 async function download(port: number): Promise<number> {

@@ -16,11 +16,11 @@ import { nodes } from '../schema.ts';
 const schema = z.strictObject({
   kind: z.literal('clock'),
   nodes,
-  jumpMs: z.int().min(-86_400_000).max(86_400_000).describe('the wall clock jumps by so much'),
-  driftPpm: z.int().min(-500_000).max(500_000).describe('and runs so much too fast, in millionths'),
+  jumpMs: z.int().min(-86_400_000).max(86_400_000).describe('the wall clock jumps by this much'),
+  driftPpm: z.int().min(-500_000).max(500_000).describe('how much too fast it runs, in ppm'),
 });
 
-/** of asking over HTTP on a busy machine */
+/** measurement error of reading a node's clock over HTTP on a busy machine */
 const ERROR_MS = 100;
 
 export const clock: FaultKind<typeof schema> = {
@@ -86,13 +86,13 @@ export function wrongClock(
 }
 
 /**
- * The line of libfaketime's file. A rate counts from the start of the process, so the offset takes back what the rate
- * would have made of the time since then: the clock shall begin to drift now.
+ * The line for libfaketime's file. libfaketime applies a rate from the start of the process. The offset cancels the
+ * drift up to now, so that the clock only begins to drift now.
  */
 export function faketime(jumpMs: number, drift: number, ageMs: number): string {
   const offset = (jumpMs - drift * ageMs) / 1000;
   const sign = offset < 0 ? '-' : '+';
-  // Without a rate the last one would go on.
+  // Always write a rate, or libfaketime keeps the previous one.
   return `${sign}${Math.abs(offset).toFixed(3)} x${(1 + drift).toFixed(6)}`;
 }
 

@@ -17,7 +17,7 @@ import { nodes } from '../schema.ts';
 const schema = z.strictObject({
   kind: z.literal('corrupt'),
   nodes,
-  how: z.enum(['torn', 'flipped']).describe('the end of the store is cut off, or one bit of it is another'),
+  how: z.enum(['torn', 'flipped']).describe('torn: the store is truncated. flipped: one bit is flipped'),
   seed: z.int().min(0).max(0xffff_ffff).describe('which bytes'),
 });
 type Corrupt = z.infer<typeof schema>;

@@ -1,4 +1,4 @@
-/** Starts busy neighbours beside nodes: processes that do nothing but use processor time. */
+/** Starts processes beside nodes that do nothing but use processor time. */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import { HOG_SECONDS_MAX } from '../../worlds/lab-node.ts';

@@ -1,4 +1,4 @@
-/** Fills the disk of nodes, a small file system that holds nothing but their state, to the last byte. */
+/** Fills the disk of nodes to the last byte. The disk is a small file system that holds only the node's state. */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { LabNode } from '../../worlds/lab-node.ts';
@@ -9,7 +9,7 @@ import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('disk-full'), nodes });
 
-/** A store has free space in its own file. This many large values per check use it up. */
+/** A store has free space inside its own file. Each check writes large values to use it up. */
 const LARGE = 50_000;
 const WRITES_PER_LOOK = 20;
 const SMALL = 10;
@@ -43,7 +43,7 @@ function fullDisk(node: LabNode): StepFault {
       let { taken, said } = await node.tryWrite(LARGE);
       for (let count = 1; taken && count < WRITES_PER_LOOK; count += 1)
         ({ taken, said } = await node.tryWrite(LARGE));
-      // Looked at after the writes, which may have found a last page.
+      // Measure after the writes, which may have used up a last free page.
       const free = await node.freeBytes();
       return [
         { claim: say('evidence.free-bytes', { node: node.name, free }), holds: free === 0 },

@@ -18,8 +18,8 @@ import { nodes, scope } from '../schema.ts';
 const schema = z.strictObject({
   kind: z.literal('latency'),
   nodes,
-  ms: z.int().min(1).max(10_000).describe('added to each way into and out of these nodes'),
-  jitterMs: z.int().min(0).max(10_000).describe('at most so much more or less, never overtaking'),
+  ms: z.int().min(1).max(10_000).describe('added to traffic into and out of these nodes'),
+  jitterMs: z.int().min(0).max(10_000).describe('maximum deviation from ms; data stays in order'),
   scope,
 });
 type Latency = z.infer<typeof schema>;
@@ -92,7 +92,7 @@ function delayedPairs(
   return running
     .filter((other) => other.name !== name && (struck.includes(name) || struck.includes(other.name)))
     .flatMap(({ name: other, address }) => {
-      // Through two slow ends it takes twice as long, through one proxy.
+      // If both ends are slow, the one proxy applies twice the delay.
       const ends = struck.includes(name) && struck.includes(other) ? 2 : 1;
       return PORTS[over].map((port) => ({
         peer: address,
@@ -104,13 +104,13 @@ function delayedPairs(
     });
 }
 
-/** Below the ephemeral ports, and another for every address of the lab's network. */
+/** A port below the ephemeral range, different for every address in the lab's network. */
 function proxyPort(address: string, port: number): number {
   const [high = 0, low = 0] = address.split('.').slice(2).map(Number);
   return 12_000 + 2 * ((high * 256 + low) % 8_000) + (port === HTTP_PORT ? 1 : 0);
 }
 
-/** Asked from inside the struck node: only its own connections go through the proxy. */
+/** Measures from inside the affected node, because only its own connections go through the proxy. */
 async function firstBytes(
   { ms, jitterMs, scope: over, nodes: struck }: Latency,
   { running }: NetworkRules,
@@ -125,7 +125,7 @@ async function firstBytes(
     })
     .map(async ({ node, to }) => {
       const ends = struck.includes(to.name) ? 2 : 1;
-      // libp2p's listener speaks first; an HTTP server hears the question before.
+      // A libp2p listener sends first (one way); an HTTP server waits for the request (two ways).
       const least = (port === HTTP_PORT ? 2 : 1) * ends * Math.max(0, ms - jitterMs);
       const quickest = Number(await node.inside(firstByteAfter(to.address, port)));
       return {
@@ -141,7 +141,7 @@ async function firstBytes(
   return Promise.all(measured);
 }
 
-/** A script that prints the quickest of three, in milliseconds. */
+/** A script that prints the best time to first byte of three attempts, in milliseconds. */
 function firstByteAfter(host: string, port: number): string {
   return `best=999999; for i in 1 2 3; do
 s=$(date +%s%3N); exec 3<>/dev/tcp/${host}/${port} || exit 1; printf 'GET /health HTTP/1.0\\r\\n\\r\\n' >&3
@@ -163,7 +163,7 @@ function strainOf(spec: Latency): Strain {
   };
 }
 
-/** The first byte has come one way over libp2p, whose listener speaks first, and two ways over HTTP. */
+/** The first byte takes one trip over libp2p, whose listener sends first, and a round trip over HTTP. */
 async function delayCheck(link: Link): Promise<Check> {
   const delays = link.forwarder.conditions.flatMap((condition) => condition.delays ?? []);
   const ways = link.lung === 'http' ? 2 : 1;

@@ -1,6 +1,6 @@
 /**
- * One member more joins the cluster, and lies: it runs the product's code, but what leaves it is untrue. Nobody is
- * struck, so nothing is excused. Lifting it ends the liar.
+ * An extra member joins the cluster and lies: it runs the product's code, but sends false messages. The fault affects
+ * no honest node, so checkers excuse nothing. Lifting it stops the liar.
  */
 import { z } from 'zod';
 import { LIE_NAMES } from '../../../sim/lies/table.ts';
@@ -15,12 +15,12 @@ import { StepFault } from '../means/steps.ts';
 
 const schema = z.strictObject({
   kind: z.literal('liar'),
-  lies: z.array(z.enum(LIE_NAMES)).min(1).readonly().describe('told one after the other, again and again'),
-  eachMs: z.int().min(100).max(600_000).describe('for so long each'),
+  lies: z.array(z.enum(LIE_NAMES)).min(1).readonly().describe('told in this order, in a loop'),
+  eachMs: z.int().min(100).max(600_000).describe('how long each lie is told'),
 });
 
 const FIRST_LIE = { everyMs: 100, budgetMs: 20_000 };
-/** A lie that nobody could hear is told for longer. */
+/** Extra time for the remaining lies: the liar keeps to a lie until it has been able to send it. */
 const LAST_LIE = { everyMs: 500, budgetMs: 20_000 };
 
 export const liar: FaultKind<typeof schema> = {
@@ -66,11 +66,11 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
   };
   return new StepFault({
     name: 'liar',
-    means: `a member more that lies: ${lies.join(', ')}`,
+    means: `an extra member that lies: ${lies.join(', ')}`,
     back: 'end it and remove its state',
     inject: async () => {
       member = await cluster.grow({ program: 'chaos/liars/node.ts', env });
-      // It is a liar from its first lie on, for which it needs a link.
+      // The fault is in force from the first lie on. The liar needs a link before it can send one.
       await poll(async () => ((await missing()).length < lies.length ? true : null), FIRST_LIE);
     },
     bites: told,

@@ -1,4 +1,6 @@
-/** Loses packets at random, between nodes only: the lab's own questions come from elsewhere and are not lost. */
+/**
+ * Drops packets at random, between nodes only. The lab's own requests come from another address and are not dropped.
+ */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Standing } from '../../worlds/containers/network-rules.ts';
@@ -16,9 +18,9 @@ const schema = z.strictObject({
 
 /** With fewer packets, the share of lost ones proves nothing. */
 const PACKETS_MIN = 50;
-/** Each is two dials per other node, and three to four packets per dial. */
+/** Rounds of probes. Each round dials every other node twice, with three to four packets per dial. */
 const KNOCKS = 6;
-/** How far a share may be from what is wanted, in standard deviations; more happens once in 16,000 looks. */
+/** Allowed deviation of the loss rate, in standard deviations. Chance exceeds it once in 16,000 checks. */
 const DEVIATIONS_MAX = 4;
 
 export const loss: FaultKind<typeof schema> = {
@@ -40,7 +42,7 @@ export const loss: FaultKind<typeof schema> = {
   },
 };
 
-/** A loss at any containers, on these ports. */
+/** Rules for packet loss on these ports. They work for any containers, not only nodes. */
 export function lossRuling(struck: readonly string[], percent: number, ports: readonly number[]): Ruling {
   return {
     kind: 'loss',

@@ -21,7 +21,7 @@ export const lostWrites: FaultKind<typeof schema> = {
   proof: 'A file that was written but not flushed is gone.',
   trials: ([first = '']) => [{ name: 'lost writes', spec: { kind: 'lost-writes', nodes: [first] } }],
   worlds: {
-    // A volume lies on the machine's own file system, and one in memory forgets nothing until it forgets everything.
+    // A volume is on the host's own file system, and a tmpfs cannot lose only its unflushed data.
     containers: say('unsupported.power-cut'),
     processes: {
       by: 'The node is killed. Its ext4 file system is shut down without a flush and mounted again (needs root).',

@@ -13,7 +13,7 @@ import { StepFault } from '../means/steps.ts';
 
 const schema = z.strictObject({ kind: z.literal('new-key') });
 
-/** Nodes look at the file with the keys once a second; a busy machine may take longer. */
+/** Nodes check the key file once a second; a busy machine may take longer. */
 const READ_BUDGET_MS = 10_000;
 const LOOK_EVERY_MS = 100;
 /** The node's log line after each change. */

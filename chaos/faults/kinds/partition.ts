@@ -23,7 +23,7 @@ const schema = z.strictObject({
   kind: z.literal('partition'),
   grudges,
   scope,
-  how: z.enum(['drop', 'reset']).describe('drop: silence. reset: whoever sends is told at once'),
+  how: z.enum(['drop', 'reset']).describe('drop: silence. reset: the sender gets a TCP reset'),
 });
 type Partition = z.infer<typeof schema>;
 
@@ -72,7 +72,7 @@ function trial(name: string, held: Grudges, over: Scope, how: Partition['how'] =
   return { name: `partition: ${name}`, spec: { kind: 'partition', grudges: held, scope: over, how } };
 }
 
-/** A partition of any containers, on these ports. */
+/** Rules for a partition on these ports. They work for any containers, not only nodes. */
 export function cutRuling(held: Grudges, how: Partition['how'], ports: readonly number[]): Ruling {
   const ends = Object.values(held).filter((grudge) => grudge.length > 0).length;
   const where = ends === 1 ? 'one end' : 'both ends';
@@ -89,7 +89,7 @@ export function cutRuling(held: Grudges, how: Partition['how'], ports: readonly 
     },
     reachOf: (from, to, port) => {
       if (!ports.includes(port)) return null;
-      // The question is stopped at the other end, or else its answer at this end, which tells only who has answered.
+      // The target blocks the probe, or else the sender blocks the reply. In that case a reset goes only to the target.
       if (holdsGrudge(held, to, from)) return [how === 'drop' ? 'silent' : 'refused'];
       return holdsGrudge(held, from, to) ? ['silent'] : null;
     },
@@ -98,7 +98,7 @@ export function cutRuling(held: Grudges, how: Partition['how'], ports: readonly 
   };
 }
 
-/** A pair is cut where one of its ends has stopped something: the other end may have heard nothing to stop. */
+/** A pair counts as cut if either end has blocked a packet. The other end may have received nothing to block. */
 function countedPairs(
   held: Grudges,
   { running }: NetworkRules,
@@ -130,7 +130,7 @@ export function strainOf(spec: Partition): Strain {
   };
 }
 
-/** Whoever holds a grudge does not hear the other side, whichever of the two dialled. A reset is for both. */
+/** A node with a grudge receives nothing from the other one, no matter which dialled. A reset affects both. */
 function conditionOf({ grudges: held, how }: Partition, { from, to }: Link): Condition | null {
   const dialler = holdsGrudge(held, from, to);
   const target = holdsGrudge(held, to, from);
@@ -160,7 +160,7 @@ function turnOf({ grudges: held, scope: over, how }: Partition, site: SimulatedS
             lungs,
             oneWay: true,
           });
-          // Whoever sends is told at once: both ends know that their connection is gone.
+          // A reset is immediate: both ends learn that their connection is gone.
           if (how === 'reset' && over !== 'http')
             for (const other of from) {
               host.p2p.reset(other.number);

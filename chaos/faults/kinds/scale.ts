@@ -10,7 +10,7 @@ import { NODES_MAX } from '../schema.ts';
 
 const schema = z.strictObject({
   kind: z.literal('scale'),
-  to: z.int().min(1).max(NODES_MAX).describe('so many nodes instead; the last ones come and go'),
+  to: z.int().min(1).max(NODES_MAX).describe('the new number of nodes; the last ones start or stop'),
 });
 
 export const scale: FaultKind<typeof schema> = {

@@ -21,7 +21,7 @@ const schema = z.strictObject({
   image: z.string().min(1).max(200).optional().describe('one node after the other runs this image instead'),
 });
 
-/** What the trial upgrades to; ../../trials/next-image.ts makes it. */
+/** The image that the trial upgrades to; ../../trials/next-image.ts builds it. */
 export const NEXT_IMAGE = 'aethel/node:lab-next';
 
 /** Every version logs this once when it starts. */

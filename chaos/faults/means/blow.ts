@@ -14,7 +14,7 @@ import { onEach } from './together.ts';
 
 export interface Blow {
   readonly kind: string;
-  /** what is done, before the node's name */
+  /** describes the action; the node's name is appended */
   readonly means: string;
   /** what lifting it does, with `{}` for the node's name */
   readonly back: string;
@@ -26,7 +26,7 @@ export interface Blow {
   checks(node: ClusterNode, answer: Answer, struck: Struck): readonly Check[];
 }
 
-/** Milliseconds since the epoch; `runsSince` null: it is down until the blow is mended. */
+/** Milliseconds since the epoch; `runsSince` null: the node is down until the fault is lifted. */
 interface Struck {
   readonly at: number;
   readonly runsSince: number | null;
@@ -37,7 +37,7 @@ const RETURN_LIMIT_MS = 10_000;
 
 const NOTHING_COUNTED = { count: 0, bytes: 0 };
 
-/** The same blow to each of these nodes, at once. */
+/** Applies the same fault to all these nodes at once. */
 export function blowTo(names: readonly string[], nodes: readonly ClusterNode[], blow: Blow): Fault {
   return onEach(names, nodes, (node) => new BlowFault(blow, node));
 }
@@ -47,7 +47,7 @@ class BlowFault implements Fault {
   readonly means: string;
   readonly #blow: Blow;
   readonly #node: ClusterNode;
-  /** where it answered: a node that does not run has no address */
+  /** the node's URL before the fault; a stopped node has none */
   #url = '';
   #struck: Struck = { at: 0, runsSince: null };
   #runsSince: number | null = null;

@@ -1,6 +1,6 @@
 /**
- * Faults of the process cluster that are conditions on its links, which forwarders carry. Evidence is what the
- * forwarders saw, what was measured through them, and the matrix of probes before, during and after.
+ * Network faults of the process cluster, applied as conditions on the forwarders of its links. The evidence is the
+ * forwarders' counters, measurements through them, and the matrix of probes before, during and after the fault.
  */
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
@@ -16,12 +16,12 @@ export interface Strain {
   readonly kind: string;
   readonly means: string;
   readonly demand: Demand;
-  /** what the forwarders have seen since it came */
+  /** checks the forwarders' counts since the fault was injected */
   readonly bitten: (seen: ForwarderCounts) => Check;
   readonly measured?: (struck: readonly Link[]) => Promise<readonly Check[]>;
 }
 
-/** The way of a kind that is done by forwarders. */
+/** Implements a kind of fault with forwarders. */
 export function byLinks<Spec>(
   way: Pick<Way<Spec, ProcessSite>, 'by' | 'whyNot'> & { strain(spec: Spec): Strain },
 ): Way<Spec, ProcessSite> {
@@ -35,9 +35,9 @@ export class LinkFault implements Fault {
   readonly #links: Links;
   #struck: readonly Link[] = [];
   #before: readonly Check[] = [];
-  /** whether something was counted before the lab itself had asked; null: not looked yet */
+  /** whether the nodes' own traffic was counted, before any probe of the lab; null: not checked yet */
   #isOwn: boolean | null = null;
-  /** what each forwarder had counted when the fault came */
+  /** each forwarder's counts when the fault was injected */
   #countsBefore: ReadonlyMap<Link, ForwarderCounts> = new Map();
 
   constructor(strain: Strain, links: Links) {
@@ -71,7 +71,7 @@ export class LinkFault implements Fault {
         ? []
         : [...((await measured?.(this.#struck)) ?? []), await this.#look('during')];
     this.#isOwn ??= bitten(own).holds;
-    // Over a lung at rest nodes may say nothing for ten seconds: then the lab dials.
+    // Nodes may send nothing over an idle lung for ten seconds, so the lab dials to create traffic.
     if (!bitten(own).holds) await this.#links.knock(this.#struck);
     const seen = this.#isOwn ? own : this.#seen();
     const { claim, holds } = bitten(seen);
@@ -107,7 +107,7 @@ export class LinkFault implements Fault {
     return { claim: say(`evidence.${when}`, { claim }), holds };
   }
 
-  /** since the fault came, over all its links */
+  /** The counts since the fault was injected, summed over its links. */
   #seen(): ForwarderCounts {
     const sum = { chunks: 0, bytes: 0, dials: 0, resets: 0, delayed: 0 };
     for (const link of this.#struck) {

@@ -1,6 +1,6 @@
 /**
- * Faults of the container cluster that are made of nftables rules in the nodes' namespaces. Evidence is the table read
- * back, what the kernel counted, and the matrix of probes before, during and after.
+ * Faults of the container cluster that are made of nftables rules in the nodes' namespaces. The evidence is the table
+ * as read back, the kernel's counters, and the matrix of probes before, during and after.
  */
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
@@ -14,7 +14,7 @@ import type { ContainerWay } from '../kind.ts';
 import type { Scope } from '../schema.ts';
 import type { Counted, Ruling } from './ruling.ts';
 
-/** The way of a kind that is done by rules. */
+/** Implements a kind of fault with nftables rules. */
 export function byRules<Spec>(
   way: Pick<Required<ContainerWay<Spec>>, 'by' | 'rules'> & Pick<ContainerWay<Spec>, 'onAdopted' | 'tries'>,
 ): ContainerWay<Spec> {
@@ -27,9 +27,9 @@ export class RuleFault implements Fault {
   readonly #ruling: Ruling;
   readonly #rules: NetworkRules;
   #before: readonly Check[] = [];
-  /** those of which something was counted before the lab itself had asked; null: not looked yet */
+  /** the nodes or pairs whose own traffic was counted, before any probe of the lab; null: not checked yet */
   #own: ReadonlySet<string> | null = null;
-  /** of the last look: deleting a table deletes its counters */
+  /** the counts at the last check, kept because deleting a table deletes its counters */
   #last = { count: 0, bytes: 0 };
 
   constructor(ruling: Ruling, rules: NetworkRules) {
@@ -66,12 +66,12 @@ export class RuleFault implements Fault {
     ];
     if (standings.length === 0) checks.push({ claim: say('evidence.somewhere'), holds: false });
     let counted = this.#counted(standings);
-    // Counted before anything is asked: the best proof is the nodes' own traffic.
+    // Count before probing: the best proof is the nodes' own traffic.
     this.#own ??= new Set(counted.filter(({ holds }) => holds).map(keyOf));
     const own = this.#own;
     checks.push(...((await this.#ruling.measured?.(this.#rules, standings)) ?? []));
     if (counted.some(({ holds }) => !holds)) {
-      // Over a lung at rest nodes may say nothing for ten seconds, and those that were down say little.
+      // Nodes may send nothing over an idle lung for ten seconds, and nodes that were down send little.
       await this.#knock(counted);
       standings = await this.#rules.read(this.#ruling);
       counted = this.#counted(standings);
@@ -119,7 +119,7 @@ export const PORTS: Readonly<Record<Scope, readonly number[]>> = {
   both: [P2P_PORT, HTTP_PORT],
 };
 
-/** Everything that comes to this node from those others that are meant, on these ports. */
+/** The address and port pairs that match traffic to this node from the nodes that `isMeant` selects. */
 export function pairsWith(
   node: RuledNode,
   running: readonly RuledNode[],
@@ -136,7 +136,7 @@ function keyOf({ of }: Counted): string {
   return of.join(' ');
 }
 
-/** The kernel has what was rendered, and that is against all whom it must be against now. */
+/** Checks that the kernel has the rendered rules, and that they cover every peer that they must cover now. */
 function inForce({ node, block, rendered, listing }: Standing): Check {
   const has = listing === null ? '' : namesOf(listing.pairs);
   const present = new Set(has.split(' '));

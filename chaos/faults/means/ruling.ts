@@ -1,4 +1,4 @@
-/** A fault as rules: ./rules.ts makes one of it. */
+/** Describes a fault as nftables rules. ./rules.ts turns the description into a `Fault`. */
 import type { Check } from '../../kernel/fault.ts';
 import type { Demand, NetworkRules, Standing } from '../../worlds/containers/network-rules.ts';
 
@@ -6,12 +6,12 @@ import type { Demand, NetworkRules, Standing } from '../../worlds/containers/net
 export interface Ruling extends Demand {
   readonly kind: string;
   readonly means: string;
-  /** What kernel and proxies have counted. */
+  /** Checks of the kernel's and the proxies' counters. */
   counted?(rules: NetworkRules, standings: readonly Standing[]): readonly Counted[];
   measured?(rules: NetworkRules, standings: readonly Standing[]): Promise<readonly Check[]>;
-  /** How often the lab itself dials where nothing was counted; default 0: what was measured was traffic enough. */
+  /** How often the lab dials if nothing was counted. Default 0: the measurements cause enough traffic. */
   readonly knocks?: number;
-  /** what must hold besides, once it is lifted */
+  /** further checks after the fault is lifted */
   healed?(rules: NetworkRules): Promise<readonly Check[]>;
 }
 

@@ -1,6 +1,5 @@
 /**
- * Faults of the simulated world: rules on packets, and what a simulated machine can suffer. Evidence is the world's own
- * state.
+ * Faults of the simulated world: packet rules, and failures of simulated machines. Evidence is the world's own state.
  */
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
@@ -10,16 +9,16 @@ import type { SimulatedSite } from '../../worlds/simulated/cluster.ts';
 import type { Way } from '../kind.ts';
 
 export interface Turn {
-  /** Does it. @returns what ends it */
+  /** Injects the fault. @returns a function that lifts it */
   begin(): () => void;
   /**
-   * @param dropped packets since it began, the lab's own probes included; absent: that it has begun, and ended, is
-   * proof enough
+   * If absent, the only check is that the fault was injected or lifted.
+   * @param dropped packets dropped since the injection, including the lab's own probes
    */
   checks?(isOn: boolean, dropped: () => number): readonly Check[];
 }
 
-/** The way of a kind in the simulated world. */
+/** Implements a kind of fault in the simulated world. */
 export function byTurn<Spec extends { readonly kind: string }>(
   way: Pick<Way<Spec, SimulatedSite>, 'whyNot'> & { turn(spec: Spec, site: SimulatedSite): Turn },
 ): Way<Spec, SimulatedSite> {

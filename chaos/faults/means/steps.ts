@@ -9,10 +9,10 @@ export interface Steps {
   /** how it is undone, in words */
   readonly back: string;
   inject(): Promise<void>;
-  /** what shows that it bites now */
+  /** checks that the fault is in effect now */
   bites(): Promise<readonly Check[]>;
   lift(): Promise<void>;
-  /** what shows that it is gone */
+  /** checks that the fault is gone */
   healed(): Promise<readonly Check[]>;
 }
 

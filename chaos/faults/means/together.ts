@@ -2,14 +2,14 @@
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
 
-/** One fault of as many as there are names. The spec's schema makes sure that there is one. */
+/** Combines one fault per named node into a single fault. The spec's schema guarantees at least one name. */
 export function onEach<T extends { readonly name: string }>(
   names: readonly string[],
   nodes: readonly T[],
   make: (node: T) => Fault,
 ): Fault {
   const [first, ...rest] = nodes.filter(({ name }) => names.includes(name)).map(make);
-  if (first === undefined) throw new RangeError('a fault that strikes nobody');
+  if (first === undefined) throw new RangeError('the fault names no existing node');
   return rest.length === 0 ? first : new Together([first, ...rest]);
 }
 
@@ -49,7 +49,7 @@ class Together implements Fault {
   }
 }
 
-/** Waits for all before it throws the first error, so that nothing still changes a node then. */
+/** Waits for all promises before it throws the first error, so that no change to a node is still in progress. */
 async function all<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
   await Promise.allSettled(promises);
   return Promise.all(promises);

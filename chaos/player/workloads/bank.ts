@@ -1,7 +1,7 @@
 /**
  * One account per node, and transfers between the accounts. Each transfer is one record that never changes. Only the
- * client of an account's own node spends from it, and only what it has read there, minus transfers whose outcome it
- * does not know.
+ * client on an account's own node spends from it. It spends at most the balance that it has read there, minus its
+ * transfers with an unknown outcome.
  */
 import { BANK_PREFIX } from '../../history/keys.ts';
 import type { Transfer } from '../../history/transfer.ts';
@@ -30,7 +30,7 @@ export function bank(modules: WorkloadModules, { everyMs }: BankOptions): Worklo
 
 class Accounts {
   readonly #modules: WorkloadModules;
-  /** by account: transfers so far, and what was spent by those of which nobody knows whether they were done */
+  /** by account: the number of transfers so far, and the sum of those with an unknown outcome */
   readonly #transfers = new Map<string, number>();
   readonly #unsure = new Map<string, number>();
 
@@ -63,7 +63,7 @@ class Accounts {
     const key = `${BANK_PREFIX}${name}/${String(number).padStart(8, '0')}`;
     const transfer: Transfer = { from: name, to: node.name, amount };
     const { outcome } = await recorder.write(member, key, transfer);
-    // It may show up in a later read: counted twice then, on the safe side.
+    // If the transfer shows up in a later read, it is subtracted twice. That errs on the safe side.
     if (outcome === 'info') this.#unsure.set(name, (this.#unsure.get(name) ?? 0) + amount);
   }
 }

@@ -1,4 +1,4 @@
-/** A node, and the lab's client of it. */
+/** A node, and the lab's client for it. */
 import type { NodeClient } from '../../worlds/client.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 

@@ -16,7 +16,7 @@ export interface Observation {
   readonly httpUp: number;
   /** peers counted as alive */
   readonly p2pAlive: number;
-  /** when it was first seen to say this mode */
+  /** when the node first reported this mode */
   readonly modeSince: number;
 }
 
@@ -54,7 +54,7 @@ export class Observer {
     await Promise.all(this.#loops);
   }
 
-  /** From now on so often. */
+  /** Changes the polling interval. */
   look(everyMs: number): void {
     this.#everyMs = everyMs;
   }

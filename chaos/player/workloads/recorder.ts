@@ -6,7 +6,7 @@ import { NodeUnreachableError } from '../../worlds/client.ts';
 import type { History } from '../../history/history.ts';
 import type { Member } from './member.ts';
 
-/** When it was asked, and when the answer was there, on the history's clock. */
+/** When the request was sent and when the answer arrived, on the history's clock. */
 export interface Took {
   readonly invokedAt: number;
   readonly endedAt: number;
@@ -19,7 +19,7 @@ export class Recorder {
     this.#history = history;
   }
 
-  /** @param knew versions read before at this node: the write is to replace the first, and with it the others */
+  /** @param knew versions read earlier on this node; the first is sent as If-Match, and the write replaces all */
   async write(
     { node: { name }, client }: Member,
     key: string,
@@ -97,7 +97,7 @@ export class Recorder {
   }
 }
 
-/** An unreachable node is no answer; any other error is a bug of the lab. */
+/** Returns a NodeUnreachableError instead of throwing it. Any other error is a bug of the lab. */
 async function answered<T>(answer: Promise<T>): Promise<T | NodeUnreachableError> {
   try {
     return await answer;

@@ -49,7 +49,7 @@ export class Registers implements Workload {
 
   async #write(member: Member): Promise<void> {
     const { name } = member.node;
-    // The outcome of the last write is unknown, so its number is not used again.
+    // Never reuse a number: the outcome of the last write may be unknown.
     const count = (this.#counts.get(name) ?? 0) + 1;
     this.#counts.set(name, count);
     await this.#modules.recorder.write(member, keyOf(name), count);

@@ -1,6 +1,6 @@
 /**
  * Two clients write the same key on two nodes at the same moment, each time a new key. Across a partition this makes a
- * conflict. Later, one client reads and overwrites every other key, which resolves its conflict.
+ * conflict. Later, one client reads and overwrites every second key, which resolves its conflict.
  */
 import { SHARED_PREFIX } from '../../history/keys.ts';
 import { looping, oneOf } from './workload.ts';
@@ -11,7 +11,7 @@ interface SharedKeysOptions {
   readonly everyMs: number;
 }
 
-/** So many keys later, one is looked at again. */
+/** A key is read and overwritten this many turns after its first writes. */
 const RESOLVED_AFTER = 8;
 
 export function sharedKeys(modules: WorkloadModules, { everyMs }: SharedKeysOptions): Workload {
@@ -45,7 +45,7 @@ class Pairs {
     ]);
   }
 
-  /** What the reader has seen at a node, its write there replaces. */
+  /** Reads the key on one node, and replaces the versions found with a write on the same node. */
   async #resolve(earlier: number, turn: number): Promise<void> {
     const { members, random, recorder } = this.#modules;
     const up = members.filter(({ node }) => node.state === 'running');

@@ -13,15 +13,13 @@ import type { Member } from './member.ts';
 import type { Workload, WorkloadModules } from './workload.ts';
 
 export interface UniqueFactsOptions {
-  /**
-   * between two writes to one node; a message costs each node 2–4 ms of CPU, so the nodes of a small machine share it
-   */
+  /** between two writes to one node; a message costs each node 2–4 ms of CPU, which adds up on a small machine */
   readonly writeEveryMs: number;
-  /** between two reads of one key on one node: the error of every measured visibility */
+  /** between two reads of one key on one node: the measurement error of every visibility time */
   readonly readEveryMs: number;
 }
 
-/** An acknowledged write, and when it was first readable where. */
+/** An acknowledged write, and when it first became readable on each node. */
 export interface Fact {
   readonly key: string;
   readonly node: string;
@@ -34,7 +32,7 @@ interface GrowingFact extends Fact {
   readonly seenAt: Map<string, number>;
 }
 
-/** A write that is unseen for so long has missed every budget, so its exact time matters less. */
+/** A write that is unseen for this long has missed every budget, so its exact time matters less. */
 const OVERDUE_MS = 2_000;
 /** The pause between two reads of an overdue write, as a multiple of `readEveryMs`. */
 const OVERDUE_PAUSES = 3;
@@ -104,7 +102,7 @@ export class UniqueFacts implements Workload {
     return fact;
   }
 
-  /** One reader after one writer's facts, in their order. */
+  /** Polls one node for the facts of one writer, in their order. */
   async #watch({ node, client }: Member, writer: string): Promise<void> {
     const facts = this.#factsByWriter.get(writer) ?? [];
     let next = 0;
@@ -138,7 +136,7 @@ export class UniqueFacts implements Workload {
   }
 }
 
-/** Of the writes acknowledged since `from`: the longest time from the acknowledgement to being readable somewhere. */
+/** The longest time until a write became readable on a reader, over all writes acknowledged since `from`. */
 export function longestUnseenMs(
   facts: readonly Fact[],
   from: number,

@@ -1,17 +1,17 @@
 /**
- * A workload: clients that ask something of every node again and again, and note in the history what they asked and
- * what it came to. It judges nothing.
+ * A workload: clients that keep sending requests to every node, and record each request and its outcome in the history.
+ * It judges nothing.
  */
 import type { Time } from '../../kernel/time.ts';
 import type { Member } from './member.ts';
 import type { Recorder } from './recorder.ts';
 
 export interface Workload {
-  /** What must be there before anybody begins. Throws where that cannot be done. */
+  /** Creates the initial data. Throws if that fails. */
   prepare(): Promise<void>;
   /** Begins, or goes on after a pause. */
   start(): void;
-  /** Writes no more; resolves when every write has its outcome. */
+  /** Stops writing; resolves when every write has its outcome. */
   pause(): Promise<void>;
   /** Ends everything, reads as well; resolves when every operation has its outcome. */
   stop(): Promise<void>;
@@ -25,7 +25,7 @@ export interface WorkloadModules {
   readonly random: () => number;
 }
 
-/** Something done again and again, at most one at a time per place; what a workload is made of. */
+/** The loops that a workload is made of. Each loop repeats one action, and its turns never overlap. */
 export class Loops {
   readonly #time: Time;
   #generation = 0;
@@ -39,12 +39,12 @@ export class Loops {
     return this.#running.length > 0;
   }
 
-  /** @param offsetMs before the first turn, so that those who do the same do not all do it at once */
+  /** @param offsetMs delay before the first turn, to stagger similar loops */
   every(everyMs: number, offsetMs: number, turn: () => Promise<void>): void {
     this.#running.push(this.#loop(this.#generation, everyMs, offsetMs, turn));
   }
 
-  /** The same at every member that runs when it is its turn; the turns are spread evenly over the time between two. */
+  /** Starts one loop per member, staggered evenly over `everyMs`. A member that is not running skips its turn. */
   everyMember(members: readonly Member[], everyMs: number, turn: (member: Member) => Promise<unknown>): void {
     members.forEach((member, i) =>
       this.every(everyMs, (i / members.length) * everyMs, async () => {
@@ -76,7 +76,7 @@ export class Loops {
   }
 }
 
-/** A workload of one kind of turn. @param begin starts its loops, at the start and after each pause */
+/** A workload that consists only of loops. @param begin starts its loops, at the start and after each pause */
 export function looping(time: Time, begin: (loops: Loops) => void): Workload {
   const loops = new Loops(time);
   return {

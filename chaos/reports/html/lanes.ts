@@ -1,7 +1,7 @@
 /**
  * The picture of a run. Each node has a lane with its sync_mode over time, a strip coloured by its root, and a mark per
- * acknowledged write, as tall as the write took to be readable on all nodes. Faults are bands over the lanes they
- * strike.
+ * acknowledged write, whose height shows how long the write took to be readable on all nodes. Faults are bands over the
+ * lanes they strike.
  */
 import { english, inWords } from '../../kernel/messages/message.ts';
 import type { Spoken } from '../../kernel/messages/message.ts';
@@ -17,7 +17,7 @@ export const WIDTH = 1_120;
 const LEFT = 96;
 const RIGHT = WIDTH - 14;
 const LABELS = 46;
-/** labels above the lanes take turns in two rows, so that neighbours do not overlap */
+/** labels above the lanes alternate between two rows, so that neighbours do not overlap */
 const ROWS = [28, 14] as const;
 const LETTER = 6.2;
 /** Longer labels are cut; the title has the whole text. */
@@ -209,7 +209,7 @@ function titleOf({ label, from, to, nodes }: Band): string {
   return `${english(label)}${nodes.length === 0 ? '' : `: ${nodes.join(', ')}`} (${clockOf(from)} – ${until})`;
 }
 
-/** In the longer of both languages. */
+/** The label's length in the language in which it is longer. */
 function lettersOf(label: Spoken): number {
   return Math.max(inWords(label, 'en').length, inWords(label, 'pt').length);
 }

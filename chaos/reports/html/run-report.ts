@@ -23,7 +23,7 @@ export function renderReport(report: ReportOf): string {
   return renderRunPage(report, html`${figures(report)}${picture(timeline)} ${latencies(timeline)}`);
 }
 
-/** @param pictures stand between the verdict and the tables */
+/** @param pictures shown between the verdict and the tables */
 export function renderRunPage({ results, evidence, timeline }: ReportOf, pictures: Markup): string {
   const book = new Phrasebook([...(results.messages ?? []), ...(evidence.messages ?? [])]);
   return renderPage(

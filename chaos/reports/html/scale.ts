@@ -28,7 +28,7 @@ const STEPS = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1_200, 1_800, 3_600, 7_20
 );
 const TICKS_MAX = 16;
 
-/** @returns round times within the scale, ms; at most sixteen */
+/** @returns round times within the scale, ms; at most seventeen */
 export function ticksOf({ from, to }: Scale): readonly number[] {
   const step = STEPS.find((one) => (to - from) / one <= TICKS_MAX) ?? (to - from) / TICKS_MAX;
   const first = Math.ceil(from / step);

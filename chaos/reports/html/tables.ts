@@ -140,7 +140,7 @@ function violation(
   book: Phrasebook,
 ): Markup {
   const what = book.read(text);
-  // A write found missing in the end was made long before, and that moment is the one to look at.
+  // A lost write is detected at the end of the run, so jump to the time when it was made.
   const at = locate(what, timeline) ?? seenAt;
   if (at === null) return html`<li>${said(what)}</li>`;
   return html`<li><button type="button" class="jump" data-at="${Math.round(at)}">${said(what)}</button></li>`;

@@ -11,7 +11,7 @@ import type { Line, Operation } from '../history.ts';
 import { search } from './linearizability.ts';
 import type { Decision, Timed } from './linearizability.ts';
 
-/** Fewer reads of a bank that money has moved in prove little. */
+/** With fewer reads that show a non-zero balance, a pass would prove little. */
 const READS_MIN = 10;
 
 export type BankOperation = Timed & Pick<Operation, 'f' | 'key' | 'balances'>;
@@ -38,8 +38,8 @@ export function linearizableBank(lines: readonly Line[]): Finding {
 }
 
 /**
- * Transfers commute, and those of one client are alike. So the search tries one for each account, the one that ends
- * first. It tries none that would raise a balance above what an open read shows, because balances never fall.
+ * Transfers commute, and one client's transfers are interchangeable. So the search tries one for each account, the one
+ * that ends first. It skips any that would raise a balance above what an open read shows, because balances never fall.
  */
 export function decideBank<One extends BankOperation>(history: readonly One[]): Decision<One> {
   const operations = history.filter(

@@ -27,7 +27,7 @@ export function noLostWrites(lines: readonly Line[]): Finding {
   );
 }
 
-/** All nodes show the same keys, also of writes that had no answer, and the same values in the registers. */
+/** All nodes show the same keys, including those of unanswered writes, and the same values in the registers. */
 export function convergence(lines: readonly Line[]): Finding {
   const { fates, nodes } = fatesOf(lines, ['ok', 'info']);
   const count = fates.filter(({ write }) => write.outcome === 'ok').length;

@@ -58,13 +58,13 @@ export function judgeHistory(lines: readonly Line[]): Judgement {
   };
 }
 
-/** What a run that ended early has shown all the same. The other claims need its end. */
+/** The failed checks that still count if a run ended early. The other claims need a complete run. */
 export function brokenEarly(checks: readonly CheckResult[]): readonly CheckResult[] {
   const provable = ['no-stale-reads', 'monotonic-reads', 'linearizable', ...ABOUT_BANK, 'stays-up'];
   return checks.filter(({ checker, verdict }) => verdict === 'fail' && provable.includes(checker));
 }
 
-/** Whatever is claimed: no node ends by itself, and all come back after each fault. */
+/** Always checked: no node exits by itself, and all come back after each fault. */
 function staysUp(lines: readonly Line[]): Finding {
   const deaths = linesOf(lines, 'death')
     .filter(({ isAllowed }) => isAllowed !== true)

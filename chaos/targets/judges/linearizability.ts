@@ -1,6 +1,6 @@
 /**
- * Decides whether a history is linearizable: whether its operations can be put into one order that keeps real time, and
- * in which every read returns the latest value. The search is that of Wing and Gong, with Lowe's cache of visited
+ * Decides whether a history is linearizable: whether its operations can be put into one order that respects real time,
+ * and in which every read returns the latest value. The search is that of Wing and Gong, with Lowe's cache of visited
  * states.
  *
  * @see Herlihy, Wing: Linearizability, TOPLAS 1990. Lowe: Testing for linearizability, CCPE 2017
@@ -22,7 +22,7 @@ export interface RegisterOperation extends Timed {
 }
 
 /**
- * The sequential specification of an object whose state is one text.
+ * The sequential specification of an object whose state is one string.
  *
  * @param open the operations that may come next, in the order of their ends
  * @returns those that are worth trying, the best first, each with the state after it
@@ -34,7 +34,7 @@ type Model<Operation> = (
 
 export type Decision<Operation> =
   | { readonly is: 'linearizable' | 'undecided'; readonly states: number }
-  /** the search got farthest with an order that ends in `value`, and that `stuck` does not fit */
+  /** the order that got farthest ends in `value`, and the operation `stuck` cannot follow it */
   | {
       readonly is: 'impossible';
       readonly states: number;
@@ -45,7 +45,7 @@ export type Decision<Operation> =
 /** Measured: two million states take about four seconds and 300 MB. */
 const STATES_MAX = 2_000_000;
 
-/** An order so far. It contains all operations before `next` except those in `open`. */
+/** A prefix of an order. It contains all operations before `next` except those in `open`. */
 interface State {
   readonly value: string | null;
   readonly next: number;
@@ -71,7 +71,7 @@ export function decide<Operation extends RegisterOperation>(
   return search(relevant(history), null, register, statesMax);
 }
 
-/** @param history without refused operations. @param statesMax beyond so many states, the answer is `undecided` */
+/** @param history without refused operations. @param statesMax beyond this many states, the answer is `undecided` */
 export function search<Operation extends Timed>(
   history: readonly Operation[],
   initial: string | null,
@@ -86,7 +86,7 @@ export function search<Operation extends Timed>(
   const stack: State[] = [{ value: initial, next: 0, open: [] }];
   let farthest = { stuck: 0, value: initial, end: -Infinity };
   for (let state = stack.pop(); state !== undefined; state = stack.pop()) {
-    // Whatever began before the first end among the open operations may come next.
+    // Any operation that began before the first open operation ended may come next.
     const open = [...state.open];
     let { next } = state;
     let end = Math.min(...open.map(endOf));

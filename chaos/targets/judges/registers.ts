@@ -1,6 +1,6 @@
 /**
  * Judges what clients read from the registers. Every written value is unique, so each read names the write that it saw.
- * These judges accuse only where real time leaves no doubt.
+ * These judges report a violation only where real time leaves no doubt.
  */
 import { judged, unknown } from '../../checkers/checker.ts';
 import type { Finding, Violation } from '../../checkers/checker.ts';
@@ -73,7 +73,7 @@ export function monotonicReads(lines: readonly Line[]): Finding {
 interface Register {
   readonly key: string;
   readonly all: readonly Operation[];
-  /** answered ones, in the order of their beginning */
+  /** successful reads, by start time */
   readonly reads: readonly Operation[];
   readonly writes: readonly Operation[];
   readonly writeOf: ReadonlyMap<string | null, Operation>;

@@ -18,8 +18,8 @@ import { NetworkRules } from './network-rules.ts';
 
 export interface ComposeClusterOptions {
   /**
-   * the compose project; its service `node` is the cluster, its network `lattice` the one that the lab is in too.
-   * null: the only one that runs
+   * the compose project. Its service `node` is the cluster, and the lab is in its network `lattice`.
+   * null: the only project that runs
    */
   readonly project: string | null;
   readonly runId: string;
@@ -37,9 +37,7 @@ const APPEAR_BUDGET_MS = 60_000;
 const LOOK_EVERY_MS = 500;
 const NODES_MIN = 2;
 
-/**
- * Waits until the replicas are there and their number stands still. Throws WorldUnavailableError where they are not.
- */
+/** Waits until the replicas exist and their number is stable. Throws WorldUnavailableError if that takes too long. */
 export async function adoptComposeCluster(options: ComposeClusterOptions): Promise<ContainerSite> {
   const engine = await connectEngine();
   if ((await inspectImage(engine, FAULTS_IMAGE)) === null)
@@ -78,7 +76,7 @@ interface Replica {
   readonly id: string;
 }
 
-/** Told by what our compose file alone has: a service `node` in a network `lattice`. Throws where there are several. */
+/** Finds the project that has a service `node` in a network `lattice`, as ours does. Throws if there are several. */
 async function onlyProject(engine: ContainerRuntimeClient): Promise<string | null> {
   const label = ['com.docker.compose.service=node'];
   const listed = await engine.container.dockerode.listContainers({ filters: { label } });

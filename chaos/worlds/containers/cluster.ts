@@ -1,7 +1,7 @@
 /**
  * A cluster of real nodes on Docker, as the compose file runs them: unprivileged, read-only, no capability, found by
  * DNS, published on 127.0.0.1 only. A side container per node shares its network namespace for faults and probes. The
- * engine's events tell of starts and ends that are not our doing; a guardian lifts what would outlive the lab.
+ * engine's events report starts and exits that the lab did not cause. A guardian lifts all faults if the lab dies.
  */
 import { say } from '../../kernel/messages/message.ts';
 import type { Spoken } from '../../kernel/messages/message.ts';
@@ -27,11 +27,11 @@ export interface ContainerSite extends Site {
   readonly nodes: readonly ContainerNode[];
   /** what is in force in the nodes' network namespaces */
   readonly rules: NetworkRules;
-  /** Makes and starts one node more, with the next name. @param guest what runs there; default: a node as the others */
+  /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
   grow(guest?: Guest): Promise<LabNode>;
   /** Ends the last node and forgets it. */
   shrink(): Promise<void>;
-  /** @returns the keys by fingerprint, in the words of the node's command */
+  /** @returns the keys by fingerprint, as the node's `key` command prints them */
   changeKey(step: KeyStep): Promise<string>;
 }
 
@@ -58,7 +58,7 @@ export async function startContainerCluster(options: ClusterOptions): Promise<Co
   return cluster;
 }
 
-/** More nodes start in waves. Of fifty that started together on a busy machine, one did not answer in time. */
+/** Larger clusters start in waves. When fifty nodes started together on a busy machine, one did not answer in time. */
 const AT_ONCE_MAX = 20;
 const WAVE = 5;
 
@@ -73,7 +73,7 @@ class DockerCluster implements ContainerSite {
   readonly #network: string;
   readonly rules = new NetworkRules(() => this.nodes);
   #images: ReadonlySet<string> = new Set();
-  /** the volume that lends the nodes their clocks; null: they run on the machine's */
+  /** the volume with libfaketime and the nodes' clock files; null: they use the machine's clock */
   readonly #clocks: string | null;
   readonly #key: KeyVolume;
   #guardian: Guardian | null = null;
@@ -179,7 +179,7 @@ class DockerCluster implements ContainerSite {
     });
   }
 
-  /** From now on nothing new is made. */
+  /** Cancels the starts in progress and prevents new ones. */
   abandon(): void {
     for (const node of this.nodes) node.abandon();
   }

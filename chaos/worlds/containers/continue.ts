@@ -3,9 +3,7 @@ import { releasePowerDisk } from '../power-disk.ts';
 import { TABLE_PREFIX } from './nft.ts';
 import { connectEngine, executeIn, listLabelled } from './engine.ts';
 
-/**
- * In every container of the run; each does what it can: the nodes' have no nft, the side containers nothing to thaw.
- */
+/** Runs in every container of the run. It thaws processes in node containers, and deletes rules in side containers. */
 const LIFT_ALL = `kill -CONT -1
 for table in $(nft list tables 2>/dev/null | sed -n 's/^table inet \\(${TABLE_PREFIX}_.*\\)/\\1/p')
 do nft delete table inet "$table"; done

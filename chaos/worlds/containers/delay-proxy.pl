@@ -1,10 +1,10 @@
 # A proxy that delays data: the lab's latency in a container, where the kernel may lack netem. It runs in the side
-# container of one node, in that node's network namespace. nftables leads the node's own connections here, one port per
-# target. Data keeps its order. The proxy ends when the lease of its table has run out, or the table is gone.
+# container of one node, in that node's network namespace. nftables redirects the node's own connections here, one port
+# per target. Data keeps its order. The proxy ends when the lease of its table has run out, or the table is gone.
 #
 #   perl delay-proxy.pl TABLE COUNT_FILE (LISTEN_PORT HOST PORT MS JITTER_MS)...
 #
-# Prints "ready" when it listens everywhere. COUNT_FILE has the number of chunks that came later than they were sent.
+# Prints "ready" when it listens everywhere. COUNT_FILE has the number of delayed chunks.
 use strict;
 use warnings;
 use Errno qw(EAGAIN EINPROGRESS EINTR);
@@ -14,7 +14,7 @@ use IO::Socket::INET;
 use POSIX ();
 use Socket qw(IPPROTO_TCP SOL_SOCKET SO_ERROR TCP_NODELAY inet_aton pack_sockaddr_in);
 
-# What may be under way per direction before the sender is made to wait; a socket buffer's usual order of size.
+# Bytes in flight per direction before the sender is paused; about the size of a socket buffer.
 my $HELD_BYTES_MAX = 1_048_576;
 my $LEASE_EVERY_S = 3;
 my $TICK_S = 0.25;
@@ -146,7 +146,7 @@ sub finished {
   close $_ for $lane->{from}, $lane->{to};
 }
 
-# One end has gone: the other is told so at once, as by its own kernel.
+# One end is gone: reset the other at once, as the kernel would.
 sub broken {
   my ($lane) = @_;
   forget($lane);
@@ -157,7 +157,7 @@ sub forget {
   my ($lane) = @_;
   delete $lanes{ $lane->{from} };
   delete $lanes{ $lane->{to} };
-  # They hold each other.
+  # Break the reference cycle.
   delete $lane->{peer}{peer};
   delete $lane->{peer};
 }

@@ -60,7 +60,7 @@ describe('an engine that is not to be reached', () => {
       const trouble = await at(address).finally(() => server.close());
       return trouble === null ? undefined : `${trouble.what}: ${trouble.wayOut}`;
     };
-    expect(await asked(200)).toContain('is no Docker engine (200)');
+    expect(await asked(200)).toContain('is not a Docker engine (200)');
     expect(await asked(400)).toContain('wants TLS: set DOCKER_TLS_VERIFY=1');
   });
 

@@ -21,7 +21,7 @@ const UNSET = 'correct DOCKER_HOST, or unset it to use the engine of this machin
 const PROCESSES = 'or use --cluster processes';
 const ANSWER_MS = 5_000;
 
-/** @returns null: where `DOCKER_HOST` is set, an engine answers there; where it is not, nothing was tried */
+/** @returns null if `DOCKER_HOST` is unset, or if an engine answers there */
 export async function troubleWithDockerHost(env: Env): Promise<EngineTrouble | null> {
   const address = env['DOCKER_HOST'];
   if (address === undefined || address.trim() === '') return null;
@@ -32,7 +32,7 @@ export async function troubleWithDockerHost(env: Env): Promise<EngineTrouble | n
   return { what: `DOCKER_HOST is ${place.shown}: ${trouble.what}`, wayOut: trouble.wayOut ?? UNSET };
 }
 
-/** For when no engine was found without `DOCKER_HOST`. */
+/** Explains why no engine was found when `DOCKER_HOST` is unset. */
 export async function troubleHere(env: Env): Promise<EngineTrouble> {
   const sockets = socketsOf(env);
   const socketPath = sockets.find((socket) => existsSync(socket));
@@ -50,7 +50,7 @@ export async function troubleHere(env: Env): Promise<EngineTrouble> {
 
 type Place = Pick<RequestOptions, 'socketPath' | 'host' | 'port'>;
 
-/** Where an address leads, or what is wrong with it; a password in it is not repeated. */
+/** Parses an address, or says what is wrong with it. Messages never include its password. */
 function placeOf(address: string): { readonly options: Place; readonly shown: string } | EngineTrouble {
   const url = URL.parse(address);
   const shown = address.includes('@') ? 'an address with a user' : JSON.stringify(address.slice(0, 200));
@@ -103,14 +103,14 @@ async function troubleAt(
     case 'timeout':
       return { what: `no answer within ${ANSWER_MS / 1000} s` };
     default:
-      // testcontainers asks it properly, with its certificates.
+      // The engine uses TLS. Leave the check to testcontainers, which has the certificates.
       if (env['DOCKER_TLS_VERIFY'] === '1' || shown.startsWith('"https:')) return null;
       if (answer === '400')
         return {
-          what: 'whoever answers there wants TLS',
+          what: 'the server there wants TLS',
           wayOut: 'set DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH',
         };
-      return { what: `whoever answers there is no Docker engine (${answer})` };
+      return { what: `the server there is not a Docker engine (${answer})` };
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * The Docker engine as the lab needs it beyond testcontainers: what is labelled as ours, and how to remove it. The
- * reaper that testcontainers would start is another image to pull, and does not survive our way of being honest about
- * leftovers; so it is off, and everything the lab makes carries its labels.
+ * What the lab needs from Docker beyond testcontainers: finding and removing its own resources by their labels. The
+ * reaper of testcontainers is off, because it is another image to pull and conflicts with the lab's own check for
+ * leftovers.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
@@ -19,7 +19,7 @@ export function labelsOf(runId: string): Record<string, string> {
   return { [RUN_LABEL]: runId, [HARNESS_LABEL]: String(process.pid) };
 }
 
-/** @throws WorldUnavailableError with the reason and the way out, where no engine answers */
+/** @throws WorldUnavailableError with the reason and a remedy, if no engine answers */
 export async function connectEngine(): Promise<ContainerRuntimeClient> {
   process.env['TESTCONTAINERS_RYUK_DISABLED'] = 'true';
   const trouble = await troubleWithDockerHost(process.env);
@@ -48,17 +48,17 @@ export async function executeIn(container: Container, command: readonly string[]
   return demultiplexed(Buffer.concat(chunks)).trim();
 }
 
-/** Something to be run in a container of its own that is gone afterwards. */
+/** A script to run in a temporary container. */
 interface Errand {
   readonly runId: string;
   readonly image: string;
   readonly script: string;
-  /** a volume, seen at /volume */
+  /** a volume, mounted at /volume */
   readonly volume?: string;
-  /** that of the image where not given */
+  /** default: the image's user */
   readonly user?: string;
   readonly capabilities?: readonly string[];
-  /** all processes of the engine's machine */
+  /** shares the PID namespace of the engine's machine */
   readonly seesProcesses?: boolean;
 }
 
@@ -131,7 +131,8 @@ export async function removeLabelled(
   const remove = ({ id }: Labelled): Promise<unknown> =>
     dockerode.getContainer(id).remove({ force: true, v: true });
   const first = await Promise.allSettled(containers.map(remove));
-  // Podman refuses a container while its side container exists. If the network went first, its NAT rules would stay.
+  // Podman cannot remove a container while its side container exists. If the network went first, its NAT rules would
+  // stay.
   await Promise.allSettled(containers.filter((_, i) => first[i]?.status === 'rejected').map(remove));
   // A network or a volume can be removed only after everything that uses it has gone.
   const networks = things.filter((thing) => thing.kind === 'network');

@@ -21,7 +21,7 @@ export async function watchContainers(
     filters: { type: ['container'], event: ['start', 'die'], label: [`${RUN_LABEL}=${runId}`] },
   });
   const readable = Readable.from(stream);
-  // Broken off: by ourselves, or the engine has gone, and then nothing else works either.
+  // Either we closed the stream, or the engine is gone and every other call fails too.
   readable.on('error', () => undefined);
   createInterface({ input: readable }).on('line', (line) => {
     const event = ContainerEvent.safeParse(jsonOrText(line));

@@ -1,6 +1,6 @@
 /**
- * Makes sure that the image under test belongs to this source. The image has a label with a hash of all its inputs, and
- * is built again if that hash differs.
+ * Makes sure that the image under test was built from this source. The image has a label with a hash of all its inputs,
+ * and is built again if that hash differs.
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -18,7 +18,7 @@ const LOCAL_BASE = 'aethel/base:24';
 const PUBLIC_BASE = 'node:24-bookworm-slim';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-/** As .dockerignore lets through. */
+/** The files that .dockerignore lets through. */
 const INGREDIENTS = [
   'Dockerfile',
   '.dockerignore',
@@ -117,7 +117,7 @@ export async function inspectImage(engine: ContainerRuntimeClient, name: string)
   }
 }
 
-/** Of the base and of every file, by name and content, in a fixed order. */
+/** Hashes the base image and every file, by name and content, in a fixed order. */
 function hashOf(base: BaseImage): string {
   const hash = createHash('sha256').update(`${base.name} ${base.id}\n`);
   for (const file of INGREDIENTS.flatMap(filesOf).toSorted()) {

@@ -16,13 +16,13 @@ import type { Endpoint, Reach, Sidecar } from './sidecar.ts';
 export interface RuledNode {
   readonly name: string;
   readonly state: string;
-  /** in the lab's network; asked anew every time, since a restart may change it */
+  /** its address in the lab's network; never cached, since a restart may change it */
   readonly address: string;
-  /** Of a node that may be in several networks or none of the other's: its addresses by the name of the network */
+  /** its addresses by network name, for a node that may be in several networks or share none with a peer */
   readonly networks?: ReadonlyMap<string, readonly string[]>;
-  /** on which it listens */
+  /** the ports on which it listens */
   readonly ports: readonly number[];
-  /** Some of its ports may be closed. A refusal then shows as well that packets pass */
+  /** Some of its ports may be closed. A refused connection then also shows that packets pass */
   readonly mayRefuse?: boolean;
   readonly sidecar: Sidecar;
   /** Runs a bash script in the node's own container, as its user. @returns what it printed */
@@ -38,9 +38,9 @@ export function addressesOf(node: RuledNode, other: RuledNode): readonly string[
 }
 
 export interface Demand {
-  /** what the node's namespace shall hold, as things are now; null: nothing */
+  /** the rules that the node's namespace needs now; null: none */
   blockOf(node: RuledNode, running: readonly RuledNode[]): Block | null;
-  /** what a probe of this pair may find because of it; null: it does not touch the pair */
+  /** the probe results that this fault allows for the pair; null: it does not affect the pair */
   reachOf(from: string, to: string, port: number): readonly Reach[] | null;
 }
 
@@ -51,7 +51,7 @@ const RENEW_EVERY_MS = 15_000;
 export class NetworkRules {
   readonly #nodes: () => readonly RuledNode[];
   readonly #active = new Map<Demand, Enforced>();
-  /** nodes that have a namespace again, until every fault is in force in it */
+  /** pending `reassert` calls: restarted nodes whose new namespace does not have all rules yet */
   readonly #coming = new Set<Promise<void>>();
   #timer: NodeJS.Timeout | null = null;
   #count = 0;
@@ -63,7 +63,7 @@ export class NetworkRules {
     this.#renewEveryMs = renewEveryMs;
   }
 
-  /** those that have a namespace */
+  /** the nodes that have a namespace, including frozen ones */
   get running(): readonly RuledNode[] {
     return this.#nodes().filter(({ state }) => state !== 'stopped');
   }
@@ -87,8 +87,8 @@ export class NetworkRules {
   }
 
   /**
-   * Reads back that it is gone.
-   * @returns when the last namespace was free: before, nothing could heal. Throws FaultError.
+   * Removes the fault's rules, and checks that they are gone.
+   * @returns when the last rule was removed, which is when recovery can begin. Throws FaultError.
    */
   async withdraw(demand: Demand): Promise<number> {
     const enforced = this.#active.get(demand);
@@ -114,13 +114,13 @@ export class NetworkRules {
     });
   }
 
-  /** For a cluster that goes on without the lab; a rule that cannot be lifted ends with its lease. */
+  /** Removes all rules, for a cluster that outlives the lab. A rule that cannot be removed expires with its lease. */
   async withdrawAll(): Promise<void> {
     await Promise.allSettled([...this.#active.keys()].map((demand) => this.withdraw(demand)));
     this.close();
   }
 
-  /** What the kernel has of it now, and what it stopped in all, by node. Who is just coming back is waited for. */
+  /** The fault's current rules and total counts, by node. Waits for restarted nodes to get their rules first. */
   async read(demand: Demand): Promise<readonly Standing[]> {
     const enforced = this.#active.get(demand);
     if (enforced === undefined) return [];
@@ -150,12 +150,12 @@ export class NetworkRules {
     });
   }
 
-  /** What has happened to it while it was in force: leases that ran out, nodes that came anew. */
+  /** Events while the fault was in force: expired leases and restarted nodes. */
   historyOf(demand: Demand): readonly Check[] {
     return this.#active.get(demand)?.history ?? [];
   }
 
-  /** To be called when a node has a namespace again, before anything waits for it. @param sinceMs its start */
+  /** Reloads all rules. Call it as soon as a node has a new namespace. @param sinceMs when the node started */
   async reassert(name: string, sinceMs: number): Promise<void> {
     const coming = this.#reassert(name, sinceMs);
     this.#coming.add(coming);
@@ -188,7 +188,7 @@ export class NetworkRules {
     }
   }
 
-  /** Every node asks every other on all ports; what it may find is what all faults in force leave of it. */
+  /** Every node probes every other on all ports. The results must match what the active faults allow together. */
   matrix(): Promise<Check> {
     return checkMatrix(
       async () => (await Promise.all(this.running.map((from) => this.#row(from)))).flat(),
@@ -232,7 +232,7 @@ export class NetworkRules {
       const reach = demand.reachOf(from, to, port);
       return reach === null ? [] : [reach];
     });
-    // What one fault leaves open another may have closed; among those that close it the kernel's order decides.
+    // A fault that closes the path overrides one that leaves it open. If several close it, any of them may act first.
     const closed = touched.filter((reach) => !reach.includes('open'));
     if (closed.length > 0) return [...new Set(closed.flat())];
     const mayRefuse = this.running.some((node) => node.name === to && node.mayRefuse === true);
@@ -302,7 +302,7 @@ function targetsOf(
 
 /**
  * Does something in a node's namespace.
- * @returns null where the node ends meanwhile, and takes its namespace with it
+ * @returns null if the node stops meanwhile, which removes its namespace
  */
 async function within<T>(node: RuledNode, work: (sidecar: Sidecar) => Promise<T>): Promise<T | null> {
   if (node.state === 'stopped') return null;
@@ -319,20 +319,20 @@ export interface Standing {
   readonly node: RuledNode;
   /** as it would be rendered for the nodes that run now */
   readonly block: Block;
-  /** as it was last: also against nodes that have ended since; null: never */
+  /** as it was last loaded, so it may name nodes that have stopped since; null: never loaded */
   readonly rendered: Block | null;
   /** null: the table is not there */
   readonly listing: Listing | null;
-  /** chunks that its proxy passed on later than they were sent */
+  /** chunks that its proxy delayed */
   readonly delayed: number;
   readonly stopped: Stopped;
 }
 
-/** What a namespace has stopped in all, also before its table was loaded anew. */
+/** The traffic that a node's rules have blocked in total, across reloads of the table. */
 interface Stopped {
-  /** by the name of the peer whose packets they were */
+  /** packets, by the name of the sender */
   readonly from: ReadonlyMap<string, number>;
-  /** counters of the rules that count, in order: of a loss what was seen and what was dropped */
+  /** packets per counting rule, in order; for a loss: seen, then dropped */
   readonly rules: readonly number[];
   readonly packets: number;
   readonly bytes: number;
@@ -343,11 +343,11 @@ class Enforced {
   readonly table: string;
   /** by node, what was loaded last */
   readonly rendered = new Map<string, Block>();
-  /** by node, whose the addresses in it were: started anew, nodes may swap theirs */
+  /** by node: the owner of each address when its table was loaded; restarted nodes may swap addresses */
   readonly namesOf = new Map<string, ReadonlyMap<string, string>>();
   readonly serial = new Serial();
   readonly history: Check[] = [];
-  /** by node: of tables that are no more, and of the present one */
+  /** by node: the counts of earlier tables, and of the current one */
   readonly #past = new Map<string, Stopped>();
   readonly #present = new Map<string, Stopped & { readonly sidecar: Sidecar }>();
 
@@ -358,13 +358,13 @@ class Enforced {
   note(name: string, sidecar: Sidecar, listing: Listing | null): void {
     const last = this.#present.get(name);
     const now = stoppedOf(listing, this.namesOf.get(name) ?? new Map<string, string>());
-    // Fewer than before, or another namespace: the counters began anew.
+    // A lower count or a new namespace means that the counters were reset.
     if (last !== undefined && (last.sidecar !== sidecar || now.packets < last.packets))
       this.#past.set(name, sum(this.#past.get(name) ?? NOTHING, last));
     this.#present.set(name, { ...now, sidecar });
   }
 
-  /** Its table was loaded anew: what was noted of the old one is past. */
+  /** Moves the node's current counts to the past ones, after its table was reloaded. */
   beginAnew(name: string): void {
     this.#past.set(name, this.stopped(name));
     this.#present.delete(name);
@@ -385,7 +385,7 @@ function stoppedOf(listing: Listing | null, names: ReadonlyMap<string, string>):
     if (name !== undefined) from.set(name, (from.get(name) ?? 0) + packets);
   }
   const counters = [...listing.chains.values()].flat().filter((counter) => counter !== null);
-  // Of a loss the first counter is what was seen; of a rate there is one for each way.
+  // For a loss, the first counter is all packets seen, so skip it. A rate limit has one counter per direction.
   const stopping = [...listing.pairs, ...(listing.chains.has('lossy') ? counters.slice(1) : counters)];
   return {
     from,

@@ -7,12 +7,10 @@
  */
 import { isIP } from 'node:net';
 
-/** Every table of the lab begins so, and nothing else is ever touched; Docker's own rules (its DNS) live in others. */
+/** Prefix of the lab's tables. The lab touches no other table, such as those with Docker's DNS rules. */
 export const TABLE_PREFIX = 'aethel_lab';
 
-/**
- * Everything that comes from this peer and concerns this port, at either end: libp2p may have been dialled either way.
- */
+/** Matches packets from this peer with this source or destination port, because either end may have dialled. */
 export interface Pair {
   readonly peer: string;
   readonly port: number;
@@ -30,11 +28,11 @@ export type Block =
   | { readonly kind: 'delay'; readonly pairs: readonly DelayedPair[] }
   | { readonly kind: 'dns' };
 
-/** A way on which what the node dials passes through a proxy in its own namespace. */
+/** A destination whose outgoing connections go through a proxy in the node's own namespace. */
 export interface DelayedPair extends Pair {
   /** where the proxy listens, on 127.0.0.1 */
   readonly listen: number;
-  /** of each way */
+  /** delay in each direction */
   readonly ms: number;
   readonly jitterMs: number;
 }
@@ -46,7 +44,7 @@ interface Counted {
 
 /** A table as the kernel has it. */
 export interface Listing {
-  /** until the rules let everything pass; 0: they do already */
+  /** until the rules let everything pass; 0: the lease has expired */
   readonly leaseSeconds: number;
   readonly pairs: readonly (Pair & Counted)[];
   /** per chain the counters of its rules, in order; null for a rule that counts nothing itself */
@@ -61,7 +59,7 @@ const FAMILIES = [
   { version: 6, ip: 'ip6', suffix: '6' },
 ] as const;
 const NAME = /^aethel_lab_[a-z0-9_]{1,32}$/;
-/** The kernel's bucket holds what comes in a second, and so much more: that may come at once after a pause. */
+/** The kernel's token bucket holds one second of traffic plus this much. All of it may pass at once after a pause. */
 const BURST_KBYTES = 16;
 const LEASE_SECONDS_MAX = 3_600;
 
@@ -78,7 +76,7 @@ ${renderBlock(block)}}
 `;
 }
 
-/** Fails, on purpose, where the lease has run out: then the fault was not in force for a while. */
+/** Fails on purpose if the lease has expired, because then the fault was not in force for a while. */
 export function renderRenewal(table: string, leaseSeconds: number): string {
   return `delete element inet ${named(table)} lease { tcp, udp }
 add element inet ${table} lease { ${leases(leaseSeconds)} }
@@ -95,7 +93,7 @@ export function renderRemoval(table: string): string {
   return `add table inet ${named(table)}\ndelete table inet ${table}\n`;
 }
 
-/** How many rules the chain has that matches the packets: `detour` of a delay, else `input`. */
+/** The number of rules in the chain that matches the packets: `detour` for a delay, else `input`. */
 export function ruleCountOf(block: Block): number {
   if (block.kind === 'dns') return 1;
   if (block.kind === 'delay') return block.pairs.length;
@@ -106,7 +104,7 @@ export function ruleCountOf(block: Block): number {
 function renderBlock(block: Block): string {
   switch (block.kind) {
     case 'pairs': {
-      // A reset that the other end sends must come in, or only one of the two would be told.
+      // Let incoming resets pass, or only one of the two ends would learn of the cut.
       const [only, verdict] =
         block.how === 'drop' ? ['', 'drop'] : ['tcp flags & rst == 0 ', 'reject with tcp reset'];
       const rules = setsOf(block.pairs).flatMap(({ name, ip, hasPorts }) =>
@@ -126,7 +124,7 @@ function renderBlock(block: Block): string {
   }
 `;
     case 'rate': {
-      // Both ways have their own: what is too much is dropped, and TCP finds the rate that is left.
+      // Each direction has its own limit. Excess packets are dropped, and TCP adapts to the rate.
       const rate = `${whole(block.kBps, 1_000_000)} kbytes/second burst ${BURST_KBYTES} kbytes`;
       const limit = `limit rate over ${rate} counter drop`;
       const chains = renderChain(block.pairs, 'input', 'into') + renderChain(block.pairs, 'output', 'outof');
@@ -144,8 +142,8 @@ function renderBlock(block: Block): string {
           `    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr ${address(peer)} tcp dport ${port(to)} ` +
           `counter redirect to :${port(listen)}\n`,
       );
-      // What was dialled before passes no proxy: it is reset, and dialled again. What is led astray is no longer for
-      // the peer.
+      // Existing connections bypass the proxy, so they are reset and the node dials again. Redirected packets no longer
+      // have the peer's address, so the reset does not match them.
       return `${renderPairs(block.pairs)}  chain detour {
     type nat hook output priority -100; policy accept;
 ${detours.join('')}  }
@@ -238,7 +236,7 @@ function port(number: number): string {
   return String(number);
 }
 
-/** With a counter or a timeout an element is wrapped, without one it is its value. */
+/** nft wraps an element in `elem` if it has a counter or a timeout, and else lists the plain value. */
 interface ListedElement {
   readonly concat?: readonly unknown[];
   readonly elem?: {

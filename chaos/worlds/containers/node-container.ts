@@ -14,7 +14,7 @@ export class NodeContainer extends GenericContainer {
     this.#network = network;
     this.#mounts = mounts;
     // Not withNetwork + withNetworkAliases: that would put the node on Docker's default bridge as well, where its peers
-    // could reach it past the rules.
+    // could reach it and bypass the rules.
     this.networkMode = network;
     this.createOpts.NetworkingConfig = { EndpointsConfig: { [network]: { Aliases: ['node'] } } };
   }
@@ -40,7 +40,7 @@ export class NodeContainer extends GenericContainer {
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const SOURCE = '/source';
 
-/** What a program of this project needs that is not in the image. It is lent to the container, to be read only. */
+/** Read-only mounts of the sources that a program of this project needs and the image lacks. */
 export const SOURCE_MOUNTS: readonly object[] = [
   'package.json',
   'node_modules',
@@ -60,7 +60,7 @@ export function entryTo(program: string): string[] {
   return ['node', path.posix.join(SOURCE, program)];
 }
 
-/** Whether a node is up is asked over HTTP, here as after every restart; testcontainers need not wait as well. */
+/** The lab itself polls a node over HTTP after every start, so testcontainers need not wait. */
 export class NoWait extends StartupCheckStrategy {
   async checkStartupState(): Promise<StartupStatus> {
     return 'SUCCESS';

@@ -25,7 +25,7 @@ import { patienceAmong, watchStart } from '../watch-start.ts';
 
 const ABANDONED = 'it was given up';
 const ENDED = 'it ended';
-/** The contract is five seconds from SIGTERM; Docker's own limit stands behind it. */
+/** The contract is five seconds from SIGTERM; Docker kills it after this longer limit. */
 const STOP_BUDGET_SECONDS = 10;
 /** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
 const MOVES_MAX = 4;
@@ -40,16 +40,16 @@ export interface ContainerNodeOptions {
   readonly env: Readonly<Record<string, string>>;
   /** a module that runs instead of the image's own program, from the project's root; null: none */
   readonly program: string | null;
-  /** A container that somebody else made and keeps; null: the lab makes one. */
+  /** The id of a container that somebody else manages; null: the lab makes one. */
   readonly adopted: string | null;
-  /** by the port that it publishes on 127.0.0.1, or by its address in the network, for a lab that is in there too */
+  /** by its published port on 127.0.0.1, or by its network address if the lab runs in the same network */
   readonly reachedBy: 'port' | 'address';
   readonly apiToken: string | null;
   /** how many nodes run on this machine; default: few */
   readonly sharesMachineWith?: () => number;
   /** its state lies on a small file system in memory, which a container beside it keeps */
   readonly hasSmallDisk: boolean;
-  /** the volume that lends it a clock of its own; null: it has the machine's */
+  /** the volume with libfaketime and its clock file; null: it uses the machine's clock */
   readonly clocks: string | null;
   /** the volume with the cluster's key; null: somebody else gives it the key */
   readonly key: string | null;
@@ -82,10 +82,10 @@ export class ContainerNode implements LabNode {
   #state: NodeState = 'stopped';
   #frozen: FreezeHow = 'cgroup';
   #abandoned = false;
-  /** since its start, which was ours */
+  /** true from a successful start by the lab until the node stops */
   #serves = false;
   #started: StartReport = { launchedAt: 0, answersAt: 0, servesAt: 0 };
-  /** what containers wrote that are no more */
+  /** logs of the node's removed containers */
   #oldLogs = '';
 
   constructor(engine: ContainerRuntimeClient, options: ContainerNodeOptions) {
@@ -122,12 +122,12 @@ export class ContainerNode implements LabNode {
     return this.#volume.name;
   }
 
-  /** A start that is under way gives up at its next step, and none begins. */
+  /** Cancels a start in progress at its next step, and prevents new starts. */
   abandon(): void {
     this.#abandoned = true;
   }
 
-  /** Resolves when nothing that was asked of it is under way any more. */
+  /** Resolves when all queued operations on the node have ended. */
   settled(): Promise<void> {
     return this.#serial.run(async () => undefined);
   }
@@ -144,7 +144,7 @@ export class ContainerNode implements LabNode {
     return this.#serial.run(() => this.#stop());
   }
 
-  /** The time is that of the order: it takes the engine some tens of milliseconds. */
+  /** @returns when the freeze was requested; the engine needs some tens of milliseconds more */
   freeze(how: FreezeHow = 'cgroup'): Promise<number> {
     return this.#serial.run(async () => {
       const struckAt = Date.now();
@@ -162,7 +162,7 @@ export class ContainerNode implements LabNode {
     return this.#serial.run(() => this.#thaw());
   }
 
-  /** Kills it and starts it again where its old address is taken. @returns both addresses */
+  /** Kills the node and restarts it while a placeholder holds its old address. @returns both addresses */
   startElsewhere(): Promise<{ readonly launchedAt: number; readonly from: string; readonly to: string }> {
     return this.#serial.run(async () => {
       const from = this.address;
@@ -178,7 +178,7 @@ export class ContainerNode implements LabNode {
       } finally {
         await Promise.allSettled(holders.map((holder) => holder.remove({ force: true })));
       }
-      throw new NodeStartError(this.name, `it came back to ${from} again and again`, '');
+      throw new NodeStartError(this.name, `it kept getting its old address ${from}`, '');
     });
   }
 
@@ -213,7 +213,7 @@ export class ContainerNode implements LabNode {
     return executeIn(this.#container, ['bash', '-c', script]);
   }
 
-  /** In the node's own container: what uses its processor share uses that of its box. */
+  /** Runs the hogs in the node's own container, so that they compete for its CPU share. */
   async hog(count: number): Promise<Hogs> {
     const inside = (script: string): Promise<string> => executeIn(this.#container, ['sh', '-c', script]);
     const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
@@ -306,7 +306,7 @@ export class ContainerNode implements LabNode {
   }
 
   get #here(): Place {
-    if (this.#place === null) throw new Error(`${this.name} has no place: it does not run`);
+    if (this.#place === null) throw new Error(`${this.name} has no address: it does not run`);
     return this.#place;
   }
 
@@ -469,7 +469,7 @@ export class ContainerNode implements LabNode {
     return holder;
   }
 
-  /** @returns null when nobody waits any more */
+  /** @returns null if the start was abandoned */
   async #untilServing(url: string): Promise<Omit<StartReport, 'launchedAt'> | null> {
     const patience = patienceAmong(this.#options.sharesMachineWith?.() ?? 1);
     const seen = await watchStart({
@@ -488,7 +488,7 @@ export class ContainerNode implements LabNode {
   }
 }
 
-/** To every process but the first one and the shell itself. Killed, the last of them takes the first one with it. */
+/** Prints the time, then signals every process except init and the shell. After a KILL, init exits with its child. */
 function signalAll(signal: 'KILL' | 'STOP' | 'CONT'): string[] {
   return ['sh', '-c', `date +%s%3N; kill -${signal} -1`];
 }

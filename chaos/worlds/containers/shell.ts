@@ -1,7 +1,7 @@
 /**
  * A bash that stays open in a container and runs one command after the other. Starting a process through the engine
- * costs a tenth of a second of processor time. On a small machine, the nodes would lack it just when a fault begins or
- * ends.
+ * costs a tenth of a second of processor time. On a small machine, that would starve the nodes just when a fault begins
+ * or ends.
  */
 import { randomUUID } from 'node:crypto';
 import { PassThrough } from 'node:stream';
@@ -16,7 +16,7 @@ export interface Outcome {
 
 export class Shell {
   readonly #input: Writable;
-  /** stands after the output of each command, before its exit code */
+  /** printed after the output of each command, before its exit code */
   readonly #marker = randomUUID();
   #text = '';
   #waiting: PromiseWithResolvers<Outcome> | null = null;

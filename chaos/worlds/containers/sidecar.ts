@@ -19,12 +19,10 @@ export interface Endpoint {
   readonly port: number;
 }
 
-/**
- * An answer on one bridge takes microseconds; a dropped SYN is repeated after 1 s, so a lost one would show as silent.
- */
+/** An answer over a bridge takes microseconds. TCP resends a SYN only after 1 s, so one lost SYN shows as silent. */
 const PROBE_SECONDS = 0.7;
 
-/** Takes the time in the same command: its output arrives later than a packet. */
+/** Prints the time in the same command, because the lab gets the output only after the rules are already active. */
 const LOAD = 'nft -f - <<<"$1" && date +%s%3N';
 const DOWNLOAD_MS = 15_000;
 const PROBE = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8');
@@ -36,7 +34,7 @@ const pidFile = (table: string): string => `/tmp/${table}.pid`;
 export class Sidecar {
   readonly #container: StartedTestContainer;
   readonly #node: string;
-  /** shells that run nothing now. Commands that overlap get one each */
+  /** idle shells. Commands that overlap get one each */
   readonly #idle: Shell[] = [];
   /** by table, what its proxy was started with */
   readonly #delays = new Map<string, string>();
@@ -46,7 +44,7 @@ export class Sidecar {
     this.#container = container;
   }
 
-  /** @param name of the side container; the node's own name stands in messages */
+  /** @param name of the side container; messages use the node's name */
   static async start(
     node: string,
     name: string,
@@ -67,7 +65,7 @@ export class Sidecar {
   }
 
   /**
-   * One file of nft, taken as a whole or not at all.
+   * Loads an nft ruleset atomically.
    * @returns when the kernel had it, ms since the epoch. Throws FaultError.
    */
   async load(ruleset: string): Promise<number> {
@@ -83,7 +81,7 @@ export class Sidecar {
     return Number(await this.shell(`${LOAD} && ${isGone}`, renderRemoval(table)));
   }
 
-  /** What the kernel has of this table now; null when it is not there. */
+  /** Reads this table from the kernel; null if it does not exist. */
   async table(name: string): Promise<Listing | null> {
     const look =
       'if nft list tables | grep -qxF "table inet $1"; then nft -j list table inet "$1"; else echo none; fi';
@@ -97,8 +95,8 @@ export class Sidecar {
   }
 
   /**
-   * Reads the node's own description of its HTTP contract, tens of kilobytes that are always there, again and again
-   * until it has so many bytes, or the time is over.
+   * Downloads the node's OpenAPI document (tens of kilobytes, always available) repeatedly, until `bytesWanted` have
+   * arrived or the time is up.
    */
   async download(
     host: string,
@@ -114,7 +112,10 @@ done; echo "$n $(($(date +%s%3N) - s))"`;
     return { bytes, ms: Math.max(1, ms) };
   }
 
-  /** Starts the proxy of a delay, unless it runs as it should already. Resolves when it listens. Throws FaultError. */
+  /**
+   * Starts the proxy of a delay, unless it already runs with these settings. Resolves when it listens. Throws
+   * FaultError.
+   */
   async delay(table: string, pairs: readonly DelayedPair[]): Promise<void> {
     const words = pairs.flatMap(({ listen, peer, port, ms, jitterMs }) => [listen, peer, port, ms, jitterMs]);
     const wanted = words.join(' ');
@@ -129,7 +130,7 @@ cat ${log}; exit 1`;
     this.#delays.set(table, wanted);
   }
 
-  /** Its connections end with it. */
+  /** Stops the proxy, which closes its connections. */
   async endDelay(table: string): Promise<void> {
     if (this.#delays.delete(table))
       await this.shell('kill "$(cat "$1")" 2>/dev/null; rm -f "$1"', pidFile(table));

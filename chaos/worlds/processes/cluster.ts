@@ -1,7 +1,7 @@
 /**
- * A cluster of real node processes on loopback, without Docker. Between each two nodes stands one forwarder per
- * direction and lung (./forwarder.ts), which can delay or drop their traffic. Everything lives in one temporary
- * directory, which `close` removes.
+ * A cluster of real node processes on loopback, without Docker. Each pair of nodes has one forwarder per direction and
+ * lung (./forwarder.ts), which can delay or drop their traffic. Everything lives in one temporary directory, which
+ * `close` removes.
  */
 import { say } from '../../kernel/messages/message.ts';
 import type { Spoken } from '../../kernel/messages/message.ts';
@@ -28,9 +28,9 @@ import type { DiskKind } from '../small-disk.ts';
 import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
 
 export interface ProcessClusterOptions extends ClusterOptions {
-  /** one per node; free ones where not given */
+  /** one per node; default: free ports */
   readonly httpPorts?: readonly number[];
-  /** what is started as a node; the product's own main where not given */
+  /** the program that runs as a node; default: the product's main */
   readonly main?: string;
   /** further environment for that program, which guests do not get */
   readonly mainEnv?: Readonly<Record<string, string>>;
@@ -42,11 +42,11 @@ export interface ProcessSite extends Site {
   /** state directories and logs, one sub-directory per node */
   readonly directory: string;
   readonly links: Links;
-  /** Makes and starts one node more, with the next name. @param guest what runs there; default: a node as the others */
+  /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
   grow(guest?: Guest): Promise<LabNode>;
   /** Ends the last node and forgets it. */
   shrink(): Promise<void>;
-  /** @returns the keys by fingerprint, in the words of the node's command */
+  /** @returns the keys by fingerprint, as the node's `key` command prints them */
   changeKey(step: KeyStep): Promise<string>;
 }
 
@@ -90,7 +90,7 @@ class LoopbackCluster implements ProcessSite {
   readonly links: Links;
   /** null: the nodes run on the machine's own clock */
   readonly #clockLibrary: string | null;
-  /** what the nodes' states lie on; null: the machine's own disk */
+  /** the kind of disk that holds the nodes' state; null: the machine's own disk */
   #disks: DiskKind | null = null;
   readonly #guardian: Guardian;
   #closed: Promise<CloseReport> | null = null;
@@ -190,12 +190,12 @@ class LoopbackCluster implements ProcessSite {
 
   async changeKey(step: KeyStep): Promise<string> {
     const words = [MAIN, 'key', step, '--file', this.#keyFile];
-    // Its own directory: a .env where the lab was started is not for these nodes.
+    // Run in the cluster's directory, so that a .env in the lab's working directory does not apply.
     const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: this.directory });
     return stdout;
   }
 
-  /** A node more, not started yet, and the links between it and all others. */
+  /** Adds a node, without starting it, and its links to all other nodes. */
   async #add(place: Place, guest?: Guest): Promise<ProcessNode> {
     const name = `node${this.#nodes.length + 1}`;
     this.#places.set(name, place);
@@ -205,7 +205,7 @@ class LoopbackCluster implements ProcessSite {
       directory: path.join(this.directory, name),
       main: guest === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
       previous: isPrevious ? path.join(ROOT, PREVIOUS_VERSION.program) : null,
-      // The previous version is unpacked there, and so it is removed with the cluster.
+      // The previous version is unpacked in TMPDIR, so it is removed with the cluster.
       env: () => ({
         ...this.#envOf(name),
         ...(guest?.env ?? this.#options.mainEnv),
@@ -246,7 +246,7 @@ class LoopbackCluster implements ProcessSite {
 
   #placeOf(name: string): Place {
     const place = this.#places.get(name);
-    if (place === undefined) throw new RangeError(`nobody knows where ${name} is`);
+    if (place === undefined) throw new RangeError(`no ports are known for ${name}`);
     return place;
   }
 
@@ -276,10 +276,7 @@ class LoopbackCluster implements ProcessSite {
     return path.join(this.directory, name, 'redirect.json');
   }
 
-  /**
-   * For every node: which forwarder stands before which port of the others, as they are now. A node reads it at every
-   * dial.
-   */
+  /** Writes each node's table from the other nodes' current ports to its forwarders. A node reads it at every dial. */
   #writeRedirects(): void {
     for (const { name } of this.#nodes) {
       const table = Object.fromEntries(

@@ -1,7 +1,7 @@
 /**
- * One directed link between two processes, as a TCP forwarder that can be made worse: the network fault of machines
- * without Docker. Any number of conditions may stand at a time; together they are as bad as the worst of each. What a
- * firewall's drop does to a connection is imitated from outside both processes:
+ * One directed link between two processes, as a TCP forwarder that can degrade its traffic. It provides network faults
+ * on machines without Docker. Several conditions may apply at once, and their effects combine. It imitates a firewall's
+ * drop from outside both processes:
  *
  *   silence     nothing is passed on and no close either; what was sent is kept, as the sender's kernel would keep it
  *   new ones    are accepted (a userspace listener cannot help it) and then hear nothing, so that dialling times out
@@ -18,14 +18,14 @@ interface Delay {
   readonly jitterMs: number;
 }
 
-/** What stands on a link; everything is optional, and all of it holds. */
+/** What a fault does to a link. All fields are optional, and all given ones apply. */
 export interface Condition {
   readonly silence?: Silence;
   /** every connection is broken with a reset, and so is every new one */
   readonly reset?: boolean;
-  /** of each way */
+  /** applied in each direction */
   readonly delays?: readonly Delay[];
-  /** through which what goes this way has to pass; shared with other links */
+  /** the rate limiters for each direction; shared with other links */
   readonly meters?: Readonly<Record<Direction, readonly Meter[]>>;
 }
 
@@ -34,11 +34,11 @@ export interface ForwarderCounts {
   /** chunks and bytes that were kept back */
   readonly chunks: number;
   readonly bytes: number;
-  /** connections that were refused an answer */
+  /** new connections that were accepted but left silent */
   readonly dials: number;
   /** connections that were reset */
   readonly resets: number;
-  /** chunks that came later than they were sent */
+  /** chunks that were delayed */
   readonly delayed: number;
 }
 
@@ -49,13 +49,13 @@ export class Forwarder {
   );
   readonly #pipes = new Set<Pipe>();
   readonly #conditions = new Set<Condition>();
-  /** since when nothing passes one way or both; null: everything may */
+  /** when the link went silent in one or both directions; null: it is not silent */
   #silentAt: number | null = null;
   #counts = { chunks: 0, bytes: 0, dials: 0, resets: 0, delayed: 0 };
   #timers = new Set<NodeJS.Timeout>();
   #port = 0;
 
-  /** @param target asked for every connection: a restarted node may listen elsewhere */
+  /** @param target called for every connection: a restarted node may listen elsewhere */
   constructor(target: () => { readonly host: string; readonly port: number }) {
     this.#target = target;
   }
@@ -129,7 +129,7 @@ export class Forwarder {
     pipe.reset();
   }
 
-  /** A new connection needs both ways, so it hears nothing whoever of the two shall hear nothing. */
+  /** A TCP handshake needs both directions, so even a one-way silence makes a new connection fully silent. */
   #accept(near: net.Socket): void {
     const pipe = new Pipe(near, this.#target(), {
       kept: (bytes) => {
@@ -150,7 +150,7 @@ export class Forwarder {
     }
   }
 
-  /** @returns when so many bytes arrive that are sent now; `now` itself where nothing delays them */
+  /** @returns when these bytes arrive if they are sent now; `now` if nothing delays them */
   #dueAt(direction: Direction, bytes: number, now: number): number {
     let due = now;
     for (const { meters } of this.#conditions)
@@ -162,7 +162,7 @@ export class Forwarder {
   }
 }
 
-/** Lets so many bytes through in a time, whoever sends them: one after the other. */
+/** A rate limiter that links can share. Chunks pass one after the other. */
 export class Meter {
   readonly #bytesPerMs: number;
   #freeAt = 0;

@@ -10,7 +10,7 @@ import { checkMatrix } from '../matrix.ts';
 import type { Reach } from '../containers/sidecar.ts';
 import type { Lung } from '../site.ts';
 
-/** What one lung of `from` dials to `to`. */
+/** The path that `from` uses to dial `to` over one lung. */
 export interface Link {
   readonly from: string;
   readonly to: string;
@@ -55,7 +55,7 @@ export class Links {
     return [...imposed.keys()];
   }
 
-  /** A link that came while faults are in force gets what they demand of it. */
+  /** Applies the active faults to a new link. */
   welcome(link: Link): void {
     for (const [demand, imposed] of this.#active) {
       const condition = demand(link);
@@ -119,7 +119,7 @@ function wantedOf(conditions: readonly Condition[]): Reach {
   return conditions.some(({ silence }) => silence !== undefined) ? 'silent' : 'open';
 }
 
-/** Dials through the link's forwarder. A libp2p listener speaks first; an HTTP server is asked. */
+/** Dials through the link's forwarder. A libp2p listener sends first; an HTTP server needs a request. */
 export async function probe({ forwarder, lung }: Link): Promise<Probe> {
   const startedAt = performance.now();
   const slowest = forwarder.conditions

@@ -23,7 +23,7 @@ const REDIRECT = new URL('./redirect.ts', import.meta.url).href;
 
 /** A node answers within a second or two; a busy machine may take longer. */
 const START_BUDGET_MS = 30_000;
-/** the error of a measured start */
+/** also the measurement error of a start time */
 const LOOK_EVERY_MS = 10;
 /** The contract is five seconds from SIGTERM. */
 const STOP_BUDGET_MS = 8_000;
@@ -32,12 +32,12 @@ interface ProcessNodeOptions {
   readonly name: string;
   readonly directory: string;
   readonly main: string;
-  /** what runs instead until it is upgraded; null: nothing */
+  /** the program that runs instead of `main` until the upgrade; null: none */
   readonly previous: string | null;
-  /** asked at every start: what it holds of addresses may have changed */
+  /** called at every start, because the addresses in it may have changed */
   readonly env: () => Readonly<Record<string, string>>;
   readonly url: () => string;
-  /** gives it another address, which its next start takes */
+  /** assigns another address, which applies from the next start */
   readonly move: () => Promise<void>;
   readonly onChange: () => void;
   readonly onDeath: (death: Death) => void;
@@ -50,7 +50,7 @@ export class ProcessNode implements LabNode {
   #main: string;
   #child: ChildProcess | null = null;
   #state: NodeState = 'stopped';
-  /** since its start, and nobody has ended it */
+  /** true from a successful start until the node exits or the lab stops it */
   #serves = false;
   #started: StartReport = { launchedAt: 0, answersAt: 0, servesAt: 0 };
 
@@ -84,10 +84,11 @@ export class ProcessNode implements LabNode {
     const launchedAt = Date.now();
     const log = openSync(this.#logFile, 'a');
     const child = spawn(process.execPath, ['--import', REDIRECT, this.#main], {
-      // Its own directory, where no .env lies that would override the lab's settings.
+      // Run in its own directory, so that no .env overrides the lab's settings.
       cwd: this.#options.directory,
       env: { ...inherited(), ...this.#options.env() },
-      // Its own process group, so that a terminal's Ctrl-C reaches the lab only; the channel ends it when the lab dies.
+      // Its own process group, so that a terminal's Ctrl-C reaches the lab only; the IPC channel ends the node if the
+      // lab dies.
       detached: true,
       stdio: ['ignore', log, log, 'ipc'],
     });
@@ -202,7 +203,7 @@ export class ProcessNode implements LabNode {
     return stdout.trim();
   }
 
-  /** when its process was made, ms since the epoch */
+  /** when its process was created, ms since the epoch */
   get launchedAt(): number {
     return this.#started.launchedAt;
   }
@@ -269,7 +270,7 @@ export class ProcessNode implements LabNode {
     const child = this.#child;
     if (child === null) return true;
     this.#serves = false;
-    // A frozen process hears SIGTERM only after it is thawed.
+    // A frozen process handles SIGTERM only after it is thawed.
     if (this.#state === 'frozen') await this.thaw();
     child.kill(signal);
     const gone = await poll(async () => (this.#child === child ? null : true), { everyMs: 5, budgetMs });
@@ -290,9 +291,7 @@ export class ProcessNode implements LabNode {
   }
 }
 
-/**
- * What a node needs of our environment; never our own AETHEL_ settings, nor what only this runner's Node understands.
- */
+/** The environment that a node inherits: ours, without the AETHEL_ settings and NODE_OPTIONS. */
 function inherited(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !name.startsWith('AETHEL_') && name !== 'NODE_OPTIONS'),
@@ -306,7 +305,7 @@ function digestOf(content: Buffer): string {
 /** user and system time of all threads; the kernel counts in hundredths of a second */
 async function processorMs(pid: number): Promise<number> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
-  // The name before it may hold anything, spaces and brackets too.
+  // Skip the process name, which may contain spaces and brackets.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) * 10;
 }

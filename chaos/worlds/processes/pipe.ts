@@ -1,34 +1,32 @@
 /**
  * One connection through a forwarder: the dialling socket (near) and the one to the target (far). It passes data on in
- * order, at once or delayed. While it is silent it keeps what it may not pass.
+ * order, at once or delayed. While it is silent it buffers the data.
  */
 import net from 'node:net';
 
 /** Which side receives nothing: the one that dialled, the other one, or both. */
 export type Silence = 'both' | 'dialler' | 'target';
 
-/** Whither something is on its way. */
+/** The direction in which data travels. */
 export type Direction = 'toTarget' | 'toDialler';
 
-/**
- * What may be kept or under way per direction before the sender is made to wait; a socket buffer's usual order of size.
- */
+/** Bytes buffered or in flight per direction before the sender is paused; about the size of a socket buffer. */
 const HELD_BYTES_MAX = 1_048_576;
 
 export interface PipeEvents {
-  /** so many bytes may not pass now */
+  /** this many bytes were held back */
   kept(bytes: number): void;
-  /** when so many bytes shall arrive that are sent now, by the clock of `performance` */
+  /** when these bytes should arrive if they are sent now, on the clock of `performance` */
   dueAt(direction: Direction, bytes: number, now: number): number;
   ended(): void;
 }
 
 type Said = Buffer | 'end' | 'close';
 
-/** What one side has said and the other has not heard yet. */
+/** Data that one side has sent and the other has not received yet. */
 interface Lane {
   readonly direction: Direction;
-  /** said while silent */
+  /** sent during a silence */
   kept: Said[];
   /** on its way, each with the time of its arrival */
   flying: { readonly said: Said; readonly due: number }[];
@@ -66,7 +64,7 @@ export class Pipe {
     this.#listenTo(this.#far, this.#toDialler);
   }
 
-  /** A silence may widen; it ends as a whole, or what was kept would arrive after what was said later. */
+  /** A silence can widen, but only ends as a whole. Otherwise newer data would overtake the buffered data. */
   silence(silence: Silence): void {
     this.#silence = this.#silence === null || this.#silence === silence ? silence : 'both';
   }
@@ -135,7 +133,7 @@ export class Pipe {
     const now = performance.now();
     const last = lane.flying.at(-1)?.due ?? now;
     const bytes = typeof said === 'string' ? 0 : said.length;
-    // Nothing overtakes what was said before it.
+    // Keep the data in order.
     const due = Math.max(last, this.#events.dueAt(lane.direction, bytes, now));
     if (due <= now) {
       this.#deliver(lane, said);

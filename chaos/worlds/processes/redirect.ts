@@ -11,8 +11,8 @@ import { readFileSync } from 'node:fs';
 import net from 'node:net';
 
 /**
- * JSON: real port → forwarder's port, both on loopback; either itself or, where nodes come, go and move, the file that
- * holds it, which is read at every dial.
+ * A JSON map from real ports to forwarder ports, all on loopback. The variable holds the JSON itself, or the path of a
+ * file with it. The file is read at every dial, because nodes come, go and move.
  */
 const table = process.env['AETHEL_LAB_REDIRECT'] ?? '{}';
 

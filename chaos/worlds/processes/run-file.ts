@@ -9,7 +9,7 @@ import path from 'node:path';
 export const DIRECTORY_PREFIX = 'aethel-lab-';
 const RUN_FILE = 'run.json';
 
-/** Who belongs to this run, for `chaos clean` after a run that was killed. */
+/** Records the process ids of this run, so that `chaos clean` finds them if the run is killed. */
 export function writeRunFile(directory: string, nodes: readonly number[]): void {
   const run: RunFile = { harness: process.pid, nodes };
   try {
@@ -31,7 +31,7 @@ interface RunFile {
   readonly nodes: readonly number[];
 }
 
-/** @returns null where there is none, or it is not ours */
+/** @returns null if the file is missing or is not a run file */
 export function readRunFile(directory: string): RunFile | null {
   try {
     const run: unknown = JSON.parse(readFileSync(path.join(directory, RUN_FILE), 'utf8'));
@@ -43,7 +43,7 @@ export function readRunFile(directory: string): RunFile | null {
   }
 }
 
-/** A process id may have been given to somebody else since: its environment tells. Where that cannot be asked, no. */
+/** Process ids are reused, so this checks the process's environment. False if that cannot be read. */
 export function isNodeOf(pid: number, directory: string): boolean {
   try {
     return readFileSync(`/proc/${pid}/environ`, 'utf8').includes(`AETHEL_STATE_DIR=${directory}${path.sep}`);
@@ -52,7 +52,7 @@ export function isNodeOf(pid: number, directory: string): boolean {
   }
 }
 
-/** @returns false where it is none of this run's nodes, or has ended meanwhile */
+/** @returns false if the process is not a node of this run, or has exited */
 export function signalNode(pid: number, directory: string, signal: NodeJS.Signals): boolean {
   if (!isNodeOf(pid, directory)) return false;
   try {

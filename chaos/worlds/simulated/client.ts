@@ -17,9 +17,9 @@ import { NodeUnreachableError } from '../client.ts';
 import type { BatchResult, NodeClient, WriteResult } from '../client.ts';
 import type { VirtualTime } from './time.ts';
 
-/** There and back on a loopback, in ms. A guess; a constant keeps a run the same. */
+/** Round trip on loopback, in ms. A guess; it is constant so that runs are deterministic. */
 const ROUND_TRIP_MS = 1;
-/** As the lab's client of a real node waits. */
+/** The same timeout as the lab's client for real nodes. */
 const TIMEOUT_MS = 5_000;
 const PAGE = 500;
 
@@ -141,7 +141,7 @@ export class SimulatedClient implements NodeClient {
 
   close(): void {}
 
-  /** Of a node that is down nobody hears, of one that stands still nobody for as long as a client waits. */
+  /** Throws if the node is down, or if it is frozen and still frozen after the client's timeout. */
   async #core(): Promise<Host['core']> {
     await this.#time.wait(ROUND_TRIP_MS);
     if (this.#host.isStalled) await this.#time.wait(TIMEOUT_MS);
@@ -150,7 +150,7 @@ export class SimulatedClient implements NodeClient {
     return this.#host.core;
   }
 
-  /** @returns what was written, or why it was not, or not for certain */
+  /** @returns what was written, or why the write failed or its outcome is unknown */
   async #write(
     entries: readonly (readonly [key: string, value: unknown])[],
     ifMatch: string | null,
@@ -161,7 +161,7 @@ export class SimulatedClient implements NodeClient {
     const [first] = entries;
     if (ifMatch !== null && first !== undefined && state.versionOf(first[0]) !== ifMatch)
       return `${REFUSED}: another version is here`;
-    // A host that is killed meanwhile says nothing any more.
+    // A host that is killed meanwhile never answers.
     const outcome = await this.#time.within<WriteOutcome>(TIMEOUT_MS, (done) => {
       this.#host.write(
         entries.map(([key, value]) => ({ key, value: JSON.stringify(value) })),
@@ -173,7 +173,7 @@ export class SimulatedClient implements NodeClient {
   }
 }
 
-/** What begins so is certainly not done. */
+/** A reason with this prefix means that the write was certainly not done. */
 const REFUSED = 'refused';
 
 function outcomeOf(reason: string): 'fail' | 'info' {

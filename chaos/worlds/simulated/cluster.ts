@@ -84,7 +84,7 @@ class SimulatedCluster implements SimulatedSite {
 
   readonly clientOf = (node: ClusterNode): NodeClient => {
     const found = this.nodes.find(({ name }) => name === node.name);
-    if (found === undefined) throw new RangeError(`${node.name} is not of this cluster`);
+    if (found === undefined) throw new RangeError(`${node.name} is not in this cluster`);
     return new SimulatedClient(found.name, found.host, this.time);
   };
 

@@ -7,7 +7,7 @@ import { EPOCH_MS } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
 import type { Time } from '../../kernel/time.ts';
 
-/** The world runs on for so long while nobody is woken, in virtual ms; then others get a turn. */
+/** If no wait resolves, the world runs this long, in virtual ms, before it yields to other code. */
 const STRETCH_MS = 1_000;
 
 export class VirtualTime implements Time {
@@ -33,7 +33,7 @@ export class VirtualTime implements Time {
     return this.happening((done) => void this.#world.after(ms, done));
   }
 
-  /** Resolves with what an event of the world brings; rejects where the world has failed. */
+  /** Resolves with the value that a simulated event passes to `done`. Rejects if the world has failed. */
   happening<T>(begin: (done: (value: T) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== null) {
@@ -49,7 +49,7 @@ export class VirtualTime implements Time {
     });
   }
 
-  /** As `happening`; null where nothing has happened in time. */
+  /** As `happening`; null on a timeout. */
   async within<T>(ms: number, begin: (done: (value: T) => void) => void): Promise<T | null> {
     return this.happening<T | null>((done) => {
       begin(done);
@@ -58,12 +58,12 @@ export class VirtualTime implements Time {
   }
 
   /**
-   * Lets time pass until the end. Where an event throws, all who wait are told.
+   * Advances time until `end` is called. If an event throws, all pending waits reject.
    * @returns what was thrown; null: nothing
    */
   async pass(): Promise<Error | null> {
     while (!this.#isEnded) {
-      // Every promise that was resolved is followed up before the next event.
+      // Run all pending promise callbacks before the next event.
       await turn();
       this.#isWoken = false;
       try {
