@@ -56,7 +56,7 @@ async function readBackup(url: string): Promise<() => Promise<void>> {
   return async () => {
     reader.abort();
     if (!(await wasRunning)) throw new Error('the backup ended before the turn did');
-    // The node notices it at its next page.
+    // The node notices the abort when it sends the next page.
     const isFree = async (): Promise<true | null> => (await fetch(route, { method: 'HEAD' })).ok || null;
     if ((await poll(isFree, { everyMs: 20, budgetMs: 10_000 })) === null)
       throw new Error('the backup goes on');

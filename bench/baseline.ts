@@ -1,5 +1,6 @@
 /**
- * The last accepted numbers, by suite, in a file under version control. A baseline of another machine is said to be so.
+ * The last accepted numbers, by suite, in a file under version control. The report says if they come from another
+ * machine.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

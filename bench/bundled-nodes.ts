@@ -22,9 +22,9 @@ export interface Place {
 const BUILD = fileURLToPath(new URL('../scripts/build.ts', import.meta.url));
 const PROGRAM = fileURLToPath(new URL('../dist/aethel-node.mjs', import.meta.url));
 const IMAGE = fileURLToPath(new URL('../Dockerfile', import.meta.url));
-/** Dockerfile: how V8 sizes the young generation decides how long many nodes take to start. */
+/** V8 flags from the Dockerfile. The size of the young generation affects how long many nodes take to start. */
 export const AS_IN_THE_IMAGE = ['--min-semi-space-size=4', '--max-semi-space-size=4'];
-/** Each look asks every node, which costs them something. */
+/** Each poll queries every node, which adds load. */
 const LOOK_EVERY_MS = 1_000;
 const ANSWER_MS = 10_000;
 const WARM_UP_MS = 30_000;
@@ -67,7 +67,7 @@ export function startBundledNode(
   });
 }
 
-/** The image holds compiled code. One start makes it here, for the nodes in this directory's subdirectories. */
+/** The image holds compiled code. Here, one start fills the compile cache for all nodes below `directory`. */
 export async function warmUp(directory: string, signal?: AbortSignal): Promise<void> {
   const places = await findPlaces(1);
   const nodes = places.map((place) => startBundledNode(place, [], join(directory, 'first')));
@@ -78,7 +78,7 @@ export async function warmUp(directory: string, signal?: AbortSignal): Promise<v
   }
 }
 
-/** What the image tells Node of memory. */
+/** The memory settings of the image: its NODE_OPTIONS. */
 export function imageSettings(): Readonly<Record<string, string>> {
   const found = readFileSync(IMAGE, 'utf8').matchAll(/\b(NODE_OPTIONS)="([^"]*)"/g);
   return Object.fromEntries(Array.from(found, ([, name = '', value = '']) => [name, value]));
@@ -87,7 +87,7 @@ export function imageSettings(): Readonly<Record<string, string>> {
 /**
  * Waits until each node has all its P2P links and all have the same root.
  *
- * @returns whether that came true within the limit
+ * @returns whether that happened within the limit
  */
 export async function untilUnited(
   places: readonly Place[],

@@ -24,13 +24,13 @@ const PARTS: readonly string[] = ['idle', ...Object.keys(IN_ROUNDS), 'gap', 'del
 /** These start no cluster. */
 const OWN_PARTS: readonly string[] = ['delta', 'snapshot'];
 const ALL = 'all';
-/** Only when asked for: it is no comparison. */
+/** Runs only on request, because it compares nothing. */
 const PROFILE = 'profile';
-/** Without faults, and beside nodes that do no more than they must. */
+/** The parts without faults, with minimal nodes (bare-node.ts) as an extra contender. */
 const FLOOR = 'floor';
 const SNAPSHOT_RECORDS = 100_000;
 const WITH_MAJORITY = ', w=majority';
-/** What follows needs equal promises beside etcd; the others do not depend on `w`. */
+/** These parts also run with `w=majority`, to match etcd's guarantee. The others do not depend on `w`. */
 const MAJORITY_PARTS: readonly string[] = ['one', 'spread', 'alone'];
 
 export const cluster: Suite = {

@@ -1,6 +1,6 @@
 /**
- * The HTTP side of a node as it is, with nothing behind it: every write and every read is answered with a constant, and
- * nothing is signed or stored. What a real node takes longer is the price of the state, not of HTTP.
+ * A node's real HTTP layer with nothing behind it. Every write and read gets a constant answer, and nothing is signed
+ * or stored. Any extra time that a real node takes is the cost of the state, not of HTTP.
  *
  *   AETHEL_HTTP_PORT=… node bench/constant-node.ts
  */
@@ -32,7 +32,7 @@ const ignore = (): void => undefined;
 
 const app = createApp(
   {
-    // Nobody asks it for anything else here.
+    // The benchmark calls only `write` and `read`.
     api: constant as unknown as LatticeApi,
     metricsText: async () => '',
     logger: { error: ignore, warn: ignore, info: ignore, debug: ignore },

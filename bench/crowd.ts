@@ -1,6 +1,6 @@
 /**
- * How long nodes that start all at once on one machine take until each of them says P2P, hears all others by it, and
- * all roots are equal; and what they cost afterwards.
+ * Starts many nodes at once on one machine. Measures the time until all are in P2P mode, are linked and have equal
+ * roots, and then their idle cost.
  */
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -25,7 +25,7 @@ export interface Crowd {
   readonly idlePercent: number;
 }
 
-/** Until nodes rest, and then some. */
+/** Time for the nodes to start resting, plus a margin. */
 const REST_MS = 10_000;
 const IDLE_MS = 20_000;
 

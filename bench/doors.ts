@@ -3,8 +3,9 @@
  * a certificate. The loads are those of the suites `write` (one node alone) and `cluster` (five nodes, clients spread
  * over them).
  *
- * Each contender has nodes of its own. So all nodes get the same number of turns, and V8 optimises each for one way.
- * Two processes differ by a few percent for that reason alone, so a node alone is measured in several copies.
+ * Each contender has nodes of its own. So all nodes get the same number of turns, and V8 optimises each for one
+ * configuration. V8's optimisation alone makes two processes differ by a few percent, so the single node is measured in
+ * several copies.
  *
  * The part `floor` shows what TLS costs in Node without our code. It has no bar.
  */
@@ -36,7 +37,7 @@ const PARTS: Readonly<Record<string, (ground: Ground, doors: Doors) => Promise<r
 const COPIES = 4;
 const ALL = 'all';
 const OPEN = 'open';
-/** The share of the open nodes' rate that must be left. */
+/** The share of the open nodes' rate that must remain. */
 const BARS = { tokens: 0.97, TLS: 0.85 } as const;
 
 export const doors: Suite = {

@@ -1,6 +1,4 @@
-/**
- * Keeps cores busy for a while. Each busy process ends itself when its time is over, or when whoever started it ends.
- */
+/** Keeps cores busy for a while. Each busy process exits when its time is up, or when its parent exits. */
 import { once } from 'node:events';
 import { spawnBusy } from '../chaos/worlds/processes/busy.ts';
 

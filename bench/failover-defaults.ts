@@ -1,6 +1,7 @@
 /**
- * The same black hole with libp2p and gossipsub as they come: five processes, each connected to every other through the
- * lab's forwarders, one of them cut off. How long until they notice, and until a message arrives again after the heal?
+ * The same black hole with libp2p and gossipsub at their defaults: five processes, each connected to every other
+ * through the lab's forwarders, one of them cut off. How long until they notice, and until a message arrives again
+ * after the heal?
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -11,7 +12,7 @@ import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
 import { Forwarder } from '../chaos/worlds/processes/forwarder.ts';
 
 export interface DefaultsTimes {
-  /** cut → both ends of each of the victim's links have told of a disconnection */
+  /** cut → both ends of each of the victim's links have reported a disconnection */
   readonly noticedMs: number;
   /** heal → a message of a neighbour arrives at the victim again */
   readonly carriesMs: number;
@@ -22,7 +23,7 @@ const REDIRECT = new URL('../chaos/worlds/processes/redirect.ts', import.meta.ur
 const SILENCE = { silence: 'both' } as const;
 const NODES = 5;
 const START_LIMIT_MS = 30_000;
-/** What takes longer counts as this long. */
+/** Longer times are capped at this value. */
 const DEFAULTS_LIMIT_MS = 30_000;
 const PUBLISH_EVERY_MS = 250;
 
@@ -65,7 +66,7 @@ async function cutAndHeal(
     (await poll(async () => (claim() ? true : null), { everyMs: 10, budgetMs: limitMs, signal })) !== null;
   if (!(await within(START_LIMIT_MS, () => peers.every(({ heard }) => heard.ready.length === 1))))
     throw new Error('libp2p did not start');
-  // Each pair once: what dials both ways at once makes two connections.
+  // Dial each pair once: dialling both ways at the same time opens two connections.
   for (const [i, peer] of peers.entries())
     for (const other of peers.slice(i + 1)) peer.tell({ what: 'dial', port: other.port });
   let count = 0;
@@ -76,7 +77,7 @@ async function cutAndHeal(
   try {
     const others = peers.filter((peer) => peer !== neighbour);
     if (!(await within(START_LIMIT_MS, () => others.every(({ heard }) => heard.message.length > 2))))
-      throw new Error('gossipsub does not carry');
+      throw new Error('gossipsub delivers no messages');
 
     const own = links.filter(({ from, to }) => from === victim.port || to === victim.port);
     const cutAt = Date.now();
@@ -119,7 +120,7 @@ type Order =
 
 class Peer {
   readonly port: number;
-  /** when it told what, ms since the epoch */
+  /** times of its reports, by kind, in ms since the epoch */
   readonly heard: Readonly<Record<Told, number[]>> = { ready: [], disconnect: [], message: [] };
   readonly #child: ChildProcess;
 

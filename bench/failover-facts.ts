@@ -1,6 +1,6 @@
 /**
- * Fresh writes, one every so often on rotating nodes, each a key of its own, and when each was readable on every node
- * that is connected. A node is asked when it says that its root has changed, so that a write costs one read per node.
+ * Writes a new key at a fixed interval, rotating over the nodes, and records when each became readable on every
+ * connected node. A node is read when it reports a new root, so a write costs about one read per node.
  */
 import http from 'node:http';
 import type { ClusterNode } from '../chaos/kernel/cluster.ts';
@@ -17,7 +17,7 @@ export interface Fact {
 
 interface GrowingFact extends Fact {
   readonly seenAt: Map<string, number | null>;
-  /** by reader: it was certainly not there before, because it was not written yet or was asked for in vain */
+  /** by reader: the last time the write was known to be absent (not yet written, or a read missed it) */
   readonly absentAt: Map<string, number>;
 }
 
@@ -26,7 +26,7 @@ export interface FactsOptions {
   readonly apiToken: string | null;
 }
 
-/** A root that changed between two looks would not be asked about again. */
+/** Fallback poll interval, in case a root change between two reads goes unnoticed. */
 const LOOK_AGAIN_MS = 50;
 const ANSWER_LIMIT_MS = 3_000;
 
@@ -35,7 +35,7 @@ export class Facts {
   readonly #watches: Watches;
   readonly #options: FactsOptions;
   readonly #agents = new Map<string, http.Agent>();
-  /** what each reader has still to show, oldest first */
+  /** by reader: the writes not yet seen there, oldest first */
   readonly #unseen = new Map<string, GrowingFact[]>();
   readonly #looking = new Set<string>();
   readonly #lookAgain = new Set<string>();
@@ -68,12 +68,12 @@ export class Facts {
     return this.#facts;
   }
 
-  /** writes of the rhythm that were not acknowledged */
+  /** periodic writes that were not acknowledged */
   get refused(): number {
     return this.#refused;
   }
 
-  /** Who writes from now on, in turns, and who must see it; nobody else is asked any more. */
+  /** Sets the nodes that take turns to write, and those that must see the writes. Other nodes are no longer read. */
   rotate(writers: readonly string[], connected: readonly string[]): void {
     this.#writers = writers;
     this.#connected = connected;
@@ -132,7 +132,7 @@ export class Facts {
       if (facts[0] !== undefined && facts[0].ackedAt < before) void this.#look(name);
   }
 
-  /** Asks a reader for the oldest unseen write of each writer, and for the next one where that is there. */
+  /** Asks a reader for the oldest unseen write of each writer, and moves on to the next if the reader has it. */
   async #look(reader: string): Promise<void> {
     this.#lookAgain.add(reader);
     if (this.#looking.has(reader)) return;
@@ -155,7 +155,7 @@ export class Facts {
     this.#watches.look();
   }
 
-  /** The reader's last change of root, where that came after the write was last known to be absent. */
+  /** The time of the reader's last root change, or now if the write was still absent after that change. */
   #readableSince(reader: string, fact: GrowingFact): number {
     const changedAt = this.#watches.all.find(({ name }) => name === reader)?.root.at ?? 0;
     return changedAt >= (fact.absentAt.get(reader) ?? 0) ? changedAt : Date.now();
@@ -186,7 +186,7 @@ export class Facts {
 
 /**
  * How long a write stayed unseen on the node that saw it last.
- * @param now stands for the time of those that have not seen it
+ * @param now used as the time for nodes that have not seen it yet
  */
 export function unseenMs(fact: Fact, now: number): number {
   return Math.max(0, ...[...fact.seenAt.values()].map((at) => (at ?? now) - fact.ackedAt));

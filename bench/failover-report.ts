@@ -1,7 +1,4 @@
-/**
- * What many rounds come to: quantiles per fault and measure, as a table, and as a chart of how many rounds took how
- * long.
- */
+/** Summarises many rounds: a table of quantiles per fault and measure, and a chart of the distribution of times. */
 import { quantile } from '../chaos/checkers/quantile.ts';
 import { renderChart } from '../sim/scale-chart.ts';
 import type { Line } from '../sim/scale-chart.ts';
@@ -40,7 +37,7 @@ interface Curve {
   readonly budgetMs: number;
 }
 
-/** Share of rounds that took at least so long, both axes logarithmic; budgets as dashed uprights. */
+/** Share of rounds that took at least a given time, both axes logarithmic; budgets as dashed vertical lines. */
 export function renderCurves(title: string, curves: readonly Curve[]): string {
   const budgets = [...new Set(curves.map(({ budgetMs }) => budgetMs))];
   const lines = budgets.flatMap((budgetMs): readonly Line[] => [

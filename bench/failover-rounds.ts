@@ -1,6 +1,6 @@
 /**
- * One round: a node is struck, all that it takes until the cluster has noticed and gone another way is timed, the fault
- * is lifted, and the way back is timed. Times are those of the nodes' own events; reads are the harness's.
+ * One round: injects a fault on a node and times the failover, then lifts the fault and times the failback. "Bite" is
+ * the moment the fault takes effect. Times come from the nodes' own events, and the harness does the reads.
  *
  *   bite ─ noticed ─ decided ─ first write carried          lifted ─ first link ─ back in P2P ─ roots equal
  *   └ detect ┘└ decide ┘                                         └ TCP tail ┘
@@ -41,13 +41,13 @@ export interface Round {
   readonly victim: string;
   /** without those that do not apply to the fault */
   readonly ms: Readonly<Partial<Record<Measure, number>>>;
-  /** changes of mode that the fault does not explain, of others or back and forth; one line each */
+  /** mode changes that the fault does not explain (on other nodes, or flapping); one line each */
   readonly falseSwitches: readonly string[];
   /** writes refused by nodes that run */
   readonly refused: number;
-  /** what did not hold of the fault itself: it did not bite, or did not heal */
+  /** failed checks of the fault itself: it did not take effect, or did not heal */
   readonly unproven: readonly string[];
-  /** waited for in vain; the times hold the limit then */
+  /** conditions that timed out; their times are then the time limit */
   readonly late: readonly string[];
 }
 
@@ -61,13 +61,13 @@ const STEADY_LIMIT_MS = 60_000;
 const NOTICE_LIMIT_MS = 15_000;
 const CARRY_LIMIT_MS = 10_000;
 const RETURN_LIMIT_MS = 30_000;
-/** acknowledged before the fault, and again once it is noticed: each node's turn comes twice */
+/** Writes to wait for before the fault, and again once it is noticed, so that each node writes about twice. */
 const WRITES_BEFORE = 6;
 const WRITES_AFTER = 10;
-/** Written so shortly before, a write may have been on its way when the fault bit. */
+/** A write acknowledged this shortly before the fault may still have been in flight. */
 const ON_ITS_WAY_MS = 100;
 
-/** @param thorough also probes every port from every node, before and after: a second or two, off the clock */
+/** @param thorough also probes every port from every node, before and after: takes a second or two, not timed */
 export async function playRound(
   modules: RoundModules,
   order: {
@@ -128,7 +128,7 @@ export async function playRound(
   };
 }
 
-/** What a kind of fault makes of the victim's mode; null: its mode says nothing. */
+/** The victim's expected mode under each fault; null: its mode is not checked. */
 const MODES: Readonly<Record<Strike, SyncMode | null>> = {
   'black-hole': 'HTTP',
   'one-way': 'HTTP',
@@ -137,7 +137,7 @@ const MODES: Readonly<Record<Strike, SyncMode | null>> = {
   freeze: null,
 };
 
-/** How often the victim's mode may change: out of P2P and back; to NONE, or from a start, by way of HTTP. */
+/** How often the victim's mode may change: out of P2P and back; a change to NONE, or a start, passes through HTTP. */
 const SWITCHES: Readonly<Record<Strike, number>> = {
   'black-hole': 2,
   'one-way': 2,
@@ -184,7 +184,7 @@ class Stage {
       throw new Error(`nobody takes writes ${when} the fault: ${describe(watches.all)}`);
   }
 
-  /** Every link of the victim is dead by those who live to say so, and its mode is what it must be. */
+  /** Whether all running nodes report the victim's links as dead, and the victim is in the expected mode. */
   hasNoticed(since: number): boolean {
     const mode = MODES[this.#kind];
     if (!this.#others.every((other) => isDead(other, this.#victim, since))) return false;
@@ -249,7 +249,7 @@ class Stage {
     return this.#kind === 'kill' ? { ...way, healed, ready: returned } : { ...way, healed };
   }
 
-  /** Changes beyond those that the fault explains: there and back, of the victim alone. */
+  /** Mode changes beyond the expected ones, which are the victim's failover and failback. */
   falseSwitches(since: number): readonly string[] {
     return this.#modules.watches.all.flatMap((watch) => {
       const switches = switchesOf(watch, since);
@@ -257,7 +257,7 @@ class Stage {
     });
   }
 
-  /** When this node first doubted a link of the struck one. */
+  /** When this node first suspected a link to or from the victim. */
   #doubtsOf(judge: Watch, since: number): readonly number[] {
     const peers = this.#peersOf(judge);
     return judge
@@ -281,7 +281,7 @@ class Stage {
     return judge === this.#victim ? this.#others.map(({ id }) => id) : [this.#victim.id];
   }
 
-  /** Outward and inward, the later of the two; where nothing crossed, now. */
+  /** When a write had crossed in both directions, from and to the victim; now, if none has. */
   #firstCrossing(facts: readonly Fact[]): number {
     const { name } = this.#victim;
     const outward = facts

@@ -1,6 +1,6 @@
 /**
  * What the failover suite does to a node, by name. `black-hole`: its libp2p port is silently dropped, both ways.
- * `one-way`: the same, but only what it is sent. `both-cut`: both lungs. `kill`: SIGKILL. `freeze`: it stands still.
+ * `one-way`: the same, but inbound only. `both-cut`: both lungs. `kill`: SIGKILL. `freeze`: the process is paused.
  */
 import type { World } from '../chaos/kernel/cluster.ts';
 import { deafen, isolate } from '../chaos/faults/grudges.ts';

@@ -1,7 +1,6 @@
 /**
- * What five nodes say of themselves, by their event streams: every change comes with the node's own time, so that
- * nothing is asked in between and the measuring costs next to nothing. A stream that ends with its node is taken up
- * again.
+ * Follows the state of five nodes through their event streams. Every change carries the node's own timestamp, so no
+ * polling is needed and the measurement costs almost nothing. A stream is reopened when its node restarts.
  */
 import http from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -40,15 +39,15 @@ export class Watch {
     return this.node.name;
   }
 
-  /** Those that came from `from` on. */
+  /** The events at or after `from`. */
   eventsSince(from: number): readonly DatedEvent[] {
     return this.events.filter((dated) => dated.at >= from);
   }
 
-  /** Resolves when the signal has ended it. */
+  /** Resolves once the signal aborts. */
   async listen(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      // A broken stream is told by what follows: the next snapshot.
+      // Ignore a broken stream: the next one starts with a fresh snapshot.
       if (this.node.state === 'running') await this.#read(signal).catch(() => undefined);
       await delay(LISTEN_AGAIN_MS, undefined, { signal }).catch(() => undefined);
     }
@@ -95,7 +94,7 @@ async function open(url: string, signal: AbortSignal): Promise<AsyncIterable<Uin
   });
 }
 
-/** All watches, and who waits for what they say. */
+/** The watches of all nodes, and the callers that wait for a condition on them. */
 export class Watches {
   readonly all: readonly Watch[];
   readonly #waiting = new Set<() => void>();
@@ -116,7 +115,7 @@ export class Watches {
     this.#listeners.add(listener);
   }
 
-  /** Something other than an event may have made a claim true. */
+  /** Re-checks the pending conditions, for changes that come without an event. */
   look(): void {
     for (const ask of this.#waiting) ask();
   }

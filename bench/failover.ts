@@ -33,7 +33,7 @@ const STEADY_WRITES = 200;
 const START_LIMIT_MS = 60_000;
 const STEADY_LIMIT_MS = 60_000;
 const IDLE_MS = 20_000;
-/** After the last write: what it sets off has ended, and the nodes rest. */
+/** Time after the last write for its traffic to end and the nodes to start resting. */
 const SETTLE_MS = 6_000;
 const BUSY_PROCESSES = 4;
 const SATURATED_SECONDS = 60;
@@ -97,7 +97,7 @@ async function run({ n, say, options }: RunOptions): Promise<readonly Row[]> {
   const interrupt = listenForInterrupts();
   try {
     const ours = await measureOurs(world, n, saturatedMs, say, interrupt.signal);
-    say('the same black hole with libp2p and gossipsub as they come');
+    say('the same black hole with libp2p and gossipsub at their defaults');
     const defaults = await measureDefaults(
       Math.max(1, Math.floor(n / ROUNDS_PER_PEER_ROUND)),
       interrupt.signal,
@@ -159,7 +159,7 @@ async function measureOurs(
       throw new Error(`P2P between all nodes did not come up within ${START_LIMIT_MS} ms`);
     const setting = { cluster, watches, facts, names: cluster.nodes.map(({ name }) => name), signal, say };
     const { played, answers, serves } = await playRounds(setting, rounds);
-    // Only now: a fresh node costs several times what one costs whose code is compiled.
+    // Measured after the rounds: a fresh node costs several times as much as one whose code is compiled.
     const readable = await measureReadable(setting);
     const idle = await measureIdle(setting);
     const saturatedSwitches = await seeFalseSwitches(setting, saturatedMs);
@@ -197,7 +197,7 @@ async function measureReadable({ watches, facts, names, say }: Setting): Promise
 }
 
 async function measureIdle({ cluster, say, signal }: Setting): Promise<readonly number[]> {
-  say(`what a node costs that has nothing to do: ${IDLE_MS / 1000} s`);
+  say(`the cost of an idle node: ${IDLE_MS / 1000} s`);
   await delay(SETTLE_MS, undefined, { signal });
   const cpuOf = async (): Promise<readonly number[]> =>
     Promise.all(cluster.nodes.map((node) => node.cpuMs()));
@@ -209,7 +209,7 @@ async function measureIdle({ cluster, say, signal }: Setting): Promise<readonly 
   return after.map((cpuMs, i) => (100 * (cpuMs - (before[i] ?? 0))) / tookMs);
 }
 
-/** Faults take turns, so that a slow minute of the machine hits all of them; so do the nodes. */
+/** Faults take turns, so that a slow minute of the machine hits all of them. The victims rotate too. */
 async function playRounds(
   setting: Setting,
   rounds: number,
@@ -252,7 +252,7 @@ interface Defaults {
   readonly kept: readonly DefaultsTimes[];
 }
 
-/** Both at a time: they mostly wait. */
+/** Runs both variants at the same time, because they mostly wait. */
 async function measureDefaults(rounds: number, signal: AbortSignal): Promise<Defaults> {
   const measured: { plain: DefaultsTimes; kept: DefaultsTimes }[] = [];
   for (let round = 0; round < rounds; round += 1) {
@@ -316,8 +316,8 @@ function tellTroubles({ rounds, saturatedSwitches }: Ours): void {
   for (const line of saturatedSwitches) console.log(`note: cores saturated: ${line}`);
   for (const { kind, round, victim, unproven, late, refused, falseSwitches } of rounds) {
     const troubles = [
-      ...unproven.map((claim) => `not so: ${claim}`),
-      ...late.map((what) => `never: ${what}`),
+      ...unproven.map((claim) => `failed: ${claim}`),
+      ...late.map((what) => `timed out: ${what}`),
       ...(refused > 0 ? [`${refused} writes refused`] : []),
       ...falseSwitches,
     ];

@@ -1,7 +1,7 @@
 /**
- * The strangers of strangers.ts, as a process of their own: beside the probe, they would delay its event loop and not
- * the node's. It says when it has loaded, floods when it is told the ports, and answers further messages with the
- * number of sockets that it holds.
+ * Runs the flood of strangers.ts in its own process. In the probe's process it would delay the probe's event loop
+ * rather than the node's. It reports when it has loaded, starts when it gets the ports, and answers further messages
+ * with the number of sockets that it holds.
  */
 import { Flood } from '../test/support/flood.ts';
 import type { Place } from './bundled-nodes.ts';

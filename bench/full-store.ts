@@ -1,7 +1,4 @@
-/**
- * A node's state directory with as many records as a measurement wants, written past the node: keys of 20 bytes, values
- * of 100.
- */
+/** Fills a node's state directory with records directly, without running the node. Keys have 20 bytes, values 100. */
 import { join } from 'node:path';
 import type { Identity } from '../node/ports.ts';
 import { keptForm } from '../node/protocol/state/kept-record.ts';
@@ -52,7 +49,7 @@ export async function fillStore(
   return trie.root();
 }
 
-/** So many records of one author, in commits. */
+/** Yields `count` records of one author, in commits. */
 export function* recordsOf(
   author: Pick<Identity, 'id'>,
   count: number,
@@ -69,7 +66,7 @@ export function* recordsOf(
 }
 
 function draftOf(author: Pick<Identity, 'id'>, n: number): DraftRecord {
-  // Keys in no order: neither the store's nor the listing's.
+  // Keys are scattered: they follow neither the store's order nor the listing's.
   const key = `key-${((n * 7_368_787) % 2 ** 32).toString(16)}-${n}`.padEnd(KEY_BYTES, '.');
   const head = `{"n":${n},"text":"`;
   const value = `${head}${'v'.repeat(VALUE_BYTES - head.length - 2)}"}`;

@@ -1,6 +1,6 @@
 /**
- * Messages that a member may send, made from a few numbers between 0 and 1 that the search turns. Everything is signed
- * and legal: what is not is refused before it costs anything.
+ * Messages that a member may send, generated from a few numbers between 0 and 1 that the search varies. All are signed
+ * and valid, because a node refuses invalid ones before they cost anything.
  */
 import { hash } from 'node:crypto';
 import type { Beacon } from '../node/protocol/border.ts';
@@ -19,7 +19,7 @@ export type Genes = readonly number[];
 
 export interface Kind {
   readonly name: string;
-  /** what each gene sets, for the report: the value that it has */
+  /** the values that the genes stand for, for the report */
   readonly describe: (genes: Genes) => string;
   readonly genes: number;
   /** it changes the state, so each try needs a fresh node */
@@ -27,7 +27,7 @@ export interface Kind {
   readonly make: (genes: Genes, state: Target) => Sent;
 }
 
-/** What a member sends, by the way that it takes. */
+/** What a member sends, by channel. */
 export type Sent =
   | { readonly by: 'question'; readonly message: SyncRequest }
   | { readonly by: 'gossip'; readonly records: readonly SignedRecord[] }
@@ -40,7 +40,7 @@ export interface Target {
   readonly wallMs: number;
 }
 
-/** From `least` to `most`, most of them small. */
+/** Maps a gene to the range from `least` to `most` on a log scale, so most values are small. */
 function scaled(gene: number | undefined, least: number, most: number): number {
   return Math.floor(least * (most / least) ** (gene ?? 0) + 1e-9);
 }
@@ -54,7 +54,7 @@ const invented = (n: number): NodeId => (inventions[n] ??= nodeIdOf(hash('sha256
 
 const OTHER_ROOT = 'ab'.repeat(32) as Digest;
 const RECORDS = 1_000;
-/** of records in one message, so that it is legal */
+/** Bytes of records per message, low enough to keep it valid. */
 const QUESTION_BYTES = 2_000_000;
 const GOSSIP_BYTES = 900_000;
 

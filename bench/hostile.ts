@@ -1,13 +1,15 @@
 /**
- * The fewest bytes that cost a node a second of its thread. Whoever is a member can send any legal message. So a search
- * varies the properties of each kind and keeps what was dearest: random tries first, then changes of the best.
+ * Finds the fewest bytes that cost a node one second of its main thread. Any member can send any valid message, so a
+ * search varies the properties of each kind and keeps the most expensive: random tries first, then mutations of the
+ * best.
  *
- * The bytes of an answer count as well, because a member that does not take its answers soon gets no more (ADR 50).
+ * The bytes of an answer count as well, because a node stops answering a member that does not read its answers (ADR
+ * 50).
  *
- * The time is that of the thread which does everything: reading the message, the core's step, and writing the answer.
- * Signatures are verified by other threads (`node/signing`), at 60 to 80 µs each.
+ * The time covers the main thread's work: reading the message, the core's step, and writing the answer. Signatures are
+ * verified by other threads (`node/signing`), at 60 to 80 µs each.
  *
- * What a member can really take is less: see `node/runtime/turns.ts`.
+ * A real node gives a member less time than this: see `node/runtime/turns.ts`.
  */
 import { decodeBeat, encodeBeat } from '../node/lungs/p2p/beats.ts';
 import { Core } from '../node/protocol/core.ts';
@@ -24,9 +26,9 @@ import { KINDS, type Genes, type Kind, type Sent, type Target } from './hostile-
 import type { Row, RunOptions, Suite } from './suite.ts';
 
 const BAR_MB = 10;
-/** Of the node that is asked; larger states cost more for each question. */
+/** Keys on the victim node; a larger state makes each request more expensive. */
 const KEYS = 20_000;
-/** Tries before the clock counts, so that the compiler knows the code: the first ones take five times as long. */
+/** Untimed warm-up tries for the JIT compiler; the first tries take five times as long. */
 const WARMING = 60;
 const START_MS = 1_767_225_600_000;
 
@@ -36,7 +38,7 @@ export const hostile: Suite = {
     'the fewest bytes to and from a member that cost a node a second of its thread, by kind of message',
   packages: [],
   size: { what: 'tries for each kind', usual: 40 },
-  options: { seed: { value: '1', describe: 'of the search' } },
+  options: { seed: { value: '1', describe: 'seed of the search' } },
   bars: KINDS.map(({ name }) => ({ what: name, against: null, limit: { atLeast: BAR_MB } })),
   run,
 };
@@ -62,14 +64,14 @@ function dearest(kind: Kind, tries: number, rng: Rng): Cost & { readonly genes: 
     if (kind.isWrite) node = new Victim(1);
     return node.take(kind.make(genes, node.target()));
   };
-  // The compiler learns the code first.
+  // Warm up the JIT compiler.
   for (let i = 0; i < WARMING; i += 1) costOf(randomGenes(kind, rng));
   let best: (Cost & { readonly genes: Genes }) | null = null;
   for (let i = 0; i < tries; i += 1) {
     const genes: Genes = best === null || i < tries / 2 ? randomGenes(kind, rng) : changed(best.genes, rng);
     const cost = costOf(genes);
     if (best !== null && cost.bytes / cost.ms >= best.bytes / best.ms) continue;
-    // Looks again, because the machine may have been busy.
+    // Measure again, because the machine may have been busy.
     const least = [costOf(genes), costOf(genes), cost].reduce((a, b) => (b.ms < a.ms ? b : a));
     if (best === null || least.bytes / least.ms < best.bytes / best.ms) best = { ...least, genes };
   }
@@ -77,7 +79,7 @@ function dearest(kind: Kind, tries: number, rng: Rng): Cost & { readonly genes: 
   return best;
 }
 
-/** Below the questions that a member may ask at once. */
+/** Stays below the number of requests that a member may send in a burst. */
 const TIMES_MAX = 100;
 const SHORT_MS = 2;
 
@@ -86,7 +88,7 @@ function isOffer(sent: Sent): boolean {
 }
 
 function randomGenes({ genes }: Kind, rng: Rng): Genes {
-  // Extremes are often the dearest.
+  // Extremes are often the most expensive.
   return Array.from({ length: genes }, () => [0, 0.999_999, rng(), rng()][below(rng, 4)] ?? 0);
 }
 
@@ -124,14 +126,14 @@ class Victim {
 
   take(sent: Sent): Cost {
     const { bytes, handle } = this.#received(sent);
-    // So that the member may always ask: see `Questions`. What waited for that time is done first.
+    // Advance the clock, so that the member is never rate-limited (see `Questions`). Run the work that is due first.
     this.#nowMs += 2_000;
     this.#step({ type: 'timer', timer: 'tick' });
-    // Not processor time: many kernels count that of a thread in steps of 4 ms.
+    // Wall time, because many kernels count a thread's processor time in steps of 4 ms.
     const before = performance.now();
     let times = 0;
     let ms = 0;
-    // What takes microseconds is measured several times. Records are merged only once.
+    // Very fast messages are timed several times. Records can be merged only once.
     let answered = 0;
     do {
       answered = handle();
@@ -141,7 +143,7 @@ class Victim {
     return { bytes: bytes.length + answered, ms: ms / times };
   }
 
-  /** @returns also what handles it, which returns the bytes of the answer */
+  /** @returns the encoded message, and a handler that returns the size of the answer in bytes */
   #received(sent: Sent): { readonly bytes: Uint8Array; readonly handle: () => number } {
     const from = { peer: this.#liar, lung: 'p2p' } as const;
     switch (sent.by) {

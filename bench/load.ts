@@ -1,6 +1,6 @@
 /**
- * Load generators: autocannon, and wrk, which takes a quarter of its processor time and is on few machines. Both send
- * the same requests over keep-alive connections, one at a time on each.
+ * Load generators: autocannon, and wrk, which needs a quarter of autocannon's processor time but is rarely installed.
+ * Both send the same requests over keep-alive connections, one at a time on each.
  */
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,8 +12,7 @@ import { promisify } from 'node:util';
 import { cpuMsOf } from './proc.ts';
 
 /**
- * Requests that differ by a number: `%n` in path and body is `first`, then the next, back at `first` after `wrap` of
- * them.
+ * Requests that differ by a number: `%n` in path and body counts up from `first`, and restarts after `wrap` requests.
  */
 export interface Load {
   readonly method: 'GET' | 'PUT' | 'POST';
@@ -27,7 +26,7 @@ export interface Load {
 }
 
 interface Loaded {
-  /** requests that were answered well, which is all of them */
+  /** successful requests; a load throws if any request fails */
   readonly requests: number;
   readonly seconds: number;
   /** processor time of the generator, ms */
@@ -39,30 +38,28 @@ interface Loaded {
 export interface Generator {
   /** name and version, for the report */
   readonly describe: string;
-  /** @throws when a request was not answered well */
+  /** @throws when a request failed */
   load(url: string, load: Load): Promise<Loaded>;
   close(): Promise<void>;
 }
 
 export type GeneratorName = 'autocannon' | 'wrk';
 
-/**
- * Requests that a round is made of, for a generator that counts them; one that counts time works a second for as many.
- */
+/** Converts a round's request count into a duration for wrk, which runs by time: one second per this many requests. */
 const REQUESTS_A_SECOND = 10_000;
 
-/** @param n requests of a round, about */
+/** @param n approximate number of requests per round */
 export function makeGenerator(name: GeneratorName, n: number): Generator {
   return name === 'wrk' ? new Wrk(Math.max(1, Math.round(n / REQUESTS_A_SECOND))) : new Autocannon(n);
 }
 
-/** What `wrk -v` says; null where there is none. */
+/** What `wrk -v` says; null if wrk is not installed. */
 export function wrkVersion(): string | null {
   const { stdout, error } = spawnSync('wrk', ['-v'], { encoding: 'utf8' });
   return error === undefined ? (/^wrk \S+/.exec(stdout)?.[0] ?? 'wrk') : null;
 }
 
-/** A process for each load, as wrk has it. */
+/** Starts one wrk process for each load. */
 class Wrk implements Generator {
   readonly describe = wrkVersion() ?? 'wrk';
   readonly #seconds: number;
@@ -92,7 +89,7 @@ class Wrk implements Generator {
   }
 }
 
-/** One process through all loads, so that its compiler is warm for everybody alike. */
+/** One process for all loads, so that its JIT compiler is equally warm for every contender. */
 class Autocannon implements Generator {
   readonly describe = 'autocannon';
   readonly #requests: number;
@@ -136,7 +133,7 @@ class Autocannon implements Generator {
 }
 
 const JSON_HEADERS = { 'content-type': 'application/json' };
-/** A batch; of those there are a hundredth. */
+/** A larger body counts as a batch, and a round sends a hundredth as many batches. */
 const LARGE_BODY_CHARS = 1_000;
 
 interface LoadResult {
@@ -146,5 +143,5 @@ interface LoadResult {
 }
 
 function assertGood({ good, bad }: LoadResult, atLeast: number): void {
-  if (bad > 0 || good < atLeast) throw new Error(`${good} requests were answered well, ${bad} badly`);
+  if (bad > 0 || good < atLeast) throw new Error(`${good} requests succeeded, ${bad} failed`);
 }

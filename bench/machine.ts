@@ -8,7 +8,7 @@ export interface Machine {
   readonly memoryGib: number;
   readonly platform: string;
   readonly node: string;
-  /** of what ran beside ours */
+  /** versions of the packages that we compare with */
   readonly packages: Readonly<Record<string, string>>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- <suite>`: measures ourselves beside our peers in one process run, and says how it went in the last
- * line. See README.md for how a suite is made.
+ * `npm run bench -- <suite>`: compares us with our peers in a single run, and prints the verdict as the last line. See
+ * README.md for how a suite is made.
  */
 import { writeFileSync } from 'node:fs';
 import os from 'node:os';
@@ -42,7 +42,7 @@ function optionsText({ name, options }: Suite): string {
   const lines = Object.entries(options ?? {}).map(
     ([option, { value, describe }]) => `  --${option.padEnd(18)} ${describe} (${value})\n`,
   );
-  return lines.length === 0 ? '' : `\nof ${name} alone:\n${lines.join('')}`;
+  return lines.length === 0 ? '' : `\nOptions of ${name}:\n${lines.join('')}`;
 }
 
 interface Args {
@@ -98,7 +98,7 @@ async function bench({ suite, n, gate, save, json, options }: Args): Promise<num
   return gate && judged.some(({ isMet }) => !isMet) ? EXIT_BAR_MISSED : EXIT_OK;
 }
 
-/** Null asks for help. */
+/** @returns null for --help */
 function read(argv: readonly string[]): Args | null {
   const { values, positionals } = parse(argv);
   if (values.help === true) return null;
@@ -106,7 +106,7 @@ function read(argv: readonly string[]): Args | null {
   const suite = SUITES.find((known) => known.name === name);
   const names = SUITES.map((known) => known.name).join(', ');
   if (name === undefined) throw new UsageError(`Which suite? ${names} (try --help)`);
-  if (suite === undefined) throw new UsageError(`No suite ${JSON.stringify(name)}; there is: ${names}`);
+  if (suite === undefined) throw new UsageError(`No suite ${JSON.stringify(name)}; use one of: ${names}`);
   if (others.length > 0) throw new UsageError('One suite at a time.');
   const size = values.n ?? values.rounds;
   const n = size === undefined ? suite.size.usual : Number(size);
@@ -122,14 +122,14 @@ function read(argv: readonly string[]): Args | null {
   };
 }
 
-/** Those of the suite, as given or as usual; another suite's option is a mistake. */
+/** The suite's options, with defaults filled in. An option of another suite is an error. */
 function optionsOf(
   suite: Suite,
   values: Readonly<Record<string, unknown>>,
 ): Readonly<Record<string, string>> {
   const own = suite.options ?? {};
   const foreign = SUITE_OPTIONS.find((name) => values[name] !== undefined && own[name] === undefined);
-  if (foreign !== undefined) throw new UsageError(`--${foreign} is no option of ${suite.name}`);
+  if (foreign !== undefined) throw new UsageError(`--${foreign} is not an option of ${suite.name}`);
   return Object.fromEntries(
     Object.entries(own).map(([name, { value }]) => {
       const given = values[name];
@@ -158,5 +158,5 @@ function parse(argv: readonly string[]) {
   }
 }
 
-// The failover suite dials containers that go.
+// Exit explicitly: the failover suite may leave connections to removed containers open.
 endProcess(await main(process.argv.slice(2)));

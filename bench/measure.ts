@@ -1,13 +1,13 @@
 /**
- * How things are timed so that peers on a shared, noisy machine are treated alike: everybody takes turns in short
- * rounds, so that a slow second hits all, and the median round counts.
+ * Fair timing on a shared, noisy machine. Contenders take turns in short rounds, so that a slow second hits all of
+ * them, and the median round counts.
  */
 
 /** Milliseconds that each contender takes for one round. */
 export type Round = () => number | Promise<number>;
 
 /**
- * @param contenders by name; each call does one round and says how long the part that counts took
+ * @param contenders by name; each call does one round and returns the duration of the measured part
  * @returns the median per contender
  */
 export async function takeTurns<Name extends string>(
@@ -18,7 +18,7 @@ export async function takeTurns<Name extends string>(
   const times = new Map(turns.map(([name]) => [name, [] as number[]]));
   for (let round = 0; round < rounds; round++) {
     for (const [name, run] of turns) {
-      // Turns are the point: one after the other.
+      // Contenders must run one at a time.
       // oxlint-disable-next-line no-await-in-loop
       times.get(name)?.push(await run());
     }

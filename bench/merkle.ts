@@ -2,10 +2,10 @@
  * Our Merkle trie beside @canvas-js/okra and the Merkle search tree of @atproto/repo: the root after every insert into
  * a large state, a bulk load with one root at the end, and the memory of an entry of ours.
  *
- * All get the same keys and values of 32 bytes, each in the form its interface asks for, made before the clock starts.
- * Ours begins at the key, so the hash that makes a path of it is in its time. Its keys come in no order, those of the
- * peers' bulk loads sorted, which suits them best. All load by the interface they have for that. okra's digests are of
- * 16 bytes, its default, and ours and the MST's of 32.
+ * All get the same keys and 32-byte values, prepared before the clock starts in the form that each interface needs. Our
+ * time includes hashing each key to its path. Our keys are unsorted; the peers' bulk loads get them sorted, which is
+ * their best case. Each uses its own bulk-load interface. okra's digests have 16 bytes (its default), ours and the
+ * MST's 32.
  */
 import { hash } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
@@ -40,7 +40,9 @@ export const merkle: Suite = {
 };
 
 const INSERT_ROUNDS = 10;
-/** As many as take long enough to be timed and leave the caches that the others filled: 5 ms or more for everybody. */
+/**
+ * Enough inserts for a round of at least 5 ms: long enough to time, and to displace the others' data from the caches.
+ */
 const INSERTS_PER_ROUND = { ours: 1000, [OKRA]: 200, [MST]: 200 } as const;
 const BULK_ROUNDS = 3;
 
@@ -55,7 +57,7 @@ async function run({ n, say }: RunOptions): Promise<readonly Row[]> {
   const sorted = present.toSorted((a, b) => (a.key < b.key ? -1 : 1));
   const okraSorted = sorted.map(({ keyBytes, idBytes }) => [keyBytes, idBytes] as const);
   const mstSorted = sorted.map(({ key, link }) => [key, link] as const);
-  // A tenth of the work for everybody, so that the compiler knows the code when the clock starts.
+  // Warm up the JIT compiler with a tenth of the work for each contender.
   const tenth = Math.ceil(n / 10);
   loadOurs(present.slice(0, tenth));
   await okra.load(okraSorted.slice(0, tenth));
@@ -135,7 +137,7 @@ interface MstPeer {
   ): Promise<{ readonly tree: unknown }>;
 }
 
-/** Keys as the MST allows them, spread by a hash: late ones fall between early ones, for everybody. */
+/** Keys in the format that the MST requires, scattered by a hash, so that later keys fall between earlier ones. */
 function entriesOf(from: number, count: number, links: readonly unknown[]): readonly Entry[] {
   return Array.from({ length: count }, (_, i) => {
     const key = `org.aethel.key/${hash('sha256', `key ${from + i}`, 'hex').slice(0, 20)}`;
@@ -161,14 +163,17 @@ function insertOurs(trie: MerkleTrie, entries: readonly Entry[]): void {
   }
 }
 
-/** What was timed was the real thing: the root is that of inserts in another order. */
+/** Checks the timed trie: inserting in another order must give the same root. */
 function assertSame(trie: MerkleTrie, entries: readonly Entry[]): void {
   const other = new MerkleTrie();
   for (const { key, id } of entries.toReversed()) other.set(pathOf(key), [id]);
-  if (other.root() !== trie.root()) throw new Error('the order of inserts shows in our root');
+  if (other.root() !== trie.root()) throw new Error('our root depends on the order of inserts');
 }
 
-/** Heap and array buffers that a full trie holds, after collections; measured first, while there is nothing else. */
+/**
+ * Heap and array buffers that a full trie holds, after garbage collection. Measured first, while the heap is nearly
+ * empty.
+ */
 function memoryPerEntry(n: number): number {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;

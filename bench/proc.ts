@@ -5,12 +5,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 const MS_PER_TICK = 10;
 const PAGE_BYTES = 4_096;
 
-/** Of all its threads. NaN where there is no /proc. */
+/** Processor time of all its threads. NaN where there is no /proc. */
 export function cpuMsOf(pid: number | undefined): number {
   return cpuMsIn(procFile(pid, 'stat'));
 }
 
-/** By the names of its threads; those of one name are summed. */
+/** Processor time by thread name; threads with the same name are summed. */
 export function threadCpuMsOf(pid: number | undefined): ReadonlyMap<string, number> {
   const threads = new Map<string, number>();
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
@@ -46,7 +46,7 @@ export function starvedMsOf(pid: number | undefined): number {
   return Number(procFile(pid, 'schedstat').split(' ')[1]) / 1e6;
 }
 
-/** What the kernel holds for all TCP sockets, which no process counts as its own. NaN where there is no /proc. */
+/** Kernel memory of all TCP sockets, which is not charged to any process. NaN where there is no /proc. */
 export function socketBytes(): number {
   return Number(/^TCP:.* mem (\d+)/m.exec(procFile(process.pid, 'net/sockstat'))?.[1]) * PAGE_BYTES;
 }

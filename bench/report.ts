@@ -11,7 +11,7 @@ export function renderMachine(machine: Machine, load: number): string {
     `${machine.cpu}, ${machine.cores} cores, ${machine.memoryGib} GiB, ${machine.platform}, Node ${machine.node}`,
     ...(versions.length === 0 ? [] : [`beside ${versions.join(', ')}`]),
     ...(load > 0.5
-      ? [`note: others were at work on this machine (load ${load.toFixed(1)} at the start)`]
+      ? [`note: this machine was busy with other work (load ${load.toFixed(1)} at the start)`]
       : []),
   ].join('\n');
 }
@@ -60,7 +60,7 @@ function times(ratio: number): string {
   return `${number(ratio)}×`;
 }
 
-/** Three digits that count; a dash for what is not known. */
+/** Three significant digits; a dash for an unknown value. */
 function number(value: number): string {
   if (Number.isNaN(value)) return '-';
   if (value >= 100) return Math.round(value).toLocaleString('en');

@@ -28,7 +28,7 @@ const WRITE_SECONDS = 15;
 const REST_MS = 20_000;
 const IDLE_MS = 15_000;
 const UNITE_LIMIT_MS = 600_000;
-/** A look costs every node a few ms, so many nodes are asked less often. */
+/** A poll costs every node a few ms, so many nodes are asked less often. */
 const LOOK_EVERY_MS = 2_000;
 const LOOK_PER_NODE_MS = 80;
 
@@ -165,7 +165,7 @@ async function kill(stage: Stage): Promise<readonly Row[]> {
   return [survivors, row('started again → all linked, one root', secondsSince(startedAt), 's')];
 }
 
-/** All nodes have one root by now, so one of them speaks for all. */
+/** All nodes have one root by now, so it is enough to read one. */
 async function audit({ fleet, minority, writer, say }: Stage): Promise<readonly Row[]> {
   const stored = await entriesOf(minority);
   const lost = [...writer.acknowledged].filter((key) => stored.get(key) !== key);

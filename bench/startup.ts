@@ -2,9 +2,10 @@
  * How long a node takes to start on a full store, and what a record costs in memory.
  *
  * Start-up is the time from starting the process until HTTP answers with the root that the records must have; the
- * second start counts, when the compile cache and the page cache are warm. Memory is the process' anonymous memory at
- * that moment, less that of a node with an empty store, per record, less the value. The store's pages, which the kernel
- * may take back at any time, do not count. Node's memory is set as in the image: see Dockerfile.
+ * second start counts, when the compile cache and the page cache are warm. Memory per record is the process' anonymous
+ * memory at that moment, minus that of a node with an empty store, divided by the number of records, minus the value's
+ * size. The store's pages, which the kernel may take back at any time, do not count. Node's memory is set as in the
+ * image: see Dockerfile.
  *
  * Records have keys of 20 bytes and values of 100; their signatures are not real.
  */
@@ -56,7 +57,7 @@ const PARTS_RECORDS = 100_000;
 const PATIENCE_MS = 120_000;
 const CROWD_LIMIT_MS = 240_000;
 const PROGRAM = fileURLToPath(new URL('../node/main.ts', import.meta.url));
-/** Of no records: nobody checks them at a start, and real ones would take longer to make than all the rest. */
+/** A fake signature. A node does not verify its store at startup, and real signatures would dominate the setup time. */
 const SIGNATURE = new Uint8Array(64).fill(0x5a);
 const unsigned = () => SIGNATURE;
 
@@ -85,7 +86,7 @@ async function run({ n, say }: RunOptions): Promise<readonly Row[]> {
   ];
 }
 
-/** What holds a record, piece by piece, without what the engine keeps for itself. */
+/** Memory per record by data structure, without the engine's own overhead. */
 function partsOf(count: number): readonly Row[] {
   const sketch = new Sketch(new Uint8Array(32), SKETCH_DEFAULTS);
   const store = new RecordStore(Uint8Array.of(1), (id) => sketch.shortOf(id));

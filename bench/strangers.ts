@@ -25,12 +25,12 @@ const VALUE = 'v'.repeat(60_000);
 const PROBE_EVERY_MS = 50;
 const PROBE_MAX_MS = 10_000;
 const MIB = 1_048_576;
-/** Strangers on loopback would be operators of a node without one. */
+/** Without a token, a node would treat strangers on loopback as operators. */
 const TOKEN = randomBytes(32).toString('hex');
 
 export const strangers: Suite = {
   name: 'strangers',
-  describe: 'a node whose sockets one address takes: readiness, memory, members',
+  describe: 'a node flooded with sockets from one address: readiness, memory, members',
   packages: [],
   size: { what: 'seconds of the flood', usual: 20 },
   bars: [
@@ -57,7 +57,7 @@ async function run({ n, say, note }: RunOptions): Promise<readonly Row[]> {
         AETHEL_API_TOKEN: TOKEN,
       });
     for (const at of members.keys()) nodes.push(start(at));
-    if (!(await untilUnited(members, START_MS))) throw new Error('the nodes found no way to each other');
+    if (!(await untilUnited(members, START_MS))) throw new Error('the nodes did not find each other');
     await fill(victim.http);
     say('calm');
     const pid = nodes[0]?.pid;

@@ -21,7 +21,7 @@ export interface Suite {
 }
 
 interface SuiteOption {
-  /** where it is not given */
+  /** the default */
   readonly value: string;
   readonly describe: string;
 }
@@ -29,7 +29,7 @@ interface SuiteOption {
 export interface RunOptions {
   /** size of the problem, see `Suite.size` */
   readonly n: number;
-  /** tells whoever waits what is going on */
+  /** reports progress */
   readonly say: (line: string) => void;
   /** a line of the report */
   readonly note: (line: string) => void;

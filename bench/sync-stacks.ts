@@ -3,7 +3,7 @@
  * that the other one lacks, and are joined again. How long until both hold everything, and how many bytes went over the
  * line between them?
  *
- * Time counts from the moment at which the line is mended. Ours has to find that out by itself; a peer is told to dial.
+ * Time counts from the moment the link is restored. Our nodes must detect that themselves; a peer is told to dial.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -45,13 +45,13 @@ interface Pair {
   readonly wires: readonly Wire[];
   /** @returns bytes of the records, in the form that is signed */
   write(side: 0 | 1, entries: readonly Entry[]): Promise<number>;
-  /** the wires are whole: see to it that they are used */
+  /** the wires are up: makes the two sides connect */
   join(): Promise<void>;
   /** resolves when both sides hold so many records */
   bothHold(count: number): Promise<void>;
-  /** resolves when both sides have heard that the other one has the same; a peer is not asked */
+  /** resolves when both sides have heard that the other one has the same state; a no-op for peers */
   knowEqual(): Promise<void>;
-  /** the wires are cut: resolves when both sides have noticed; a peer is not asked */
+  /** the wires are cut: resolves when both sides have noticed; a no-op for peers */
   knowCut(): Promise<void>;
   end(): Promise<void>;
 }
@@ -92,8 +92,7 @@ async function heal(pair: Pair, { shared, apart }: Load): Promise<Heal> {
 }
 
 /**
- * Two nodes as they are shipped, each of which believes to dial the other one's real ports, as in the lab's process
- * cluster.
+ * Two unmodified nodes. Each dials the other's real ports and is redirected to a wire, as in the lab's process cluster.
  */
 async function startNodes(): Promise<Pair> {
   const directory = mkdtempSync(join(tmpdir(), 'aethel-bench-'));
@@ -138,7 +137,7 @@ async function startNodes(): Promise<Pair> {
     },
   };
   try {
-    // the usual state of a node that has a member: it hears it by gossip
+    // Wait for the normal state: each node hears the other over P2P.
     await both(clients, (one) => one.sync_mode === 'P2P');
     return pair;
   } catch (error) {
@@ -174,7 +173,7 @@ function startNode(
   });
 }
 
-/** Of a record; who signs it and when does not change it. */
+/** The size of a record, which does not depend on its author or time. */
 function sizeOf({ key, value }: Entry): number {
   const dot = { author: identityFromSeed(new Uint8Array(SEED_BYTES)).id, sequence: 1 };
   const stamp = { wallMs: 0, counter: 0 };
@@ -182,7 +181,7 @@ function sizeOf({ key, value }: Entry): number {
   return signRecord(fields, () => new Uint8Array(64)).bytes.length;
 }
 
-/** Resolves when both nodes say so of themselves. */
+/** Resolves when the status of both nodes satisfies the claim. */
 async function both(
   clients: readonly LatticeClient[],
   claim: (status: StatusResponse) => boolean,

@@ -2,8 +2,7 @@
  * Our side of the sync suite without a network: two replicas, a session of one and the answers of the other, every
  * message through its codec, every byte and round trip counted.
  *
- * Records carry a signature that is none: nobody here verifies, and real ones would take longer to make than all the
- * rest.
+ * Records carry a fake signature. Nothing here verifies it, and real signatures would dominate the setup time.
  */
 import { hash } from 'node:crypto';
 import type { NodeId } from '../node/protocol/ids.ts';
@@ -28,9 +27,9 @@ export interface Exchange {
   readonly roundTrips: number;
   /** all bytes of all messages, both ways */
   readonly bytes: number;
-  /** of which records themselves */
+  /** the part of `bytes` that is records */
   readonly recordBytes: number;
-  /** processor time of both sides, without checking and merging the records: that is no part of finding them */
+  /** processor time of both sides, without checking and merging the records: that is not part of finding them */
   readonly cpuMs: number;
 }
 
@@ -57,15 +56,15 @@ export class Twins {
     this.#other = replicaOf(records);
   }
 
-  /** One side gets so many new records, which all members wrote. @returns what the session of the other side took */
+  /** Gives one side `d` new records, written by all members. @returns the cost of the other side's session */
   catchUp(d: number): Exchange {
     addTo(this.#other, this.#fresh(d));
     return this.#run(new Settled());
   }
 
   /**
-   * Each side gets half of so many new records of its own, at random places among the others; the last one alone may be
-   * only there. Version vectors do not help: whatever they say counts as settled before.
+   * Gives each side half of `d` new records, at random places in the state. With `d` = 1, only one side gets a record.
+   * Version vectors do not help, because the session treats them as already settled.
    */
   reconcile(d: number): Exchange {
     const before = this.#one.vector.clone();
@@ -119,7 +118,7 @@ export class Twins {
       if (wrong !== null) throw new Error(`our session ended: ${wrong}`);
     }
     clock.pause();
-    if (asker.root() !== this.#other.root()) throw new Error('our session left the roots unlike');
+    if (asker.root() !== this.#other.root()) throw new Error('the roots differ after our session');
     return { roundTrips: session.roundTrips, bytes, recordBytes, cpuMs: clock.ms };
   }
 
@@ -130,7 +129,7 @@ export class Twins {
   }
 }
 
-/** Of this process, all its threads. */
+/** Processor time of this process, over all its threads. */
 export class CpuClock {
   #spentUs = 0;
   #since: NodeJS.CpuUsage | null = null;
@@ -151,7 +150,7 @@ export class CpuClock {
   }
 }
 
-/** Keys in no order, members in turns, some 270 bytes. */
+/** A record of about 270 bytes. Keys are scattered, and the members take turns as authors. */
 function recordOf(n: number): VerifiedRecord {
   const author = AUTHORS[n % MEMBERS] ?? PEER;
   const digest = hash('sha256', `record ${n}`, 'hex');
@@ -168,7 +167,7 @@ export function replicaOf(records: readonly VerifiedRecord[]): Replica {
   return replica;
 }
 
-/** Stands for the check of signatures as well. */
+/** Merges the records as if their signatures had been verified. */
 export function addTo(replica: Replica, records: readonly SignedRecord[]): Offered {
   const covered: number[] = [];
   for (const [position, record] of records.entries())

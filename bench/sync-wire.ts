@@ -1,7 +1,7 @@
 /**
  * A line between two processes on loopback that counts what goes over it and can be cut: a TCP proxy in the measuring
- * process. It counts the bytes that TCP carries in both directions, handshakes and framing of whatever runs over it
- * included, headers of TCP and IP not.
+ * process. It counts the bytes that TCP carries in both directions, including the handshakes and framing of higher
+ * protocols, but not TCP and IP headers.
  */
 import { once } from 'node:events';
 import net from 'node:net';
@@ -25,14 +25,14 @@ export class Wire {
     return wire;
   }
 
-  /** On 127.0.0.1, for whoever dials. */
+  /** The port to dial, on 127.0.0.1. */
   get port(): number {
     const address = this.#server.address();
     if (address === null || typeof address === 'string') throw new Error('the wire has no port');
     return address.port;
   }
 
-  /** Since it was made, both directions. */
+  /** Bytes carried so far, in both directions. */
   get bytes(): number {
     return this.#bytes;
   }

@@ -5,14 +5,14 @@
  * Two constants, because they answer two questions:
  *   same PUT, GET  the same requests to the same HTTP server, with nothing signed or stored (constant-node.ts): what
  *                  does the state cost?
- *   GET /health    the least that the very node answers, on the same short way as the hot routes: what does HTTP allow?
+ *   GET /health    the real node's cheapest answer, on the same fast path as the hot routes: what does HTTP allow?
  *
- * Processor time is told beside the rates: where that of a server's and the generator's together reaches two cores, the
- * machine is the limit.
+ * Processor time is reported next to the rates. If the server and the generator together use two cores, the machine is
+ * the limit.
  *
- * A node process with an own state directory, a constant process, and a load generator (load.ts); everybody takes
- * turns. wrk is taken where it is installed: autocannon takes as much of the processor for a request as a server does
- * for a constant answer, so that it is what limits the constant.
+ * It runs a node with its own state directory, a constant server, and a load generator (load.ts); the loads take turns.
+ * wrk is used if it is installed. autocannon needs as much processor time per request as the constant server, so it
+ * would be the bottleneck.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -170,7 +170,7 @@ async function run({ n, say, note, options }: RunOptions): Promise<readonly Row[
 
 type Contender = 'writes' | 'samePut' | 'health' | 'reads' | 'sameGet' | 'batches';
 
-/** of some loads, both ends of the wire */
+/** Total processor time of server and generator over several loads. */
 interface Cost {
   readonly requests: number;
   readonly serverMs: number;
@@ -226,7 +226,7 @@ async function writeReadKeys(url: string): Promise<void> {
   if (!answer.ok) throw new Error(`the keys to be read were not written: ${answer.status}`);
 }
 
-/** A node alone: no member to tell, so that what is measured is the write and nothing else. */
+/** Starts a node without peers, so that only the write itself is measured. */
 function start(program: string, port: number, directory: string): ChildProcess {
   return spawn(process.execPath, [fileURLToPath(new URL(program, import.meta.url))], {
     cwd: directory,
@@ -247,7 +247,7 @@ async function listening(child: ChildProcess, port: number): Promise<string> {
   const url = `http://127.0.0.1:${port}`;
   const deadline = performance.now() + START_BUDGET_MS;
   for (;;) {
-    // What needs nothing behind it, and is 503 while the node starts.
+    // This route needs no state, and answers 503 while the node starts.
     const answer = await fetch(`${url}/openapi.json`).catch(() => null);
     if (answer?.ok === true) return url;
     if (child.exitCode !== null) throw new Error(`${url} ended with ${child.exitCode}`);

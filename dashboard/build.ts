@@ -44,7 +44,7 @@ export async function buildPage(): Promise<PageFiles> {
     try {
       renameSync(fresh, directory);
     } catch {
-      // Another process has built the same meanwhile.
+      // Another process has built the same sources in the meantime.
       rmSync(fresh, { recursive: true, force: true });
     }
   }

@@ -6,7 +6,7 @@
  */
 import type { Cause, DatedEvent, LinkState, SyncMode } from '../node/protocol/events.ts';
 
-/** The part of `GET /api/lattice/p2p/status` that a view shows; the whole reply fits. */
+/** The part of `GET /api/lattice/p2p/status` that a view shows; the full reply is assignable to it. */
 export interface StatusSnapshot {
   readonly peer_id: string;
   readonly zone?: string | undefined;
@@ -29,7 +29,7 @@ export interface NodeView {
   readonly name: string;
   readonly url: string;
   readonly reach: Reach;
-  /** as it last said; null: it has none */
+  /** from its last status; null: it has no zone */
   readonly zone: string | null;
   /** null until the node first answered; then its last status, also while it is down */
   readonly said: NodeSaid | null;
@@ -118,7 +118,7 @@ export type ViewEvent = { readonly at: number } & (
 
 export const STORY_LINES_MAX = 200;
 
-/** As many as a node with thirty writes a second has in two seconds. */
+/** Enough for two seconds at thirty writes a second. */
 const ROOTS_KEPT = 64;
 const ROOTS_KEPT_MS = 4000;
 

@@ -1,6 +1,6 @@
 /**
- * Every record on any disk of the world, as one shared object: a thousand hosts that hold it packed show this object
- * instead of making one each. A host whose bytes differ makes its own (packed-records.ts).
+ * One shared object for each record on any simulated disk. Hosts that store the record packed return this object
+ * instead of each creating their own. A host whose bytes differ creates its own (packed-records.ts).
  */
 import type { NodeId } from '../node/protocol/ids.ts';
 import type { AtHand } from '../node/protocol/state/memory/packed-records.ts';
@@ -9,7 +9,7 @@ import type { SignedRecord } from '../node/protocol/state/record.ts';
 export class RecordsAtHand {
   readonly #byAuthor = new Map<NodeId, Map<number, SignedRecord>>();
 
-  /** Of two records of one dot the first stays. */
+  /** If two records have the same dot, the first one is kept. */
   add(record: SignedRecord): void {
     const { author, sequence } = record.dot;
     let own = this.#byAuthor.get(author);

@@ -1,7 +1,7 @@
 /**
- * Gossip's duplicate filter, kept by batch instead of by host: one byte pair per host says in which of its lives it saw
- * the batch. The same records in the same order are the same message, whoever announces them, as in gossipsub, which
- * names a message by its hash.
+ * Gossip's duplicate filter, stored by batch instead of by host: two bytes per host say in which life (`Machine.life`)
+ * it saw the batch. The same records in the same order are the same message, whoever announces them. This matches
+ * gossipsub, which identifies a message by its hash.
  */
 import { encodeBatch, type Awaited } from '../node/protocol/gossip/batch.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
@@ -19,9 +19,9 @@ export interface Batch {
   readonly seenIn: Uint16Array;
 }
 
-/** A duplicate filter forgets, in ms; gossipsub's seenTTL is two minutes. */
+/** How long the duplicate filter remembers a batch, in ms; gossipsub's seenTTL is two minutes. */
 const FORGET_MS = 120_000;
-/** How many new batches pass between two looks for what to forget. */
+/** Number of new batches between two sweeps for expired ones. */
 const SWEEP_EVERY = 1_000;
 
 export class Batches {
@@ -55,7 +55,7 @@ export class Batches {
     return batch;
   }
 
-  /** In the order of their publication, so the old ones are in front. */
+  /** The map is in publication order, so the oldest batches come first. */
   #sweep(): void {
     this.#untilSweep = SWEEP_EVERY;
     for (const [name, { publishedAt }] of this.#byName) {
@@ -69,7 +69,7 @@ export function hasSeen(batch: Batch, machine: Machine): boolean {
   return batch.seenIn[machine.number] === machine.life;
 }
 
-/** @returns false when it had seen it before */
+/** @returns false if the machine has already seen the batch */
 export function see(batch: Batch, machine: Machine): boolean {
   if (hasSeen(batch, machine)) return false;
   batch.seenIn[machine.number] = machine.life;

@@ -36,18 +36,18 @@ export interface CheckOptions {
   readonly isFullMesh: boolean;
 }
 
-/** What a sketch of these records says. */
+/** A set of records and their expected sketch. */
 interface SketchOf {
   readonly ids: ReadonlySet<RecordId>;
   readonly estimator: Uint8Array;
   readonly symbols: Int32Array;
 }
 
-/** A grace this long outlasts any run, in ms. */
+/** A grace period this long outlasts any run, in ms. */
 const LONG_MS = 3_600_000;
 /** Time for syncs and heartbeats after a clock jumped, in ms. */
 const MARGIN_MS = 3_000;
-/** Right clocks differ by at most this, in ms. */
+/** Correct clocks differ by at most this, in ms. */
 const SKEW_MS = 30_000;
 
 export class Checks implements HostWatch {
@@ -67,7 +67,7 @@ export class Checks implements HostWatch {
   /** by host: how far its clock was ever ahead */
   readonly #aheadMs = new Map<number, number>();
   #restores = 0;
-  /** by host: whom it met, and whether its disk has that */
+  /** by host: the members it has met, and whether each is stored on its disk */
   readonly #membersOf = new Map<number, Map<NodeId, { isKept: boolean }>>();
 
   constructor(world: World, hosts: () => readonly Host[], options: CheckOptions) {
@@ -81,7 +81,7 @@ export class Checks implements HostWatch {
     return this.#facts.size;
   }
 
-  /** How often a disk was restored: whoever counts copies over time must look again. */
+  /** Number of disk restores so far. A restore invalidates any earlier count of copies. */
   get restores(): number {
     return this.#restores;
   }
@@ -127,8 +127,8 @@ export class Checks implements HostWatch {
   }
 
   /**
-   * @param restores how often a disk had been put back when the write began
-   * @param wait how many it was to wait for
+   * @param restores number of disk restores when the write began
+   * @param wait the acknowledgements that the write asked for
    */
   acknowledge(host: Host, outcome: Write, restores: number, wait: Wait | null): void {
     const need = this.#needOf(host, wait);
@@ -158,7 +158,7 @@ export class Checks implements HostWatch {
     this.#facts.set(key, { value, id });
   }
 
-  /** Somebody tried to delete it: it may be gone, whether that was acknowledged or not. */
+  /** A client tried to delete the key, so it may be gone even if the delete was not acknowledged. */
   deleting(key: string): void {
     this.#deletes.add(key);
   }
@@ -168,7 +168,7 @@ export class Checks implements HostWatch {
     this.#log.excuse(record.id, 'signed-twice');
   }
 
-  /** What only this disk had is lost with it, which breaks no promise. Call it before the disk is replaced. */
+  /** Losing records that only this disk had breaks no promise. Call this before the disk is replaced. */
   restoring(host: Host, backup: Platter): void {
     this.#restores += 1;
     this.#restored.add(host.number);
@@ -176,7 +176,7 @@ export class Checks implements HostWatch {
     this.#log.wipe(host.number, new Set([...backup.records.values()].map(({ id }) => id)));
   }
 
-  /** A record that nobody may take was offered. */
+  /** Checks that the host rejected a forged record. */
   forged(host: Host, key: string, wasTaken: boolean): void {
     if (wasTaken || host.core.state.get(key) !== null)
       this.fail('safety', 'P6', `host ${host.number} took ${key}, which its author never signed`);
@@ -193,7 +193,7 @@ export class Checks implements HostWatch {
     });
   }
 
-  /** @param held what they had among them before */
+  /** @param held the records that any of these hosts had before the heal */
   settledCore(hosts: readonly Host[], held: readonly RecordId[]): void {
     for (const id of held) {
       const logged = this.#log.find(id);
@@ -219,15 +219,15 @@ export class Checks implements HostWatch {
     for (const host of hosts) of = this.#checkSketch(host, of);
     for (const key of this.#log.keys) {
       this.#checkKey(first, key);
-      // The others have the same records; what they show of a conflict is their own work.
+      // The other hosts have the same records, but each resolves conflicts on its own.
       if (this.#log.of(key).length > 1) for (const host of hosts.slice(1)) this.#checkKey(host, key);
     }
     this.#checkFacts(first);
   }
 
   /**
-   * P8: equal roots ⇔ equal live records, on every pair. The disk, which does not depend on the trie, says which
-   * records live.
+   * P8: equal roots ⇔ equal live records, on every pair. The live records are read from the disk, which is independent
+   * of the trie.
    */
   checkRoots(hosts: readonly Host[]): void {
     const [first, ...others] = hosts;
@@ -284,7 +284,7 @@ export class Checks implements HostWatch {
     }
   }
 
-  /** P1: a member counts as soon as it is met; a majority without it is no majority. */
+  /** P1: a member counts as soon as it is met; every majority must take it into account. */
   #met(host: Host, member: NodeId): void {
     const met = this.#membersOf.get(host.number) ?? new Map<NodeId, { isKept: boolean }>();
     this.#membersOf.set(host.number, met);
@@ -293,7 +293,7 @@ export class Checks implements HostWatch {
     met.set(member, { isKept: false });
   }
 
-  /** Nothing waits for this disk: it has all that its core wanted kept. A host that was killed has lost what waited. */
+  /** An idle disk has stored everything that the core asked for. A killed host has lost its pending writes. */
   #noteKept(host: Host): void {
     if (!host.isUp || !host.disk.isIdle) return;
     for (const member of this.#membersOf.get(host.number)?.values() ?? []) member.isKept = true;
@@ -319,7 +319,9 @@ export class Checks implements HostWatch {
     );
   }
 
-  /** P5: a stamp from the future would own its key until then, so only hosts whose clocks are as far ahead take it. */
+  /**
+   * P5: a future stamp would win its key until that time, so only hosts whose clocks are as far ahead may accept it.
+   */
   #checkStamp(host: Host, record: VerifiedRecord): void {
     if (record.dot.author === host.id) return;
     const limit = EPOCH_MS + this.#world.now + this.#options.core.aheadMaxMs + this.#noteClock(host).aheadMs;
@@ -346,7 +348,7 @@ export class Checks implements HostWatch {
       );
   }
 
-  /** How far its clock is off, by the world's; kept is how far it was ever ahead. */
+  /** Returns the host's clock offset from world time, and records the furthest that it has ever been ahead. */
   #noteClock(host: Host): { readonly aheadMs: number; readonly offsetMs: number } {
     const offsetMs = host.wallMs() - EPOCH_MS - this.#world.now;
     const aheadMs = Math.max(offsetMs, this.#aheadMs.get(host.number) ?? 0);
@@ -354,7 +356,7 @@ export class Checks implements HostWatch {
     return { aheadMs, offsetMs };
   }
 
-  /** Acknowledgements without which a write may not be said to be done; 1 where this host need not know all members. */
+  /** The fewest acknowledgements that a successful write may report; 1 if the host may not know all members. */
   #needOf(host: Host, wait: Wait | null): number {
     if (wait === null) return 1;
     if (typeof wait.need === 'number') return wait.need;
@@ -369,8 +371,8 @@ export class Checks implements HostWatch {
   /**
    * A host estimates differences by its sketch, so the sketch must match its records.
    *
-   * @param known the sketch of the previous host's records, made here
-   * @returns the same for this host
+   * @param known the expected sketch of the previous host
+   * @returns the expected sketch of this host
    */
   #checkSketch(host: Host, known: SketchOf | null): SketchOf | null {
     if (!host.disk.isIdle) return known;
@@ -390,7 +392,7 @@ export class Checks implements HostWatch {
     return { ids, estimator, symbols };
   }
 
-  /** Settled hosts usually have the same records: their sketch is made once. */
+  /** Settled hosts usually have the same records: their sketch is computed only once. */
   #sketchOf({ disk }: Host, known: SketchOf | null): SketchOf {
     const ids = new Set(disk.ids());
     if (known !== null && ids.size === known.ids.size && [...ids].every((id) => known.ids.has(id)))
@@ -400,7 +402,7 @@ export class Checks implements HostWatch {
     return { ids, estimator: sketch.estimator.encode(), symbols: sketch.symbols.copy() };
   }
 
-  /** On this disk, or replaced there before or after it came. */
+  /** Whether the record is on this host's disk, or was replaced there before or after it arrived. */
   #hasOrReplaced(host: Host, id: RecordId): boolean {
     if (host.disk.has(id)) return true;
     const logged = this.#log.find(id);

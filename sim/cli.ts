@@ -1,4 +1,4 @@
-/** The command line of the simulator: what was asked for, or in one line what is wrong with it. */
+/** Parses the simulator's command line into a command, or into a one-line error. */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import type { Wishes } from './draw.ts';
@@ -9,7 +9,7 @@ export const HELP = `Usage: npm run sim -- [run] [--seed S] [options]        pla
        npm run sim -- shrink S [options]                 find the smallest schedule that still fails like seed S
        npm run sim -- scale [options]                    count messages and bytes of clusters of 10 to 10,000 nodes;
                                                          see scale --help
-       npm run sim -- heal [options]                     measure what it takes when a member comes back; see
+       npm run sim -- heal [options]                     measure the cost of a member's return; see
                                                          heal --help
        npm run sim -- liars [options]                    members that lie in every message; see liars --help
        npm run sim -- zones [options]                    measure the traffic between sites; see zones --help
@@ -50,7 +50,7 @@ interface Common {
   readonly wishes: Wishes;
   readonly schedule: string | null;
   readonly save: string | null;
-  /** the options, to be given again */
+  /** the options as text, for the replay command */
   readonly again: string;
 }
 
@@ -75,7 +75,7 @@ export function parseCommand(args: readonly string[]): Command | string {
   try {
     return commandOf(args);
   } catch (error) {
-    // By its code, not its class: parseArgs throws a TypeError, and that class may be another realm's.
+    // Check the code, not the class: parseArgs throws a TypeError, which may come from another realm.
     if (!isUsage(error)) throw error;
     return error.message.split('\n')[0] ?? error.code;
   }
@@ -116,7 +116,7 @@ function commandOf(args: readonly string[]): Command {
   const [name = 'run', ...rest] = positionals;
   if (values.help === true || name === 'help') return { do: 'help' };
   if (values.seconds !== undefined && values.minutes !== undefined)
-    throw new UsageError('--seconds and --minutes are one and the same: give one');
+    throw new UsageError('--seconds and --minutes cannot be combined');
   const minutes = integer('--minutes', values.minutes, 1, 60);
   const seconds = integer('--seconds', values.seconds, 5, 3_600) ?? (minutes === null ? null : minutes * 60);
   const wishes: Wishes = {
@@ -148,7 +148,7 @@ function commandOf(args: readonly string[]): Command {
       refuse(more, values, ['seeds', 'from', 'jobs', 'failures', 'print', 'json']);
       const seed = integer('the seed', given ?? values.seed, 0, SEED_MAX);
       if (seed === null && common.schedule === null)
-        throw new UsageError('shrink wants a seed, or --schedule FILE');
+        throw new UsageError('shrink needs a seed, or --schedule FILE');
       return {
         do: 'shrink',
         ...common,
@@ -168,7 +168,7 @@ function commandOf(args: readonly string[]): Command {
         failuresMax: integer('--failures', values.failures, 1, 1_000_000) ?? 10,
       };
     default:
-      throw new UsageError(`no command "${name.slice(0, 40)}": there are run, swarm and shrink`);
+      throw new UsageError(`unknown command "${name.slice(0, 40)}", see --help`);
   }
 }
 

@@ -1,4 +1,4 @@
-/** A cluster of simulated machines, and what can be asked of it as a whole. */
+/** A cluster of simulated machines, and queries about the whole cluster. */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { SyncMode } from '../node/protocol/events.ts';
@@ -16,18 +16,18 @@ export interface ClusterPlan {
   readonly topology: Topology;
   readonly wire: boolean;
   readonly core: CoreOptions;
-  /** of the first hosts; the others have none */
+  /** by host; hosts beyond the end of the list have no zone */
   readonly zones?: readonly string[];
   readonly sabotage: Sabotage;
   readonly watch: HostWatch | null;
   readonly keepsEvents: boolean;
 }
 
-/** Own redial of the P2P lung, and the limit of an exchange or a poll, in ms: as the lungs have them by default. */
+/** The P2P redial interval, and the timeout of an exchange or a poll, in ms. Both match the real lungs' defaults. */
 const REDIAL_MS = 250;
 const TIMEOUT_MS = 1_000;
 
-/** Makes the hosts of a world, not started. */
+/** Creates the hosts of a world without starting them. */
 export function makeHosts(world: World, plan: ClusterPlan): readonly Host[] {
   const { seed, topology, wire, core, sabotage, watch, keepsEvents } = plan;
   const nodes = plan.hosts.length;
@@ -38,7 +38,7 @@ export function makeHosts(world: World, plan: ClusterPlan): readonly Host[] {
     byId: new Map(),
     batches: new Batches(world, nodes),
     wire: new Wire(wire),
-    // Where every message is its real bytes, every record is too.
+    // With real wire encoding, hosts do not share record objects either.
     atHand: wire ? null : new RecordsAtHand(),
     topology,
     watch,
@@ -63,7 +63,7 @@ export function makeHosts(world: World, plan: ClusterPlan): readonly Host[] {
   return hosts;
 }
 
-/** A small cluster with good disks and clocks, all started: for what needs no schedule. */
+/** A small cluster with good disks and clocks, all started: for tests that need no schedule. */
 export function startHosts(
   world: World,
   seed: number,

@@ -22,20 +22,18 @@ export interface ConductorModules {
   readonly checks: Checks;
 }
 
-/**
- * With one lung left, a write is made after so long: the change of lung is over (budget 1.5 s), backed-off polls too.
- */
+/** Delay between cutting a lung and the test write. It covers the failover (budget 1.5 s) and backed-off polls. */
 const ONE_LUNG_AFTER_MS = 3_500;
-/** And must be everywhere within so long, plus what bad links take. */
+/** The test write must reach every host within this time, plus an allowance for bad links. */
 const ONE_LUNG_BUDGET_MS = 2_000;
 
 export class Conductor {
   readonly #modules: ConductorModules;
   readonly #schedule: Schedule;
   readonly #backups = new Map<number, Platter>();
-  /** a wire that always decodes and verifies: what is forged goes through it */
+  /** a wire that always decodes and verifies: forged records go through it */
   readonly #wire = new Wire(true);
-  /** what ends the faults under way */
+  /** functions that end the active faults */
   readonly #ends = new Set<() => void>();
   #written = 0;
 
@@ -44,7 +42,7 @@ export class Conductor {
     this.#schedule = schedule;
   }
 
-  /** Writes that were asked for. */
+  /** Number of writes attempted. */
   get written(): number {
     return this.#written;
   }
@@ -65,7 +63,7 @@ export class Conductor {
     for (const end of this.#ends) end();
   }
 
-  /** Writes a unique fact; `done` hears whether it was acknowledged. */
+  /** Writes a unique fact; `done` is called if it is acknowledged. */
   write(host: Host, key: string, value: string, wait: Parameters<Host['write']>[2], done?: () => void): void {
     const { checks } = this.#modules;
     const { restores } = checks;
@@ -188,7 +186,7 @@ export class Conductor {
     });
   }
 
-  /** Through the real decoder and the real verification. */
+  /** Sends a forged record through the real decoder and the real verification. */
   #forge(host: Host, how: Forgery, key: string): void {
     const { checks, hosts } = this.#modules;
     const [peer] = host.core.peers();
@@ -232,7 +230,7 @@ export class Conductor {
     if (deaf !== null) this.#until(forMs, faults.deafen(deaf));
     const budgetMs = ONE_LUNG_BUDGET_MS + patience(this.#schedule.options.quality[lung]);
     if (this.#schedule.options.degree !== null || forMs < ONE_LUNG_AFTER_MS + budgetMs) return;
-    // What a deaf host writes must get out, and what others write must get in.
+    // A deaf host's writes must reach the others, and their writes must reach it.
     const writers = new Set(deaf === null ? [host] : [host, deaf, (deaf + 1) % hosts.length]);
     world.after(ONE_LUNG_AFTER_MS, () => {
       const isCalm = hosts.every((one) => one.isUp && !one.isStalled && one.core.mode().forced === null);
@@ -274,7 +272,7 @@ export class Conductor {
   }
 }
 
-/** Twenty one-way trips, and where packets get lost two exchanges that time out. */
+/** The allowance for bad links: twenty one-way trips, plus two exchange timeouts if the links lose packets. */
 function patience({ latencyMs, loss, reorder }: Quality): number {
   return Math.round(20 * latencyMs[1] * (reorder > 0 ? 3 : 1)) + (loss > 0 ? 2_000 : 0);
 }

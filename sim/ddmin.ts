@@ -1,9 +1,9 @@
 /**
  * Delta debugging: which parts of a failing list can be left out? Each candidate that it yields is the list without one
- * group of items; answer `true` when it still fails, and keep it then. Groups start with half the list and end with
+ * group of items; if the candidate still fails, keep it and answer `true`. Groups start with half the list and end with
  * single items.
  *
- * @param items the list as it is now, without what has been left out
+ * @param items returns the current list, without the items removed so far
  * @see Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input, IEEE TSE 2002
  */
 export function* ddmin<T>(items: () => readonly T[]): Generator<readonly T[], void, boolean> {

@@ -1,6 +1,6 @@
 /**
- * A disk that keeps what was synced. A sync takes time, and meanwhile the next one gathers: group commit, as in the
- * node. A crash loses what was gathering; what was being synced may or may not be there afterwards.
+ * A disk that keeps only synced data. A sync takes time, and writes that arrive meanwhile form the next group (group
+ * commit, as in the node). A crash loses that next group. The group being synced may or may not survive.
  */
 import type { Effect } from '../node/protocol/border.ts';
 import type { Kept } from '../node/protocol/defaults.ts';
@@ -11,13 +11,13 @@ import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 
 type Persist = Effect & { readonly type: 'persist' };
 
-/** What is on the platter: also what a backup is. */
+/** The durable contents of a disk. Also used as a backup. */
 export interface Platter {
   readonly records: ReadonlyMap<number, VerifiedRecord>;
   readonly meta: Kept | null;
 }
 
-/** One commit: what becomes durable together, and what waits for it. */
+/** One group commit: the writes that become durable together, and the effects that wait for them. */
 interface Group {
   readonly persists: Persist[];
   knowledge: Knowledge | null;
@@ -29,9 +29,9 @@ export interface DiskModules {
   readonly knowledge: () => Knowledge;
   /** begins a sync; `done` is called when the platter has it */
   readonly sync: (done: () => void) => void;
-  /** what the commit brought and took, already on the platter */
+  /** reports the records that a commit added and removed, once it is durable */
   readonly durable: (put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]) => void;
-  /** performs what waited for it */
+  /** performs an effect that waited for a commit */
   readonly perform: (effect: Effect) => void;
 }
 
@@ -44,7 +44,7 @@ export class Disk {
   readonly #modules: DiskModules;
   #records = new Map<number, VerifiedRecord>();
   #ids = new Map<RecordId, number>();
-  /** collected tombstones, which do not live */
+  /** collected tombstones, which are not live */
   #graves = new Map<number, VerifiedRecord>();
   /** encoded only when somebody reads it */
   #meta: (Omit<Kept, 'knowledge'> & { readonly knowledge: Knowledge | null }) | null = null;
@@ -59,12 +59,12 @@ export class Disk {
     return { records: new Map([...this.#records, ...this.#graves]), meta: this.#kept() };
   }
 
-  /** Whether everything that was to be durable is. */
+  /** Whether no write is waiting to become durable. */
   get isIdle(): boolean {
     return this.#committing === null && this.#gathering === null;
   }
 
-  /** Whether this record is durable and lives. */
+  /** Whether this record is durable and live. */
   has(id: RecordId): boolean {
     return this.#ids.has(id);
   }
@@ -74,7 +74,7 @@ export class Disk {
     return this.#records.size;
   }
 
-  /** The same, each once. */
+  /** Like `size`, but counts each record id once. */
   get idCount(): number {
     return this.#ids.size;
   }
@@ -108,8 +108,8 @@ export class Disk {
   }
 
   /**
-   * @param keepsSyncing whether the sync that the crash cut short had reached the platter all the same
-   * @returns what it brought and took
+   * @param keepsSyncing whether the interrupted sync still reached the disk
+   * @returns the records that this sync added and removed
    */
   crash(keepsSyncing: boolean): Applied {
     const group = this.#committing;
@@ -157,7 +157,7 @@ export class Disk {
     const removed: VerifiedRecord[] = [];
     for (const { put, remove, sequence, wallMs, counter } of persists) {
       for (const { slot, record } of put) {
-        // The core puts only what was verified before it came in.
+        // The core persists only records that were verified on arrival.
         const own = record as VerifiedRecord;
         if (isBuried(own.bytes)) {
           this.#graves.set(slot, own);

@@ -9,14 +9,14 @@ import { FORGERIES, LIES, type Schedule, type ScheduleOptions, type Step } from 
 import { neighbourhood, topologyOf } from './topology.ts';
 import { WORLD_DEFAULTS, type Quality } from './world.ts';
 
-/** What the caller fixes; null is drawn by the seed. */
+/** Values set by the caller; a null value is drawn from the seed. */
 export interface Wishes {
   readonly nodes: number | null;
   readonly faultsMs: number | null;
   readonly writesPerSecond: number | null;
   readonly beatMs: number | null;
   readonly wire: boolean | null;
-  /** null: nodes link with all that they know */
+  /** null: every node links with all members that it knows */
   readonly fullMeshMax: number | null;
 }
 
@@ -33,11 +33,11 @@ export const NO_WISHES: Wishes = {
 const FULL_MESH_MAX = 32;
 const WRITERS_MAX = 16;
 /**
- * Above this many nodes nearly all events are heartbeats, so they are four times, and ticks two and a half times, as
- * rare.
+ * Above this many nodes nearly all events are heartbeats, so the heartbeat interval is 4 times longer and the tick
+ * interval 2.5 times longer.
  */
 const HUGE = 500;
-/** In a large cluster so many disks are put back at most. */
+/** The most hosts that are restored from a backup in one run. */
 const RESTORED_MAX = 4;
 /** Links per host of a partial mesh: gossipsub's mesh has 6 to 12. */
 const DEGREE = 8;
@@ -48,17 +48,16 @@ const SHARED_KEYS = 5;
  * Few writes: merging takes more than half of a run's time, and failures depend on when writes come, not on how many.
  */
 const WRITES_PER_SECOND = [0.5, 1, 1, 2, 4];
-/** What happens before a stretch with one lung is over so long before it: links are up again. */
+/** Earlier faults end this long before a one-lung period, so that the links are up again. */
 const SETTLE_MS = 4_000;
 const ONE_LUNG_MS = 9_000;
-/** The change of lung, and some writes. */
+/** Long enough for a failover and some writes. */
 const IMPOSTOR_MS = 4_000;
 /** A clock this far off is refused by the others. */
 const FAR_MS = 60_000;
 
 export function draw(seed: number, wishes: Wishes = NO_WISHES): Schedule {
-  // The world of a run has the same seed: another stream of numbers, so that what is drawn and what jitters are
-  // strangers.
+  // The world uses the same seed. Use a separate random stream, so that the schedule and the jitter are independent.
   const rng = rngOf(seed * 4 + 3);
   const nodes = wishes.nodes ?? 5 + below(rng, 5);
   const drawn = drawOptions(rng, seed, nodes, wishes);
@@ -109,12 +108,12 @@ function drawOptions(rng: Rng, seed: number, nodes: number, wishes: Wishes): Sch
 }
 
 function drawKnobs(rng: Rng, nodes: number, wishedMs: number | null): ScheduleOptions['knobs'] {
-  // The product's 16,384 are 200 KB a node, which is what making a small cluster would mostly be busy with.
+  // The default of 16,384 cells takes 200 KB per node, which would dominate the setup time of a small cluster.
   const cellsMax = nodes > FULL_MESH_MAX ? 1_024 : pick(rng, [16, 128, 1_024, 1_024, 16_384]);
   const beatMs = wishedMs ?? (nodes > HUGE ? 1_000 : null);
   return {
     cellsMax,
-    // As on real nodes. In a large cluster the certificates are all that a run would be busy with.
+    // As on real nodes. In a large cluster, certificates would dominate the run time.
     ...(nodes > FULL_MESH_MAX ? {} : { admission: 'key' as const }),
     ...(beatMs === null ? {} : { beatMs }),
     ...(nodes > HUGE ? { tickMs: 250 } : {}),
@@ -146,7 +145,7 @@ function drawSteps(rng: Rng, options: ScheduleOptions, writesPerSecond: number):
     ...drawWrites(rng, options, writesPerSecond),
     ...(quiet === null ? [] : [quiet.step]),
   ];
-  // Times are drawn whole or not, ids are places: both are the same whatever sorts them.
+  // Break ties by position, so that the order and the ids do not depend on the sort algorithm.
   const sorted = bare.map((step, i) => ({ step, i })).sort((a, b) => a.step.at - b.step.at || a.i - b.i);
   return numbered(
     sorted.map(({ step }) => step),
@@ -154,11 +153,11 @@ function drawSteps(rng: Rng, options: ScheduleOptions, writesPerSecond: number):
   );
 }
 
-/** A step before its number is known; deletes and restores do not know their step yet. */
+/** A step without an id. Deletes and restores do not yet refer to an earlier step. */
 type Bare = DistributiveOmit<Step, 'id'>;
 type DistributiveOmit<T, K extends keyof never> = T extends unknown ? Omit<T, K> : never;
 
-/** Gives ids, and lets deletes name facts and restores name backups that came before them. */
+/** Assigns ids, and points each delete at an earlier fact and each restore at an earlier backup. */
 function numbered(bare: readonly Bare[], rng: Rng): readonly Step[] {
   const facts: number[] = [];
   const backups = new Map<number, number>();
@@ -168,7 +167,7 @@ function numbered(bare: readonly Bare[], rng: Rng): readonly Step[] {
         facts.push(id);
         return { ...step, id };
       case 'delete':
-        // Mostly what is young, so that the delete is on its way while the fact still is.
+        // Prefer recent facts, so that the delete spreads while the fact is still spreading.
         return { ...step, id, fact: facts[facts.length - 1 - Math.floor(facts.length * rng() * rng())] ?? 0 };
       case 'backup':
         if (!backups.has(step.host)) backups.set(step.host, id);
@@ -226,7 +225,7 @@ function drawWait(rng: Rng, isSmall: boolean) {
 
 // ── faults ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** A stretch in which nothing is wrong but that one lung is cut everywhere: its own promise can be checked then. */
+/** A period whose only fault is one lung cut everywhere, so that the promise for that case (P4) can be checked. */
 interface Quiet {
   readonly from: number;
   readonly to: number;
@@ -246,7 +245,7 @@ function drawFaults(rng: Rng, options: ScheduleOptions, quiet: Quiet | null): re
   const { nodes, faultsMs } = options;
   const cast: Cast = {
     nodes,
-    // A restored disk is a loss that no replica can undo alone: fewer than half of them, or what is lost is lost.
+    // A restore loses data. Restore fewer than half of the hosts, or the loss may be permanent.
     restorable: chance(rng, 0.4)
       ? sample(rng, nodes, 1 + below(rng, Math.min(RESTORED_MAX, Math.floor((nodes - 1) / 2))))
       : [],
@@ -266,7 +265,7 @@ function drawFaults(rng: Rng, options: ScheduleOptions, quiet: Quiet | null): re
       faultsMs - at,
       quiet !== null && at < quiet.from ? quiet.from - at : Infinity,
     );
-    // Drawn in any case, so that the quiet stretch takes faults away but changes no other.
+    // Always draw the fault, so that the quiet period removes faults without changing the others.
     const fault = drawFault(rng, cast, round(at), round(forMs));
     const after = drawAfterJump(rng, fault, nodes);
     if (quiet === null || at < quiet.from || at >= quiet.to) steps.push(fault, ...after);
@@ -275,8 +274,8 @@ function drawFaults(rng: Rng, options: ScheduleOptions, quiet: Quiet | null): re
 }
 
 /**
- * What is written with a clock that is far off, before anybody has told its host, when it can do harm, and when it must
- * know.
+ * Writes on a host whose clock has jumped far: right after the jump, when the host has not noticed and they can do
+ * harm, and near the end of the fault, when it must have noticed.
  */
 function drawAfterJump(rng: Rng, fault: Bare, nodes: number): readonly Bare[] {
   if (fault.do !== 'clock' || Math.abs(fault.byMs) < FAR_MS) return [];
@@ -310,7 +309,7 @@ function drawFault(rng: Rng, cast: Cast, at: number, forMs: number): Bare {
   if (kind < 0.67) {
     const isRestored = cast.restorable.length > 0 && chance(rng, 0.4);
     const victim = isRestored ? pick(rng, cast.restorable) : host;
-    // Named when the steps are numbered: the first backup of this host, if there was one before.
+    // A placeholder: `numbered` replaces it with this host's first backup, if there is an earlier one.
     const backup = isRestored ? 0 : null;
     return { do: 'kill', at, forMs, host: victim, keepsSyncing: chance(rng, 0.5), backup };
   }
@@ -351,10 +350,10 @@ function drawPaths(rng: Rng, nodes: number): Paths {
 }
 
 /**
- * In some runs a host is cut off from P2P, and somebody answers over HTTP in its name, while another one writes what
- * all must acknowledge.
+ * In some runs a host is cut off from P2P, and an impostor answers for it over HTTP. Meanwhile another host writes with
+ * `w=all`.
  *
- * @param rng of its own, so that all else is drawn alike
+ * @param rng a separate stream, so that the other draws do not change
  */
 function withImpostor(steps: readonly Step[], rng: Rng, { nodes, faultsMs, degree }: ScheduleOptions) {
   if (degree !== null || !chance(rng, 0.3)) return steps;
@@ -410,7 +409,7 @@ function pick<T>(rng: Rng, from: readonly T[]): T {
   return chosen;
 }
 
-/** @returns so many different numbers below `count`, ascending */
+/** @returns `size` different numbers below `count`, ascending */
 function sample(rng: Rng, count: number, size: number): readonly number[] {
   const left = Array.from({ length: count }, (_, i) => i);
   const taken = Array.from(

@@ -1,4 +1,4 @@
-/** Questions of anti-entropy and their answers, over either lung. Each ends exactly once, answered or not. */
+/** Anti-entropy requests and replies, over either lung. Each ends exactly once, answered or not. */
 import type { LungName } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import { NOT_ACKNOWLEDGED } from '../node/protocol/state/acknowledgement.ts';
@@ -19,7 +19,7 @@ export interface ExchangesModules {
 }
 
 export interface ExchangesOptions {
-  /** an exchange that is not answered ends after so long, in ms */
+  /** timeout of an exchange, in ms */
   readonly timeoutMs: number;
 }
 
@@ -29,7 +29,7 @@ interface Asked {
   readonly timeout: Planned;
 }
 
-/** One signature, in ms: the core gets records only when they are verified. */
+/** Time to verify one signature, in ms. The core gets records only after they are verified. */
 const VERIFY_MS = 0.07;
 /** Records of a page that the core gets at once, as in the node's intake. */
 const PART_RECORDS = 1_024;
@@ -38,16 +38,16 @@ export class Exchanges {
   readonly #modules: ExchangesModules;
   readonly #options: ExchangesOptions;
   readonly #self: ExchangeMachine;
-  /** own questions under way */
+  /** this machine's pending requests */
   readonly #asked = new Map<number, Asked>();
-  /** questions of others that the core has not answered yet */
+  /** requests from peers that the core has not answered yet */
   readonly #answers = new Map<number, (reply: SyncReply) => void>();
-  /** virtual time at which the verifier is done with what has come */
+  /** virtual time at which the verifier finishes its queue */
   #verifiedAt = 0;
   #next = 1;
-  /** answers in this machine's place what others push to it over HTTP; see impostor.ts */
+  /** answers HTTP pushes in this machine's place; see impostor.ts */
   impostor: ((pushed: readonly SignedRecord[]) => SyncReply) | null = null;
-  /** the last one that this machine gave */
+  /** the last acknowledgement that this machine sent */
   lastAcknowledgement: Uint8Array = NOT_ACKNOWLEDGED;
 
   constructor(modules: ExchangesModules, options: ExchangesOptions, self: ExchangeMachine) {
@@ -100,7 +100,7 @@ export class Exchanges {
     }
   }
 
-  /** The core's answer to a question of another. */
+  /** Sends the core's reply to a peer's request. */
   answer(exchange: number, reply: SyncReply): void {
     if (reply.type === 'transferred' && reply.acknowledgement.length > 0)
       this.lastAcknowledgement = reply.acknowledgement;
@@ -108,7 +108,7 @@ export class Exchanges {
     this.#answers.delete(exchange);
   }
 
-  /** The connection that carried them has ended. */
+  /** Fails all pending requests to a peer, because the connection has closed. */
   failAll(peer: NodeId, lung: LungName): void {
     for (const [exchange, asked] of this.#asked) {
       if (asked.peer === peer && asked.lung === lung) this.#fail(exchange, 'connection_closed');
@@ -161,7 +161,7 @@ export class Exchanges {
     if (after !== null) arriving([]);
   }
 
-  /** One after the other, as they came. */
+  /** Simulates verification time. Jobs run one at a time, in arrival order. */
   #verify(count: number, done: () => void): void {
     const { world } = this.#modules;
     this.#verifiedAt = Math.max(world.now, this.#verifiedAt) + count * VERIFY_MS;

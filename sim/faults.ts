@@ -27,7 +27,7 @@ interface Delay {
 
 export class Faults {
   readonly #nodes: number;
-  /** few at a time, and asked for every packet: what is asked is small, or a large world would wait for its memory */
+  /** few at a time, and checked for every packet; kept compact, or a large world would be memory-bound */
   readonly #cuts: Record<LungName, readonly Cut[]> = { p2p: [], http: [] };
   readonly #deaf = new Set<number>();
   #delays: readonly Delay[] = [];
@@ -44,7 +44,7 @@ export class Faults {
     return 'pass';
   };
 
-  /** @returns what ends it, once */
+  /** @returns a function that ends the cut */
   cut(paths: Paths): () => void {
     const { lungs, oneWay } = paths;
     const cut = { from: this.#members(paths.from), to: this.#members(paths.to), oneWay };
@@ -54,7 +54,7 @@ export class Faults {
     };
   }
 
-  /** @returns what ends it */
+  /** @returns a function that ends the delay */
   delay(paths: Paths, afterMs: number): () => void {
     const delay: Delay = { paths, fate: { afterMs } };
     this.#delays = [...this.#delays, delay];
@@ -63,7 +63,7 @@ export class Faults {
     };
   }
 
-  /** This host cannot be asked. @returns what ends it */
+  /** Blocks incoming connections to this host. @returns a function that ends the fault */
   deafen(host: number): () => void {
     this.#deaf.add(host);
     return () => void this.#deaf.delete(host);

@@ -6,7 +6,7 @@ import { bodyBytesOf, draftRecord, type DraftRecord } from '../node/protocol/sta
 import type { Forgery } from './schedule.ts';
 
 export interface Claim {
-  /** who is said to have written it */
+  /** the claimed author */
   readonly author: NodeId;
   /** the liar's signature */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
@@ -14,7 +14,7 @@ export interface Claim {
   readonly wallMs: number;
 }
 
-/** The second of three records of a commit, after the forgery. */
+/** Forges the second record of a three-record commit, and returns it as a batch. */
 export function forgedBatch(how: Forgery, { author, sign, key, wallMs }: Claim): Uint8Array {
   const first = 1 + Math.floor(wallMs);
   const drafts = [0, 1, 2].map((index) =>
@@ -29,7 +29,7 @@ export function forgedBatch(how: Forgery, { author, sign, key, wallMs }: Claim):
   new AuthorLog(author, sign).seal(drafts);
   const [, record] = drafts as [DraftRecord, DraftRecord, DraftRecord];
   const at = placeOf(how, bodyBytesOf(record.bytes));
-  // Another digit of the value, another hash, or a commit of four instead of three.
+  // This changes a digit of the value, a hash, or the commit size from three to four.
   if (at !== null) record.bytes[at] = (record.bytes[at] ?? 0) + 1;
   const batch = encodeBatch([record]);
   return how === 'cut-short' ? batch.subarray(0, -1) : batch;

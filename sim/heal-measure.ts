@@ -41,7 +41,7 @@ export interface HealFindings {
 const WARM_UP_MS = 4_000;
 const CUT_MS = 10_000;
 const LIMIT_MS = 30_000;
-/** What comes after everybody has everything is counted as well. */
+/** Traffic is counted for this long after all nodes have caught up. */
 const AFTERMATH_MS = 3_000;
 const POLL_MS = 5;
 /** Records in one write. */
@@ -121,13 +121,13 @@ function write(host: Host, key: string, count: number): void {
   host.write(entries, () => {});
 }
 
-/** Counts, by host, the records that come to it, whether it has them or not. */
+/** Counts, by host, the records that it receives, including those that it already has. */
 class Counter implements HostWatch {
   readonly received: number[];
-  /** new to it */
+  /** by host: records that were new to it */
   readonly lacked: number[];
   lackedBytes = 0;
-  /** the first host asks this member for something */
+  /** called when the first host starts a session with this member */
   onAsked: (peer: string) => void = () => {};
   /** records that were written before the heal */
   readonly #old: number[];

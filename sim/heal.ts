@@ -1,6 +1,6 @@
 /**
  * `npm run sim -- heal`: one member of a cluster was away while the others were written to, and comes back. Prints how
- * many records it is sent for each that it lacked, and how long it takes until everybody has everything.
+ * many records it receives per missing record, and how long it takes until everybody has everything.
  */
 import { parseArgs } from 'node:util';
 import { measureHeal, type HealFindings, type HealTrial } from './heal-measure.ts';
@@ -8,7 +8,7 @@ import { subcommand, wholeNumber } from './subcommand.ts';
 
 const HELP = `Usage: npm run sim -- heal [options]
 
-A member of a cluster is cut off while all are written to, and comes back: with both lungs, with HTTP only,
+One member is cut off while all members take writes, then comes back: with both lungs, with HTTP only,
 with the first member that it asks frozen at that moment, and while writes go on. In virtual time.
 
   --nodes N,N,…    sizes of the cluster, 2 to 100; default 5,9,20

@@ -4,7 +4,7 @@
  * events.
  */
 
-/** Something planned. What was cancelled stays in the heap, empty, until its time has come. */
+/** A scheduled event. A cancelled event stays in the heap, without its callback, until it is due. */
 export class Planned {
   readonly at: number;
   readonly sequence: number;
@@ -26,7 +26,7 @@ const ROOM_MIN = 1_024;
 
 export class EventHeap {
   readonly #entries: Planned[] = [];
-  /** of the entries, in the same order: what is compared lies together, and the entries themselves may be anywhere */
+  /** the entries' times, in the same order; contiguous in memory, so that comparisons are cache-friendly */
   #times = new Float64Array(ROOM_MIN);
   #sequence = 0;
 
@@ -50,7 +50,7 @@ export class EventHeap {
       const parent = (child - 1) >> 2;
       const above = times[parent] ?? 0;
       const entry = entries[parent];
-      // The new one has the greatest sequence.
+      // The new entry has the highest sequence, so it loses ties.
       if (entry === undefined || above <= at) break;
       entries[child] = entry;
       times[child] = above;
@@ -94,7 +94,7 @@ export class EventHeap {
     return first;
   }
 
-  /** Of two due at one time. */
+  /** Breaks the tie between two entries that are due at the same time. */
   #isBefore(a: number, b: number): boolean {
     return (this.#entries[a]?.sequence ?? 0) < (this.#entries[b]?.sequence ?? 0);
   }

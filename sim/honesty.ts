@@ -1,6 +1,6 @@
 /**
- * Checks P3 from outside: compares what each host heard over each lung with the mode that it claims. Times are the
- * host's attentive ones, so a stalled host is excused, as its detector excuses it.
+ * Checks P3 from outside: compares what each host heard over each lung with the mode that it claims. Times are
+ * attentive time, which leaves out the host's own stalls, as in its failure detector.
  */
 import type { Input } from '../node/protocol/border.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
@@ -12,37 +12,32 @@ interface Ear {
   life: number;
   lastStepAt: number;
   attentiveMs: number;
-  /** attentive time of the last thing heard; null in this life never */
+  /** attentive time of the last thing heard; null if nothing was heard since the host started */
   heard: Record<LungName, number | null>;
-  /**
-   * attentive time of the last thing heard over P2P, by peer: who says that a peer is silent has not heard it lately
-   */
+  /** attentive time of the last thing heard over P2P, by peer: a host may call a peer silent only if this is old */
   readonly p2pFrom: Map<NodeId, number>;
-  /** virtual time of the last word on the time, by peer, and of the first since the own clock was moved */
+  /** by peer: virtual time of its last clock reading, and of its first since this host's clock was moved */
   readonly clockFrom: Map<NodeId, number>;
   readonly clockFirst: Map<NodeId, number>;
-  /** since when no two things heard over P2P were further apart than a suspicion, and no connection came or went */
+  /** since when P2P has been steady: no gap longer than `suspectMs`, and no connection opened or closed */
   p2pSince: number;
-  /** since when it has said HTTP; null when it does not */
+  /** since when the mode has been HTTP; null in any other mode */
   httpSince: number | null;
 }
 
-/** A lung that was only kept warm is polled again when it has to carry; the answer may be held for this long, in ms. */
+/** After a failover the standby lung is polled again; the answer may be held for this long, in ms. */
 const ASKED_ANEW_MS = 1_500;
 /**
- * How long a peer's word on the time counts (upkeep/knobs.ts), with a margin, in ms; and how many peers make a verdict
- * that nobody can dispute.
+ * How long a peer's clock reading stays valid (upkeep/knobs.ts), with a margin, in ms; and how many peers it takes for
+ * a certain verdict.
  */
 const CLOCK_FRESH_MS = 35_000;
 const WITNESSES = 3;
-/** Who has heard the right time from everyone judges it at its next tick, in ms. */
+/** Time for a host to judge its clock (at its next tick) after it has heard from all peers, in ms. */
 const VERDICT_MS = 1_000;
-/** What a verdict may lag behind the evidence beside the detector's own windows, in ms: two ticks. */
+/** How many ticks a verdict may lag behind the evidence, on top of the detector's own windows. */
 const SLACK_TICKS = 2;
-/**
- * The mode must be P2P again after P2P was heard without a break for this much longer than the longest wait for a
- * flickering lung, in ms.
- */
+/** Margin on top of the longest failback delay, in ms. Once P2P has been steady for that long, the mode must be P2P. */
 const RETURN_MARGIN_MS = 1_000;
 
 export class Honesty {
@@ -62,7 +57,7 @@ export class Honesty {
     const { detector } = this.#options;
     ear.attentiveMs += Math.min(now - ear.lastStepAt, detector.attentiveStepMs);
     ear.lastStepAt = now;
-    // A connection that ended ends what was heard over it, and it counts from the next word on.
+    // A link change restarts the steady period of P2P.
     if (input.type === 'link' && input.lung === 'p2p') ear.p2pSince = ear.attentiveMs;
     if (input.type === 'heard' && (input.beacon?.wallMs ?? null) !== null) {
       ear.clockFrom.set(input.peer, now);
@@ -87,14 +82,14 @@ export class Honesty {
     const { detector, policy } = this.#options;
     const attentiveMs = ear.attentiveMs + Math.min(now - ear.lastStepAt, detector.attentiveStepMs);
     const silentMs = attentiveMs - (ear.p2pFrom.get(event.peer) ?? 0);
-    // A fiftieth for clocks that drift.
+    // Allow 2 % for clock drift.
     if (silentMs >= 0.98 * detector.suspicionMs - policy.tickMs) return null;
     return `host ${host.number} calls a peer dead after ${Math.round(silentMs)} ms of listening`;
   }
 
   /**
-   * Whether all whose word on the time may still count have said it since the clock was moved, early enough, and so
-   * many at least.
+   * Whether the host has had time to check its clock: enough peers have a valid clock reading, and each has sent one
+   * since the clock was moved, more than `VERDICT_MS` ago.
    */
   hasAskedTheTime(host: Host, now: number): boolean {
     const { clockFrom, clockFirst } = this.#ear(host, now);
@@ -167,7 +162,7 @@ function silence({ attentiveMs, heard }: Ear, lung: LungName): number {
   return at === null ? Infinity : attentiveMs - at;
 }
 
-/** Over which lung this input shows that somebody is there. */
+/** The lung over which this input shows that a peer is alive, or null. */
 function lungHeard(input: Input): LungName | null {
   switch (input.type) {
     case 'gossip':

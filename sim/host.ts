@@ -38,7 +38,7 @@ import type { World } from './world.ts';
 export interface HostWatch {
   /** after each step of a host's core */
   stepped(host: Host, input: Input): void;
-  /** `put` is on this host's disk now, or was replaced in the same commit; `removed` is there no more */
+  /** `put` is on this host's disk now, or was replaced in the same commit; `removed` was deleted from it */
   durable(host: Host, put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void;
   emitted(host: Host, event: LatticeEvent): void;
 }
@@ -59,7 +59,7 @@ export interface HostModules {
 export interface Sabotage {
   /** acknowledges a write before the disk has it */
   readonly repliesEarly?: boolean;
-  /** a kill takes the newest half of the disk with it */
+  /** a kill loses the newest half of the records on disk */
   readonly forgetsOnKill?: boolean;
 }
 
@@ -91,7 +91,7 @@ export interface Tally {
 /** 2026-01-01, so that stamps look like stamps */
 export const EPOCH_MS = 1_767_225_600_000;
 
-/** every cluster of every world has the same */
+/** the same in all simulated clusters */
 export const SKETCH_SALT = Buffer.from('sim/sketch-salt/1');
 
 const INPUT_CODES: Readonly<Record<Input['type'], number>> = {
@@ -123,10 +123,10 @@ export class Host implements ExchangeMachine, HttpMachine {
   readonly http: HttpLung;
   readonly exchanges: Exchanges;
   readonly disk: Disk;
-  /** how far its clock is off, drift apart, in ms; may be changed at any time */
+  /** its clock offset, not counting drift, in ms; may be changed at any time */
   clockOffsetMs = 0;
   readonly events: { readonly at: number; readonly event: LatticeEvent }[] = [];
-  /** changes what leaves this machine; null: it is honest */
+  /** alters this machine's outgoing messages; null: it is honest */
   liar: Liar | null = null;
   readonly tally: Tally = { events: new Map(), sessions: 0, roundTrips: 0 };
   readonly #modules: HostModules;
@@ -239,7 +239,9 @@ export class Host implements ExchangeMachine, HttpMachine {
     if (this.#options.sabotage.forgetsOnKill === true) this.#forgetHalf();
   }
 
-  /** SIGTERM: it signs that it stops, and ends when all that it reaches have that, or after a second. */
+  /**
+   * SIGTERM: the host signs a record that it is stopping. It exits once all reachable members have it, or after 1 s.
+   */
   stop(parting: Rest = 'rests'): void {
     const request = this.#next++;
     this.#writes.set(request, () => void this.later(0, () => this.kill()));
@@ -248,7 +250,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     this.receive(() => this.step({ type: 'write', writes }));
   }
 
-  /** Its operator tells it something about other members. */
+  /** Applies an operator's verdict about other members. */
   judge(verdict: MemberVerdict): void {
     const writes = [{ request: this.#next++, entries: [], precondition: null, acks: null, verdict }];
     this.receive(() => this.step({ type: 'write', writes }));
@@ -265,7 +267,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     if (peer !== undefined) this.step({ type: 'gossip', peer: peer.id, records });
   }
 
-  /** What the disk holds now, to be put back later: a backup. */
+  /** Takes a backup of the disk, for a later `restore`. */
   backup(): Platter {
     return this.disk.backup();
   }
@@ -275,12 +277,12 @@ export class Host implements ExchangeMachine, HttpMachine {
     this.disk.restore(backup);
   }
 
-  /** SIGSTOP and SIGCONT: nothing happens for a while, then everything that arrived meanwhile at once. */
+  /** SIGSTOP, then SIGCONT after `ms`. The host then handles everything that arrived in the meantime. */
   stall(ms: number): void {
     this.#modules.world.after(ms, this.freeze());
   }
 
-  /** SIGSTOP. @returns SIGCONT; it does nothing if the host was down or stopped already */
+  /** SIGSTOP. @returns a function that resumes the host; it does nothing if the host was down or stopped already */
   freeze(): () => void {
     if (!this.#isUp || this.#stalled !== null) return () => {};
     this.#stalled = [];

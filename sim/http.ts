@@ -1,5 +1,6 @@
 /**
- * The HTTP lung of a simulated machine, as far as polls go: conditional, held by the other side until its root changes.
+ * The polling part of a simulated machine's HTTP lung. Polls are conditional: the peer holds one until its root
+ * changes.
  */
 import type { Beacon } from '../node/protocol/border.ts';
 import type { Digest } from '../node/protocol/ids.ts';
@@ -13,13 +14,13 @@ export interface HttpMachine extends Machine {
 
 export interface HttpModules {
   readonly world: World;
-  /** what it says of itself now */
+  /** the machine's current beacon */
   readonly beacon: () => Beacon;
   readonly root: () => Digest;
 }
 
 export interface HttpOptions {
-  /** a poll that is not answered ends so long after it should have been, in ms */
+  /** a poll times out this long after its answer was due, in ms */
   readonly timeoutMs: number;
 }
 
@@ -83,7 +84,7 @@ export class HttpLung {
     });
   }
 
-  /** The root may have changed: whoever waits for that is answered. */
+  /** Answers the long polls that were waiting for the root to change. */
   wake(root: Digest): void {
     if (this.#held.length === 0) return;
     const over = this.#held.filter((held) => held.root !== root);
@@ -105,7 +106,7 @@ export class HttpLung {
     this.#held.push(held);
   }
 
-  /** Nobody listens on that port: the machine says so, if its word arrives. */
+  /** The peer is down, so its machine refuses the connection. The refusal may be lost too. */
   #refused(peer: HttpMachine, silent: () => void): void {
     const self = this.#self;
     const { life } = self;

@@ -1,6 +1,6 @@
 /**
- * Somebody who answers over HTTP in a member's name. All members share the key of HTTP, so each could. What it says is
- * that the member has the records on its disk, which `w=` must not believe.
+ * An impostor that answers over HTTP in a member's name. Any member could do this, because all share the HTTP key. It
+ * claims that the member has the records on disk, and `w=` must not count that claim.
  */
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 import { acknowledgerOf } from '../node/protocol/state/acknowledgement.ts';
@@ -8,7 +8,7 @@ import type { SyncReply } from '../node/protocol/sync/messages.ts';
 import type { Host } from './host.ts';
 import type { Lie } from './schedule.ts';
 
-/** @returns what answers the records that others push to the member */
+/** @returns a function that answers pushes to the member */
 export function impostorOf(
   member: Host,
   liar: Host,

@@ -71,12 +71,12 @@ export function msUntil(
   return world.pollUntil(isDone, startedAt + limitMs, lookMs) ? world.now - startedAt : null;
 }
 
-/** Whether these hosts have one root, and each takes exactly that many members for up. */
+/** Whether these hosts have one root, and each counts exactly `hosts.length` members as reachable. */
 export function areUnited(hosts: readonly Host[]): boolean {
   return haveEqualRoots(hosts) && hosts.every(({ core }) => core.members().reachable === hosts.length);
 }
 
-/** Writes with `w=`, and runs the world until the answer. @returns it, and the virtual ms that it took */
+/** Writes with `w=`, and runs the world until the answer. @returns the answer, and the virtual ms that it took */
 export function writeAndWait(
   world: World,
   host: Host,
@@ -93,7 +93,7 @@ export function writeAndWait(
   return { outcome: outcomes[0], tookMs: world.now - startedAt };
 }
 
-/** Drops all packets between hosts with different sides. @returns heals the cut */
+/** Drops all packets between hosts with different sides. @returns a function that heals the cut */
 export function split(world: World, sideOf: (host: number) => number): () => void {
   world.rule = (from, to) => (sideOf(from) === sideOf(to) ? 'pass' : 'drop');
   return () => {

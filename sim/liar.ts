@@ -1,6 +1,6 @@
 /**
- * A member that lies. It holds a valid identity and takes part in everything, but what leaves it may be untrue. It
- * cannot sign in the name of others. The same liar runs on simulated nodes (host.ts) and on real ones (chaos/liars).
+ * A member that lies. It holds a valid identity and takes part in everything, but its messages may be false. It cannot
+ * sign in the name of others. The same liar runs on simulated nodes (host.ts) and on real ones (chaos/liars).
  */
 import type { Beacon, Effect } from '../node/protocol/border.ts';
 import type { BatchAcknowledgement } from '../node/protocol/gossip/batch.ts';
@@ -14,26 +14,26 @@ export interface LiarModules {
   readonly self: NodeId;
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   readonly rng: Rng;
-  /** everybody in the cluster, what each would like to hear, and the last sequence that it used */
+  /** all members, each with its root and the last sequence that it used */
   readonly members: () => readonly { readonly id: NodeId; readonly root: Digest; readonly seen: number }[];
   /** its own clock, ms since the epoch */
   readonly wallMs: () => number;
-  /** its own records have keys that begin so */
+  /** key prefix of its own records */
   readonly keys: string;
 }
 
-/** What it says instead of the truth. Where there is no lie, it says what an honest node would. */
+/** Functions that falsify messages. If one is missing, the liar sends that kind of message unchanged. */
 export interface Lies {
   /** @param to who hears it; null: anybody */
   readonly beacon?: (truth: Beacon, to: NodeId | null) => Beacon;
   readonly question?: (truth: SyncRequest) => SyncRequest;
   readonly answer?: (truth: Answer, question: SyncRequest) => Answer;
-  /** to a batch that came by gossip */
+  /** falsifies the acknowledgement of a gossiped batch */
   readonly acknowledgement?: (truth: BatchAcknowledgement) => BatchAcknowledgement;
   /**
-   * Genuine records to spread by gossip, each time that it is asked.
+   * Genuine records to spread by gossip, on each call.
    *
-   * @param known all that live on its node
+   * @param known all live records on its node
    */
   readonly records?: (known: Iterable<VerifiedRecord>) => readonly VerifiedRecord[];
 }
@@ -50,14 +50,14 @@ export class Liar {
     this.#lies = lies;
   }
 
-  /** What it will answer, it answers to this question. */
+  /** Remembers a request, so that the reply to it can be falsified later. */
   asked(exchange: number, message: SyncRequest): void {
     this.#questions.set(exchange, message);
     const [oldest] = this.#questions.keys();
     if (oldest !== undefined && this.#questions.size > QUESTIONS_KEPT) this.#questions.delete(oldest);
   }
 
-  /** What leaves its node in place of the truth. */
+  /** Returns the effect to perform in place of the true one. */
   told(truth: Effect): Effect {
     if (truth.type === 'beat') return { ...truth, beacon: this.beacon(truth.beacon, truth.peer) };
     if (truth.type === 'ask')

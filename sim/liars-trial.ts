@@ -26,11 +26,11 @@ export interface LiarsTrial {
 const START_MS = 3_000;
 const ROUND_MS_MAX = 300;
 const CONVERGE_MS = 90_000;
-/** Liars go on for so long when nobody writes any more: patience is no defence. */
+/** The liars continue this long after the last write, so that an honest node cannot simply outwait them. */
 const AFTER_MS = 70_000;
 const WRITE_MS = 2_000;
 const ROUNDS = 80;
-/** of rounds in which a liar spreads records */
+/** Share of rounds in which a liar spreads records */
 const PLANTED_SHARE = 0.3;
 /** What a write waits for; most wait for nobody. */
 const NEEDS = [1, 1, 1, 2, 'majority', 'all'] as const;
@@ -90,7 +90,7 @@ class HonestDisks implements HostWatch {
   readonly #liars: number;
   readonly #holders = new Map<string, Set<Host>>();
 
-  /** @param liars so many hosts, from the first on, are not honest */
+  /** @param liars the number of liars; they are the first hosts */
   constructor(liars: number) {
     this.#liars = liars;
   }
@@ -100,7 +100,7 @@ class HonestDisks implements HostWatch {
     for (const { id } of put) this.#holders.set(id, (this.#holders.get(id) ?? new Set<Host>()).add(host));
   }
 
-  /** Each liar may count for itself, whatever it has. */
+  /** Each liar may add one acknowledgement, whether it has the write or not. */
   judge(key: string, version: string, acks: number): void {
     const held = this.#holders.get(version)?.size ?? 0;
     if (held < acks - this.#liars)
@@ -112,7 +112,9 @@ class HonestDisks implements HostWatch {
   emitted(): void {}
 }
 
-/** Each key has one client, which waits for its answer. So one value is right, or one of those that it sent since. */
+/**
+ * Each key has one client, which waits for its answer. A key must hold the last accepted value, or one sent after it.
+ */
 class Clients {
   readonly #honest: readonly Host[];
   readonly #disks: HonestDisks;
@@ -132,7 +134,7 @@ class Clients {
     const key = oneOf([...this.#right.keys()], this.#rng);
     const right = this.#right.get(key);
     const value = valueOf(host, key);
-    // It must know what it replaces: else there is a conflict, and both values are right.
+    // The host must have the value that it replaces. Otherwise there is a conflict, and both values are valid.
     if (right?.size === 1 && value !== null && right.has(value))
       this.#send(host, key, this.#rng() < 0.6 ? null : `${round}`);
   }
@@ -153,7 +155,7 @@ class Clients {
     const need = oneOf(NEEDS, this.#rng);
     const answered = (outcome: WriteOutcome): void => {
       if (outcome.ok) this.#disks.judge(key, outcome.written[0]?.version ?? '', outcome.acks);
-      // With too few acknowledgements it is accepted all the same.
+      // A write with too few acknowledgements is still stored.
       if (outcome.ok || outcome.reason === 'acks') this.#right.set(key, new Set([value]));
     };
     host.write([{ key, value }], answered, need === 1 ? null : { need, timeoutMs: WRITE_MS });
@@ -173,7 +175,7 @@ function disturb(world: World, honest: readonly Host[], backups: Map<Host, Platt
   else if (chance > 0.8 && haveAllOnDisk(honest)) restore(host, backups);
 }
 
-/** Then a member that goes back to its backup takes nothing with it. */
+/** If this holds, restoring one member from its backup loses no data. */
 function haveAllOnDisk(honest: readonly Host[]): boolean {
   return honest.every(({ isUp, disk }) => isUp && disk.isIdle) && haveEqualRoots(honest);
 }

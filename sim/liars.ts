@@ -1,6 +1,7 @@
 /**
  * `npm run sim -- liars`: seeds of clusters in which members lie. Odd seeds have one liar among five members, even ones
- * two among seven. Most of them lie in every message; those of every fifth seed tell one lie of the table all the time.
+ * two among seven. In most seeds the liars lie in every message. In every fifth seed they repeat one lie from
+ * lies/table.ts.
  */
 import { parseArgs } from 'node:util';
 import { LIE_NAMES } from './lies/table.ts';

@@ -8,11 +8,11 @@ export interface Machine {
   /** its place in the world, from 0 */
   readonly number: number;
   readonly isUp: boolean;
-  /** grows with every start: what an earlier life planned does not reach a later one */
+  /** increases with every start and kill, so that events scheduled before a restart do not run after it */
   readonly life: number;
   step(input: Input): void;
-  /** Something arrived: at once, when the machine wakes up, or never because it is down. */
+  /** Handles an arrival: at once, or when a stalled machine resumes. A machine that is down drops it. */
   receive(run: () => void): void;
-  /** Plans something of this life only, by this machine's own idea of a millisecond. */
+  /** Schedules a callback by this machine's drifting clock. It does not run if the machine is killed first. */
   later(ms: number, run: () => void): Planned;
 }

@@ -1,4 +1,4 @@
-/** `npm run sim`: runs seeds in virtual time, says which fail and how to see it again. */
+/** `npm run sim`: runs seeds in virtual time, reports which fail and how to replay them. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -40,7 +40,7 @@ async function main(): Promise<number> {
   }
 }
 
-/** Smaller worlds take seconds. */
+/** Progress is printed from this many nodes on; smaller worlds take only seconds. */
 const TOLD_FROM_NODES = 100;
 
 function runOne(command: Command & { readonly do: 'run' }): number {
@@ -97,7 +97,7 @@ async function runMany(command: Command & { readonly do: 'swarm' }): Promise<num
   let saidAt = startedAt;
   let failed = 0;
   let ran = 0;
-  // A single run blocks this thread, and Ctrl-C ends it as it ends any process; here there is something to say first.
+  // A single run blocks this thread, so it keeps the default Ctrl-C. A swarm prints a summary before it exits.
   process.once('SIGINT', () => {
     console.log(`interrupted: ${ran} of ${command.seeds} seeds, ${failed} failed`);
     process.exit(INTERRUPTED);
@@ -139,7 +139,7 @@ function scheduleOf(command: Command & { readonly do: 'run' | 'shrink' }): Sched
     return `${command.schedule} cannot be read: ${error instanceof Error ? error.message : String(error)}`;
   }
   const schedule = readSchedule(text);
-  return typeof schedule === 'string' ? `${command.schedule} is no schedule: ${schedule}` : schedule;
+  return typeof schedule === 'string' ? `${command.schedule} is invalid: ${schedule}` : schedule;
 }
 
 function save(file: string, schedule: Schedule): boolean {

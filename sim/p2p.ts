@@ -1,8 +1,8 @@
 /**
  * The P2P lung of a simulated machine: links that are dialled again while they are down, heartbeats on each, and gossip
- * that every machine relays once. A link exists as long as its end believes in it; if a reset is lost, the two ends
- * disagree. With a bounded view it dials the wanted machines only, and hangs up on others that it dialled (wanted.ts of
- * the real lung).
+ * that every machine relays once. Each end tracks a link on its own, so the two ends disagree if a reset is lost. With
+ * a bounded view it dials the wanted machines only, and hangs up on others that it dialled (wanted.ts of the real
+ * lung).
  */
 import type { Beacon } from '../node/protocol/border.ts';
 import {
@@ -28,12 +28,12 @@ export interface P2pModules {
   readonly batches: Batches;
   readonly wire: Wire;
   readonly machine: (number: number) => P2pMachine;
-  /** a connection ended for certain */
+  /** called when a connection has definitely closed */
   readonly onDown: (peer: NodeId) => void;
 }
 
 export interface P2pOptions {
-  /** whom it dials */
+  /** the hosts that it dials */
   readonly neighbours: readonly number[];
   /** pause between two dials of one machine, in ms */
   readonly redialMs: number;
@@ -144,12 +144,12 @@ export class P2pLung {
     this.#links.delete(number);
     this.#hangUp(number);
     const { id } = this.#modules.machine(number);
-    // The core is in the middle of a step's effects: what follows from this one comes after them.
+    // The effects of the current step are still running, so report the closed link after them.
     this.#self.later(0, () => this.#modules.onDown(id));
     this.#dialLater(number, this.#modules.world.rng() * this.#options.redialMs);
   }
 
-  /** Delivers over the link, if both ends still believe in it. */
+  /** Delivers over the link, if both ends still consider it open. */
   send(peer: P2pMachine, deliver: () => void): void {
     if (!this.#links.has(peer.number)) return;
     this.#modules.world.send(this.#self.number, peer.number, 'p2p', () => {
@@ -175,7 +175,7 @@ export class P2pLung {
       else world.traffic.count('batch', size);
       batch.spread.carried += 1;
       const peer = this.#modules.machine(number);
-      // Its filter would drop it: it costs bytes and has no effect.
+      // If the peer has seen the batch, its filter would drop it: count the bytes, but skip the delivery.
       if (!hasSeen(batch, peer)) this.send(peer, () => peer.p2p.#take(batch, this.#self, hops));
     }
   }
@@ -225,7 +225,7 @@ export class P2pLung {
     });
   }
 
-  /** A handshake needs both directions and somebody who answers. */
+  /** A handshake needs both directions and a peer that is up. */
   #dial(number: number): void {
     const { world } = this.#modules;
     const peer = this.#modules.machine(number);
@@ -243,7 +243,7 @@ export class P2pLung {
     peer.receive(() => peer.p2p.linked(this.#self));
   }
 
-  /** A reset that arrives, if it arrives, ends the other side's link as well. */
+  /** Sends a reset. If it arrives, it closes the peer's end of the link too. */
   #hangUp(number: number): void {
     const { world, machine } = this.#modules;
     const peer = machine(number);
@@ -260,12 +260,10 @@ export class P2pLung {
   }
 }
 
-/**
- * One author without holes, in bytes: 32 of its key, and what its sequences take as varints (state/version-vector.ts).
- */
+/** Bytes for one author without gaps: 32 for its key, plus its sequences as varints (state/version-vector.ts). */
 const VECTOR_RANGE_BYTES = 45;
 
-/** Beats are most of what there is: their size is told from the number of ranges, without encoding them. */
+/** Most messages are heartbeats, so estimate their size from the number of ranges instead of encoding them. */
 function vectorBytes({ vector }: Beacon): number {
   return vector === null ? 0 : 1 + VECTOR_RANGE_BYTES * vector.size;
 }

@@ -2,9 +2,9 @@
  * Every record that was ever on a disk, and which of them must live: the oracle of P1 and P5. It is deliberately simple
  * and shares no code with the merge that it judges.
  *
- * A record lives until another one covers it: one whose context has the record's dot and whose stamp is greater. Not
- * expected to live are records that only a replaced disk had, records of an author that signed one dot twice, and
- * stamps from the future.
+ * A record lives until another one covers it: one whose context has the record's dot and whose stamp is greater. Three
+ * kinds of record need not live: those that only a replaced disk had, those whose dot was signed twice, and those with
+ * a future stamp.
  */
 import type { RecordId } from '../node/protocol/ids.ts';
 import { ANYBODY } from '../node/protocol/state/merge.ts';
@@ -12,11 +12,11 @@ import type { SignedRecord } from '../node/protocol/state/record.ts';
 
 export interface Logged {
   readonly record: SignedRecord;
-  /** hosts that ever had it on disk, and whose disk was not put back to before since */
+  /** hosts that have had it on disk, and have not lost it in a restore */
   readonly hosts: Set<number>;
-  /** the only disks that had it were put back to before */
+  /** every disk that had it was restored from an older backup */
   isWiped: boolean;
-  /** why nobody can expect it to live otherwise, or null */
+  /** any other reason why it need not live, or null */
   excuse: 'signed-twice' | 'from-the-future' | null;
 }
 
@@ -38,11 +38,11 @@ export class RecordLog {
   }
 
   /**
-   * A record is on a host's disk.
+   * Notes that a record is on a host's disk.
    *
-   * @param trueMs the right time, ms since the epoch
-   * @returns the record that has its dot already, when there is one that still counts; also the same one, if its author
-   *   signed it a second time
+   * @param trueMs the true time, ms since the epoch
+   * @returns an earlier record with the same dot, unless it was wiped. This includes the same record with another
+   *   signature.
    */
   add(record: SignedRecord, host: number, trueMs: number): SignedRecord | null {
     const known = this.#byId.get(record.id);
@@ -65,7 +65,7 @@ export class RecordLog {
     return other.record;
   }
 
-  /** A host's disk was put back: what only it had, and the backup has not, is gone with it, and is nobody's fault. */
+  /** Notes a restore. Records that only this host had and that the backup lacks are lost, which is not a violation. */
   wipe(host: number, kept: ReadonlySet<RecordId>): void {
     for (const [id, logged] of this.#byId) {
       if (kept.has(id) || !logged.hosts.delete(host)) continue;
@@ -78,7 +78,7 @@ export class RecordLog {
     if (logged !== undefined) logged.excuse = excuse;
   }
 
-  /** Whether something that counts covers it, or its author wrote it anew because of its own clock. */
+  /** Whether a record that was not wiped covers it, or its author rewrote it to correct its stamp. */
   isCovered(record: SignedRecord): boolean {
     return this.of(record.key).some(
       ({ record: other, isWiped }) =>
@@ -87,7 +87,8 @@ export class RecordLog {
   }
 
   /**
-   * Records of this key that must live on every node; tombstones among them may be collected where nothing else lives.
+   * Records of this key that must live on every node; tombstones among them may be collected if the key has no live
+   * value.
    */
   expected(key: string): readonly SignedRecord[] {
     return this.of(key)
@@ -96,10 +97,7 @@ export class RecordLog {
   }
 }
 
-/**
- * A stamp this far ahead of the right time is refused by some and taken by others, whose clocks are ahead as well, in
- * ms.
- */
+/** A stamp this far ahead of true time may be refused by some hosts and accepted by those with fast clocks, in ms. */
 const FUTURE_MS = 40_000;
 
 /** Whether it must live somewhere until it is covered. */
@@ -113,8 +111,8 @@ export function covers(by: SignedRecord, record: SignedRecord): boolean {
 }
 
 /**
- * A record with a wrong stamp is written anew with the old one in its context: then an earlier stamp replaces a later
- * one.
+ * An author rewrites a record that has a wrong stamp, with the old one in its context. In that case an earlier stamp
+ * replaces a later one.
  */
 function isWrittenAnew(record: SignedRecord, by: SignedRecord): boolean {
   return by.dot.author === record.dot.author && by.value === record.value && knows(by, record);
@@ -128,7 +126,7 @@ function knows(by: SignedRecord, record: SignedRecord): boolean {
   );
 }
 
-/** The greater is shown: by stamp, then author, then id. */
+/** The greater record wins: by stamp, then author, then id. */
 export function compareShown(a: SignedRecord, b: SignedRecord): number {
   return compareStamps(a, b) || compareTexts(a.dot.author, b.dot.author) || compareTexts(a.id, b.id);
 }

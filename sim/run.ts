@@ -44,15 +44,15 @@ export function run(schedule: Schedule, extras: RunExtras = {}): RunReport {
   return new Run(schedule, extras).report();
 }
 
-/** A fresh write that a node refuses, for its clock is not right yet, is tried again so much later, in ms. */
+/** Delay before retrying a fresh write that a node refused because its clock is still wrong, in ms. */
 const RETRY_MS = 500;
-/** How often a look at all roots is worth it, in ms. */
+/** Interval between two comparisons of all roots, in ms. */
 const LOOK_MS = 10;
 const LOOK_LARGE_MS = 50;
-/** After convergence: the slowest disk has synced, and heartbeats have told of it, in ms. */
+/** Time after convergence for the slowest disk to sync and for heartbeats to report it, in ms. */
 const SETTLE_MS = 500;
 const LARGE = 64;
-/** How often somebody who waits is told, in virtual ms. */
+/** Interval between two progress reports, in virtual ms. */
 const PROGRESS_MS = 10_000;
 
 class Run {
@@ -140,7 +140,7 @@ class Run {
     this.#convergedMs = this.#converge(this.#hosts, 'all');
     if (this.#world.isHalted) return;
     this.#world.runTo(this.#world.now + SETTLE_MS);
-    // Tombstones are collected at about the same time, not at the same: the roots may be unlike for a blink.
+    // Hosts collect tombstones at slightly different times, so the roots may differ briefly.
     const isSettled = (): boolean =>
       haveEqualRoots(this.#hosts) && this.#hosts.every(({ disk }) => disk.isIdle);
     if (this.#world.pollUntil(isSettled, this.#world.now + this.#schedule.options.budgetMs, this.#lookMs))
@@ -149,7 +149,7 @@ class Run {
       this.#checks.fail('liveness', 'P2', 'the roots were equal, and are not any more');
   }
 
-  /** @returns what lets them come back */
+  /** @returns a function that reconnects these hosts */
   #sendAway(rest: readonly Host[]): () => void {
     this.#world.note(`healing ${rest.length === 0 ? 'all' : 'a core'}`);
     const { nodes, others } = this.#schedule.options;
@@ -211,7 +211,7 @@ class Run {
   }
 }
 
-/** A run that beats at another pace judges silence at the same multiple of it. */
+/** The failure detector's time limits scale with the heartbeat interval. */
 function coreOptions({ cellsMax, ...knobs }: Knobs): CoreOptions {
   const { policy, detector, sketch } = CORE_DEFAULTS;
   const pace = (knobs.beatMs ?? policy.beatMs) / policy.beatMs;

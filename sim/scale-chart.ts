@@ -1,9 +1,9 @@
 /**
- * A chart of lines over two logarithmic axes as SVG: what was measured as dots on a line, what a formula says as a
- * dashed one. On such axes a power law is a straight line, so what grows too fast is seen by its slope.
+ * A log-log line chart as SVG. Measurements are dots on a solid line, and formulas are dashed lines. On such axes a
+ * power law is a straight line, so the slope shows what grows too fast.
  */
 export interface Line {
-  /** empty: on paper what the line before it measured */
+  /** empty: this line is the formula for the measured line before it */
   readonly name: string;
   /** all above 0, in order of x */
   readonly points: readonly { readonly x: number; readonly y: number }[];
@@ -86,7 +86,7 @@ function colourOf(lines: readonly Line[], i: number): string {
   return COLOURS[(named - 1) % COLOURS.length] ?? '#57606a';
 }
 
-/** Where the lines' names stand, apart from each other: by height, each at its line's end or below the one above. */
+/** The y positions of the line labels. Each is at its line's end, or moved down so that labels do not overlap. */
 function namePlaces(ends: readonly number[]): readonly number[] {
   const places = [...ends];
   let free = TOP;

@@ -1,7 +1,6 @@
 /**
- * One lattice of a given size in virtual time: what it says when nothing happens, what a write costs, how far it
- * travels and how soon it is everywhere. Counted where the messages are sent, by the bytes that the codecs make of
- * them.
+ * Measures one lattice of a given size in virtual time: its idle traffic, what a write costs, how far it travels and
+ * how soon it is everywhere. Messages are counted at the sender, at their encoded size.
  */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
@@ -24,8 +23,7 @@ export interface Trial {
   readonly degree: number;
   readonly seed: number;
   /**
-   * how long it starts: links come up within a redial, P2P is found within a heartbeat; it rests when nothing has
-   * happened for 5 s
+   * startup time: links come up within a redial, P2P is found within a heartbeat, and nodes rest after 5 idle seconds
    */
   readonly warmUpMs: number;
   /** how long it idles, and how long it is written to, in ms of virtual time */
@@ -44,19 +42,20 @@ export interface Findings {
   readonly idle: { readonly beats: number; readonly polls: number; readonly bytes: number };
   /** per write, over all nodes */
   readonly write: { readonly batches: number; readonly bytes: number; readonly exchanges: number };
-  /** acknowledgements with which one write that waits for a majority was answered */
+  /** acknowledgements reported for one write with `w=majority` */
   readonly majorityAcks: number;
   /** hops to the last node: the mean over the writes, and the most */
   readonly rounds: { readonly mean: number; readonly most: number };
-  /** ms from the write to its last first delivery, the slowest write */
+  /** ms until the last node first received the write, for the slowest write */
   readonly lastMs: number;
-  /** whether all writes were acknowledged, and all roots equal with all of them at the end */
+  /** whether all writes were acknowledged, and all nodes have them and equal roots at the end */
   readonly isEverywhere: boolean;
   readonly tookMs: number;
 }
 
 /**
- * Thousands of hosts with few records each: 24 KB of coded symbols are enough, where a node keeps eight times as many.
+ * Thousands of hosts with few records each: 24 KB of coded symbols are enough, although a real node keeps eight times
+ * as many.
  */
 const CELLS_MAX = 2_048;
 /** How long a write waits for a majority. */

@@ -1,6 +1,6 @@
 /**
- * What a lattice costs on paper: the formulas that stand beside what the simulator measures, and the sizes that follow
- * from the number of members alone, by the real codecs.
+ * Theoretical costs of a lattice: formulas to compare with the simulator's measurements, and sizes that depend only on
+ * the number of members, computed with the real codecs.
  */
 import { ByteWriter } from '../node/protocol/codec.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
@@ -12,8 +12,8 @@ import { mean } from './scale-measure.ts';
 import { EVERYBODY_MAX } from '../node/protocol/contact/knobs.ts';
 
 /**
- * Hops to the last node: the ball around a node holds at most 1 + d + d(d−1) + d(d−1)² + … nodes, so there are no
- * fewer. In a random mesh there are few more, and packets that are quicker over more hops add some.
+ * A lower bound on the hops to the last node: successive hops reach at most 1 + d + d(d−1) + d(d−1)² + … nodes. A
+ * random mesh needs slightly more, and a path with more hops is sometimes the faster one.
  */
 export function leastRounds(nodes: number, degree: number): number {
   let reached = 1;
@@ -27,12 +27,12 @@ export function leastRounds(nodes: number, degree: number): number {
   return rounds;
 }
 
-/** Copies of one batch: everyone hands it on over all links but the one it came by; the writer over all. */
+/** Copies of one batch. Each node forwards it over all links but the incoming one, and the writer uses all links. */
 export function copiesOfBatch(nodes: number, degree: number): number {
   return nodes * (degree - 1) + 1;
 }
 
-/** Members that a node watches among so many others. */
+/** How many of `others` members a node watches. */
 function neighboursOf(others: number): number {
   return others <= EVERYBODY_MAX ? others : NEIGHBOURS_MAX;
 }
@@ -44,9 +44,9 @@ export function beatsPerSecond(links: number, isResting: boolean): number {
 }
 
 /**
- * Polls that a node asks in a second: slow ones of its neighbours, and as many at most of the others; held ones,
- * repeated at once, of those neighbours that it knows over HTTP only, because it takes them for cut off from gossip.
- * They are as frequent among the neighbours as among all.
+ * Polls that a node sends per second. It polls its neighbours slowly, and at most as many other members. A neighbour
+ * known only over HTTP is assumed to be cut off from gossip, and gets back-to-back long polls instead. Such members are
+ * as frequent among the neighbours as among all members.
  */
 export function pollsPerSecond(linked: number, strangers: number): number {
   const { warmPollMs, eagerWaitMs, eagerGapMs } = POLICY_DEFAULTS;
@@ -59,7 +59,7 @@ export function pollsPerSecond(linked: number, strangers: number): number {
 
 const BYTES_MAX = 16_777_216;
 
-/** Bytes of a version vector in a message, when every member has written without a hole. */
+/** Bytes of a version vector in a message, when every member has written without a gap. */
 export function vectorBytes(members: number): number {
   return vectorOf(members).write(new ByteWriter(BYTES_MAX)).finish().length;
 }
@@ -81,7 +81,7 @@ export function knowledgeBytes(members: number): number {
       membersEdition: 0,
     });
   };
-  // From one whole to the next.
+  // Average from one full copy of the knowledge to the next.
   const sizes = [commit().knowledge.length];
   for (const author of [...names, ...names]) {
     vector.add({ author, sequence: vector.last(author) + 1 });

@@ -1,6 +1,6 @@
 /** One part of `npm run sim -- scale`: what it found, and how its numbers are written. */
 
-/** Says how far a long part has come. */
+/** Reports the progress of a long part. */
 export type Tell = (progress: string) => void;
 
 export interface Part {

@@ -19,7 +19,7 @@ export interface RingCosts {
   readonly links: number;
   /** of a write, per node */
   readonly copies: number;
-  /** on the shortest ways to the last node, mean over some writers; Infinity: a node is not reached */
+  /** on the shortest paths to the last node, mean over some writers; Infinity: a node is not reached */
   readonly hops: number;
 }
 
@@ -53,7 +53,7 @@ export function rings(most: number, tell: Tell): Part {
       rows.map(([name, field]) => [name, ...costs.map((found) => one(found[field]))]),
     ),
     chart: { file: 'scale-rings.svg', svg },
-    failures: costs.flatMap(({ nodes, hops }) => (hops < Infinity ? [] : `${nodes} nodes: one is never fed`)),
+    failures: costs.flatMap(({ nodes, hops }) => (hops < Infinity ? [] : `${nodes} nodes: one is unreached`)),
   };
 }
 

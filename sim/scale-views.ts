@@ -34,7 +34,7 @@ export interface ViewCosts {
     readonly toWriter: number;
     readonly asks: number;
   };
-  /** ms from a kill until all take that member for down; null: they never did */
+  /** ms from a kill until all nodes consider that member down; null: they never did */
   readonly deathMs: number | null;
   readonly isEverywhere: boolean;
 }
@@ -127,7 +127,7 @@ export function views(most: number, tell: Tell): Part {
 const CHURN_NODES = 100;
 const CHURN_WRITE_EVERY_MS = 10_000;
 
-/** Every minute one member is replaced by a new one. In turn, it leaves with a word or is killed without one. */
+/** Every minute one member is replaced by a new one. Graceful leaves alternate with kills. */
 export function churn(most: number, tell: Tell, minutes = 60): Part {
   const nodes = Math.min(Math.max(most, 30), CHURN_NODES);
   const { world, hosts, join } = startLattice(SEED, nodes, { admission: 'key' }, minutes);

@@ -23,11 +23,11 @@ Measures large lattices in virtual time. Each part takes minutes, and the partit
   meshes      10 to 10,000 nodes with fixed links: rounds, messages and bytes, with the formula beside each
 
   --only A,B   these parts only
-  --most N     sizes up to N only (default 10000)
+  --most N     sizes up to N only (default 10000); some parts need at least 30 nodes
   --docs       puts the tables into docs/SCALE.md and draws the plots
   --help
 
-Exit: 0 done, 2 a write was lost or the roots were unlike, 3 bad arguments.`;
+Exit: 0 done, 2 a write was lost or the roots differed, 3 bad arguments.`;
 
 /** Each part measures lattices of at most so many nodes. */
 const PARTS: Readonly<Record<string, (most: number, tell: Tell) => Part>> = {
@@ -44,13 +44,13 @@ const DEGREE = 8;
 const SEED = 1;
 const WRITES = 20;
 /**
- * Long enough to see two slow polls of a member; shorter where a virtual second takes long: 10,000 nodes beat 320,000
- * times in one.
+ * Long enough to see two slow polls of a member. Shorter for the largest size, which is slow to simulate: 10,000 nodes
+ * send 320,000 heartbeats per virtual second.
  */
 function idleMs(nodes: number): number {
   return nodes >= 10_000 ? 1_000 : 20_000;
 }
-/** Until it rests; the largest is measured before, for the same reason. */
+/** Long enough for the nodes to start resting. The largest size is measured earlier, also to save time. */
 function warmUpMs(nodes: number): number {
   return nodes >= 10_000 ? 1_500 : 7_500;
 }
@@ -216,7 +216,7 @@ function chartOf(meshes: readonly Findings[], alls: readonly Findings[]): string
   });
 }
 
-/** Replaces what stands between the two marks of this part in docs/SCALE.md. */
+/** Replaces the text between the two marks of this part in docs/SCALE.md. */
 function putTables(part: string, tables: string): void {
   const start = `<!-- measured: npm run sim -- scale --only ${part} --docs -->`;
   const end = '<!-- end of what was measured -->';
@@ -224,7 +224,7 @@ function putTables(part: string, tables: string): void {
   const text = readFileSync(file, 'utf8');
   const from = text.indexOf(start);
   const to = text.indexOf(end, from);
-  if (from < 0 || to < from) throw new Error(`docs/SCALE.md has no place between ${start} and ${end}`);
+  if (from < 0 || to < from) throw new Error(`docs/SCALE.md lacks the markers ${start} and ${end}`);
   writeFileSync(file, `${text.slice(0, from + start.length)}\n\n${tables}\n\n${text.slice(to)}`);
 }
 

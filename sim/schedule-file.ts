@@ -121,11 +121,11 @@ export function readSchedule(text: string): Schedule | string {
     const [issue] = parsed.error.issues;
     return `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'not a schedule'}`;
   }
-  // The schema says the same as the type but for `exactOptionalPropertyTypes`: a knob that is absent is not undefined.
+  // The schema matches the type except for `exactOptionalPropertyTypes`: a knob that is absent is not undefined.
   const read = parsed.data as Schedule;
   const numbered = [...read.options.core, ...read.steps.flatMap(hostsIn)];
   if (read.options.hosts.length !== read.options.nodes) return 'options.hosts: not one for each node';
-  if (numbered.some((number) => number >= read.options.nodes)) return 'a step names a host that there is not';
+  if (numbered.some((number) => number >= read.options.nodes)) return 'a step names an unknown host';
   return read;
 }
 

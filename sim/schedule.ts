@@ -2,7 +2,7 @@
  * A run as plain data: what cluster, over what links, and what happens to it when. A seed draws one (draw.ts); it can
  * be printed, saved, replayed and shrunk. Times are virtual ms; a step's `at` counts from the start of the world.
  *
- * A fault carries its own length, so that leaving a step out takes its end away as well, and shortening it is one
+ * Each fault includes its duration. Removing the step also removes the fault's end, and shortening it changes one
  * number.
  */
 import type { LungName } from '../node/protocol/events.ts';
@@ -21,7 +21,7 @@ export interface ScheduleOptions {
   readonly nodes: number;
   /** how long the safety phase takes, in ms, the start included: faults end with it at the latest */
   readonly faultsMs: number;
-  /** within which the healed core, and then the whole cluster, must converge, in ms */
+  /** time limit for the healed core, and then for the whole cluster, to converge, in ms */
   readonly budgetMs: number;
   readonly quality: Readonly<Record<LungName, Quality>>;
   /** links per host; null: every two hosts are linked */
@@ -36,7 +36,7 @@ export interface ScheduleOptions {
   }[];
   /** knobs of the core that this run sets; else its defaults */
   readonly knobs: Knobs;
-  /** who is healed first, and must converge while the others stay away */
+  /** the hosts that are healed first, and must converge while the others stay away */
   readonly core: readonly number[];
   /** how the others stay away */
   readonly others: 'cut' | 'dead';
@@ -52,7 +52,7 @@ export interface Knobs {
   readonly admission?: 'key' | 'open';
   /** larger clusters keep bounded views */
   readonly fullMeshMax?: number;
-  /** of the sketch: few make a difference that it cannot tell */
+  /** size of the sketch; with few cells it cannot decode large differences */
   readonly cellsMax?: number;
 }
 
@@ -62,7 +62,7 @@ export interface Wait {
   readonly timeoutMs: number;
 }
 
-/** `id` names a step for good, whatever is left out around it. */
+/** A step keeps its `id` when other steps are removed. */
 export type Step = { readonly id: number; readonly at: number } &
   /** `count` unique facts, one every `gapMs` */
   (
@@ -92,14 +92,14 @@ export type Step = { readonly id: number; readonly at: number } &
     | { readonly do: 'stall'; readonly forMs: number; readonly host: number }
     | { readonly do: 'clock'; readonly forMs: number; readonly host: number; readonly byMs: number }
     | { readonly do: 'force'; readonly forMs: number; readonly host: number; readonly mode: 'P2P' | 'HTTP' }
-    /** something that no member may take arrives as gossip */
+    /** a forged record arrives as gossip */
     | { readonly do: 'forge'; readonly host: number; readonly how: Forgery }
-    /** somebody else answers what is pushed to this host over HTTP, and says that it is on its disk */
+    /** an impostor answers HTTP pushes to this host, and claims that the records are on the host's disk */
     | { readonly do: 'impersonate'; readonly forMs: number; readonly host: number; readonly how: Lie }
     /** this host signs another record under the dot of its newest one, and `to` hears of it */
     | { readonly do: 'equivocate'; readonly host: number; readonly to: number }
     /**
-     * only this lung passes, everywhere; after a while a fresh write must get everywhere all the same
+     * the other lung is cut everywhere; after a while a fresh write must still reach every host
      * `deaf`: a host that can ask over HTTP and cannot be asked, as behind a firewall; null: there is none
      */
     | {
@@ -118,7 +118,7 @@ export type Forgery = (typeof FORGERIES)[number];
 export const LIES = ['forged', 'stale'] as const;
 export type Lie = (typeof LIES)[number];
 
-/** Lines for people. */
+/** One human-readable line for a step. */
 export function describeStep(step: Step): string {
   const { id, at, do: name, ...rest } = step;
   const facts = Object.entries(rest)
@@ -127,7 +127,7 @@ export function describeStep(step: Step): string {
   return `${String(Math.round(at)).padStart(7)} ms  #${id} ${name} ${facts}`;
 }
 
-/** When the last thing of it happens. */
+/** The time at which a step ends. */
 export function endOf(step: Step): number {
   switch (step.do) {
     case 'facts':

@@ -1,7 +1,7 @@
 /**
- * Makes a failing schedule smaller while it fails in the same way: leaves steps out (delta debugging), makes them
- * shorter, takes hosts away, and puts links, disks and clocks right. Every candidate is a run; the smallest that failed
- * is what is left.
+ * Shrinks a failing schedule as long as it fails in the same way. It removes steps (delta debugging), shortens them,
+ * removes hosts, and resets links, disks and clocks to normal. It runs every candidate, and returns the smallest that
+ * failed.
  *
  * @see Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input, IEEE TSE 2002
  */
@@ -22,10 +22,10 @@ export interface ShrinkOptions {
   readonly runsMax: number;
 }
 
-/** Faults below this are blinks, in ms: not made shorter. */
+/** Faults are not shortened below this, in ms. */
 const SHORT_MS = 50;
 const HOSTS_MIN = 2;
-/** Nothing is cut off that happens so soon after the last step, in ms. */
+/** A shortened fault phase still lasts this long after the last step, in ms. */
 const AFTERMATH_MS = 1_000;
 
 /** @returns null when the schedule does not fail */
@@ -40,7 +40,7 @@ export function shrink(
   const wanted = signatureOf(first);
   let best = { schedule, report: first };
   let runs = 1;
-  /** Takes the candidate if it still fails alike. */
+  /** Takes the candidate if it still fails in the same way. */
   const accept = (candidate: Schedule): boolean => {
     if (runs >= runsMax) return false;
     runs += 1;
@@ -82,7 +82,7 @@ function dropHosts(current: () => Schedule, accept: Accept): void {
   }
 }
 
-/** @returns null when too few would be left of the core */
+/** @returns null when the core would have too few hosts left */
 function withoutHost({ options, steps, ...rest }: Schedule, gone: number): Schedule | null {
   const core = renumbered(options.core, gone);
   if (core.length < HOSTS_MIN) return null;
@@ -174,7 +174,7 @@ function shorterStep(step: Step): Step | null {
   }
 }
 
-/** Fewer things that are special about links, disks and clocks. */
+/** Tries to reset links, disks and clocks to plain settings. */
 function simplify(current: () => Schedule, accept: Accept): void {
   const { options } = current();
   const plain = options.hosts.map(({ flushMs }) => ({ flushMs, driftPpm: 0, offsetMs: 0 }));

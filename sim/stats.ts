@@ -4,7 +4,7 @@ import type { Host } from './host.ts';
 import type { Count, MessageKind } from './traffic.ts';
 import type { World } from './world.ts';
 
-/** Of something measured many times; all 0 when it never was. */
+/** Percentiles of a repeated measurement; all 0 without samples. */
 interface Distribution {
   readonly count: number;
   readonly p50: number;
@@ -24,11 +24,11 @@ export interface RunStats {
   /** gossip messages of the whole cluster per write; 0 without writes */
   readonly messagesPerWrite: number;
   /**
-   * links from the publisher of a batch to the host that got it last over gossip, of batches that reached at least half
-   * of all
+   * hops from the publisher to the last host that got a batch by gossip; only batches that reached at least half of the
+   * hosts count
    */
   readonly lastHop: Distribution;
-  /** virtual ms until then */
+  /** virtual ms until that last host got it */
   readonly lastDeliveryMs: Distribution;
   /** anti-entropy of the whole run, and of the last heal until all had one root */
   readonly sessions: number;

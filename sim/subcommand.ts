@@ -1,10 +1,10 @@
-/** What `npm run sim -- heal` and `liars` share: options that are read, and wrong ones that are refused. */
+/** Shared by `npm run sim -- heal`, `liars` and `zones`: parses the options and rejects invalid ones. */
 const USAGE = 3;
 
 export interface Subcommand<O extends { readonly help: boolean }> {
   readonly name: string;
   readonly help: string;
-  /** may throw: what is wrong with the arguments */
+  /** throws if the arguments are invalid */
   readonly parse: () => O;
   /** @returns the exit code */
   readonly run: (options: O) => number;

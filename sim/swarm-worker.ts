@@ -1,4 +1,4 @@
-/** A thread of the swarm: runs the seeds that it is told, one after the other. */
+/** A thread of the swarm: runs the seeds that it is given, one after the other. */
 import { parentPort } from 'node:worker_threads';
 import { draw } from './draw.ts';
 import { run } from './run.ts';

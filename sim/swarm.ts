@@ -1,6 +1,6 @@
 /**
  * Runs many seeds on all cores: worker threads take a few seeds at a time. A worker that is silent for too long is
- * inside a step that never ends: its seed is reported, and the others go on.
+ * stuck in an endless step: its seed is reported, and the others go on.
  */
 import { Worker } from 'node:worker_threads';
 import type { Wishes } from './draw.ts';
@@ -16,7 +16,7 @@ export interface SwarmOptions {
   readonly failuresMax: number;
 }
 
-/** One seed, as short as a thousand of them a minute need it. */
+/** The result of one seed, kept small because a thousand arrive per minute. */
 export interface SeedResult {
   readonly seed: number;
   readonly verdict: SimVerdict;
@@ -35,7 +35,7 @@ export interface SwarmReport {
   readonly tookS: number;
 }
 
-/** What a worker is told: to run these seeds, each reported as it ends. */
+/** A range of seeds for a worker to run. It reports each seed as it finishes. */
 export interface Errand {
   readonly from: number;
   readonly count: number;
@@ -72,12 +72,12 @@ export async function swarm(
   return { results, failed, tookS: (performance.now() - startedAt) / 1_000 };
 }
 
-/** One worker, until there is nothing left; a new one in its place when it hangs or breaks. */
+/** Runs one worker until no seeds are left, and replaces it if it hangs or crashes. */
 async function work(nextErrand: () => Errand | null, take: (result: SeedResult) => void): Promise<void> {
   for (let errand = nextErrand(); errand !== null;) errand = await oneLife(errand, nextErrand, take);
 }
 
-/** @returns what is left of the errand on which the worker came to its end; null when there is nothing more to do */
+/** @returns the errand for a replacement if the worker hung or crashed; null when there is nothing more to do */
 function oneLife(
   first: Errand,
   nextErrand: () => Errand | null,

@@ -11,14 +11,14 @@ export interface Topology {
 }
 
 /**
- * Over HTTP a host knows only those that it is linked with. For any other member the core would take HTTP for the lung
- * that serves it, and poll it eagerly for ever.
+ * Over HTTP a host knows only those that it is linked with. The core would treat any other member as reachable over
+ * HTTP only, and poll it eagerly for ever.
  *
  * @param degree links per host on average, at least 2; null: every two hosts are linked
  */
 export function topologyOf(seed: number, nodes: number, degree: number | null): Topology {
   if (degree === null) return fullMesh(nodes);
-  // A stream of numbers of its own, beside that of the world and that of the schedule.
+  // A separate random stream, independent of those of the world and the schedule.
   const { p2p } = partialMesh(nodes, degree, 2, rngOf(seed * 4 + 2));
   return { p2p, http: p2p };
 }
@@ -44,7 +44,7 @@ export function partialMesh(nodes: number, p2pDegree: number, httpDegree: number
   return { p2p: ringWithChords(nodes, p2pDegree, rng), http: ringWithChords(nodes, httpDegree, rng) };
 }
 
-/** The ring runs through the hosts in a random order: neighbours by number are no neighbours in it. */
+/** The ring runs through the hosts in a random order, not by host number. */
 function ringWithChords(nodes: number, degree: number, rng: Rng): readonly (readonly number[])[] {
   const links = Array.from({ length: nodes }, () => new Set<number>());
   const join = (a: number, b: number): boolean => {

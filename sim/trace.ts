@@ -1,10 +1,10 @@
 /**
- * What happened, as one number: every step is mixed in, so equal hashes mean equal runs. Cheap enough for thirty
- * million steps, therefore no SHA-256 until the end.
+ * What happened, as one number: every step is mixed in, so equal hashes mean equal runs. It must be cheap enough for
+ * thirty million steps, so SHA-256 is used only at the end.
  *
- * It is the same on every machine that runs the same JavaScript engine: times are sums and products of IEEE 754 doubles
- * and integers, nothing in sim/ or in the core asks Math.pow, log, exp or sin, a clock, a locale or the order of
- * anything but what was inserted.
+ * The hash is the same on every machine that runs the same JavaScript engine. Times are sums and products of IEEE 754
+ * doubles and integers. Nothing in sim/ or in the core depends on Math.pow, log, exp or sin, a clock, a locale, or any
+ * order other than insertion order.
  */
 import { hash } from 'node:crypto';
 

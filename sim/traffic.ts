@@ -1,6 +1,6 @@
 /**
  * What a world's networks carried, by kind: messages and their real size in bytes, and how far each batch of gossip
- * came.
+ * spread.
  */
 import { below, type Rng } from './rng.ts';
 
@@ -25,8 +25,8 @@ export interface Spread {
 }
 
 /**
- * Batches whose spread is kept; beyond, a random sample of that size. 10,000: the p99 of a long run within a few
- * percent.
+ * The most spreads that are kept; with more batches, a random sample of this size. 10,000 gives the p99 of a long run
+ * within a few percent.
  */
 const SPREADS_MAX = 10_000;
 
@@ -41,7 +41,7 @@ export class Traffic {
   };
   readonly spreads: Spread[] = [];
   batches = 0;
-  /** is told of each message that real nodes would send too, with the numbers of its two hosts */
+  /** called for each message that real nodes would send too, with the numbers of its two hosts */
   tap: ((kind: MessageKind, bytes: number, from: number, to: number) => void) | null = null;
 
   sent(kind: MessageKind, bytes: number, from: number, to: number): void {

@@ -1,4 +1,4 @@
-/** A command line that asks for something that does not exist. Its message is one line, whatever was typed. */
+/** An invalid command line. The message is always one line, whatever the user typed. */
 export class UsageError extends Error {
   readonly code = 'usage';
 

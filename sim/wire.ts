@@ -1,6 +1,6 @@
 /**
- * What is between two machines: the real bytes of every message, decoded and verified at the other end, or, where a run
- * has no time for that, the message itself with the size of its bytes.
+ * The transport between two machines. It encodes every message, then decodes and verifies it at the other end. Runs
+ * that need speed pass the message object instead, with its encoded size.
  */
 import { decodeBatch } from '../node/protocol/gossip/batch.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
@@ -48,12 +48,12 @@ export class Wire {
     return { bytes: bytes.length, open: () => this.#verify(decodeReply(bytes)) };
   }
 
-  /** @returns null when a record in it is not its author's */
+  /** @returns null when a record in the batch fails verification */
   batch({ records, bytes }: Batch): readonly VerifiedRecord[] | null {
     return this.#isReal ? this.verifyAll(decodeBatch(bytes).records) : (records as readonly VerifiedRecord[]);
   }
 
-  /** All or none, as the node's intake has it. */
+  /** All or none, as in the node's intake. */
   verifyAll(records: readonly SignedRecord[]): readonly VerifiedRecord[] | null {
     const verified: VerifiedRecord[] = [];
     for (const record of records) {

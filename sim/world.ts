@@ -17,7 +17,7 @@ export type Rule = (from: number, to: number, lung: LungName) => Fate;
 
 /** How good the links of one lung are, each packet on its own. */
 export interface Quality {
-  /** one way, in ms: least and most; what is between is jitter, by which packets overtake one another */
+  /** one way, in ms: minimum and maximum; the jitter between them lets packets overtake one another */
   readonly latencyMs: readonly [number, number];
   /** share of packets that never arrive */
   readonly loss: number;
@@ -52,7 +52,7 @@ export class World {
   #steps = 0;
   #isHalted = false;
   rule: Rule = () => 'pass';
-  /** a host to which nobody can open a connection; its own, and what comes back over them, pass */
+  /** whether a host blocks incoming connections; its outgoing connections and their replies still pass */
   isDeaf: (host: number) => boolean = () => false;
 
   constructor(options: WorldOptions) {
@@ -70,7 +70,7 @@ export class World {
     return this.#steps;
   }
 
-  /** Over everything noted so far: equal hashes, equal runs. */
+  /** A hash of everything noted so far. Equal hashes mean equal runs. */
   get traceHash(): string {
     return this.trace.hash();
   }
@@ -96,12 +96,12 @@ export class World {
     return this.rule(from, to, lung) !== 'drop';
   }
 
-  /** A question that opens a connection: answers go over it by `send`. */
+  /** Sends a request that opens a connection. Replies use `send`. */
   request(from: number, to: number, lung: LungName, deliver: () => void): void {
     if (!this.isDeaf(to)) this.send(from, to, lung, deliver);
   }
 
-  /** Delivers after the lung's latency, once or twice or never, as the rule and the quality of the lung have it. */
+  /** Delivers after the lung's latency. The rule and the lung's quality may drop or duplicate the packet. */
   send(from: number, to: number, lung: LungName, deliver: () => void): void {
     const fate = this.rule(from, to, lung);
     if (fate === 'drop') return;
@@ -139,7 +139,7 @@ export class World {
     return false;
   }
 
-  /** The same with a condition that costs something, looked at every `everyMs` of virtual time. */
+  /** Like `runUntil`, for an expensive condition: checks it every `everyMs` of virtual time. */
   pollUntil(condition: () => boolean, at: number, everyMs: number): boolean {
     while (!this.#isHalted) {
       if (condition()) return true;

@@ -16,11 +16,11 @@ type Settings = Readonly<Record<string, string>>;
 
 /** How clients use the nodes. */
 interface Way extends Pick<Contender, 'name' | 'about'> {
-  /** of writes */
+  /** query string for writes */
   readonly query?: string;
-  /** of writes */
+  /** bearer token for writes */
   readonly token?: string;
-  /** who signed the nodes' certificate; absent: plain HTTP */
+  /** the CA of the nodes' certificate; absent: plain HTTP */
   readonly ca?: string;
 }
 
@@ -40,7 +40,7 @@ export async function startAethel(
   ];
 }
 
-/** @returns what makes a contender of these nodes, with connections of its own */
+/** @returns a factory for contenders that use these nodes, each with its own connections */
 export async function startNodes(
   ground: Ground,
   count: number,

@@ -1,5 +1,5 @@
 /**
- * The least that a replicated write takes with Node and the libraries that our nodes use. For a group of writes: HTTP,
+ * The minimum cost of a replicated write with Node and the libraries that our nodes use. For a group of writes: HTTP,
  * one flush, one signature, one libp2p message to each other node, and there one verification and one flush. It merges
  * nothing, hashes no tree, watches no member, and repairs nothing.
  *
@@ -60,7 +60,7 @@ function keep(lines: string): Promise<void> {
   return flushed;
 }
 
-/** All that came during one flush shares the next. */
+/** All writes that arrive during one flush share the next flush. */
 async function commit(): Promise<void> {
   while (writes.length > 0) {
     const group = writes;
@@ -80,7 +80,7 @@ let sentAt = 0;
 let gapMs = 0;
 let timer: NodeJS.Timeout | null = null;
 
-/** Sends what is fresh: at once while there are few writes, like our nodes. */
+/** Sends the new writes: at once while there are few writes, like our nodes. */
 function spread(): void {
   if (timer !== null || fresh.length === 0) return;
   const now = performance.now();

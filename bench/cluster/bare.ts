@@ -1,6 +1,6 @@
 /**
- * Five bare nodes (bare-node.ts): what no node of ours can be quicker or smaller than. They are bundled as ours are,
- * and find the packages with native code beside ours, which must have been bundled before.
+ * Five bare nodes (bare-node.ts): the lower bound for the time and memory of our nodes. They are bundled like ours, and
+ * use the native packages next to our bundle, so ours must be bundled first.
  */
 import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';

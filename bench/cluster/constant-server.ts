@@ -1,5 +1,5 @@
 /**
- * Node's own server with a constant answer as long as that of a write: the least that HTTP and TLS cost.
+ * Node's own server with a constant answer, the size of a write's answer. It shows the minimum cost of HTTP and TLS.
  *
  *   node bench/cluster/constant-server.ts PORT [FILE]    with a file of certificate and key, it speaks TLS 1.3
  */

@@ -12,7 +12,7 @@ import { Pool } from './pool.ts';
 const PROGRAM = fileURLToPath(new URL('./constant-server.ts', import.meta.url));
 const START_LIMIT_MS = 30_000;
 
-/** @param tls the file of its certificate and key, and who signed them; absent: plain HTTP */
+/** @param tls the file of its certificate and key, and their CA; absent: plain HTTP */
 export async function startConstant(
   ground: Ground,
   name: string,

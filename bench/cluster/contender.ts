@@ -20,9 +20,9 @@ export interface Contender {
   readonly has: ((server: number, key: string) => Promise<boolean>) | null;
   /** Whether all servers hold the same. */
   isSettled(): Promise<boolean>;
-  /** The server whose loss hurts most; any, where all are alike. */
+  /** The server whose loss hurts most; any server if there is no leader. */
   leader(): Promise<number>;
-  /** Closes the connections. The servers end with the ground. */
+  /** Closes the connections. `Ground` stops the servers. */
   close(): void;
 }
 

@@ -1,4 +1,4 @@
-/** Reads what `node --cpu-prof` leaves: how much of a stretch of time each layer had. */
+/** Reads the output of `node --cpu-prof`, and computes each layer's share of a time interval. */
 import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
 import { fileURLToPath } from 'node:url';
@@ -45,7 +45,7 @@ export function sharesOf(profile: CpuProfile, { fromUs, toUs }: Stretch): Readon
   return new Map(Array.from(times, ([layer, us]) => [layer, us / busyUs]));
 }
 
-/** By the number of the innermost call. Null: the thread waited. */
+/** The layer of each profile node, by id. Null: the thread was idle. */
 function layersOf({ nodes }: CpuProfile): ReadonlyMap<number, string | null> {
   const parents = new Map(nodes.flatMap(({ id, children = [] }) => children.map((child) => [child, id])));
   const frames = new Map(

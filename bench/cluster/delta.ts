@@ -34,7 +34,7 @@ export async function deltaRow(signal: AbortSignal): Promise<Row> {
   const inCommits = messageOf(records);
   const oneByOne = messageOf(records.map((record) => signRecord(record, sign)));
   const round = (message: Uint8Array) => async (): Promise<number> => {
-    // Lets Ctrl-C in.
+    // Yield, so that Ctrl-C is handled.
     await setImmediate(undefined, { signal });
     return merge(message);
   };

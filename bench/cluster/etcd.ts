@@ -1,6 +1,6 @@
 /**
- * Five members of etcd with its defaults, asked through its JSON gateway: the transport and the form of body that ours
- * have. Reads are serializable: the member answers from its own state, as our nodes do.
+ * Five members of etcd with its defaults, asked through its JSON gateway, so transport and body format match ours.
+ * Reads are serializable: the member answers from its own state, as our nodes do.
  */
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ const LOOK_EVERY_MS = 50;
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const VALUE_BASE64 = base64(VALUE);
 
-/** Part of the answer of `/v3/maintenance/status`. Numbers of 64 bits are texts. */
+/** Part of the answer of `/v3/maintenance/status`. 64-bit numbers are strings. */
 interface Status {
   readonly header: { readonly member_id: string };
   readonly leader?: string;

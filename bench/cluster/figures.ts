@@ -53,7 +53,7 @@ export class Results {
     }
   }
 
-  /** @param suffix tells the rows from those of another contender of ours */
+  /** @param suffix distinguishes these rows from those of our other contender */
   rows(ours: string, suffix: string, peers: readonly string[]): readonly Row[] {
     return Object.entries<Figure>(FIGURES).flatMap(([name, { what, unit, better, bar }]) => {
       const value = this.#medianOf(ours, name);
@@ -61,7 +61,7 @@ export class Results {
       const others = [ETCD, ...peers].flatMap((peer) => {
         const theirs = this.#medianOf(peer, name);
         if (theirs !== null) return [[peer, theirs] as const];
-        // Without etcd, its bars are missed: nobody can say that they are met.
+        // Without etcd, its bars cannot be checked and count as missed.
         return bar?.against === peer ? [[peer, NaN] as const] : [];
       });
       return [{ what: what + suffix, unit, better, ours: value, peers: Object.fromEntries(others) }];

@@ -20,7 +20,7 @@ export class Ground {
     process.once('exit', this.#sweep);
   }
 
-  /** Takes a server over. */
+  /** Registers a server, so that `close` kills it. */
   adopt(server: ChildProcess): ChildProcess {
     this.#servers.push(server);
     return server;

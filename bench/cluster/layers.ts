@@ -10,7 +10,7 @@ export interface Frame {
 export const SOCKET_WRITES = 'libp2p: writing to sockets';
 const REST = 'the rest of the main thread';
 
-/** What the profiler calls it. */
+/** The profiler's name for garbage collection. */
 const GARBAGE_COLLECTION = '(garbage collector)';
 
 /** The first pattern that fits a file decides. */

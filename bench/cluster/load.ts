@@ -1,4 +1,4 @@
-/** Two kinds of load: clients that wait for each answer, and writes at fixed times whatever the answers do. */
+/** Two kinds of load: clients that wait for each answer, and writes at a fixed rate that do not wait for answers. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { cpuMsOf } from '../proc.ts';
@@ -63,7 +63,7 @@ export async function pace(write: () => void, everyMs: number, ms: number): Prom
 export async function untilSettled(contender: Contender): Promise<void> {
   const look = async (): Promise<true | null> => ((await contender.isSettled()) ? true : null);
   const settled = await poll(look, { everyMs: LOOK_EVERY_MS, budgetMs: SETTLE_LIMIT_MS });
-  if (settled === null) throw new Error(`${contender.name}: the servers do not come to hold the same`);
+  if (settled === null) throw new Error(`${contender.name}: the servers did not converge`);
 }
 
 export function cpuOf({ servers }: Contender): number {

@@ -16,10 +16,10 @@ const READ_EVERY_MS = 1;
 const WRITE_EVERY_MS = 10;
 /** To each of the four others: 200 writes a second in all. */
 const WRITE_EVERY_STRUCK_MS = 20;
-/** Looking for a write costs the servers; so only every fifth is looked for. */
+/** Polling for a write loads the servers, so only every fifth write is tracked. */
 const LOOK_FOR_EVERY = 5;
 const FEW_KEYS = 1_000;
-/** Until a node of ours rests. */
+/** Time for our nodes to start resting. */
 const REST_MS = 8_000;
 const IDLE_MS = 10_000;
 /** etcd elects a leader after 1 to 2 s without one. */
@@ -78,7 +78,7 @@ export async function alone(contender: Contender): Promise<Figures> {
   return { aloneP50: quantile(latenciesMs, 0.5), aloneP99: quantile(latenciesMs, 0.99) };
 }
 
-/** From sending a write to one server until each server answers a read with it. */
+/** Measures the time from sending a write to one server until it is readable on all. */
 export async function readable(contender: Contender): Promise<Figures> {
   const { has } = contender;
   if (has === null) return {};
@@ -106,8 +106,8 @@ export async function readable(contender: Contender): Promise<Figures> {
 }
 
 /**
- * Strikes the leader while clients write to the others. The gap is the longest time in which the clients of one server
- * got no write acknowledged.
+ * Freezes the leader, then kills the leader, while clients write to the others. The gap is the longest time in which
+ * the clients of one server got no write acknowledged.
  */
 export async function gap(contender: Contender): Promise<Figures> {
   await untilSettled(contender);
@@ -119,7 +119,7 @@ export async function gap(contender: Contender): Promise<Figures> {
   return { calmGap: calm.ms, frozenGap: frozen.ms, killedGap: killed.ms };
 }
 
-/** @param signal null: nobody is struck */
+/** @param signal null: no fault is injected */
 async function gapAfter(
   contender: Contender,
   signal: 'SIGSTOP' | 'SIGKILL' | null,
@@ -135,7 +135,7 @@ async function gapAfter(
     lastMs.set(server, now);
   };
   const write = (): void => {
-    // A write that fails is one that was not acknowledged.
+    // A failed write counts as not acknowledged.
     for (const server of others)
       contender.put(server, newKey()).then(
         () => tell(server),

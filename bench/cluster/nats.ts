@@ -26,7 +26,7 @@ interface NatsRequest {
   readonly payload: string;
 }
 
-/** A request names the inbox of its connection, to which the answer comes as a message. */
+/** Each request names its connection's inbox, and the answer arrives there as a message. */
 const NATS: Protocol<NatsRequest, string> = {
   greet: (connection) =>
     `CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB inbox.${connection} 1\r\n`,
@@ -37,7 +37,7 @@ const NATS: Protocol<NatsRequest, string> = {
     if (end < 0) return null;
     const [verb, ...fields] = received.toString('latin1', 0, end).split(' ');
     if (verb === '-ERR') throw new Error(`NATS: ${fields.join(' ')}`);
-    // HMSG has headers: nobody listens to the subject.
+    // An HMSG (a message with headers) means that the subject has no responders.
     if (verb !== 'MSG' && verb !== 'HMSG') return { bytes: end + 2 };
     const bytes = end + 2 + Number(fields.at(-1)) + 2;
     return received.length < bytes ? null : { answer: received.toString('utf8', end + 2, bytes - 2), bytes };

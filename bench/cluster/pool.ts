@@ -25,7 +25,7 @@ export class Pool<Request, Answer> {
 
   /**
    * @param port on 127.0.0.1
-   * @param ca who signed the server's certificate; absent: no TLS
+   * @param ca the CA of the server's certificate; absent: no TLS
    */
   constructor(port: number, protocol: Protocol<Request, Answer>, ca?: string) {
     this.#ca = ca;

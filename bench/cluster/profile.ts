@@ -1,7 +1,7 @@
 /**
  * Where the processor time of one acknowledged write goes, over all five nodes. The main thread of each node is sampled
- * by V8's profiler; its shares are applied to the time that Linux counts for that thread. Other threads stand for
- * themselves. Sampling itself costs time, so the sum is above what the other parts of this suite find.
+ * by V8's profiler; its shares are applied to the time that Linux counts for that thread. Other threads are reported by
+ * name. Sampling itself costs time, so the sum is above what the other parts of this suite find.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ const OTHER_THREADS: Readonly<Record<string, string>> = {
   V8Worker: "V8's threads: garbage collection, compilation",
   'libuv-worker': 'thread pool: flushes',
 };
-/** The profiler's own. */
+/** The profiler's own thread. */
 const PROFILER = 'v8:ProfEvntProc';
 
 interface Load {
@@ -55,7 +55,7 @@ export async function profileRows(say: (line: string) => void, signal: AbortSign
       loads.push(await measure(ours, name, servers));
     }
     ours.close();
-    // A node writes its profile when it ends by itself.
+    // A node writes its profile only when it exits normally.
     await endNodes(ours.servers);
     return rowsOf(
       loads,
@@ -92,7 +92,7 @@ function profileOf(directory: string, pid: number | undefined): CpuProfile {
   return JSON.parse(readFileSync(join(directory, file), 'utf8')) as CpuProfile;
 }
 
-/** µs per write; the dearest first. */
+/** µs per write; the most expensive first. */
 function rowsOf(loads: readonly Load[], profiles: readonly CpuProfile[]): readonly Row[] {
   return loads.flatMap((load) => {
     const spent = new Map<string, number>();

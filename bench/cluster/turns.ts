@@ -16,11 +16,13 @@ const WARM_MS = 8_000;
 const WARM_PASSES = 4;
 
 export interface Player extends Contender {
-  /** Starts something that goes on during a turn. @returns what stops it */
+  /** Starts a background activity for one turn. @returns a function that stops it */
   readonly meanwhile?: () => Promise<() => Promise<void>>;
 }
 
-/** @param start the others are compared with its first contender. Contenders of one name take its turns in rotation */
+/**
+ * @param start creates the contenders; the first is the baseline. Contenders with the same name share turns in rotation
+ */
 export async function compareInTurns(
   part: string,
   start: (ground: Ground) => Promise<readonly Player[]>,
@@ -99,7 +101,7 @@ function rateOf(turns: readonly Driven[]): number {
   return sum(turns.map(({ writes }) => writes)) / sum(turns.map(({ seconds }) => seconds));
 }
 
-/** Of all nodes, for one write. */
+/** Processor time per write, summed over all nodes. */
 function cpuUsOf(turns: readonly Driven[]): number {
   return (1_000 * sum(turns.map(({ cpuMs }) => cpuMs))) / sum(turns.map(({ writes }) => writes));
 }

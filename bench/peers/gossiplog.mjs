@@ -2,8 +2,8 @@
  * @canvas-js/gossiplog as a process (stack.mjs): a signed log with an okra tree over it, in memory, over its own
  * WebSocket client and server, which is the leaner of its two networks (no encryption, no handshake of libp2p).
  *
- * In its favour: nothing is applied (a message is just kept), and nothing waits for a disk. Measured beside this: with
- * SQLite and LMDB in files 3.4 times, and over libp2p 2.4 times the time, and 1.1 times the bytes each.
+ * In its favour: nothing is applied (a message is just kept), and nothing waits for a disk. For comparison, it took 3.4
+ * times as long with SQLite and LMDB in files, and 2.4 times as long over libp2p, each with 1.1 times the bytes.
  */
 import './sqlite.mjs';
 import { createServer } from 'node:net';
@@ -32,7 +32,7 @@ serve(port, {
   },
 });
 
-/** It wants to be told one. */
+/** GossipLog needs an explicit port. */
 async function freePort() {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');

@@ -1,9 +1,8 @@
 /**
- * libp2p and gossipsub as whoever reads their documentation gets them: every option is the default, but for the address
- * to listen at, the topic's only member being allowed to publish, and where asked for, the tag that makes libp2p keep a
- * connection. Told by IPC what to do; tells by IPC what happens, with the time.
+ * libp2p and gossipsub with default options. The exceptions: the listen address, publishing is allowed without peers,
+ * and optionally the tag that makes libp2p keep a connection. Takes commands over IPC, and reports timestamped events.
  *
- * The packages are the product's own, at its versions: they are looked for from the repository's root, since this
+ * The packages are the product's own, at its versions: they are resolved from the repository's root, since this
  * directory has some of the same names in other versions.
  *
  * @see https://github.com/libp2p/js-libp2p/blob/main/doc/CONNECTION_MANAGER.md for the tag

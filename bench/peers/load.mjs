@@ -1,7 +1,7 @@
 /**
  * autocannon as a process of its own: takes `{ url, connections, requests }` as messages from its parent, one at a
- * time, and answers each with `{ seconds, good, bad }`. It lives through all rounds, so that its compiler is warm for
- * everybody alike.
+ * time, and answers each with `{ seconds, good, bad }`. It lives through all rounds, so that its JIT compiler is
+ * equally warm for every contender.
  *
  * All requests are built before the clock starts, because building one costs the generator more than sending it. Each
  * connection gets its share of them.
@@ -9,7 +9,7 @@
 import autocannon from 'autocannon';
 
 process.on('message', (task) => void load(task));
-// The parent's end is ours.
+// Exit with the parent.
 process.on('disconnect', () => process.exit(0));
 
 async function load({ url, connections, requests }) {

@@ -41,7 +41,7 @@ export async function add(tree, entries) {
   return next;
 }
 
-/** @returns what it took until the asker knew what each side lacks */
+/** @returns the bytes and round trips until the asker knows what each side lacks */
 export async function reconcile(asking, answering) {
   const fetched = new MemoryBlockstore();
   const root = await answering.getPointer();

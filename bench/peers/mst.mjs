@@ -1,9 +1,9 @@
 /**
- * The Merkle search tree of @atproto/repo over its memory block store. Digests are lazy: `add` marks, `getPointer`
- * pays.
+ * The Merkle search tree of @atproto/repo over its memory block store. Digests are lazy: `add` only marks nodes as
+ * changed, and `getPointer` hashes them.
  *
  * Bulk is what `Repo.formatInitCommit` does: add after add, one pointer at the end; entries come sorted, its best case.
- * Nothing is written to the block store, which is what the pointer of a node that stays in memory costs least.
+ * Nothing is written to the block store, which is the cheapest way to get the pointer.
  */
 import { BlockMap, MemoryBlockstore, MST } from '@atproto/repo';
 

@@ -1,5 +1,6 @@
 /**
- * Negentropy (range-based set reconciliation, NIP-77) as @nostr-dev-kit/sync has it: its engine at both ends.
+ * Negentropy (range-based set reconciliation, NIP-77) as implemented by @nostr-dev-kit/sync, with its engine at both
+ * ends.
  *
  * In its favour: no limit on frames (its sessions have one of 50 kB, which costs round trips), messages counted as the
  * bytes that the engine makes (on a relay's socket they are hex in JSON, twice as many), timestamps that are spread
@@ -19,7 +20,7 @@ export async function add(storage, entries) {
   return storage;
 }
 
-/** @returns what it took until the asker knew what each side lacks */
+/** @returns the bytes and round trips until the asker knows what each side lacks */
 export async function reconcile(asking, answering) {
   const asker = new Negentropy(asking);
   const answerer = new Negentropy(answering);

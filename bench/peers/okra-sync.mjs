@@ -1,5 +1,6 @@
 /**
- * @canvas-js/okra's own `sync` between two of its in-memory trees, one end behind messages: those of
+ * @canvas-js/okra's own `sync` between two in-memory trees. One tree is accessed through the messages of
+ *   @canvas-js/gossiplog, which the same authors made for this purpose (length-prefixed protobuf).
  * @canvas-js/gossiplog, made by the same authors to carry it (protobuf, with the length in front).
  *
  * In its favour: their messages name a leaf by key and hash and leave its value out, which is all that the walk needs,
@@ -29,7 +30,7 @@ export async function add(tree, entries) {
   return tree;
 }
 
-/** @returns what it took until the asker knew what each side lacks */
+/** @returns the bytes and round trips until the asker knows what each side lacks */
 export async function reconcile(asking, answering) {
   return answering.read((theirs) =>
     asking.read(async (ours) => {
@@ -41,7 +42,7 @@ export async function reconcile(asking, answering) {
   );
 }
 
-/** A tree at the other end of a line. */
+/** A tree that is accessed through encoded messages. */
 class Remote {
   bytes = 0;
   roundTrips = 0;

@@ -1,5 +1,5 @@
 /**
- * @canvas-js/okra with its in-memory backend, by its own advice: a key-value store in a skip list of hashes.
+ * @canvas-js/okra with its in-memory backend, as its authors recommend: a key-value store in a skip list of hashes.
  *
  * Bulk goes through `Tree.fromEntries`, the builder that makes each level in one pass; entries come sorted, its best
  * case. Single inserts share one write transaction, so that no commit is paid for, and the root is read from it.

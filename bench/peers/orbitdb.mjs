@@ -52,7 +52,7 @@ serve(port, {
     return bytes;
   },
   dial: (at) => libp2p.dial(multiaddr(`/ip4/127.0.0.1/tcp/${at}`)).then(() => undefined),
-  // An update is told when a head and all that it rests on has come.
+  // `update` fires when a head and all its ancestors have arrived.
   holds: async (count) => {
     while ((await entries()) < count) await once(database.events, 'update');
   },

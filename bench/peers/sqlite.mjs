@@ -1,9 +1,8 @@
 /**
- * better-sqlite3 for whoever imports it, over the SQLite that Node has built in. The package itself comes as a binary
- * from elsewhere or compiles for minutes, by an install script, which we do not run; both call the same C library
- * without waiting in between.
+ * A stand-in for better-sqlite3 on top of Node's built-in SQLite. The real package needs an install script, which we do
+ * not run: it downloads a binary or compiles for minutes. Both call the same C library synchronously.
  *
- * Only what @canvas-js/modeldb-sqlite asks for. To be imported before it is.
+ * Implements only what @canvas-js/modeldb-sqlite uses. Import this file before that package.
  */
 import { registerHooks } from 'node:module';
 import { DatabaseSync } from 'node:sqlite';
@@ -28,7 +27,7 @@ export default class Database {
     this.#database.exec(sql);
   }
 
-  /** Kept: some statements are prepared anew for every call. */
+  /** Cached, because the caller prepares some statements on every call. */
   prepare(sql) {
     let statement = this.#statements.get(sql);
     if (statement === undefined) {

@@ -1,9 +1,9 @@
--- What wrk sends, each request made as it goes out; and what came of them, as a last line of JSON.
+-- Builds each of wrk's requests as it is sent, and prints the results as a last line of JSON.
 --
 --   wrk … -s wrk.lua URL -- METHOD FIRST WRAP PATH BODY
 --
--- %n in PATH and BODY is a number: FIRST, the next, and so on, back at FIRST after WRAP of them (0: never). BODY is a file, or
--- - for none. One thread of wrk's, or numbers come twice.
+-- %n in PATH and BODY is a number: FIRST, the next, and so on, back at FIRST after WRAP of them (0: never).
+-- BODY is a file, or - for none. Run wrk with one thread, or numbers come twice.
 
 local method, first, wrap, path, body
 local headers = { ["content-type"] = "application/json" }
@@ -24,7 +24,7 @@ function request()
   return wrk.format(method, (path:gsub("%%n", number)), text and headers, text)
 end
 
--- Of this process, in ms: behind the name, in the 12th and 13th field, hundredths of a second.
+-- Processor time of this process, in ms. Fields 12 and 13 after the name hold it in hundredths of a second.
 local function processorMs()
   local file = io.open("/proc/self/stat")
   if not file then return 0 end

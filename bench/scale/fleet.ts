@@ -16,7 +16,10 @@ export interface FleetNode {
 export interface Fleet {
   /** the first `minority` of them can be cut off */
   readonly nodes: readonly FleetNode[];
-  /** Drops the packets between the minority and the others. @returns lifts the cut, and counts the dropped packets */
+  /**
+   * Drops the packets between the minority and the others. @returns a function that lifts the cut and returns the
+   * number of dropped packets
+   */
   cut(): Promise<() => Promise<number>>;
   /** Ends all nodes, and removes everything that was made for them. */
   close(): Promise<void>;

@@ -77,7 +77,7 @@ export function Glyph(props: {
             </text>
           )}
           {said !== null && (
-            <text class="glyph-root" y={look.condition === null ? 23 : 23}>
+            <text class="glyph-root" y={23}>
               {said.root.slice(0, 8)}
             </text>
           )}

@@ -3,7 +3,7 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { LogFact } from '../room/model.ts';
 import { usePage } from './page-context.ts';
 
-/** Screen readers need longer than events take to happen. */
+/** Events come faster than a screen reader can speak them. */
 const SPOKEN_EVERY_MS = 1500;
 
 export function Log() {

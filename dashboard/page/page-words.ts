@@ -1,4 +1,4 @@
-/** What the page says, word by word; page-words.en.ts and page-words.pt.ts say it in the reader's language. */
+/** All texts of the page. page-words.en.ts and page-words.pt.ts provide them in each language. */
 import type { CutLung, FaultDeed, LogFact, StepDetail, StepState, TourStepName } from '../room/model.ts';
 import type { Figures } from './format.ts';
 
@@ -120,7 +120,7 @@ interface NodeWords {
   readonly condition: string | null;
 }
 
-/** One sentence per kind of fault; a language brings the sentences. */
+/** One sentence per kind of fault; each language provides its own. */
 export interface DeedWords {
   readonly everywhere: string;
   readonly cut: (lung: CutLung, nodes: string) => string;

@@ -146,7 +146,7 @@ function areaOf(
   return `${lineOf(seconds, x, y)}L${x(last.second).toFixed(1)} ${y(0)}L${x(first.second).toFixed(1)} ${y(0)}Z`;
 }
 
-/** 1, 2 or 5 times a power of ten, at least 10. */
+/** 1, 2, 3 or 5 times a power of ten, at least 10. */
 function niceMost(value: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(10, value * 1.15)));
   for (const step of [1, 2, 3, 5, 10]) if (step * power >= value * 1.15) return step * power;

@@ -6,7 +6,7 @@ export interface Size {
   readonly height: number;
 }
 
-/** @param before until the element is there @returns what to give the element as its ref, and its size in CSS pixels */
+/** @param before the size until the element exists @returns a ref for the element, and its size in CSS pixels */
 export function useSize(before: Size) {
   const frame = useRef<HTMLDivElement>(null);
   const [size, setSize] = useState(before);

@@ -1,4 +1,4 @@
-/** A band behind the nodes of each zone. They stand side by side, so it follows the ellipse. */
+/** A band behind the nodes of each zone. A zone's nodes are adjacent, so the band follows the ellipse. */
 import type { ZoneView } from '../room/zones.ts';
 import type { Stage } from './layout.ts';
 

@@ -46,7 +46,7 @@ export function groupsOf(view: ClusterView): readonly Group[] {
     .map((nodes) => ({ nodes }));
 }
 
-/** A root is valid until the next one; the last one still is. */
+/** The roots that the node had within the last `LAG_MS`. Each root is valid until the next one. */
 function lately(node: NodeView, now: number): readonly string[] {
   return node.roots
     .filter((_, index) => (node.roots[index + 1]?.at ?? now) >= now - LAG_MS)

@@ -4,7 +4,7 @@ import { emptyView, reduce } from '../view.ts';
 import { groupsOf } from './groups.ts';
 import type { FaultView, LogFact, LogLine, Recovery, RoomEvent, RoomView, TrafficSecond } from './model.ts';
 
-/** Three minutes, the width of the traffic chart. */
+/** Three minutes of traffic are kept; the chart shows the last two. */
 export const TRAFFIC_SECONDS = 180;
 export const LOG_LINES_MAX = 300;
 const FAULTS_MAX = 200;

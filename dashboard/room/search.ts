@@ -1,4 +1,4 @@
-/** Finds nodes in a large cluster by what the page shows of them, and counts them by each such word. */
+/** Searches the nodes of a large cluster by what the page shows about them, and counts the nodes per label. */
 
 /** A node, and the words by which it can be found. */
 export interface Findable {

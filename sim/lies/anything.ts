@@ -13,19 +13,19 @@ import type { Answer, LiarModules, Lies } from '../liar.ts';
 import { below } from '../rng.ts';
 import { nothingBelow, vectorUpTo } from './words.ts';
 
-/** No clock that is off by more may vote. */
+/** The largest clock error that it claims, in ms. */
 const CLOCK_LIE_MS = 120_000;
-/** of the records that it could keep, each time */
+/** Share of the known records that it saves on each call, to replay them later. */
 const KEPT_SHARE = 0.1;
 /** A guess: enough to choose from. */
 const KEPT_MAX = 1_000;
-/** A story needs several messages that agree: it is told for so long at most. */
+/** How long a story lasts at most. A story is a lie that stays consistent over several messages. */
 const STORY_MS_MAX = 10_000;
 
-/** What it says for a while; null: anything, each time anew. */
+/** The lies that it tells for a while. A null field is drawn again for each message. */
 interface Story {
   readonly until: number;
-  /** of messages that lie */
+  /** share of messages that contain a lie */
   readonly share: number;
   readonly root: number | null;
   readonly vector: number | null;
@@ -45,7 +45,7 @@ export function anything(modules: LiarModules): Lies {
 
 class Storyteller {
   readonly #modules: LiarModules;
-  /** of others, and maybe replaced since */
+  /** saved records to replay; they may have been replaced since */
   readonly #old: VerifiedRecord[] = [];
   #sequence = 1;
   #story: Story = { until: 0, share: 0, root: 0, vector: 0, lie: '' as Digest };
@@ -84,7 +84,7 @@ class Storyteller {
           records: this.#mayLie() ? [] : truth.records,
         };
       case 'cells':
-        // Those of a member that has nothing: whoever asked offers everything.
+        // Send the cells of an empty state, so that the requester offers all its records.
         return { ...truth, root, cells: this.#mayLie() ? new Uint8Array(truth.cells.length) : truth.cells };
       case 'differences':
         return { ...truth, root, ...(this.#mayLie() && nothingBelow(question)) };
@@ -93,7 +93,7 @@ class Storyteller {
     }
   }
 
-  /** For another batch, or with a signature of something else. */
+  /** May acknowledge the wrong batch, or sign the wrong bytes. */
   acknowledgement({ number, signature }: BatchAcknowledgement): BatchAcknowledgement {
     const { rng, sign } = this.#modules;
     if (!this.#mayLie()) return { number, signature };
@@ -101,8 +101,8 @@ class Storyteller {
   }
 
   /**
-   * Something genuine to spread: an old record of somebody, or a deletion of its own that claims to replace writes
-   * which others have not made yet.
+   * Validly signed records to spread: an old record, or a delete of its own that claims to replace writes that others
+   * have not made yet.
    */
   records(known: Iterable<VerifiedRecord>): readonly VerifiedRecord[] {
     const { self, sign, rng, members, wallMs, keys } = this.#modules;
@@ -130,7 +130,7 @@ class Storyteller {
     return { ...truth, covered, acknowledgement, refused: 0, records: this.#mayLie() ? [] : truth.records };
   }
 
-  /** The truth, what the listener wants to hear, or anything. */
+  /** The true root, the listener's own root, or a random one. */
   #root(truth: Digest, to: NodeId | null, heard: Digest | null = null): Digest {
     const { rng, members } = this.#modules;
     const { root, lie } = this.#told();
@@ -139,7 +139,7 @@ class Storyteller {
     return [truth, heard ?? listener?.root ?? truth, lie][root ?? below(rng, 3)] ?? truth;
   }
 
-  /** The truth, nothing, or everything that any clock could have reached. */
+  /** The true vector, an empty one, or one with every sequence that any clock could have reached. */
   #vector(truth: VersionVector): VersionVector {
     const { rng, members, wallMs } = this.#modules;
     const everything = vectorUpTo(

@@ -14,7 +14,7 @@ export function equivocates(modules: LiarModules): Lies {
   return flood(1_000, (n) => written(modules, { key: `twice/${n}`, value: `${n}`, sequence }));
 }
 
-/** Writes of one key that do not know of each other. */
+/** Concurrent writes to one key: none of them covers another. */
 export function crowdsKey(modules: LiarModules): Lies {
   const first = nextSequence(modules);
   return flood(2_000, (n) => written(modules, { key: 'crowded', value: `${n}`, sequence: first + n }));
@@ -34,7 +34,7 @@ export function inventsAuthors(modules: LiarModules): Lies {
   );
 }
 
-/** Certificates for members that nobody will ever hear. */
+/** Certificates for members that do not exist. */
 export function inventsMembers(modules: LiarModules): Lies {
   const { self } = modules;
   const first = nextSequence(modules);
@@ -80,7 +80,7 @@ function written(
   );
 }
 
-/** Honest nodes count from their clock in µs too. */
+/** Honest nodes start their sequences from their clock in µs too. */
 function nextSequence({ wallMs }: LiarModules): number {
   return Math.floor(wallMs() * 1_000);
 }

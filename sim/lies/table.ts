@@ -19,9 +19,9 @@ export const LIES = {
   'invents-authors': inventsAuthors,
   /** signs a thousand records under one sequence number */
   equivocates,
-  /** writes one key two thousand times without knowing its own writes */
+  /** makes two thousand concurrent writes to one key */
   crowds: crowdsKey,
-  /** writes a key in place of 255 authors that do not exist */
+  /** writes a record whose context names 255 authors that do not exist */
   locks: fillsContext,
   /** lies in every message, each time in another way */
   anything,

@@ -10,7 +10,7 @@ import { below } from '../rng.ts';
 const NO_ROOT = 'f'.repeat(64) as Digest;
 const AHEAD_MS = 600_000;
 
-/** It has seen everything, has nothing, and has replaced whatever others offer. */
+/** Claims to have no records, and to have replaced every record that others offer. */
 export function coversAll(): Lies {
   const root = NO_ROOT;
   return {
@@ -33,7 +33,7 @@ export function coversAll(): Lies {
   };
 }
 
-/** It has the root of whoever listens, and has seen everything. It gives no records away. */
+/** Claims to have the listener's root and to have seen everything. Never sends records. */
 export function echoes({ rng, members, wallMs }: LiarModules): Lies {
   const rootOf = (to: NodeId | null, truth: Digest): Digest => {
     const others = members();
@@ -68,10 +68,10 @@ export function echoes({ rng, members, wallMs }: LiarModules): Lies {
   };
 }
 
-/** All that others push is on the disks of all members, it says, and signs for them. */
+/** Claims that pushed records are on the disks of all members, and signs acknowledgements in their names. */
 export function acknowledgesForAll({ rng, members, sign }: LiarModules): Lies {
   return {
-    // This counts for nobody, so the writer asks.
+    // This signature is invalid, so the writer falls back to a push.
     acknowledgement: ({ number, signature }) => ({ number, signature: sign(signature) }),
     answer: (truth, question) => {
       if (truth.type !== 'transferred') return truth;
@@ -84,7 +84,7 @@ export function acknowledgesForAll({ rng, members, sign }: LiarModules): Lies {
   };
 }
 
-/** Its clock is ten minutes ahead, it says. */
+/** Claims that its clock is ten minutes ahead. */
 export function tellsWrongTime({ wallMs }: LiarModules): Lies {
   return { beacon: (truth) => ({ ...truth, wallMs: wallMs() + AHEAD_MS }) };
 }
@@ -98,7 +98,7 @@ export function nothingBelow(
   return { answered: subtrees.length, differences };
 }
 
-/** All that these members wrote, from the first sequence to this one. */
+/** A vector with the sequences 1 to `last` for each of these members. */
 export function vectorUpTo(ids: readonly NodeId[], last: number): VersionVector {
   const writer = new ByteWriter(2 + ids.length * 50).varint(ids.length);
   for (const id of ids.toSorted())

@@ -8,7 +8,7 @@ export type NameOf = (id: NodeId) => string;
 
 const LUNGS: Readonly<Record<LungName, string>> = { p2p: 'P2P', http: 'HTTP' };
 
-/** What reached this node from another one; null: nothing worth a line. */
+/** Describes a message from another node; null if it is not worth a line. */
 export function tellInput(input: Input, nameOf: NameOf): string | null {
   switch (input.type) {
     case 'gossip':

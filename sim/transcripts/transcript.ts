@@ -18,7 +18,7 @@ const SEED = 1;
 const RULE = '----';
 const NAMES = 'ABCDEFGH';
 const ACK_TIMEOUT_MS = 1_000;
-/** Nodes that were just started know each other and carry by P2P after so long. */
+/** Time for new nodes to meet each other and reach the mode P2P. */
 const MEET_MS = 3_000;
 
 /** @returns the text with the outcome of each block as it is now */
@@ -169,7 +169,7 @@ class Cluster {
   }
 }
 
-/** The disk of a stopped node loses its newest records, and still knows that it has seen them. */
+/** The disk of a stopped node loses its newest records, but its version vector still includes them. */
 function lose(host: Host, count: number): void {
   const { records, meta } = host.backup();
   host.restore({ records: new Map([...records].slice(0, -count)), meta });
@@ -189,6 +189,6 @@ function numbered(prefix: string, count: number): readonly string[] {
 function msOf(text: string): number {
   const [, number = '', unit = ''] = /^(-?\d+)(ms|s|m|h)$/.exec(text) ?? [];
   const factor = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[unit];
-  if (factor === undefined) throw new RangeError(`no time: ${text}`);
+  if (factor === undefined) throw new RangeError(`invalid duration: ${text}`);
   return Number(number) * factor;
 }

@@ -3,8 +3,8 @@
  *
  *   node test/node/kill.ts [--rounds 200] [--seed N]
  *
- * Exit: 0 nothing lost, invented, halved or reused · 1 something was · 2 no kill met a request, so nothing was tested,
- * or bad arguments · 3 the harness failed.
+ * Exit: 0 nothing lost, invented, half-written or reused · 1 a violation · 2 bad arguments, or no kill interrupted a
+ * request, so nothing was tested · 3 the harness failed.
  */
 import { parseArgs } from 'node:util';
 import { killRounds } from './kill-rounds.ts';
@@ -35,7 +35,7 @@ try {
   process.exitCode = EXIT.harness;
 }
 
-/** @returns null where it is none */
+/** @returns null if the arguments are invalid */
 function numberOf(name: 'rounds' | 'seed', whenAbsent: number): number | null {
   const max = name === 'rounds' ? 100_000 : 2 ** 31 - 1;
   try {
