@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { testCommits, testIdentity, testRecord } from '../../test/support/records.ts';
 import { ByteReader, ByteWriter, CodecError } from './codec.ts';
 import { listBytes, ListBytes, readRecords, writeRecords } from './record-list.ts';
-import { signedOf, verifyRecord, type SignedRecord } from './state/record.ts';
+import { decodeRecord, signedOf, STAMP_AT, verifyRecord, type SignedRecord } from './state/record.ts';
 import { volume } from '../../test/support/volume.ts';
 
 const BYTES_MAX = 1_048_576;
@@ -84,6 +84,21 @@ describe('records in a message', () => {
     const added = Array.from({ length: 10_001 }, () => (record === undefined ? 0 : list.add(record)));
     expect(added.indexOf(Infinity)).toBe(10_000);
     expect(() => readAll(new ByteWriter(8).varint(32_769).finish())).toThrow('message of 32769 records');
+  });
+
+  it('are refused if their commit ends after the greatest sequence', () => {
+    const [pair = []] = commits.slice(1);
+    // Count, leaves and author stand before the first sequence, which takes one byte here.
+    const bytes = written(pair);
+    const from = (first: number): Uint8Array =>
+      Buffer.concat([bytes.subarray(0, 34), new ByteWriter(8).varint(first).finish(), bytes.subarray(35)]);
+    const [lowest, greatest] = readAll(from(Number.MAX_SAFE_INTEGER - 1));
+    expect(greatest?.dot.sequence).toBe(Number.MAX_SAFE_INTEGER);
+    expect(() => readAll(from(Number.MAX_SAFE_INTEGER))).toThrow('ends after sequence');
+
+    const alone = Buffer.from(lowest?.bytes ?? []);
+    alone.writeBigUInt64BE(BigInt(Number.MAX_SAFE_INTEGER), STAMP_AT - 8);
+    expect(() => decodeRecord(alone)).toThrow('ends after sequence');
   });
 
   it('need no hashes when the whole commit is there', () => {

@@ -141,7 +141,7 @@ function readGroup(
   const signature = Uint8Array.from(reader.bytes(SIGNATURE_BYTES));
   const members = reader.varint() + 1;
   if (members > membersMax) throw new CodecError(`group of ${members} records, at most ${membersMax}`);
-  checkPlace(leaves, leaves - 1, first + leaves - 1);
+  checkPlace(leaves, 0, first);
   const tree = new PartialTree(leaves);
   const signed = { message: NO_BYTES as Uint8Array, signature };
   const group: ReceivedRecord[] = [];

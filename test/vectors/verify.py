@@ -123,6 +123,7 @@ def verify_record(record):
     seal = Reader(record.seal)
     leaves, index, previous, signature = seal.number(2), seal.number(2), seal.bytes(32), seal.bytes(64)
     require(1 <= leaves <= 512 and index < leaves and index < record.sequence, 'no such place in a commit')
+    require(record.sequence - index + leaves <= 2**53, 'a commit that ends after sequence 2^53-1')
     root, width, at = leaf_hash(record.id), leaves, index
     while width > 1:
         if at ^ 1 < width:

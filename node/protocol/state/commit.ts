@@ -94,6 +94,8 @@ export function checkPlace(leaves: number, index: number, sequence: number): voi
   if (leaves < 1 || leaves > LEAVES_MAX) throw new CodecError(`commit of ${leaves} records`);
   if (index >= leaves) throw new CodecError(`record ${index} of a commit of ${leaves}`);
   if (sequence <= index) throw new CodecError('commit that begins before sequence 1');
+  if (sequence - index > Number.MAX_SAFE_INTEGER - (leaves - 1))
+    throw new CodecError('commit that ends after sequence 2^53-1');
 }
 
 /** What the author must have signed if this seal is the record's. */
