@@ -12,6 +12,11 @@ const SEQUENCES_PER_ORIGIN = 2 ** 21;
  * memory, further origins count from sequence 0.
  */
 const ORIGINS_MAX = 65_536;
+/**
+ * Contexts add origins only while the table is smaller than this. Any member can name invented authors in a context,
+ * and no quota counts the table.
+ */
+const CONTEXT_ORIGINS_MAX = 4_096;
 
 export class OriginTable {
   readonly #numbers = new Map<string, number>();
@@ -24,6 +29,13 @@ export class OriginTable {
   numberOf(bytes: Buffer, at: number, sequence: number): number {
     if (!this.#isLast(bytes, at, sequence)) this.#last = this.#look(bytes, at, sequence);
     return this.#last;
+  }
+
+  /** As `numberOf`, for an entry of a context. @returns null if that would add an origin to a large table */
+  numberInContext(bytes: Buffer, at: number, sequence: number): number | null {
+    if (this.#origins.length < CONTEXT_ORIGINS_MAX) return this.numberOf(bytes, at, sequence);
+    const key = bytes.toString('latin1', at, at + PUBLIC_KEY_BYTES);
+    return this.#numbers.get(`${key}${baseOf(sequence)}`) ?? null;
   }
 
   originOf(number: number): Dot {
@@ -46,7 +58,7 @@ export class OriginTable {
 
   #look(bytes: Buffer, at: number, sequence: number): number {
     const key = bytes.toString('latin1', at, at + PUBLIC_KEY_BYTES);
-    const first = sequence - (sequence % SEQUENCES_PER_ORIGIN);
+    const first = baseOf(sequence);
     const known = this.#numbers.get(`${key}${first}`);
     if (known !== undefined) return known;
     const origin = this.#origins.length < ORIGINS_MAX ? first : 0;
@@ -63,4 +75,8 @@ export class OriginTable {
     this.#numbers.set(`${key}${sequence}`, number);
     return number;
   }
+}
+
+function baseOf(sequence: number): number {
+  return sequence - (sequence % SEQUENCES_PER_ORIGIN);
 }

@@ -9,7 +9,7 @@
  *     dot
  *     wallMs                its difference d to sequence / 1000: 2d when d ≥ 0, else -2d - 1
  *     counter
- *     entries × dot
+ *     entries × entry       a dot whose origin is numbered from 1; or 0 and the 40 canonical bytes
  *     value                 up to what follows
  *     signature             64 bytes, if the record has one of its own
  *     u16 index, u32 link   the seal (`seals.ts`); link 0: a draft without one, 1: a signature of its own
@@ -25,7 +25,7 @@
  *
  * Bytes are not checked here: they come from `draftRecord`, from `decodeRecord` or from the local store.
  */
-import { PUBLIC_KEY_BYTES, type RecordId } from '../../ids.ts';
+import { nodeIdOf, PUBLIC_KEY_BYTES, type RecordId } from '../../ids.ts';
 import type { Stamp } from '../clock.ts';
 import { bufferOf } from '../kept-record.ts';
 import { bodyBytesOf, idOf, type Dot, type SignedRecord } from '../record.ts';
@@ -74,12 +74,12 @@ export interface Shared {
 }
 
 /**
- * The most bytes that `pack` writes: it adds slot and seal link; nothing else grows.
+ * The most bytes that `pack` writes: it adds slot and seal link, and at most one byte to an entry of the context.
  *
  * @param canonicalBytes of a legal record
  */
 export function packedBytesMax(canonicalBytes: number): number {
-  return canonicalBytes + SLOT_BYTES_MAX + SEAL_BYTES;
+  return canonicalBytes + Math.ceil(canonicalBytes / DOT_BYTES) + SLOT_BYTES_MAX + SEAL_BYTES;
 }
 
 /**
@@ -108,7 +108,7 @@ export function pack(
   to = writeVarint(target, to, bytes.readUInt16BE(from + HEAD_BYTES + WALL_BYTES));
   const valueAt = keyEnd + 2 + count * DOT_BYTES + VALUE_LENGTH_BYTES;
   for (let at = keyEnd + 2; at < valueAt - VALUE_LENGTH_BYTES; at += DOT_BYTES)
-    to = packDot(bytes, at, origins, target, to);
+    to = packEntry(bytes, at, origins, target, to);
   if (id !== null) return target.writeUInt32LE(bytes.length - from, to + id.copy(target, to));
   const valueEnd = valueAt + bytes.readUInt32BE(valueAt - VALUE_LENGTH_BYTES);
   const isOwn = bytes.length - valueEnd === SIGNATURE_BYTES;
@@ -168,8 +168,8 @@ export function unpack(
   const packedDot = reader.dot();
   const late = reader.varint();
   const counter = reader.varint();
-  const entries: PackedDot[] = [];
-  for (let left = flags >>> 2; left > 0; left--) entries.push(reader.dot());
+  const entries: PackedEntry[] = [];
+  for (let left = flags >>> 2; left > 0; left--) entries.push(reader.entry());
   const key = packed.toString('utf8', keyAt, keyAt + keyBytes);
   const lengthTo = HEAD_BYTES + WALL_BYTES + 2 + 2 + keyBytes + 2 + entries.length * DOT_BYTES;
   if ((flags & ELSEWHERE) !== 0) {
@@ -254,7 +254,7 @@ export function isPacked(
   if (flags !== 4 * context.length + (record.value === null ? TOMBSTONE : 0)) return false;
   if (!isDot(dot, reader.dot(), origins) || wallMsOf(dot, reader.varint()) !== stamp.wallMs) return false;
   if (reader.varint() !== stamp.counter) return false;
-  for (const entry of context) if (!isDot(entry, reader.dot(), origins)) return false;
+  for (const entry of context) if (!isDot(entry, reader.entry(), origins)) return false;
   const keyFrom = HEAD_BYTES + WALL_BYTES + 2 + 2;
   const valueFrom = keyFrom + keyBytes + 2 + context.length * DOT_BYTES + VALUE_LENGTH_BYTES;
   const valueBytes = valueEndOf(packed, end) - reader.at;
@@ -342,6 +342,23 @@ interface PackedDot {
   readonly more: number;
 }
 
+/** An entry of a context: as a dot, or its canonical bytes if the table has no origin for it. */
+type PackedEntry = PackedDot | Buffer;
+
+function packEntry(
+  canonical: Buffer,
+  from: number,
+  origins: OriginTable,
+  target: Buffer,
+  to: number,
+): number {
+  const sequence = sequenceAt(canonical, from);
+  const origin = origins.numberInContext(canonical, from, sequence);
+  const at = writeVarint(target, to, origin === null ? 0 : origin + 1);
+  if (origin === null) return at + canonical.copy(target, at, from, from + DOT_BYTES);
+  return writeVarint(target, at, sequence - origins.originOf(origin).sequence);
+}
+
 function packDot(canonical: Buffer, from: number, origins: OriginTable, target: Buffer, to: number): number {
   const sequence = sequenceAt(canonical, from);
   const origin = origins.numberOf(canonical, from, sequence);
@@ -354,19 +371,22 @@ function sequenceAt(canonical: Buffer, at: number): number {
   return canonical.readUInt32BE(from) * 2 ** 32 + canonical.readUInt32BE(from + 4);
 }
 
-function dotOf({ origin, more }: PackedDot, origins: OriginTable): Dot {
-  const { author, sequence } = origins.originOf(origin);
-  return { author, sequence: sequence + more };
+function dotOf(packed: PackedEntry, origins: OriginTable): Dot {
+  if (packed instanceof Uint8Array)
+    return { author: nodeIdOf(packed.subarray(0, PUBLIC_KEY_BYTES)), sequence: sequenceAt(packed, 0) };
+  const { author, sequence } = origins.originOf(packed.origin);
+  return { author, sequence: sequence + packed.more };
 }
 
-function isDot({ author, sequence }: Dot, { origin, more }: PackedDot, origins: OriginTable): boolean {
-  const from = origins.originOf(origin);
-  return from.author === author && from.sequence + more === sequence;
+function isDot({ author, sequence }: Dot, packed: PackedEntry, origins: OriginTable): boolean {
+  const dot = dotOf(packed, origins);
+  return dot.author === author && dot.sequence === sequence;
 }
 
-function writeDot(packedDot: PackedDot, origins: OriginTable, target: Buffer, to: number): Dot {
-  const dot = dotOf(packedDot, origins);
-  origins.writeKey(packedDot.origin, target, to);
+function writeDot(packed: PackedEntry, origins: OriginTable, target: Buffer, to: number): Dot {
+  const dot = dotOf(packed, origins);
+  if (packed instanceof Uint8Array) packed.copy(target, to);
+  else origins.writeKey(packed.origin, target, to);
   target.writeUInt32BE(Math.floor(dot.sequence / 2 ** 32), to + PUBLIC_KEY_BYTES);
   target.writeUInt32BE(dot.sequence % 2 ** 32, to + PUBLIC_KEY_BYTES + 4);
   return dot;
@@ -410,6 +430,12 @@ class Reader {
 
   dot(): PackedDot {
     return { origin: this.varint(), more: this.varint() };
+  }
+
+  entry(): PackedEntry {
+    const number = this.varint();
+    if (number > 0) return { origin: number - 1, more: this.varint() };
+    return this.#bytes.subarray(this.skip(DOT_BYTES), this.at);
   }
 
   /** @returns where the skipped bytes begin */
