@@ -16,6 +16,8 @@ export type HeldEffect = Extract<
 export class CommitGroup {
   readonly #put = new Map<number, SignedRecord>();
   readonly #remove = new Set<number>();
+  /** records that were put and then removed again. Their signatures are not durable either */
+  readonly #dropped: RecordId[] = [];
   readonly #before = new Map<string, readonly SignedRecord[]>();
   #meta: Omit<StoreMeta, 'knowledge'> = { sequence: 0, wallMs: 0, counter: 0 };
   /** in the order of the steps */
@@ -34,7 +36,12 @@ export class CommitGroup {
     for (const { slot, record } of put) this.#put.set(slot, record);
     for (const [key, live] of before) if (!this.#before.has(key)) this.#before.set(key, live);
     // A record that comes and goes within one group is never stored.
-    for (const slot of remove) if (!this.#put.delete(slot)) this.#remove.add(slot);
+    for (const slot of remove) {
+      const dropped = this.#put.get(slot);
+      if (dropped === undefined) this.#remove.add(slot);
+      else this.#dropped.push(dropped.id);
+      this.#put.delete(slot);
+    }
   }
 
   batch(knowledge: KnowledgePiece): KeptBatch {
@@ -52,5 +59,6 @@ export class CommitGroup {
 
   *recordIds(): Generator<RecordId, void, undefined> {
     for (const { id } of this.#put.values()) yield id;
+    yield* this.#dropped;
   }
 }

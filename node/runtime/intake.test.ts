@@ -47,6 +47,15 @@ describe('the intake', () => {
     expect(keysIn(made.inputs)).toEqual([[], keys.slice(0, 8), keys.slice(8, 16), keys.slice(16)]);
   });
 
+  it('keeps the order of the message across parts, when later records are verified first', async () => {
+    const made = make();
+    const records = recordsOf(20);
+    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
+    await made.verifier.asked(5);
+    for (const at of [1, 2, 3, 0, 4]) made.verifier.tell(at);
+    expect(keysIn(made.inputs).flat()).toEqual(records.map(({ key }) => key));
+  });
+
   it('passes on pages in the order of arrival, whichever is verified first', async () => {
     const made = make();
     for (const exchange of [7, 8])

@@ -76,7 +76,8 @@ export class Verification {
   }
 
   /**
-   * While the store refuses commits, nothing new is accepted: it would only fill the memory.
+   * Passes the genuine records on in the order of the message: acknowledgements and answers depend on it. While the
+   * store refuses commits, nothing new is accepted: it would only fill the memory.
    *
    * @param part receives verified records before the rest is verified; merging a whole page at once would delay
    *   heartbeats
@@ -97,26 +98,28 @@ export class Verification {
     }
     if (payer !== null) turns.charge(payer, signaturesIn(records) * this.#options.signatureMs);
     const partRecords = payer === null ? this.#options.partRecords : this.#options.unaskedPartRecords;
-    const verdicts = Array.from(records, (): VerifiedRecord | null => null);
-    const sound = (): readonly VerifiedRecord[] => verdicts.filter((verdict) => verdict !== null);
-    let left = records.length;
-    let since = 0;
+    /** undefined: not judged yet; null: forged */
+    const verdicts = Array.from(records, (): VerifiedRecord | null | undefined => undefined);
+    /** all records before this position are judged, and all before `released` were passed on */
+    let ready = 0;
+    let released = 0;
+    const release = (): readonly VerifiedRecord[] => {
+      const sound = verdicts.slice(released, ready).filter((one) => one !== null && one !== undefined);
+      released = ready;
+      return sound;
+    };
     const judge = (position: number, verdict: VerifiedRecord | null): void => {
       verdicts[position] = verdict;
       if (verdict === null) emit({ type: 'refused', peer, lung, what: 'record', reason: 'bad_signature' });
     };
     const judged = (count: number): void => {
-      left -= count;
+      if (count === 0) return;
       this.#waiting -= count;
-      since += count;
-      if (left === 0 && count > 0) {
+      while (verdicts[ready] !== undefined) ready += 1;
+      if (ready === records.length) {
         this.#waitingBytes -= bytes;
-        return done(sound());
-      }
-      if (part === undefined || since < partRecords) return;
-      part(sound());
-      verdicts.fill(null);
-      since = 0;
+        done(release());
+      } else if (ready - released >= partRecords) part?.(release());
     };
     this.#waiting += records.length;
     this.#waitingBytes += bytes;

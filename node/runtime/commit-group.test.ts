@@ -1,0 +1,11 @@
+import { testIdentity, testRecord } from '../../test/support/records.ts';
+import { CommitGroup } from './commit-group.ts';
+
+it('names a record that it does not store, because members must not get it before the commit', () => {
+  const record = testRecord({ author: testIdentity(1) });
+  const step = { type: 'persist', before: new Map(), sequence: 1, wallMs: 1, counter: 0 } as const;
+  const group = new CommitGroup();
+  group.add({ ...step, put: [{ slot: 1, record }], remove: [] });
+  group.add({ ...step, put: [], remove: [1] });
+  expect([group.size, [...group.recordIds()]]).toEqual([0, [record.id]]);
+});
