@@ -12,6 +12,15 @@ const { policy, detector } = CORE_DEFAULTS;
 const MINUTE_MS = 60_000;
 const EPOCH_MS = 1_767_225_600_000;
 
+it('does not acknowledge an empty batch, because it could not sign that', () => {
+  const node = new Node(2);
+  node.run(2_000);
+  const awaited = { by: node.peer(1), number: 7 };
+  const now = { wallMs: node.wallMs, monotonicMs: 2_000 };
+  const effects = node.core.step({ type: 'gossip', peer: node.peer(0), records: [], awaited }, now);
+  expect(effects.filter(({ type }) => type === 'acknowledge')).toEqual([]);
+});
+
 describe('an idle node', () => {
   it('wakes with its heartbeats only', () => {
     const node = new Node(2);

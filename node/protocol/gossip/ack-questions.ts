@@ -65,7 +65,9 @@ export class AckQuestions {
   awaited(member: NodeId): readonly SignedRecord[] | null {
     const underWay = this.#lanes.get(member)?.underWay ?? [];
     const isWaited = underWay.some(({ completes }) => completes !== null && this.#isWaited(completes));
-    return isWaited ? [...recordsOf(underWay)] : null;
+    // The next question completes this write, and its answer says nothing about these records.
+    const isContinued = underWay.at(-1)?.completes === null;
+    return isWaited || isContinued ? [...recordsOf(underWay)] : null;
   }
 
   /**

@@ -62,6 +62,18 @@ describe('writes that gossip brings to the members', () => {
   });
 });
 
+it('wants a signature for every question of a write that needs several', () => {
+  const { acks, write } = make();
+  const records = write(1, 2, 2);
+  acks.ask(near.id, 1);
+  for (const record of records) {
+    expect(acks.questions.next(near.id, 0, { ...ROOMY, push: 1 })).toEqual([record]);
+    expect(acks.questions.awaited(near.id)).toEqual([record]);
+    acks.answered(near.id);
+  }
+  expect(acks.isIdle).toBe(true);
+});
+
 it('gives no number to a batch that nobody waits for', () => {
   const { acks, write } = make();
   write(1, 2);

@@ -220,7 +220,7 @@ export class Gossip {
   /** Acknowledges a batch if its author waits for that. @param refused how many of its records were refused */
   acknowledge({ peer, records, awaited = null }: Batch, { refused }: { readonly refused: number }): void {
     const { step, self, reach, passive, acknowledge } = this.#modules;
-    if (awaited === null || awaited.by === self) return;
+    if (awaited === null || awaited.by === self || records.length === 0) return;
     const { by, number } = awaited;
     if (passive.isThere()) {
       this.#relays.cameFrom(awaited, peer, step.now);
