@@ -25,18 +25,18 @@ export class Author {
    * @throws CodecError when the fields are no legal record
    */
   write(fields: Fields, live: readonly Replaced[], sequence: number): DraftRecord {
+    return this.rewrite(fields, contextOf(live), sequence);
+  }
+
+  /** Drafts a record with the given context, to write an existing fact again. */
+  rewrite({ key, value, stamp }: Fields, claimed: readonly Dot[], sequence: number): DraftRecord {
     const self = this.#self;
     // A context that claims more of our own writes than there are is capped.
-    const context = contextOf(live)
+    const context = claimed
       .map((dot) =>
         dot.author === self && dot.sequence >= sequence ? { author: self, sequence: sequence - 1 } : dot,
       )
       .filter((dot) => dot.sequence > 0);
-    return this.rewrite(fields, context, sequence);
-  }
-
-  /** Drafts a record with the given context, to write an existing fact again. */
-  rewrite({ key, value, stamp }: Fields, context: readonly Dot[], sequence: number): DraftRecord {
-    return draftRecord({ key, value, stamp, context, dot: { author: this.#self, sequence } });
+    return draftRecord({ key, value, stamp, context, dot: { author: self, sequence } });
   }
 }

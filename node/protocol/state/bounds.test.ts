@@ -3,9 +3,10 @@ import { hash } from 'node:crypto';
 import { nodeIdOf } from '../ids.ts';
 import { toEnd } from '../pieces.ts';
 import { decodeKnowledge, encodeKnowledge } from './knowledge.ts';
-import { SIBLINGS_FULL } from './merge.ts';
+import { SIBLINGS_FULL, SIBLINGS_MAX } from './merge.ts';
 import { trustStored } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
+import { partOf } from './reserved.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
@@ -21,6 +22,17 @@ describe('an author that signs many records under one dot', () => {
     expect(one.recordCount()).toBe(8);
     expect(other.root()).toBe(one.root());
     expect(one.takeIncidents()).toHaveLength(1);
+  });
+
+  it('accuses it once, also if it replaces each twin before it sends the next', () => {
+    const replica = replicaOf(ada);
+    replica.merge(testRecord({ author: bob, key: 'a' }), 5_000);
+    const later = { context: [{ author: bob.id, sequence: 1 }], stamp: { wallMs: 2_000, counter: 0 } };
+    for (let n = 2; n < 10; n += 1) {
+      replica.merge(testRecord({ author: bob, key: `b${n}` }), 5_000);
+      replica.merge(testRecord({ author: bob, key: `b${n}`, sequence: n, ...later }), 5_000);
+    }
+    expect(replica.takeIncidents()).toHaveLength(1);
   });
 
   it('accuses nobody again at a start', () => {
@@ -60,6 +72,17 @@ describe('a key that a liar crowds', () => {
     expect(replica.settle('k', 1_000)).toBeNull();
   });
 
+  it('keeps the same siblings on every node if it is reserved, and no other node writes it', () => {
+    const key = `${partOf(bob.id)}x`;
+    const siblings = Array.from({ length: 40 }, (_, n) => testRecord({ author: bob, key, sequence: n + 1 }));
+    const [one, other] = [replicaOf(ada), replicaOf(eve)];
+    for (const sibling of siblings) one.merge(sibling, 1_000);
+    for (const sibling of siblings.toReversed()) other.merge(sibling, 1_000);
+    expect(one.live(key)).toHaveLength(SIBLINGS_MAX);
+    expect(one.settle(key, 1_000)).toBeNull();
+    expect(other.root()).toBe(one.root());
+  });
+
   it('takes a write that replaces siblings, however many there are', () => {
     const [replica, other] = [replicaOf(ada), replicaOf(eve)];
     for (let n = 1; n <= 60; n += 1) {
@@ -71,6 +94,39 @@ describe('a key that a liar crowds', () => {
     const [record] = written.ok ? written.records : [];
     expect(record && replica.merge(trustStored(record), 2_000)).toBe('fresh');
     expect(replica.live('k')).toMatchObject([{ value: '"new"' }]);
+  });
+});
+
+describe('claims about a node’s own sequence', () => {
+  const NOW = 1_800_000_000_000;
+
+  it('cannot push it ahead of the clock, neither in a vector nor in a context', () => {
+    const replica = replicaOf(ada);
+    toEnd(replica.loading(null, [], null, NOW));
+    let sequence = 0;
+    for (let n = 0; n < 10; n += 1) {
+      replica.write([{ key: 'k', value: '1' }], null, NOW + n);
+      sequence = replica.takeChanges()?.sequence ?? 0;
+      const claim = { author: ada.id, sequence: sequence + 1_000_000 };
+      const stamp = { wallMs: NOW + 50_000, counter: 0 };
+      replica.noteOwnSequence(claim.sequence, NOW + n);
+      replica.merge(
+        testRecord({ author: eve, key: `e${n}`, sequence: n + 1, context: [claim], stamp }),
+        NOW + n,
+      );
+    }
+    expect(sequence).toBe(NOW * 1_000 + 10);
+  });
+
+  it('do not break the rewrite of a record whose stamp was ahead', () => {
+    const replica = replicaOf(ada);
+    const ahead = NOW + 3_600_000;
+    replica.write([{ key: 'k', value: '1' }], null, ahead);
+    replica.seal();
+    const context = [{ author: ada.id, sequence: Number.MAX_SAFE_INTEGER }];
+    replica.merge(testRecord({ author: eve, key: 'k', context, stamp: { wallMs: NOW, counter: 0 } }), ahead);
+    replica.comeBack(NOW);
+    expect(replica.restamp(NOW, 10)).toMatchObject([{ key: 'k', value: '1' }]);
   });
 });
 

@@ -2,9 +2,10 @@
  * Incidents that an operator should know about: two records under one dot, and keys with too many siblings. Collected
  * during a step.
  */
-import { INCIDENTS_MAX } from './knobs.ts';
-import { isBlind } from './merge.ts';
+import { ACCUSED_DOTS_MAX, INCIDENTS_MAX } from './knobs.ts';
+import { isBlind, mergeKey, SIBLINGS_MAX } from './merge.ts';
 import type { SignedRecord } from './record.ts';
+import { isReserved } from './reserved.ts';
 
 export type Incident =
   /** its author signed twice. Both are kept, so that replicas still converge */
@@ -14,6 +15,8 @@ export type Incident =
 
 export class Incidents {
   #found: Incident[] = [];
+  /** dots that were reported, oldest first */
+  readonly #accused = new Set<string>();
 
   get isEmpty(): boolean {
     return this.#found.length === 0;
@@ -22,7 +25,13 @@ export class Incidents {
   /** Notes the second record of a dot. A third one proves nothing more. @param ofDot live records with this dot */
   look(record: SignedRecord, ofDot: readonly SignedRecord[]): void {
     const [one, ...more] = ofDot.filter(({ id }) => id !== record.id);
-    if (one !== undefined && more.length === 0) this.note({ type: 'equivocation', one, other: record });
+    if (one === undefined || more.length > 0) return;
+    const dot = `${record.dot.author} ${record.dot.sequence}`;
+    if (this.#accused.has(dot)) return;
+    const [oldest = ''] = this.#accused;
+    if (this.#accused.size >= ACCUSED_DOTS_MAX) this.#accused.delete(oldest);
+    this.#accused.add(dot);
+    this.note({ type: 'equivocation', one, other: record });
   }
 
   /** @param removed what the record replaces */
@@ -46,11 +55,26 @@ export class Incidents {
 const SAME_DOT_MAX = 8;
 
 /**
- * The records of one dot that a node drops. It keeps those with the smallest ids, so that all nodes keep the same ones.
+ * The records that a node drops when this one comes, possibly including it. The choice does not depend on the order of
+ * arrival, so all nodes keep the same ones:
+ *
+ *   - of one dot, those with the least ids;
+ *   - of one reserved key, the greatest. Only its owner may write it, so no other node can settle its conflict.
+ *
+ * @param ofDot live records with the dot of this record
+ * @param ofKey live records with its key
  */
-export function surplusOf(ofDot: readonly SignedRecord[], record: SignedRecord): readonly SignedRecord[] {
-  if (ofDot.length < SAME_DOT_MAX) return NONE;
-  return [...ofDot, record].sort((a, b) => (a.id < b.id ? -1 : 1)).slice(SAME_DOT_MAX);
+export function surplusOf(
+  record: SignedRecord,
+  ofDot: readonly SignedRecord[],
+  ofKey: readonly SignedRecord[],
+): readonly SignedRecord[] {
+  const isKeyFull = ofKey.length >= SIBLINGS_MAX && isReserved(record.key);
+  if (ofDot.length < SAME_DOT_MAX && !isKeyFull) return NONE;
+  return [
+    ...[...ofDot, record].sort((a, b) => (a.id < b.id ? -1 : 1)).slice(SAME_DOT_MAX),
+    ...(isKeyFull ? mergeKey(ofKey, record).live.slice(SIBLINGS_MAX) : NONE),
+  ];
 }
 
 const NONE: readonly SignedRecord[] = [];

@@ -53,6 +53,8 @@ export const ROOMY_SHARE = 1 / 16;
 
 /** Incidents reported in one step. One message may bring thousands, and each becomes an event. */
 export const INCIDENTS_MAX = 100;
+/** Equivocations remembered, so that each is reported once. A guess; they take about 100 KB. */
+export const ACCUSED_DOTS_MAX = 1_024;
 
 // ── loss.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 

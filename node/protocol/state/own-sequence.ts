@@ -18,10 +18,13 @@ export class OwnSequence {
   readonly #self: NodeId;
   readonly #aheadMaxMs: number;
   #last = 0;
-  /** the greatest sequence in a record that we signed */
-  #signed = 0;
+  /**
+   * The greatest sequence that the store had at the start, or that a peer has shown under our signature. Writes of this
+   * run do not raise it: otherwise a liar could push the sequence further ahead of the clock after each of them.
+   */
+  #proven = 0;
 
-  /** @param aheadMaxMs how far another clock may be ahead of ours */
+  /** @param aheadMaxMs how far a claim may exceed a proven sequence that is ahead of the clock */
   constructor(self: NodeId, aheadMaxMs: number) {
     this.#self = self;
     this.#aheadMaxMs = aheadMaxMs;
@@ -37,33 +40,36 @@ export class OwnSequence {
   }
 
   start(wallMs: number): void {
+    this.#proven = this.#last;
     this.#last = firstSequence(this.#last, wallMs);
   }
 
-  /** Learns from a record: from its dot when it is ours, and from our own entry in its context. */
-  learnFrom({ dot, context, stamp }: SignedRecord): void {
+  /**
+   * Learns from a record: from its dot when it is ours, and from our own entry in its context.
+   *
+   * @param wallMs this node's clock
+   */
+  learnFrom({ dot, context }: SignedRecord, wallMs: number): void {
     this.learnDot(dot);
-    for (const { author, sequence } of context) if (author === this.#self) this.hear(sequence, stamp.wallMs);
+    for (const { author, sequence } of context) if (author === this.#self) this.hear(sequence, wallMs);
   }
 
   learnDot({ author, sequence }: Dot): void {
-    if (author !== this.#self) return;
-    this.#last = Math.max(this.#last, sequence);
-    this.#signed = Math.max(this.#signed, sequence);
+    if (author !== this.#self || sequence <= this.#last) return;
+    this.#last = sequence;
+    this.#proven = sequence;
   }
 
   /**
    * A peer says that it has seen our writes up to this one. If that is beyond our last one, our store is a restored
-   * backup. Sequences that no clock could have reached are not believed, unless our clock was ahead before: then a
-   * record under our own signature says so.
+   * backup. The claim is unsigned, so it cannot move the sequence beyond our clock: the next start relies on that. The
+   * exception is a clock that was ahead before, as a proven sequence shows.
    *
    * @returns whether our sequence was raised
    */
   hear(sequence: number, wallMs: number): boolean {
-    const credible = Math.max(
-      firstSequence(0, wallMs + this.#aheadMaxMs),
-      this.#signed + firstSequence(0, this.#aheadMaxMs),
-    );
+    const now = firstSequence(0, wallMs);
+    const credible = this.#proven > now ? this.#proven + firstSequence(0, this.#aheadMaxMs) : now;
     if (sequence <= this.#last || sequence > credible) return false;
     this.#last = sequence;
     return true;

@@ -182,7 +182,7 @@ export class Replica {
     // seam: refuse-siblings
     if (this.#isCrowded(record)) return 'crowded';
     // seam: surplus-of-dot
-    const surplus = surplusOf(ofDot, record);
+    const surplus = surplusOf(record, ofDot, this.live(record.key));
     if (surplus.includes(record)) return 'covered';
     const { outcome, removed } = this.#admit(record, wallMs);
     if (outcome !== 'fresh') return outcome;
@@ -431,7 +431,7 @@ export class Replica {
   }
 
   #addFirst(record: ReceivedRecord, wallMs: number): 'fresh' {
-    this.#sequence.learnFrom(record);
+    this.#sequence.learnFrom(record, wallMs);
     this.#vector.add(record.dot);
     this.#live.addFirst(record);
     this.#clock = observe(this.#clock, record.stamp, wallMs);
@@ -444,7 +444,7 @@ export class Replica {
     wallMs: number | null,
     isOwn = false,
   ): { readonly outcome: 'fresh' | 'known' | 'covered'; readonly removed: readonly SignedRecord[] } {
-    this.#sequence.learnFrom(record);
+    this.#sequence.learnFrom(record, wallMs ?? 0);
     const live = this.live(record.key);
     const merged = mergeKey(live, record);
     if (merged.outcome !== 'fresh') return merged;
