@@ -3,10 +3,10 @@ import type { Beacon, Effect, Input, WriteOutcome } from './border.ts';
 import { Core } from './core.ts';
 import { CORE_DEFAULTS } from './defaults.ts';
 import type { LungName } from './events.ts';
-import type { NodeId } from './ids.ts';
+import type { Digest, NodeId } from './ids.ts';
 import type { Policy } from './policy.ts';
 import { NEIGHBOURS_MAX } from './contact/neighbours.ts';
-import { TEST_SALT, testIdentity } from '../../test/support/records.ts';
+import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
 
 const { policy, detector } = CORE_DEFAULTS;
 const MINUTE_MS = 60_000;
@@ -19,6 +19,19 @@ it('does not acknowledge an empty batch, because it could not sign that', () => 
   const now = { wallMs: node.wallMs, monotonicMs: 2_000 };
   const effects = node.core.step({ type: 'gossip', peer: node.peer(0), records: [], awaited }, now);
   expect(effects.filter(({ type }) => type === 'acknowledge')).toEqual([]);
+});
+
+it('knows that it lacks refused records until all members have its root, not just another full one', () => {
+  const node = new Node(2, ['p2p'], {}, 5_000);
+  node.run(2_000);
+  const [roomy, full] = [node.peer(0), node.peer(1)];
+  const record = testRecord({ author: testIdentity(2), value: `"${'x'.repeat(9_000)}"` });
+  node.beatFrom(roomy, false, false, 1, 'f'.repeat(64) as Digest);
+  node.step({ type: 'gossip', peer: roomy, records: [record], awaited: null });
+  node.beatFrom(full, false);
+  expect(node.core.room().isShort).toBe(true);
+  node.beatFrom(roomy, false);
+  expect(node.core.room().isShort).toBe(false);
 });
 
 describe('an idle node', () => {
@@ -351,12 +364,17 @@ class Node {
   #answers: NodeId[] = [];
   #now = 0;
 
-  constructor(members: number, lungs: readonly LungName[] = ['p2p'], more: Partial<Policy> = {}) {
+  constructor(
+    members: number,
+    lungs: readonly LungName[] = ['p2p'],
+    more: Partial<Policy> = {},
+    storeBytesMax = Infinity,
+  ) {
     const self = testIdentity(1);
     this.#peers = Array.from({ length: members }, (_, i) => testIdentity(i + 2).id);
     this.core = new Core(
       { self: self.id, sign: (bytes) => self.sign(bytes), rng: () => 0.5, sketchSalt: TEST_SALT },
-      { ...CORE_DEFAULTS, policy: { ...policy, ...more } },
+      { ...CORE_DEFAULTS, policy: { ...policy, ...more }, storeBytesMax },
     );
     this.step({ type: 'start', loss: null });
     for (const lung of lungs) {
@@ -387,9 +405,15 @@ class Node {
     this.step({ type: 'write', writes: [{ request: 1, entries, precondition: null, acks }] });
   }
 
-  beatFrom(peer: NodeId, isWatching: boolean, isResting = false, rttMs = 1): void {
+  beatFrom(
+    peer: NodeId,
+    isWatching: boolean,
+    isResting = false,
+    rttMs = 1,
+    root = this.core.state.root(),
+  ): void {
     const beacon = {
-      root: this.core.state.root(),
+      root,
       records: 0,
       wallMs: null,
       isWatching,

@@ -166,7 +166,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       stretch: () => (view.active === null ? 1 : step.patienceMs(1)),
       isNeighbour: (id) => contact.isNeighbour(id),
       rttMs: (id, lung) => contact.health(id, lung).rttMs ?? 0,
-      hasAll: () => refusals.forgetCrowdedOut(),
+      refusals,
       announce: (records, from) => gossip.announce(records, from),
     },
     policy,

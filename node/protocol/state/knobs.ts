@@ -43,11 +43,23 @@ export const KNOWN_CONTEXT_MAX = 16;
  * little longer. A guess. Raising it takes from the memory that is left for everything else.
  */
 export const REPLACING_SHARE = 1 / 32;
+/** The same for the cluster's own keys, so that a full cluster can still admit members. A guess. */
+export const RESERVED_SHARE = 1 / 8;
+/**
+ * The same for members' tombstones. One may take twice the memory of the record that it deletes, and none is collected
+ * before every member has it. So a node that refused them would stay full. A liar can use up this share, too.
+ */
+export const DELETING_SHARE = 1;
 /**
  * Refused records are requested again once this share of the quota is free. Without it, each removed record would
  * bring all of them again. A guess. Raising it leaves a node behind for longer.
  */
 export const ROOMY_SHARE = 1 / 16;
+
+// ── quotas.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Memory that the deadline of an expiring value takes beside its record, in bytes. Measured in a container. */
+export const DEADLINE_BYTES = 240;
 
 // ── incidents.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 

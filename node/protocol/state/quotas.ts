@@ -1,5 +1,6 @@
 /** Checks whether records fit in memory and in the store. Each has a limit of its own (`room.ts`). */
-import type { RecordStore } from './memory/record-store.ts';
+import { DEADLINE_BYTES } from './knobs.ts';
+import type { LiveRecords } from './live-records.ts';
 import { Room, type LiveOf } from './room.ts';
 import type { SignedRecord } from './record.ts';
 import type { Use } from './write.ts';
@@ -19,19 +20,23 @@ export interface Full extends Use {
 export class Quotas {
   readonly #memory: Room;
   readonly #store: Room;
-  readonly #records: Pick<RecordStore, 'bytes' | 'storeBytes'>;
+  readonly #records: LiveRecords['records'];
+  readonly #deadlines: LiveRecords['deadlines'];
 
   constructor(
-    records: Pick<RecordStore, 'bytes' | 'storeBytes' | 'costOf'>,
+    { records, deadlines }: LiveRecords,
     { bytesMax = Infinity, storeBytesMax = Infinity }: QuotaOptions,
   ) {
     this.#records = records;
+    this.#deadlines = deadlines;
     this.#memory = new Room(bytesMax, (record) => records.costOf(record));
     this.#store = new Room(storeBytesMax, ({ bytes }) => bytes.length);
   }
 
   get memory(): Use {
-    return { bytes: this.#records.bytes, bytesMax: this.#memory.bytesMax };
+    const { own, others } = this.#deadlines;
+    const bytes = this.#records.bytes + DEADLINE_BYTES * (own.count + others.count);
+    return { bytes, bytesMax: this.#memory.bytesMax };
   }
 
   get store(): Use {

@@ -85,7 +85,7 @@ export class Replica {
     const kept = gravesMax === undefined ? {} : { gravesMax };
     this.#live = new LiveRecords({ self, secret, sketchSalt, atHand, bodies, hot, ...kept }, options.sketch);
     this.evidence = new Evidence(this.#live, this.#vector);
-    this.quotas = new Quotas(this.#live.records, options);
+    this.quotas = new Quotas(this.#live, options);
   }
 
   /**

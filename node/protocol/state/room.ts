@@ -3,9 +3,10 @@
  * exhaust the node. One bound over all records, whoever their authors are. What the store kept is loaded whatever the
  * bound.
  */
-import { REPLACING_SHARE, ROOMY_SHARE } from './knobs.ts';
+import { DELETING_SHARE, REPLACING_SHARE, RESERVED_SHARE, ROOMY_SHARE } from './knobs.ts';
 import { mergeKey } from './merge.ts';
 import type { SignedRecord } from './record.ts';
+import { isReserved } from './reserved.ts';
 
 /** The live records of a key. */
 export type LiveOf = (key: string) => readonly SignedRecord[];
@@ -25,21 +26,21 @@ export class Room {
   mayWrite(bytes: number, records: readonly SignedRecord[], liveOf: LiveOf): boolean {
     if (this.bytesMax === Infinity || records.every(({ value }) => value === null)) return true;
     let growth = 0;
-    let isReplacing = true;
+    let extraShare = Infinity;
     for (const record of records) {
       const live = liveOf(record.key);
       growth += this.#recordCost(record) - this.#costOf(live);
-      isReplacing &&= live.length > 0;
+      extraShare = Math.min(extraShare, extraShareOf(record, live));
     }
-    return this.mayGrow(bytes, growth, isReplacing);
+    return this.mayGrow(bytes, growth, extraShare);
   }
 
   /** @param bytes taken now */
   mayMerge(bytes: number, record: SignedRecord, liveOf: LiveOf): boolean {
     const cost = this.#recordCost(record);
-    if (this.mayGrow(bytes, cost, false)) return true;
+    if (this.mayGrow(bytes, cost, 0)) return true;
     const { removed } = mergeKey(liveOf(record.key), record);
-    return this.mayGrow(bytes, cost - this.#costOf(removed), removed.length > 0);
+    return this.mayGrow(bytes, cost - this.#costOf(removed), extraShareOf(record, removed));
   }
 
   /** Whether refused records may be requested again. @param bytes taken now */
@@ -47,13 +48,23 @@ export class Room {
     return bytes <= this.bytesMax * (1 - ROOMY_SHARE);
   }
 
-  /** @param growth in bytes, net of the replaced records */
-  mayGrow(bytes: number, growth: number, isReplacing: boolean): boolean {
+  /**
+   * @param growth in bytes, net of the replaced records
+   * @param extraShare by this share the bound may be exceeded
+   */
+  mayGrow(bytes: number, growth: number, extraShare: number): boolean {
     if (growth <= 0) return true;
-    return bytes + growth <= this.bytesMax * (isReplacing ? 1 + REPLACING_SHARE : 1);
+    return bytes + growth <= this.bytesMax * (1 + extraShare);
   }
 
   #costOf(records: readonly SignedRecord[]): number {
     return records.reduce((sum, record) => sum + this.#recordCost(record), 0);
   }
+}
+
+/** By which share of the bound this record may exceed it. */
+function extraShareOf({ key, value }: SignedRecord, replaced: readonly SignedRecord[]): number {
+  if (value === null) return DELETING_SHARE;
+  if (isReserved(key)) return RESERVED_SHARE;
+  return replaced.length > 0 ? REPLACING_SHARE : 0;
 }

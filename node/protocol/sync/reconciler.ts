@@ -63,8 +63,8 @@ export interface ReconcilerModules {
   readonly isNeighbour: (id: NodeId) => boolean;
   /** the usual round trip, 0 if none was measured */
   readonly rttMs: (id: NodeId, lung: LungName) => number;
-  /** roots are equal: nothing is missing here */
-  readonly hasAll: () => void;
+  /** records that there was no room for */
+  readonly refusals: { readonly hasCrowdedOut: boolean; forgetCrowdedOut(): void };
   /** others may lack what a session taught us */
   readonly announce: (records: readonly SignedRecord[], from: NodeId) => void;
   /** this member's root has differed from ours for so long, in ms */
@@ -194,14 +194,23 @@ export class Reconciler {
     const peer = this.#counterparts.get(id);
     if (peer === undefined) return;
     peer.root = root;
-    const { replica, hasAll } = this.#modules;
+    const { replica, refusals } = this.#modules;
     if (root !== replica.root()) return;
-    hasAll();
+    // A member that is just as full has our root too, so one equal root does not show that nothing is missing.
+    if (refusals.hasCrowdedOut && this.#areAllEqual(root)) refusals.forgetCrowdedOut();
     if (peer.equalSlot < replica.lastSlot) peer.settled.hearEqual(replica.vector);
     peer.equalSlot = replica.lastSlot;
     peer.isUrgent = false;
     peer.unlikeSince = null;
     peer.backoffMs = this.#knobs.sessionBackoffMinMs;
+  }
+
+  /** Whether every member that a lung reaches has this root. */
+  #areAllEqual(root: Digest): boolean {
+    const { reach } = this.#modules;
+    return [...this.#counterparts.values()].every(
+      (peer) => peer.root === root || reach.lungFor(peer.id) === null,
+    );
   }
 
   /** A peer may have seen writes of ours that we do not remember: then our store is a restored backup. */

@@ -1,0 +1,66 @@
+import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { withExpiry } from './expiry.ts';
+import { DEADLINE_BYTES, REPLACING_SHARE } from './knobs.ts';
+import { trustStored } from './record.ts';
+import { Replica, REPLICA_DEFAULTS } from './replica.ts';
+import { partOf } from './reserved.ts';
+import type { WriteEntry } from './write.ts';
+
+const BYTES_MAX = 20_000;
+const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+
+describe('a full replica', () => {
+  it('takes all deletes of a member, although they need more memory than the values', () => {
+    const { full, member, keys } = filled();
+    const outcomes = keys.flatMap((key) => pass(member, full, [{ key, value: null }]));
+    expect(new Set(outcomes)).toEqual(new Set(['fresh']));
+    expect(full.quotas.memory.bytes).toBeGreaterThan((1 + REPLACING_SHARE) * BYTES_MAX);
+    expect(full.root()).toBe(member.root());
+  });
+
+  it('takes no more than its limit again in tombstones', () => {
+    const { full } = filled();
+    for (let n = 1; n <= 300; n += 1)
+      full.merge(testRecord({ author: eve, key: `e${n}`, value: null, sequence: n }), 1_000);
+    expect(full.quotas.memory.bytes).toBeLessThanOrEqual(2 * BYTES_MAX);
+  });
+
+  it('takes the keys of the cluster, which admit members', () => {
+    const { full, member } = filled();
+    const value = `"${'x'.repeat(700)}"`;
+    expect(pass(member, full, [{ key: 'plain', value }])).toEqual([]);
+    expect(pass(member, full, [{ key: `${partOf(bob.id)}x`, value }])).toEqual(['fresh']);
+  });
+});
+
+it('counts the deadlines of values that expire', () => {
+  const [plain, expiring] = [replicaOf(ada), replicaOf(ada)];
+  plain.write([{ key: 'k', value: '1' }], null, 1_000);
+  expiring.write([{ key: 'k', value: withExpiry('1', 9_000) }], null, 1_000);
+  expect(expiring.quotas.memory.bytes - plain.quotas.memory.bytes).toBeGreaterThanOrEqual(DEADLINE_BYTES);
+});
+
+/** Two equal replicas at their limit. Records of one commit share their seal, so each takes little memory. */
+function filled() {
+  const [full, member] = [replicaOf(ada), replicaOf(bob)];
+  const keys: string[] = [];
+  for (let n = 0; n < 100; n += 1) {
+    const entries = Array.from({ length: 4 }, (_, i) => ({ key: `k${n}-${i}`, value: '1' }));
+    if (pass(member, full, entries).length > 0) keys.push(...entries.map(({ key }) => key));
+  }
+  return { full, member, keys };
+}
+
+/** @returns how the other replica took each record; nothing if the write was refused */
+function pass(from: Replica, to: Replica, entries: readonly WriteEntry[]): readonly string[] {
+  const written = from.write(entries, null, 1_000);
+  from.seal();
+  return written.ok ? written.records.map((record) => to.merge(trustStored(record), 1_000)) : [];
+}
+
+function replicaOf(identity: typeof ada): Replica {
+  return new Replica(
+    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT },
+    { ...REPLICA_DEFAULTS, bytesMax: BYTES_MAX },
+  );
+}
