@@ -123,7 +123,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     audit: (request, by, action, detail = {}) =>
       modules.audit?.({ action, by, from: request.socket.remoteAddress ?? null, detail }),
     ...writerCheck(tokens, { insecure: options.insecure }),
-    mayKnowReasons: reader.mayKnowReasons,
+    ...reader,
     closing: closing.signal,
     limits: {
       keyBytesMax: Math.min(options.keyBytesMax ?? KEY_BYTES_MAX, KEY_BYTES_MAX),

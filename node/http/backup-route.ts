@@ -9,6 +9,7 @@ import type { Logger } from '../ports.ts';
 import type { Held } from '../protocol/backup/format.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { readJson } from './body.ts';
+import { PATIENCE_BEATS } from './event-streams.ts';
 import { describeIssues } from './problems.ts';
 import { parseQuery } from './query.ts';
 import { onlyMethods } from './route-context.ts';
@@ -73,7 +74,9 @@ export function backupRoutes(
     try {
       for await (const piece of pieces) {
         if (gone.signal.aborted || closing.aborted) break;
-        if (!response.write(piece)) await once(response, 'drain', { signal: gone.signal });
+        if (response.write(piece)) continue;
+        const patience = setTimeout(() => gone.abort(), PATIENCE_BEATS * limits.streamHeartbeatMs);
+        await once(response, 'drain', { signal: gone.signal }).finally(() => clearTimeout(patience));
       }
       // A truncated backup lacks its end marker, so every reader detects it.
       if (closing.aborted) response.destroy();

@@ -10,6 +10,9 @@ import { addressGroup } from './connections.ts';
 import { Places } from './places.ts';
 import type { RouteContext } from './route-context.ts';
 
+/** A reader that reads nothing for this many heartbeats is disconnected. */
+export const PATIENCE_BEATS = 4;
+
 export class EventStreams {
   readonly #context: RouteContext;
   readonly #places: Places;
@@ -25,7 +28,8 @@ export class EventStreams {
     if (this.#context.closing.aborted)
       throw new HttpProblem('stopping', 'The node is stopping. Use another node.');
     const address = addressGroup(request.socket.remoteAddress ?? '');
-    const leave = this.#places.take(address, this.#mayOperate(request));
+    const mayOperate = succeeds(() => this.#context.assertOperator(request));
+    const leave = this.#places.take(address, mayOperate);
     if (leave === null) {
       throw new HttpProblem('unavailable', 'Too many clients are subscribed to the events of this node.', {
         headers: { 'Retry-After': '5' },
@@ -42,7 +46,7 @@ export class EventStreams {
    * @returns false when nothing may be written
    */
   begin(request: Request, response: Response, beat: () => void, closed: () => void): boolean {
-    const { closing, limits } = this.#context;
+    const { assertReader, closing, limits } = this.#context;
     response.once('close', closed);
     response
       .status(200)
@@ -54,7 +58,11 @@ export class EventStreams {
       end();
       return false;
     }
-    const heartbeat = setInterval(beat, limits.streamHeartbeatMs);
+    const { path } = request;
+    // The client's token may have been revoked since the last heartbeat.
+    const beatOrEnd = (): void =>
+      succeeds(() => assertReader(request, path)) ? beat() : void response.destroy();
+    const heartbeat = setInterval(beatOrEnd, limits.streamHeartbeatMs);
     closing.addEventListener('abort', end, { once: true });
     const { socket } = request;
     socket.once('end', end);
@@ -65,13 +73,13 @@ export class EventStreams {
     });
     return true;
   }
+}
 
-  #mayOperate(request: Request): boolean {
-    try {
-      this.#context.assertOperator(request);
-      return true;
-    } catch {
-      return false;
-    }
+function succeeds(check: () => unknown): boolean {
+  try {
+    check();
+    return true;
+  } catch {
+    return false;
   }
 }

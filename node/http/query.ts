@@ -8,6 +8,13 @@ import { HttpProblem } from '../errors.ts';
 import { describeIssues } from './problems.ts';
 
 export function parseQuery<S extends z.ZodType>(request: IncomingMessage, schema: S): z.infer<S> {
+  const parsed = schema.safeParse(Object.fromEntries(parametersOf(request)));
+  if (!parsed.success) throw new HttpProblem('bad-request', `Query: ${describeIssues(parsed.error.issues)}`);
+  return parsed.data;
+}
+
+/** The only parser of queries, so that the check of rights and the route see the same. @throws HttpProblem */
+export function parametersOf(request: IncomingMessage): ReadonlyMap<string, string> {
   const given = new Map<string, string>();
   const url = request.url ?? '';
   const mark = url.indexOf('?');
@@ -20,9 +27,7 @@ export function parseQuery<S extends z.ZodType>(request: IncomingMessage, schema
       throw new HttpProblem('bad-request', `The query parameter ${name.slice(0, 80)} is given twice.`);
     given.set(name, equals < 0 ? '' : decode(part.slice(equals + 1)));
   }
-  const parsed = schema.safeParse(Object.fromEntries(given));
-  if (!parsed.success) throw new HttpProblem('bad-request', `Query: ${describeIssues(parsed.error.issues)}`);
-  return parsed.data;
+  return given;
 }
 
 export function hasQuery(request: IncomingMessage): boolean {

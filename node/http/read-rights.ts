@@ -3,6 +3,7 @@
  * events, for example, can name any key. Listings and watches need that right too, unless they are limited to a prefix.
  */
 import type { IncomingMessage } from 'node:http';
+import { parametersOf } from './query.ts';
 import { covers, type Rights } from './tokens.ts';
 
 const STATE = '/api/lattice/state';
@@ -18,18 +19,17 @@ const ABOUT_THE_NODE: ReadonlySet<string> = new Set([
 ]);
 
 /** @param path the request's, without its query */
-export function mayRead({ read, operate }: Rights, { url = '' }: IncomingMessage, path: string): boolean {
+export function mayRead({ read, operate }: Rights, request: IncomingMessage, path: string): boolean {
   if (read.includes('')) return true;
-  if (ABOUT_THE_NODE.has(path) || (path === STATE && isForRoot(url))) return operate || read.length > 0;
+  if (ABOUT_THE_NODE.has(path) || (path === STATE && isForRoot(request))) return operate || read.length > 0;
   if (path === STATE || path === WATCH) {
-    const prefix = new URLSearchParams(url.slice(url.indexOf('?') + 1)).get('prefix');
-    return prefix !== null && covers(read, prefix);
+    const prefix = parametersOf(request).get('prefix');
+    return prefix !== undefined && covers(read, prefix);
   }
   return path.startsWith(KEYS) && covers(read, decodeURIComponent(path.slice(KEYS.length)));
 }
 
 /** Every parameter but these two belongs to a listing. */
-function isForRoot(url: string): boolean {
-  const [, query = ''] = url.split('?', 2);
-  return query.split('&').every((part) => part === '' || /^(wait|note)=/.test(part));
+function isForRoot(request: IncomingMessage): boolean {
+  return [...parametersOf(request).keys()].every((name) => name === 'wait' || name === 'note');
 }

@@ -1,4 +1,6 @@
 /** What tokens with limited rights may do with the whole API. */
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
 import { createApp } from './app.ts';
 import type { AppOptions } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
@@ -11,7 +13,9 @@ const STATE = '/api/lattice/state';
 const value = { value: 1 };
 const ignore = (): void => undefined;
 const servers: HttpServer[] = [];
+const sockets: Socket[] = [];
 afterEach(async () => {
+  for (const socket of sockets.splice(0)) socket.destroy();
   await Promise.all(servers.splice(0).map((server) => server.close()));
 });
 
@@ -66,6 +70,39 @@ describe.each([[false], [true]])('with extensions: %s', (hasExtensions) => {
   });
 });
 
+it.each(['/api/lattice/watch#&prefix=own/', 'http://x&prefix=own%2F@localhost/api/lattice/watch'])(
+  'takes no prefix from outside the query: %s',
+  async (target) => {
+    const { port } = await start(LIMITED, true, {});
+    expect((await open(port, target)).status).toBe('403');
+  },
+);
+
+it('ends a watch when its token is revoked', async () => {
+  const hash = saltedHash('', `aethel_00000001_${SECRET}`);
+  const apiTokens = new Map([['00000001', { salt: '', hash, rights: LIMITED }]]);
+  const { port } = await start(LIMITED, true, { apiTokens, streamHeartbeatMs: 10 });
+  const { status, socket } = await open(port, '/api/lattice/watch?prefix=own%2F');
+  expect(status).toBe('200');
+  apiTokens.clear();
+  await once(socket.resume(), 'close');
+});
+
+it('gives up on a backup that nobody reads, so that the next one can run', async () => {
+  const { port, lattice } = await start(OPERATOR, true, { closedReads: false, streamHeartbeatMs: 10 });
+  const { promise: ended, resolve } = Promise.withResolvers<void>();
+  lattice.backup = async function* () {
+    try {
+      for (let n = 0; n < 1_000; n += 1) yield Buffer.alloc(1_048_576);
+    } finally {
+      resolve();
+    }
+  };
+  expect((await open(port, '/api/lattice/backup')).status).toBe('200');
+  await ended;
+  expect((await call(port, 'HEAD', '/api/lattice/backup', { headers: BEARER })).status).toBe(200);
+});
+
 it('tells everybody whether it is ready, and clients with a token why not', async () => {
   const { port, lattice } = await start(LIMITED, true, {});
   expect(JSON.parse((await call(port, 'GET', '/ready')).text)).toEqual({
@@ -90,6 +127,20 @@ it('has a switch of its own for metrics', async () => {
 });
 
 const BEARER = { Authorization: `Bearer aethel_00000001_${SECRET}` };
+
+/** Sends the target as it is, and stops reading after the first bytes of the answer. */
+async function open(
+  port: number,
+  target: string,
+): Promise<{ readonly status: string; readonly socket: Socket }> {
+  const socket = connect(port, '127.0.0.1').on('error', ignore);
+  sockets.push(socket);
+  socket.write(
+    `GET ${target} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer aethel_00000001_${SECRET}\r\n\r\n`,
+  );
+  await once(socket, 'readable');
+  return { status: String(socket.read(12)).slice(9), socket };
+}
 
 async function start(
   rights: Rights,

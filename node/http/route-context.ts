@@ -7,7 +7,7 @@ import type { PagesOptions } from './pages.ts';
 import type { ReaderCheck, WriterCheck } from './auth.ts';
 import { HttpProblem } from '../errors.ts';
 
-export interface RouteContext extends WriterCheck, Pick<ReaderCheck, 'mayKnowReasons'> {
+export interface RouteContext extends WriterCheck, ReaderCheck {
   readonly api: LatticeApi;
   readonly metricsText: () => Promise<string>;
   /** records an operator's action in the audit log */

@@ -4,7 +4,7 @@
  */
 import type { NextFunction, Request, Response, Router } from 'express';
 import type { Watch, Watched } from '../ports.ts';
-import { EventStreams } from './event-streams.ts';
+import { EventStreams, PATIENCE_BEATS } from './event-streams.ts';
 import { parseQuery } from './query.ts';
 import { onlyMethods } from './route-context.ts';
 import type { RouteContext } from './route-context.ts';
@@ -14,8 +14,6 @@ import { WatchQuery } from './schemas.ts';
 const PIECE_BYTES = 16_384;
 /** Chunks per turn of the event loop, about 2 ms, so that other requests run however many readers there are. */
 const PIECES_PER_TURN = 16;
-/** A reader that reads nothing for this many heartbeats is disconnected. */
-const PATIENCE_BEATS = 4;
 
 export function watchRoutes(router: Router, context: RouteContext): void {
   const { api, limits } = context;
