@@ -26,8 +26,12 @@ export interface Cluster {
   announce(backup: StateNote): Promise<void>;
   /** every key that has a value, with its JSON text */
   entries(): AsyncIterable<Entry>;
-  /** Applies these writes and deletes. Deleting a key that is already gone is not an error. */
-  write(entries: readonly Entry[]): Promise<void>;
+  /**
+   * Applies these writes and deletes. Deleting a key that is already gone is not an error.
+   *
+   * @returns the keys that the API does not accept, or whose values it does not accept
+   */
+  write(entries: readonly Entry[]): Promise<readonly string[]>;
 }
 
 export interface ClusterRestored {
@@ -36,6 +40,8 @@ export interface ClusterRestored {
   readonly unchanged: number;
   /** keys that the backup does not have, and that were left alone */
   readonly others: number;
+  /** keys that could not be written or deleted. Only a member that bypasses the API can create them */
+  readonly refused: readonly string[];
 }
 
 const BATCH_ENTRIES = 500;
@@ -79,7 +85,7 @@ export async function restoreCluster(
   if (options.deletesOthers) for (const key of now.keys()) await batch.add({ key, value: null });
   await batch.flush();
   const deleted = batch.count - written;
-  return { written, deleted, unchanged, others: now.size - deleted };
+  return { written, deleted, unchanged, others: now.size - deleted, refused: batch.refused };
 }
 
 class Batch {
@@ -87,6 +93,7 @@ class Batch {
   #entries: Entry[] = [];
   #bytes = 0;
   count = 0;
+  readonly refused: string[] = [];
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -94,7 +101,7 @@ class Batch {
 
   async add(entry: Entry): Promise<void> {
     this.#entries.push(entry);
-    this.#bytes += Buffer.byteLength(entry.key) + Buffer.byteLength(entry.value ?? '');
+    this.#bytes += Buffer.byteLength(JSON.stringify(entry.key)) + Buffer.byteLength(entry.value ?? '');
     if (this.#entries.length >= BATCH_ENTRIES || this.#bytes >= BATCH_BYTES) await this.flush();
   }
 
@@ -103,8 +110,9 @@ class Batch {
     if (entries.length === 0) return;
     this.#entries = [];
     this.#bytes = 0;
-    await this.#cluster.write(entries);
-    this.count += entries.length;
+    const refused = await this.#cluster.write(entries);
+    this.refused.push(...refused);
+    this.count += entries.length - refused.length;
   }
 }
 

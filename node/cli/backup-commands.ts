@@ -10,9 +10,12 @@ import { CommandError, EXIT } from '../errors.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { Call, Command } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
+import { shown } from './entries.ts';
 import { entriesOf, writeEntries } from './whole-state.ts';
 import { dateOf } from './node-commands.ts';
 import { settingOf } from './settings.ts';
+
+const REFUSED_SHOWN_MAX = 10;
 
 export const BACKUP_COMMANDS: readonly Command[] = [
   {
@@ -91,9 +94,12 @@ async function restore(call: Call): Promise<undefined> {
   const run = async (file: string): Promise<void> => {
     if (isCluster) {
       const done = await restoreCluster(file, clusterOf(call), { deletesOthers: has('delete-others') });
-      const { written, deleted, unchanged, others } = done;
+      const { written, deleted, unchanged, others, refused } = done;
       const left = others === 0 ? '' : `; ${others} keys that the backup does not have were left alone`;
-      return say(`${written} keys written, ${deleted} deleted, ${unchanged} unchanged${left}`, done);
+      say(`${written} keys written, ${deleted} deleted, ${unchanged} unchanged${left}`, done);
+      if (refused.length === 0) return;
+      const some = refused.slice(0, REFUSED_SHOWN_MAX).map(shown).join(', ');
+      throw new CommandError(`the node refused ${refused.length} keys, for example ${some}`, EXIT.refused);
     }
     const dir = stateDirectory();
     const records = await restoreInto(dir, file);

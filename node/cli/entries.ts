@@ -136,7 +136,7 @@ async function list({ value, has, isJson, node, write }: Call): Promise<undefine
   };
   for await (const entries of pagesOf(node(), listed)) {
     const lines = entries.map((entry) => {
-      if (isJson) return has('keys') ? (membersOf(entry).get('key') ?? '') : entry;
+      if (isJson) return has('keys') ? (membersOf(entry).get('key') ?? '') : entry.replaceAll(/[\r\n]/g, ' ');
       const members = membersOf(entry);
       const key = shown(JSON.parse(members.get('key') ?? '""') as string);
       return has('keys') ? key : `${key}\t${visible(members.get('value') ?? '')}`;

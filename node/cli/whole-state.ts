@@ -1,12 +1,14 @@
 /** Reads and writes all entries of a lattice through one of its nodes. */
 import type { Entry } from '../backup/into-cluster.ts';
 import { expiryOf, withExpiry, withoutExpiry } from '../protocol/state/expiry.ts';
-import type { NodeClient } from './node-client.ts';
+import type { NodeClient, Question } from './node-client.ts';
 import { itemsOf, membersOf } from './raw-json.ts';
 
 const STATE = '/api/lattice/state';
 const PAGE_ENTRIES = 1000;
 const STATUS_NOT_FOUND = 404;
+/** Refusals that a single entry can cause: bad request, not found, too large. */
+const ABOUT_AN_ENTRY: readonly number[] = [400, STATUS_NOT_FOUND, 413];
 
 export interface Listed {
   /** query parameters for every page: `&prefix=…` */
@@ -45,17 +47,40 @@ export async function* entriesOf(node: NodeClient): AsyncGenerator<Entry, void, 
     }
 }
 
-/** Writes all entries in one batch, or key by key if a key that is to be deleted is already gone. */
-export async function writeEntries(node: NodeClient, entries: readonly Entry[]): Promise<void> {
-  const items = entries.map(({ key, value }) => {
-    if (value === null) return `{"key":${JSON.stringify(key)},"delete":true}`;
-    const expiresAt = expiryOf(value);
-    const expiry = expiresAt === null ? '' : `,"expires_at":${expiresAt}`;
-    return `{"key":${JSON.stringify(key)},"value":${withoutExpiry(value)}${expiry}}`;
+/**
+ * Writes all entries in one batch. If the node refuses it because of one entry, writes them one by one.
+ *
+ * @returns the keys that the node refuses even then. A key that is to be deleted may already be gone
+ */
+export async function writeEntries(node: NodeClient, entries: readonly Entry[]): Promise<readonly string[]> {
+  const items = entries.map(({ key, value }) => `{"key":${JSON.stringify(key)},${fieldsOf(value)}}`);
+  const { status } = await node.ask(STATE, {
+    method: 'POST',
+    body: `{"entries":[${items.join(',')}]}`,
+    expected: ABOUT_AN_ENTRY,
   });
-  const body = `{"entries":[${items.join(',')}]}`;
-  const { status } = await node.ask(STATE, { method: 'POST', body, expected: [STATUS_NOT_FOUND] });
-  if (status !== STATUS_NOT_FOUND) return;
-  // One of the keys was deleted in the meantime, so the node rejected the whole batch.
-  if (entries.length > 1) for (const entry of entries) await writeEntries(node, [entry]);
+  if (!ABOUT_AN_ENTRY.includes(status)) return [];
+  const refused: string[] = [];
+  for (const entry of entries) if (!(await writeEntry(node, entry))) refused.push(entry.key);
+  return refused;
+}
+
+/** A value may be nested two levels deeper here than in a batch. @returns false if the node refuses it */
+async function writeEntry(node: NodeClient, { key, value }: Entry): Promise<boolean> {
+  // A URL cannot name these keys.
+  if (key === '.' || key === '..') return false;
+  const question: Question =
+    value === null ? { method: 'DELETE' } : { method: 'PUT', body: `{${fieldsOf(value)}}` };
+  const { status } = await node.ask(`${STATE}/${encodeURIComponent(key)}`, {
+    ...question,
+    expected: ABOUT_AN_ENTRY,
+  });
+  return !ABOUT_AN_ENTRY.includes(status) || (status === STATUS_NOT_FOUND && value === null);
+}
+
+/** The JSON members that write this value, or delete it. */
+function fieldsOf(value: string | null): string {
+  if (value === null) return '"delete":true';
+  const expiresAt = expiryOf(value);
+  return `"value":${withoutExpiry(value)}${expiresAt === null ? '' : `,"expires_at":${expiresAt}`}`;
 }

@@ -89,6 +89,16 @@ it('takes a running cluster back: old values return, and other keys go only when
   expect(await valueOf('later')).toBeUndefined();
 }, 120_000);
 
+it('rolls back a value that is too deeply nested for a batch, and the keys beside it', async () => {
+  const deep: unknown = JSON.parse(`${'['.repeat(127)}${']'.repeat(127)}`);
+  expect((await talk(keyUrl(url, 'deep'), 'PUT', { value: deep })).status).toBe(201);
+  await talk(keyUrl(url, 'beside'), 'PUT', { value: 1 });
+  expect(aethel(['backup', file, '--at', url]).status).toBe(0);
+  for (const key of ['deep', 'beside']) await talk(keyUrl(url, key), 'DELETE');
+  expect(aethel(['restore', file, '--cluster', '--at', url]).stdout).toContain('2 keys written');
+  expect([await valueOf('deep'), await valueOf('beside')]).toEqual([deep, 1]);
+}, 120_000);
+
 it('takes a value back with the time at which it expires', async () => {
   const expiresAt = Date.now() + 3_600_000;
   await talk(keyUrl(url, 'lease'), 'PUT', { value: 'held', expires_at: expiresAt });
