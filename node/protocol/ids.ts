@@ -22,6 +22,8 @@ export const PUBLIC_KEY_BYTES = 32;
 /** identity multihash (0x00), 36 bytes; protobuf PublicKey { Type: Ed25519 (1), Data: 32 bytes } */
 const PREFIX = Uint8Array.from([0x00, 0x24, 0x08, 0x01, 0x12, 0x20]);
 
+const NAME = /^[1-9A-HJ-NP-Za-km-z]{52}$/;
+
 const namesByKey = new Map<string, NodeId>();
 const keysByName = new Map<NodeId, Uint8Array>();
 const NAMES_KEPT_MAX = 10_000;
@@ -60,7 +62,8 @@ export function isNodeId(text: string): text is NodeId {
 }
 
 function parseNodeId(text: string): Uint8Array | null {
-  if (text.length < 40 || text.length > 60) return null;
+  // The decoder does not refuse characters above U+00FF, which would give one key many names.
+  if (!NAME.test(text)) return null;
   let bytes: Uint8Array;
   try {
     bytes = base58btc.baseDecode(text);

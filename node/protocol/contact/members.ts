@@ -63,6 +63,7 @@ export class Members {
   /** Once, before the first `advance`. */
   load(known: Iterable<KnownMember>): void {
     for (const { id, silentMs, heardAtMs } of known) {
+      if (this.#entries.has(id)) continue;
       const counts = silentMs <= this.#options.absenceMs;
       this.#entries.set(id, { heardAt: -silentMs, heardAtMs, counts, notedMs: silentMs });
       this.#counting += Number(counts);

@@ -52,10 +52,12 @@ export class Outsiders {
   /** The list may have changed. */
   follow(mayTakePart: (id: NodeId) => boolean): void {
     const { step, contact, stir } = this.#modules;
+    const wereLeaving = this.#leaving.size;
     if (this.#mayTakePart !== null)
       for (const id of contact.ids()) if (!this.has(id) && !mayTakePart(id)) this.#leaving.add(id);
     this.#mayTakePart = mayTakePart;
-    this.#endAt = step.now + FAREWELL_MS;
+    // Other changes must not extend the grace period, because a revoked member can cause them.
+    if (this.#endAt === null || this.#leaving.size > wereLeaving) this.#endAt = step.now + FAREWELL_MS;
     for (const peer of this.#doors) {
       if (!mayTakePart(peer)) continue;
       this.#doors.delete(peer);

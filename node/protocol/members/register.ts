@@ -87,6 +87,10 @@ export class Register {
     return new Set([...this.#out].flatMap(([id, word]) => (word === 'revoke' ? id : [])));
   }
 
+  isRevoked(id: NodeId): boolean {
+    return this.#out.get(id) === 'revoke';
+  }
+
   hasLeft(id: NodeId): boolean {
     return this.rests.get(id) === 'left';
   }
@@ -123,13 +127,21 @@ export class Register {
     return [...entries, ...orphans.map((id) => verdictEntry(self, id, 'admit'))];
   }
 
-  /** For each other member, how many of these members it alone admitted; highest count first. */
-  admittersOf(members: readonly NodeId[]): readonly Admitter[] {
+  /**
+   * For each other member, how many of these members it alone admitted; highest count first.
+   *
+   * @param list certificates of nodes outside it do not count
+   */
+  admittersOf(members: readonly NodeId[], list: ReadonlySet<NodeId>): readonly Admitter[] {
+    /** null: several admitted it */
+    const sole = new Map<NodeId, NodeId | null>();
+    for (const admitter of list)
+      for (const member of this.#admitted.get(admitter) ?? [])
+        sole.set(member, sole.has(member) ? null : admitter);
     const by = new Map<NodeId, number>();
     for (const member of members) {
-      const [admitter, ...more] = [...this.#admitted].flatMap(([id, all]) => (all.has(member) ? id : []));
-      if (admitter !== undefined && more.length === 0 && admitter !== this.#modules.self)
-        by.set(admitter, (by.get(admitter) ?? 0) + 1);
+      const admitter = sole.get(member) ?? null;
+      if (admitter !== null && admitter !== this.#modules.self) by.set(admitter, (by.get(admitter) ?? 0) + 1);
     }
     return Array.from(by, ([id, count]) => ({ id, members: count })).sort((a, b) => b.members - a.members);
   }

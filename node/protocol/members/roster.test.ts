@@ -1,13 +1,14 @@
 /** Whom a member admits, how fast, and whose certificates it believes. */
-import { TEST_SALT, testIdentity } from '../../../test/support/records.ts';
+import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { Effect, Input } from '../border.ts';
 import { Members } from '../contact/members.ts';
 import type { NodeId } from '../ids.ts';
 import { POLICY_DEFAULTS } from '../policy.ts';
 import { verifyRecord, type SignedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
+import { partOf } from '../state/reserved.ts';
 import { Step } from '../step.ts';
-import { signCertificate, type Word } from './certificate.ts';
+import { CERTIFICATE, signCertificate, type Word } from './certificate.ts';
 import type { MembersKnobs } from './knobs.ts';
 import { Roster } from './roster.ts';
 import { Suspicions } from './suspicions.ts';
@@ -130,6 +131,38 @@ describe('a member', () => {
     expect(node.hears(revoked)).toBe(true);
   });
 
+  it('cuts a revoked member off in time, although it keeps writing reserved keys', () => {
+    const node = new Node(1, { operator: operator.id });
+    const liar = testIdentity(3);
+    node.learns([node.id, liar.id].map((id, i) => signCertificate(operator, id, 'admit', 900, i)));
+    node.linked = [liar.id];
+    node.at(1_000);
+    node.learns([signCertificate(operator, liar.id, 'revoke', 950)]);
+    for (let n = 1; n <= 3; n += 1) {
+      node.at(1_000 + 100 * n);
+      node.learns([testRecord({ author: liar, key: `${partOf(liar.id)}x${n}`, sequence: n })]);
+    }
+    expect(node.linked).toEqual([]);
+  });
+
+  it('does not admit a member again that it has just revoked', () => {
+    const node = new Node(1);
+    const [first, second] = names;
+    node.linked = names.slice(0, 2);
+    for (const id of node.linked) node.meets(id, 0);
+    for (const id of [first, second]) node.isTold('revoke', id);
+    expect(node.meets(second, 100)).toBe(false);
+  });
+
+  it('takes no certificate for a name with characters outside base58', () => {
+    const [node, liar] = [new Node(1), testIdentity(2)];
+    node.meets(liar.id, 0);
+    const aliases = [`1\u0100${liar.id.slice(1)}`, `${liar.id.slice(0, -1)}\u0100`];
+    const keys = aliases.map((alias) => `${partOf(liar.id)}member/${alias}`);
+    node.learns(keys.map((key, n) => testRecord({ author: liar, key, value: CERTIFICATE, sequence: n + 1 })));
+    expect(node.roster.count).toBe(2);
+  });
+
   it('stays revoked when an older certificate comes again', () => {
     const node = new Node(1, { operator: operator.id });
     const [admitted, revoked] = (['admit', 'revoke'] as const).map((word, i) =>
@@ -168,6 +201,10 @@ describe('a member', () => {
     for (const id of names) liar.meets(id, 0);
     node.meets(liar.id, 0);
     node.learns(liar.written);
+    // Certificates of a stranger do not hide who invented them.
+    const stranger = new Node(3, { foundingMs: 10_000 });
+    for (const id of names) stranger.meets(id, 0);
+    node.learns(stranger.written);
     node.presence.heard(real as NodeId, 1_000);
     const suspects = [{ id: liar.id, members: names.length - 1 }];
     expect(node.roster.report()).toMatchObject({ counted: 22, majority: 12, suspects });

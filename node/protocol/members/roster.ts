@@ -167,7 +167,7 @@ export class Roster {
     if (this.#knobs.operator !== null || this.#reachable >= this.#modules.majorityOf(this.count)) return [];
     const wasHeard = this.#wasHeard();
     const unheard = [...this.#list].filter((id) => id !== this.#modules.self && !wasHeard(id));
-    return this.#register.admittersOf(unheard).filter(({ members }) => members >= SUSPICIOUS_MIN);
+    return this.#register.admittersOf(unheard, this.#list).filter(({ members }) => members >= SUSPICIOUS_MIN);
   }
 
   /** What a request writes: a client's entries, or this node's statement about itself or others. */
@@ -239,7 +239,8 @@ export class Roster {
    * @returns the certificate, to be spread as a write, if one is due
    */
   meet(id: NodeId, lung: LungName): readonly SignedRecord[] {
-    if (this.#knobs.admission === 'open' || this.#list.has(id) || this.#register.hasLeft(id)) return NOTHING;
+    if (this.#knobs.admission === 'open' || this.#list.has(id)) return NOTHING;
+    if (this.#register.hasLeft(id) || this.#register.isRevoked(id)) return NOTHING;
     const { self, replica, step, mayWrite, hasOurTime } = this.#modules;
     const refusal = this.#refusalOf(id);
     if (refusal !== null) this.#tell(id, lung, refusal);
