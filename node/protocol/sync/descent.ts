@@ -5,6 +5,7 @@
  *     compare '' → children that differ → … → ids in buckets that differ
  */
 import type { Replica } from '../state/replica.ts';
+import { DESCENT_LISTED_MAX } from './knobs.ts';
 import type { Difference, Subtree, SyncReply, SyncRequest } from './messages.ts';
 import type { Transfers } from './transfers.ts';
 
@@ -18,6 +19,8 @@ export class Descent {
   /** subtrees still to be compared */
   readonly #frontier: string[] = [''];
   #asked: readonly string[] | null = null;
+  /** ids that the peer has listed and that are not here */
+  #wanted = 0;
 
   /** @param subtreesMax in one question */
   constructor(transfers: Transfers, subtreesMax: number) {
@@ -46,6 +49,9 @@ export class Descent {
       const wrong = this.#descend(difference, replica);
       if (wrong !== null) return wrong;
     }
+    // A liar could go on for ever. What an honest peer has beyond these limits comes in the next session.
+    const kept = this.#wanted > DESCENT_LISTED_MAX ? 0 : DESCENT_LISTED_MAX;
+    if (this.#frontier.splice(kept).length > 0) this.#transfers.hasGaps = true;
     return null;
   }
 
@@ -62,7 +68,9 @@ export class Descent {
       case 'entries': {
         const theirs = new Set(difference.ids);
         const ours = new Set(replica.trie.ids(prefix, Number.MAX_SAFE_INTEGER));
-        for (const id of theirs) if (!ours.has(id)) this.#transfers.listTheirs(id);
+        const wanted = difference.ids.filter((id) => !ours.has(id));
+        this.#wanted += wanted.length;
+        for (const id of wanted) this.#transfers.listTheirs(id);
         for (const id of ours) if (!theirs.has(id)) this.#transfers.listOurs(id);
         return null;
       }

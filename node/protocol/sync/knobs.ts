@@ -176,6 +176,11 @@ export const LEARNT_MAX = 100;
 export const FIRST_PAGE_BYTES = 16_384;
 export const PAGE_GROWTH = 8;
 
+// ── descent.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Missing ids, and subtrees to compare, that one descent remembers: about 15 MB. Raising it saves sessions. */
+export const DESCENT_LISTED_MAX = 100_000;
+
 // ── symbols.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** If the first cells do not decode, half as many again are asked for, at least this many. */

@@ -1,0 +1,34 @@
+import { TEST_SALT, testIdentity } from '../../../test/support/records.ts';
+import type { Digest, RecordId } from '../ids.ts';
+import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
+import { Descent } from './descent.ts';
+import { ALL_FREIGHT } from './freight.ts';
+import { DESCENT_LISTED_MAX, SESSION_DEFAULTS } from './knobs.ts';
+import type { Difference } from './messages.ts';
+import { Transfers } from './transfers.ts';
+
+const IDS_A_REPLY = 30_000;
+
+it('ends although a liar keeps listing ids and subtrees, and knows that it is incomplete', () => {
+  const self = testIdentity(1);
+  const modules = { self: self.id, sign: (bytes: Uint8Array) => self.sign(bytes), sketchSalt: TEST_SALT };
+  const replica = new Replica(modules, REPLICA_DEFAULTS);
+  const transfers = new Transfers(SESSION_DEFAULTS, ALL_FREIGHT);
+  const descent = new Descent(transfers, 2);
+  const root = 'f'.repeat(64) as Digest;
+  let listed = 0;
+  const lie = ({ prefix }: { readonly prefix: string }, n: number): Difference => {
+    if (n === 0) return { kind: 'children', prefix, digests: Array.from({ length: 16 }, () => root) };
+    const ids = Array.from({ length: IDS_A_REPLY }, () => `${(listed += 1)}` as RecordId);
+    return { kind: 'entries', prefix, ids };
+  };
+  for (let round = 0; round < 10; round += 1) {
+    const question = descent.next(replica);
+    if (question?.type !== 'compare') break;
+    const differences = question.subtrees.map(lie);
+    const reply = { type: 'differences', root, answered: differences.length, differences } as const;
+    expect(descent.take(reply, replica)).toBeNull();
+  }
+  expect(listed).toBeLessThanOrEqual(DESCENT_LISTED_MAX + IDS_A_REPLY);
+  expect(transfers.hasGaps).toBe(true);
+});
