@@ -2,11 +2,14 @@
 import { hash } from 'node:crypto';
 import { nodeIdOf } from '../ids.ts';
 import { toEnd } from '../pieces.ts';
+import type { Stamp } from './clock.ts';
+import { Graves } from './graves.ts';
 import { decodeKnowledge, encodeKnowledge } from './knowledge.ts';
 import { SIBLINGS_FULL, SIBLINGS_MAX } from './merge.ts';
-import { trustStored } from './record.ts';
+import { trustStored, type Dot } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { partOf } from './reserved.ts';
+import { Tombstones } from './tombstones.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
@@ -83,6 +86,29 @@ describe('a key that a liar crowds', () => {
     expect(other.root()).toBe(one.root());
   });
 
+  it('keeps that limit of a reserved key when a collected tombstone returns', () => {
+    const key = `${partOf(bob.id)}x`;
+    const value = testRecord({ author: bob, key, stamp: at(10) });
+    const replica = replicaOf(ada);
+    const deletion = { value: null, sequence: 2, context: [value.dot], stamp: at(900) };
+    replica.merge(testRecord({ author: bob, key, ...deletion }), 1_000);
+    replica.collect(replica.lastSlot, Infinity, 1);
+    for (let n = 0; n < SIBLINGS_MAX; n += 1)
+      replica.merge(testRecord({ author: bob, key, sequence: 10 + n, stamp: at(100) }), 1_000);
+    expect(replica.merge(value, 1_000)).toBe('covered');
+    expect(replica.live(key)).toHaveLength(SIBLINGS_MAX);
+  });
+
+  it('is settled, even if all stamps are 0 and the contexts are too long to join', () => {
+    const replica = replicaOf(ada);
+    for (let n = 1; n <= SIBLINGS_FULL; n += 1) {
+      const context = n === 1 ? inventedContext() : [];
+      replica.merge(testRecord({ author: bob, key: 'k', sequence: n, context, stamp: at(0) }), 1_000);
+    }
+    replica.settle('k', 1_000);
+    expect(replica.live('k')).toHaveLength(1);
+  });
+
   it('takes a write that replaces siblings, however many there are', () => {
     const [replica, other] = [replicaOf(ada), replicaOf(eve)];
     for (let n = 1; n <= 60; n += 1) {
@@ -95,6 +121,75 @@ describe('a key that a liar crowds', () => {
     expect(record && replica.merge(trustStored(record), 2_000)).toBe('fresh');
     expect(replica.live('k')).toMatchObject([{ value: '"new"' }]);
   });
+});
+
+describe('tombstones', () => {
+  it('are forgotten by their bytes too, once they are collected', () => {
+    const shortOf = (id: string): number => Number.parseInt(id.slice(0, 12), 16);
+    const graves = new Graves({ secret: TEST_SALT, shortOf }, 8);
+    for (let n = 1; n <= 8; n += 1)
+      graves.add(
+        n,
+        testRecord({ author: bob, key: `k${n}`, value: null, sequence: n, context: inventedContext() }),
+      );
+    expect(graves.forget()).toEqual([1]);
+  });
+
+  it('that conflict with a value are not read again until their key changes', () => {
+    const tombstones = new Tombstones();
+    tombstones.add(1, testRecord({ author: bob, value: null }));
+    const limits = { stableSlot: 9, beforeMs: Infinity, max: 9 };
+    tombstones.hold(1);
+    expect(tombstones.collect(limits, 1, () => 1)).toBe(0);
+
+    const replica = replicaOf(ada);
+    const value = testRecord({ author: eve });
+    replica.merge(value, 5_000);
+    replica.merge(testRecord({ author: bob, value: null }), 5_000);
+    expect(replica.collect(replica.lastSlot, Infinity, 9)).toBe(0);
+    const deletion = { value: null, sequence: 2, context: [value.dot], stamp: at(3_000) };
+    replica.merge(testRecord({ author: eve, ...deletion }), 5_000);
+    // Only the first tombstone is old enough to start the collection of both.
+    expect(replica.collect(replica.lastSlot, 2_000, 9)).toBe(2);
+  });
+
+  it('that return to the state are in the version vector again, by which a backup finds them', () => {
+    const replica = replicaOf(ada);
+    const value = testRecord({ author: bob });
+    const deletion = testRecord({
+      author: bob,
+      value: null,
+      sequence: 2,
+      context: [value.dot],
+      stamp: at(2_000),
+    });
+    replica.merge(deletion, 5_000);
+    replica.collect(replica.lastSlot, Infinity, 1);
+    replica.vector.add({ author: bob.id, sequence: 9 });
+    replica.vector.forgetOldest(bob.id, 1, () => true);
+    expect(replica.vector.has(deletion.dot)).toBe(false);
+    expect(replica.merge(value, 5_000)).toBe('covered');
+    expect(replica.vector.has(deletion.dot)).toBe(true);
+  });
+
+  it('that were never forgotten do not refuse a record with stamp 0', () => {
+    const replica = replicaOf(ada);
+    const first = testRecord({ author: bob, key: 'a' });
+    replica.merge(first, 5_000);
+    replica.merge(
+      testRecord({ author: bob, key: 'a', sequence: 2, context: [first.dot], stamp: at(2_000) }),
+      5_000,
+    );
+    expect(replica.merge(testRecord({ author: bob, key: 'b', stamp: at(0) }), 5_000)).toBe('fresh');
+  });
+});
+
+it('lets a write win against a stamp that was too far ahead a moment ago', () => {
+  const replica = replicaOf(ada);
+  replica.merge(testRecord({ author: bob, key: 'k', value: '"old"', stamp: at(100_000) }), 100_000);
+  replica.comeBack(38_000);
+  replica.write([{ key: 'k', value: '"new"' }], null, 43_000);
+  expect(replica.live('k')).toMatchObject([{ value: '"new"' }]);
 });
 
 describe('claims about a node’s own sequence', () => {
@@ -167,6 +262,16 @@ describe('a node that saw thousands of invented authors', () => {
     expect(vector.isWithin(replica.vector)).toBe(true);
   });
 });
+
+function at(wallMs: number): Stamp {
+  return { wallMs, counter: 0 };
+}
+
+/** As long as a context may be. */
+function inventedContext(): readonly Dot[] {
+  const authors = Array.from({ length: 256 }, (_, n) => nodeIdOf(hash('sha256', `${n}`, 'buffer')));
+  return authors.toSorted().map((author) => ({ author, sequence: 1 }));
+}
 
 function replicaOf(identity: typeof ada): Replica {
   return new Replica(

@@ -45,3 +45,19 @@ export function isTooFarAhead(stamp: Stamp, wallMs: number, aheadMaxMs: number):
   // seam: is-too-far-ahead
   return stamp.wallMs > wallMs + aheadMaxMs;
 }
+
+/**
+ * The stamp of a local write that replaces these records. After a correction, the clock may be below their stamps, and
+ * a write with a lower stamp would lose against them. Stamps that are too far ahead are no longer compared.
+ */
+export function tickAfter(
+  last: Stamp,
+  replaced: readonly { readonly stamp: Stamp }[],
+  wallMs: number,
+  aheadMaxMs: number,
+): Stamp {
+  let clock = last;
+  for (const { stamp } of replaced)
+    if (!isTooFarAhead(stamp, wallMs, aheadMaxMs)) clock = observe(clock, stamp, 0);
+  return tick(clock, wallMs);
+}

@@ -11,11 +11,11 @@ import type { VersionVector } from './version-vector.ts';
 
 export class Evidence {
   readonly #live: LiveRecords;
-  readonly #vector: Pick<VersionVector, 'has'>;
+  readonly #vector: Pick<VersionVector, 'add' | 'has'>;
   #dugUp: SignedRecord[] = [];
 
   /** @param vector every dot ever seen here */
-  constructor(live: LiveRecords, vector: Pick<VersionVector, 'has'>) {
+  constructor(live: LiveRecords, vector: Pick<VersionVector, 'add' | 'has'>) {
     this.#live = live;
     this.#vector = vector;
   }
@@ -35,9 +35,12 @@ export class Evidence {
     const grave = graves
       .of(record.key)
       .find((one) => one.id === record.id || isCovered(record, one) || (wasHere && knows(one, record)));
-    if (grave === undefined) return wasHere && record.stamp.wallMs <= graves.forgottenMs;
+    if (grave === undefined)
+      return wasHere && graves.forgottenMs > 0 && record.stamp.wallMs <= graves.forgottenMs;
     if (grave.id === record.id) return true;
     this.#live.digUp(grave);
+    // The vector may have forgotten its dot meanwhile (holes.ts).
+    this.#vector.add(grave.dot);
     this.#dugUp.push(grave);
     return true;
   }

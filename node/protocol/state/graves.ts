@@ -7,7 +7,7 @@
  * The oldest are forgotten when there are too many. After that, only the version vector shows those deletes.
  */
 import type { RecordId } from '../ids.ts';
-import { FORGOTTEN_SHARE, GRAVES_HOT_KEYS, GRAVES_MAX } from './knobs.ts';
+import { FORGOTTEN_SHARE, GRAVE_BYTES_MEAN_MAX, GRAVES_HOT_KEYS, GRAVES_MAX } from './knobs.ts';
 import { Bodies } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
 import { RecordStore } from './memory/record-store.ts';
@@ -60,9 +60,10 @@ export class Graves {
   /** Forgets the oldest if there are too many. @returns their slots */
   forget(): readonly number[] {
     const store = this.#store;
-    if (store === null || store.count <= this.#max) return [];
+    if (store === null) return [];
+    if (store.count <= this.#max && store.bytes <= this.#max * GRAVE_BYTES_MEAN_MAX) return [];
     const all: StoredRecord[] = [];
-    const count = store.count - Math.floor(this.#max * (1 - FORGOTTEN_SHARE));
+    const count = store.count - Math.floor(Math.min(this.#max, store.count) * (1 - FORGOTTEN_SHARE));
     const slots = Array.from(store.heads(), ({ slot }) => slot).toSorted((a, b) => a - b);
     const last = slots[count - 1] ?? 0;
     for (const { slot, read } of store.heads()) if (slot <= last) all.push({ slot, record: read() });

@@ -18,6 +18,11 @@ export const AHEAD_MAX_MS = 60_000;
  * memory and 20 MB of disk.
  */
 export const GRAVES_MAX = 65_536;
+/**
+ * Fewer are kept if they take more memory than this on average, because no quota counts them: 48 MiB in all. One with
+ * the longest key takes 750 bytes, but a liar's may take 11,000.
+ */
+export const GRAVE_BYTES_MEAN_MAX = 768;
 /** Keys of collected tombstones that are cached. A guess: they are rarely read. */
 export const GRAVES_HOT_KEYS = 4;
 /** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in each commit. */

@@ -17,7 +17,7 @@ import { MerkleTrie } from './memory/merkle-trie.ts';
 import type { AtHand } from './memory/packed-records.ts';
 import { RecordStore } from './memory/record-store.ts';
 import { TrieLoad } from './memory/trie-load.ts';
-import { covers } from './merge.ts';
+import { covers, SIBLINGS_MAX } from './merge.ts';
 import type { TrieView } from './merkle.ts';
 import { PendingChanges, type RecordChanges } from './pending-changes.ts';
 import { ID_AT, type ReceivedRecord } from './received-record.ts';
@@ -193,6 +193,9 @@ export class LiveRecords {
   digUp(tombstone: SignedRecord): void {
     this.#dropGrave(tombstone);
     this.add(tombstone, []);
+    // As `surplusOf` decides on the members that get this tombstone.
+    if (!isReserved(tombstone.key)) return;
+    for (const surplus of this.#store.live(tombstone.key).slice(SIBLINGS_MAX)) this.remove(surplus);
   }
 
   /** Drops the key's collected tombstones that this record covers, together with all they replaced. */
@@ -216,6 +219,8 @@ export class LiveRecords {
       // The tombstone of an expiry hides no sibling, so it need not stay beside them.
       const gone = isOver ? live : live.filter((one) => isExpiry(one) && isStable(one));
       for (const one of gone) this.bury(one);
+      if (record !== null && !isExpiry(record) && live.some(({ value }) => value !== null))
+        this.#tombstones.hold(this.#store.slotOf(id) ?? 0);
       return gone.length;
     });
   }
@@ -341,6 +346,9 @@ export class LiveRecords {
   /** Updates the trie and the number of keys. @param before the key's previous live records */
   #reindex(key: string, before: readonly SignedRecord[]): void {
     const live = this.#store.live(key);
+    if (before.length > 1)
+      for (const { id, value } of live)
+        if (value === null) this.#tombstones.release(this.#store.slotOf(id) ?? 0);
     this.#trie.set(
       this.#store.path(key),
       live.map(({ id }) => id),

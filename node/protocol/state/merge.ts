@@ -124,13 +124,14 @@ export function contextOf(live: readonly Replaced[], authorsMax = RECORD_LIMITS.
       const known = greatest.get(entry.author);
       // A record cannot replace a newer one, whatever it claims.
       const { author } = entry;
-      const sequence = author === ANYBODY ? Math.min(entry.sequence, stamp.wallMs) : entry.sequence;
+      const sequence =
+        author === ANYBODY ? Math.min(entry.sequence, Math.max(1, stamp.wallMs)) : entry.sequence;
       if (known === undefined || known.sequence < sequence) greatest.set(author, { author, sequence });
     }
   }
   // seam: shorten-context
   if (greatest.size > authorsMax)
-    return [{ author: ANYBODY, sequence: Math.max(...live.map(({ stamp }) => stamp.wallMs)) }];
+    return [{ author: ANYBODY, sequence: Math.max(1, ...live.map(({ stamp }) => stamp.wallMs)) }];
   return [...greatest.values()].sort((a, b) => compareTexts(a.author, b.author));
 }
 

@@ -14,7 +14,7 @@ import type { Digest, NodeId, RecordId } from '../ids.ts';
 import type { Pieces } from '../pieces.ts';
 import { AuthorLog } from './author-log.ts';
 import { Author, type Fields } from './author.ts';
-import { isTooFarAhead, observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
+import { isTooFarAhead, observe, STAMP_ZERO, tickAfter, type Stamp } from './clock.ts';
 import type { Deadline } from './deadlines.ts';
 import { expiryStampAfter, isExpiry } from './expiry.ts';
 import { forgetHoles } from './holes.ts';
@@ -148,13 +148,10 @@ export class Replica {
     const written: Written[] = [];
     for (const { key, value } of lastOfEach(entries)) {
       const live = this.live(key);
-      clock = tick(clock, wallMs);
+      const replaced = [...live, ...this.evidence.known(key)];
+      clock = tickAfter(clock, replaced, wallMs, this.#options.aheadMaxMs);
       sequence += 1;
-      const record = this.#author.write(
-        { key, value, stamp: clock },
-        [...live, ...this.evidence.known(key)],
-        sequence,
-      );
+      const record = this.#author.write({ key, value, stamp: clock }, replaced, sequence);
       records.push(record);
       written.push({ key, version: record.id, created: !hasValue(live), replaced: conflictOf(live) });
     }
@@ -214,7 +211,8 @@ export class Replica {
     const [winner] = live;
     // seam: settle-crowd
     if (winner === undefined || live.length <= SIBLINGS_MAX) return null;
-    const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : tick(this.#clock, wallMs);
+    const next = tickAfter(this.#clock, live, wallMs, this.#options.aheadMaxMs);
+    const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : next;
     this.#incidents.note({ type: 'crowded', key, siblings: live.length - 1 });
     return this.#replace(live, { key, value: winner.value, stamp }, wallMs);
   }

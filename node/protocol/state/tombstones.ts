@@ -14,6 +14,8 @@ export interface CollectLimits {
 
 export class Tombstones {
   readonly #bySlot = new Map<number, { readonly id: RecordId; readonly wallMs: number }>();
+  /** slots of those that conflict with a value. Looking at thousands of them in every tick would stall the node */
+  readonly #held = new Set<number>();
   /**
    * A search that found nothing: it need not be repeated until a record is added or removed, or `beforeMs` passes
    * `untilMs`.
@@ -33,6 +35,16 @@ export class Tombstones {
   removed(slot: number): void {
     this.#fruitless = null;
     this.#bySlot.delete(slot);
+    this.#held.delete(slot);
+  }
+
+  /** `collect` skips this tombstone until `release`. */
+  hold(slot: number): void {
+    this.#held.add(slot);
+  }
+
+  release(slot: number): void {
+    this.#held.delete(slot);
   }
 
   /**
@@ -51,6 +63,7 @@ export class Tombstones {
     let untilMs = Infinity;
     for (const [slot, { id, wallMs }] of this.#bySlot) {
       if (slot > stableSlot || collected >= max) break;
+      if (this.#held.has(slot)) continue;
       if (wallMs >= beforeMs) untilMs = Math.min(untilMs, wallMs);
       else collected += collect(id);
     }

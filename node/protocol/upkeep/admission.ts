@@ -69,6 +69,8 @@ export class Admission {
         case 'full':
         case 'crowded':
           refused += 1;
+          // The key may have been crowded since before the start.
+          if (outcome === 'crowded') this.crowds.note(record.key, this.#replica.live(record.key).length);
           if (this.#refusals.noteCrowdedOut(record, this.#replica.sketch.shortOf(record.id)))
             this.#tell(from, lung, outcome === 'full' ? 'state_full' : 'too_many_siblings');
           break;

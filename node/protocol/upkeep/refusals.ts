@@ -57,7 +57,9 @@ export class Refusals {
   /** Notes a record that there is no room for. @returns whether it is new */
   noteCrowdedOut(record: SignedRecord, short: ShortId): boolean {
     const isNew = !this.#crowdedOut.has(record.dot);
-    if (this.#crowdedOut.authorCount < REFUSED_AUTHORS_MAX || this.#crowdedOut.last(record.dot.author) > 0) {
+    const { authorCount, size } = this.#crowdedOut;
+    const isAuthorKept = authorCount < REFUSED_AUTHORS_MAX || this.#crowdedOut.last(record.dot.author) > 0;
+    if (isAuthorKept && size < REFUSED_MAX) {
       this.#crowdedOut.add(record.dot);
       this.#dots.add(record.dot);
     }
