@@ -100,7 +100,7 @@ export function replacedText(replaced: readonly Standing[]): string {
     const { value } = standing;
     left -= Buffer.byteLength(value ?? '');
     const head = JSON.stringify(standingView(standing));
-    // '' is the value of a record whose bytes are lost.
+    // '' is the value of a record whose bytes are lost, or that a large batch left out.
     return left < 0 || value === '' ? head : `${head.slice(0, -1)},"value":${value ?? 'null'}}`;
   });
   return `[${texts.join(',')}]`;

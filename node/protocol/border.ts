@@ -10,6 +10,7 @@ import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
 import type { Digest, NodeId } from './ids.ts';
 import type { MemberVerdict } from './members/certificate.ts';
 import type { Rest } from './members/rest.ts';
+import type { FormerRecord } from './state/former-record.ts';
 import type { Loss } from './state/loss.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { VersionVector } from './state/version-vector.ts';
@@ -223,7 +224,7 @@ export type Effect =
       readonly put: readonly StoredRecord[];
       readonly remove: readonly number[];
       /** each key that gained or lost a record, with its live records before this step */
-      readonly before: ReadonlyMap<string, readonly SignedRecord[]>;
+      readonly before: ReadonlyMap<string, readonly FormerRecord[]>;
       /** last sequence this node used, and the greatest stamp it has seen: durable before use */
       readonly sequence: number;
       readonly wallMs: number;

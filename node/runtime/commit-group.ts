@@ -2,6 +2,7 @@
 import type { KeptBatch, StoreMeta } from '../ports.ts';
 import type { Effect } from '../protocol/border.ts';
 import type { RecordId } from '../protocol/ids.ts';
+import type { FormerRecord } from '../protocol/state/former-record.ts';
 import type { KnowledgePiece } from '../protocol/state/knowledge-log.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 
@@ -18,7 +19,7 @@ export class CommitGroup {
   readonly #remove = new Set<number>();
   /** records that were put and then removed again. Their signatures are not durable either */
   readonly #dropped: RecordId[] = [];
-  readonly #before = new Map<string, readonly SignedRecord[]>();
+  readonly #before = new Map<string, readonly FormerRecord[]>();
   #meta: Omit<StoreMeta, 'knowledge'> = { sequence: 0, wallMs: 0, counter: 0 };
   /** in the order of the steps */
   held: HeldEffect[] = [];
@@ -49,7 +50,7 @@ export class CommitGroup {
   }
 
   /** The live records of a key before this group; undefined when the group does not change the key. */
-  before(key: string): readonly SignedRecord[] | undefined {
+  before(key: string): readonly FormerRecord[] | undefined {
     return this.#before.get(key);
   }
 

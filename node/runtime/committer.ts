@@ -14,6 +14,7 @@ import type { Clock, Keeper, Logger } from '../ports.ts';
 import type { Effect, WriteRequest } from '../protocol/border.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
+import { recalled } from '../protocol/state/former-record.ts';
 import { KnowledgeLog, type KnowledgePiece } from '../protocol/state/knowledge-log.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { CommitGroup, type HeldEffect } from './commit-group.ts';
@@ -191,11 +192,13 @@ export class Committer {
     });
   }
 
-  /** The live records of a key as the disk has them, greatest first. */
+  /**
+   * The live records of a key as the disk has them, greatest first. A large one is not whole if the commit under way
+   * has just removed it from the store.
+   */
   durable(key: string): readonly SignedRecord[] {
-    return (
-      this.#committing?.before(key) ?? this.#gathering?.before(key) ?? this.#modules.core.state.live(key)
-    );
+    const before = this.#committing?.before(key) ?? this.#gathering?.before(key);
+    return before?.map(recalled) ?? this.#modules.core.state.live(key);
   }
 
   /** Keys whose last change is not durable. */

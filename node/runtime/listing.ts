@@ -2,6 +2,7 @@
  * Listings of a range of keys. A page shows one moment; when that moment cannot become durable, it shows what the disk
  * has.
  */
+import { NodeHealingError } from '../errors.ts';
 import type { KeyPage, Listed } from '../ports.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import { isWithin } from '../protocol/state/key-range.ts';
@@ -42,6 +43,24 @@ export class Listing {
   /** What the disk has now. */
   durableEntries(listed: Listed, limits: PageLimits): Page {
     return pageOf(this.#durableKeys(listed), limits, (key) => entryOf(this.#modules.driver.durable(key)));
+  }
+
+  /**
+   * Like `durableEntries`, for callers that ask during a commit. The store drops a replaced large value a moment
+   * before it reports the commit, and meanwhile neither the old value nor the new one can be shown.
+   *
+   * @returns null: ask again when `retry` is called
+   */
+  durableEntriesOrLater(listed: Listed, limits: PageLimits, retry: () => void): Page | null {
+    try {
+      return this.durableEntries(listed, limits);
+    } catch (error) {
+      if (!(error instanceof NodeHealingError)) throw error;
+      const settled = this.#modules.driver.settled();
+      if (typeof settled === 'boolean') throw error;
+      void settled.then(retry);
+      return null;
+    }
   }
 
   /** Some keys of the state are not on disk yet, and some exist only on disk. */

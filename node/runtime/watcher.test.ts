@@ -5,6 +5,7 @@ import { volume } from '../../test/support/volume.ts';
 import type { Clock, Keeper, Watched } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
+import { keptForm } from '../protocol/state/kept-record.ts';
 import { partOf } from '../protocol/state/reserved.ts';
 import { ChangeLog, type ChangeLogOptions } from './change-log.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
@@ -20,6 +21,7 @@ afterEach(() => {
 });
 /** More than any test needs. */
 const PIECE = 100_000;
+const LARGE = JSON.stringify('é'.repeat(30_000));
 
 describe('a watcher', () => {
   it('that reconnects at random ends with exactly the state of the node, and each key only moves forward', async () => {
@@ -91,6 +93,34 @@ describe('a watcher', () => {
     await world.settle();
     expect(watcher.next(PIECE)).toMatchObject([{ type: 'put', entry: { value: '2' } }]);
     watcher.close();
+  });
+
+  it.each([
+    ['only in the journal', false],
+    ['only in the database', true],
+  ])('sees a large value that is %s until its delete is on disk', async (_, isStored) => {
+    const world = new World();
+    world.isStoring = isStored;
+    await world.writeLarge('é');
+    world.refusals = 1;
+    await expect(world.driver.write([{ key: 'é', value: null }], null)).rejects.toThrow('full');
+    const watcher = world.watch('é', null);
+    expect(watcher.next(PIECE)[1]).toMatchObject({ type: 'put', entry: { value: LARGE } });
+    await world.settle();
+    expect(watcher.next(PIECE)).toMatchObject([{ type: 'delete', key: 'é' }]);
+  });
+
+  it('waits for the end of a commit that has already removed a large value of its snapshot', async () => {
+    const world = new World();
+    await world.writeLarge('k');
+    let wakes = 0;
+    const watcher = world.watch('k', null, () => (wakes += 1));
+    let during: readonly Watched[] = [];
+    world.stored = () => (during = watcher.next(PIECE));
+    await world.driver.write([{ key: 'k', value: '1' }], null);
+    expect(during).toMatchObject([{ type: 'snapshot' }]);
+    expect(wakes).toBeGreaterThan(0);
+    expect(watcher.next(PIECE)).toMatchObject([{ type: 'put', entry: { value: '1' } }, { type: 'live' }]);
   });
 
   it('gets a snapshot when its cursor is too old, of another node, of another prefix, or too late', async () => {
@@ -198,14 +228,26 @@ class World {
   isOver = false;
   /** so many of the next commits fail */
   refusals = 0;
+  /** false: commits are durable, but cannot be read yet */
+  isStoring = true;
+  /** called when a commit can be read, before it is reported */
+  stored = (): unknown => undefined;
   #sequence = 0;
   readonly #history = new Map<string, (string | null)[]>();
 
   constructor(options?: ChangeLogOptions) {
     worlds.push(this);
     const identity = testIdentity(1);
+    const disk = new Map<number, Uint8Array>();
+    const bodies = { read: (slot: number) => disk.get(slot) ?? null };
     this.core = new Core(
-      { self: identity.id, sign: (bytes) => identity.sign(bytes), rng: () => 0.5, sketchSalt: TEST_SALT },
+      {
+        self: identity.id,
+        sign: (bytes) => identity.sign(bytes),
+        rng: () => 0.5,
+        sketchSalt: TEST_SALT,
+        bodies,
+      },
       CORE_DEFAULTS,
     );
     this.core.load(null, [], 0);
@@ -220,11 +262,15 @@ class World {
       },
     };
     const keeper: Keeper = {
-      keep: async () => {
+      keep: async ({ put, remove }) => {
         await turn();
-        if (this.refusals === 0) return;
-        this.refusals -= 1;
-        throw new Error('full');
+        if (this.refusals > 0) {
+          this.refusals -= 1;
+          throw new Error('full');
+        }
+        if (this.isStoring) for (const [slot, record] of put) disk.set(slot, keptForm(record));
+        for (const slot of remove) disk.delete(slot);
+        this.stored();
       },
     };
     const quiet = { error() {}, warn() {}, info() {}, debug() {} };
@@ -248,8 +294,15 @@ class World {
     this.#listing = new Listing(this);
   }
 
-  watch(prefix: string, cursor: string | null): Watcher {
-    return new Watcher({ changes: this.changes, listing: this.#listing }, prefix, cursor, () => undefined);
+  watch(prefix: string, cursor: string | null, wake = (): unknown => undefined): Watcher {
+    return new Watcher({ changes: this.changes, listing: this.#listing }, prefix, cursor, wake);
+  }
+
+  /** Writes a large value, and then enough others to push it out of memory if the store can return it. */
+  async writeLarge(key: string): Promise<void> {
+    await this.driver.write([{ key, value: LARGE }], null);
+    const others = Array.from({ length: 40 }, (_, n) => ({ key: `other${n}`, value: LARGE }));
+    await this.driver.write(others, null);
   }
 
   write(key: string, isDelete: boolean): void {

@@ -15,7 +15,7 @@ import { bytesOf, compareBytes } from './page.ts';
 
 export interface WatcherModules {
   readonly changes: ChangeLog;
-  readonly listing: Pick<Listing, 'durableEntries'>;
+  readonly listing: Pick<Listing, 'durableEntriesOrLater'>;
 }
 
 /** Entries of one page of a snapshot. */
@@ -24,6 +24,7 @@ const PAGE_ENTRIES = 1_000;
 export class Watcher implements Watch {
   readonly #modules: WatcherModules;
   readonly #prefix: string;
+  readonly #wake: () => void;
   readonly #leave: () => void;
   #life = '';
   /** a hash of `#life` and the prefix */
@@ -40,6 +41,7 @@ export class Watcher implements Watch {
     const { changes } = modules;
     this.#modules = modules;
     this.#prefix = prefix;
+    this.#wake = wake;
     this.#leave = changes.join(wake);
     const known = cursor === null ? null : read(cursor);
     if (cursor === 'now') this.#begin(changes.end, null);
@@ -98,7 +100,9 @@ export class Watcher implements Watch {
   /** All changes so far have been sent, so the page shows the state after them. */
   #tellPage(told: Watched[], last: string, bytesMax: number): void {
     const range = inBoth(keysWithPrefix(this.#prefix), keysBehind(last));
-    const page = this.#modules.listing.durableEntries(range, { limit: PAGE_ENTRIES, bytesMax });
+    const limits = { limit: PAGE_ENTRIES, bytesMax };
+    const page = this.#modules.listing.durableEntriesOrLater(range, limits, this.#wake);
+    if (page === null) return;
     for (const entry of page.entries) {
       this.#last = entry.key;
       told.push({ type: 'put', entry, cursor: this.cursor });

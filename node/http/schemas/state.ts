@@ -140,7 +140,9 @@ const replaced = z
       value: z
         .unknown()
         .optional()
-        .describe('Null when `deleted` is true. Left out when the replaced values exceed 64 KiB together.'),
+        .describe(
+          'Null when `deleted` is true. Left out beyond 64 KiB of values for a key, or about 1 MiB for a batch.',
+        ),
     }),
   )
   .optional()

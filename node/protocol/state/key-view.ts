@@ -1,6 +1,7 @@
 /** What readers and writers see of a key: its winner, the siblings that lost, and a version. */
 import { hash } from 'node:crypto';
 import { isExpiry, withoutExpiry } from './expiry.ts';
+import { REPLACED_CHARS_MAX } from './knobs.ts';
 import type { SignedRecord } from './record.ts';
 import type { Standing } from './write.ts';
 
@@ -52,8 +53,18 @@ export function standingOf({ id, dot, stamp, value }: SignedRecord): Standing {
 
 const NO_STANDING: readonly Standing[] = [];
 
-/** The replaced records that are reported to a writer: all siblings if the key was in conflict, otherwise none. */
-export function conflictOf(live: readonly SignedRecord[]): readonly Standing[] {
-  const all = contenders(live);
-  return all.length > 1 ? all.map(standingOf) : NO_STANDING;
+/** The replaced records that one write reports to its writer. Values beyond `REPLACED_CHARS_MAX` are left out. */
+export class ConflictReport {
+  #chars = 0;
+
+  /** All siblings if the key was in conflict, otherwise none. */
+  of(live: readonly SignedRecord[]): readonly Standing[] {
+    const all = contenders(live);
+    if (all.length <= 1) return NO_STANDING;
+    return all.map((record) => {
+      this.#chars += record.value?.length ?? 0;
+      const isShown = record.value === null || this.#chars <= REPLACED_CHARS_MAX;
+      return isShown ? standingOf(record) : { ...standingOf(record), value: '' };
+    });
+  }
 }

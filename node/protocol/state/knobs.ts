@@ -95,3 +95,13 @@ export const AUTHORS_MIN = 256;
 
 /** Records loaded in one piece, which takes half a millisecond. runtime/restore.ts says what a longer piece costs. */
 export const LOADED_PIECE_RECORDS = 128;
+
+// ── key-view.ts, restamp.ts ──────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Characters of replaced values that one write reports for all its keys. A guess: as much as a request may bring. They
+ * stay in memory until the writer has its answer.
+ */
+export const REPLACED_CHARS_MAX = 1_048_576;
+/** Bytes of own records that get new stamps in one tick. A guess. They stay in memory until they are durable. */
+export const RESTAMP_BYTES_MAX = 2_097_152;

@@ -7,6 +7,7 @@ import type { Pieces } from '../pieces.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import { Deadlines } from './deadlines.ts';
 import { expiryOf, isExpiry } from './expiry.ts';
+import { withoutBody } from './former-record.ts';
 import { Graves } from './graves.ts';
 import { buried, DIGEST_BYTES, DIGESTS_AT, KeptRecord } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
@@ -78,6 +79,7 @@ export class LiveRecords {
   readonly #trie = new MerkleTrie();
   readonly #tombstones = new Tombstones();
   readonly #changes = new PendingChanges();
+  readonly #isLarge = ({ bytes }: SignedRecord): boolean => this.#bodies.takes(bytes, 0);
   readonly graves: Graves;
   readonly reserved = new ReservedKeys();
   /** of the records that this node wrote, and of all others */
@@ -169,7 +171,7 @@ export class LiveRecords {
 
   remove(record: SignedRecord): void {
     const before = this.#store.live(record.key);
-    this.#changes.noteBefore(record.key, before);
+    this.#noteBefore(record.key, before);
     this.#forget(record.id);
     this.#reindex(record.key, before);
   }
@@ -303,7 +305,7 @@ export class LiveRecords {
 
   #put({ slot, record }: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
     const before = this.#store.live(record.key);
-    this.#changes.noteBefore(record.key, before);
+    this.#noteBefore(record.key, before);
     this.#lastSlot = Math.max(this.#lastSlot, slot);
     this.#sketch.add(record.id);
     if (draft === null) this.#store.put(slot, record);
@@ -314,6 +316,16 @@ export class LiveRecords {
     for (const gone of removed) this.#forget(gone.id);
     this.#dropGraves(record);
     this.#reindex(record.key, before);
+  }
+
+  /** Call it before the key changes. Large records are noted without their bodies. */
+  #noteBefore(key: string, live: readonly SignedRecord[]): void {
+    if (!live.some(this.#isLarge)) return this.#changes.noteBefore(key, live);
+    const former = live.map((record) => {
+      const slot = this.#isLarge(record) ? this.#store.slotOf(record.id) : null;
+      return slot === null ? record : withoutBody(record, slot, this.#bodies);
+    });
+    this.#changes.noteBefore(key, former);
   }
 
   #forget(id: RecordId): void {

@@ -1,18 +1,18 @@
 /** What the store does not know yet. It is gathered until the end of a step and becomes durable together. */
-import type { SignedRecord } from './record.ts';
+import type { FormerRecord } from './former-record.ts';
 import type { StoredRecord } from './write.ts';
 
 export interface RecordChanges {
   readonly put: readonly StoredRecord[];
   readonly remove: readonly number[];
   /** each key that gained or lost a record, with its previous live records, greatest first */
-  readonly before: ReadonlyMap<string, readonly SignedRecord[]>;
+  readonly before: ReadonlyMap<string, readonly FormerRecord[]>;
 }
 
 export class PendingChanges {
   #put = new Map<number, StoredRecord>();
   #removed = new Set<number>();
-  #before = new Map<string, readonly SignedRecord[]>();
+  #before = new Map<string, readonly FormerRecord[]>();
 
   get isEmpty(): boolean {
     return this.#put.size === 0 && this.#removed.size === 0;
@@ -29,7 +29,7 @@ export class PendingChanges {
   }
 
   /** Notes a key's live records before its first change. */
-  noteBefore(key: string, live: readonly SignedRecord[]): void {
+  noteBefore(key: string, live: readonly FormerRecord[]): void {
     if (!this.#before.has(key)) this.#before.set(key, live);
   }
 

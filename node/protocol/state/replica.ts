@@ -20,10 +20,10 @@ import { expiryStampAfter, isExpiry } from './expiry.ts';
 import { forgetHoles } from './holes.ts';
 import { Incidents, surplusOf, type Incident } from './incidents.ts';
 import { Evidence } from './evidence.ts';
-import { conflictOf, hasValue, versionOf, viewOf, type KeyView } from './key-view.ts';
+import { ConflictReport, hasValue, versionOf, viewOf, type KeyView } from './key-view.ts';
 import { ALL_KEYS, inBoth, keysBehind, type KeyRange, type Walk } from './key-range.ts';
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
-import { Bodies } from './memory/bodies.ts';
+import { Bodies, isWhole } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
 import { knows, mergeKey, SIBLINGS_FULL, SIBLINGS_MAX, replacedByExpiry, type Replaced } from './merge.ts';
 import type { CurrentKnowledge, Knowledge } from './knowledge.ts';
@@ -146,6 +146,7 @@ export class Replica {
     let clock = this.#clock;
     const records: DraftRecord[] = [];
     const written: Written[] = [];
+    const conflicts = new ConflictReport();
     for (const { key, value } of lastOfEach(entries)) {
       const live = this.live(key);
       const replaced = [...live, ...this.evidence.known(key)];
@@ -153,7 +154,7 @@ export class Replica {
       sequence += 1;
       const record = this.#author.write({ key, value, stamp: clock }, replaced, sequence);
       records.push(record);
-      written.push({ key, version: record.id, created: !hasValue(live), replaced: conflictOf(live) });
+      written.push({ key, version: record.id, created: !hasValue(live), replaced: conflicts.of(live) });
     }
     const full = this.quotas.refusal(records, this.#liveOf);
     if (full !== null) return { ok: false, reason: 'full', ...full };
@@ -204,13 +205,13 @@ export class Replica {
   /**
    * Ends a conflict of too many siblings: writes the winner once more, in place of all of them.
    *
-   * @returns null when there are not that many
+   * @returns null when there are not that many, or the winner's bytes are lost
    */
   settle(key: string, wallMs: number): SignedRecord | null {
     const live = this.live(key);
     const [winner] = live;
     // seam: settle-crowd
-    if (winner === undefined || live.length <= SIBLINGS_MAX) return null;
+    if (winner === undefined || live.length <= SIBLINGS_MAX || !isWhole(winner)) return null;
     const next = tickAfter(this.#clock, live, wallMs, this.#options.aheadMaxMs);
     const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : next;
     this.#incidents.note({ type: 'crowded', key, siblings: live.length - 1 });
@@ -251,7 +252,7 @@ export class Replica {
   /**
    * Rewrites our own records whose stamps no peer accepts now, oldest first. See restamp.ts.
    *
-   * @returns the new records, at most `max`
+   * @returns the new records, at most `max`; more may be left unless there are none
    */
   restamp(wallMs: number, max: number): readonly SignedRecord[] {
     const isAhead = (stamp: Stamp): boolean => this.#isAhead(stamp, wallMs);

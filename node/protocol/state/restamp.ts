@@ -6,22 +6,32 @@
 import type { NodeId } from '../ids.ts';
 import { observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
 import { expiryStampAfter, isExpiry } from './expiry.ts';
+import { RESTAMP_BYTES_MAX } from './knobs.ts';
+import { isWhole } from './memory/bodies.ts';
 import type { RecordStore } from './memory/record-store.ts';
 import { contextOf } from './merge.ts';
 import type { Dot, SignedRecord } from './record.ts';
 import type { StoredRecord } from './write.ts';
 
-/** The oldest own records whose stamps are ahead, at most `max`, each with its new stamp. */
+interface Unread {
+  readonly slot: number;
+  readonly read: () => SignedRecord;
+}
+
+/**
+ * The oldest own records whose stamps are ahead, each with its new stamp: at most `max`, and about `RESTAMP_BYTES_MAX`.
+ * A record whose bytes are lost cannot be written again, so it is left out.
+ */
 export function toRestamp(
   records: Pick<RecordStore, 'heads'>,
   self: NodeId,
   isAhead: (stamp: Stamp) => boolean,
   { wallMs, max }: { readonly wallMs: number; readonly max: number },
 ): readonly { readonly record: SignedRecord; readonly stamp: Stamp }[] {
-  const ahead: StoredRecord[] = [];
+  const ahead: Unread[] = [];
   for (const { slot, dot, stamp, read } of records.heads())
-    if (dot.author === self && isAhead(stamp)) ahead.push({ slot, record: read() });
-  const first = ahead.sort((a, b) => a.slot - b.slot).slice(0, max);
+    if (dot.author === self && isAhead(stamp)) ahead.push({ slot, read });
+  const first = readOldest(ahead, max);
   const before = first.at(-1)?.slot ?? 0;
   const credible: { readonly slot: number; readonly stamp: Stamp }[] = [];
   for (const head of records.heads()) if (head.slot < before && !isAhead(head.stamp)) credible.push(head);
@@ -40,6 +50,18 @@ export function contextAgain(record: SignedRecord, live: readonly SignedRecord[]
   return isExpiry(record)
     ? record.context
     : contextOf([...live.filter(({ id }) => id !== record.id), record]);
+}
+
+function readOldest(unread: readonly Unread[], max: number): readonly StoredRecord[] {
+  const oldest: StoredRecord[] = [];
+  let bytes = 0;
+  for (const { slot, read } of unread.toSorted((a, b) => a.slot - b.slot)) {
+    if (oldest.length >= max || bytes >= RESTAMP_BYTES_MAX) break;
+    const record = read();
+    if (isWhole(record)) oldest.push({ slot, record });
+    bytes += record.bytes.length;
+  }
+  return oldest;
 }
 
 /**

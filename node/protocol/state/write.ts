@@ -25,7 +25,7 @@ export interface Standing {
   readonly author: NodeId;
   /** ms since the epoch, from its stamp */
   readonly timestamp: number;
-  /** JSON text; null: a tombstone */
+  /** JSON text; null: a tombstone; '': lost or left out */
   readonly value: string | null;
 }
 

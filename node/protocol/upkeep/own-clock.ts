@@ -130,7 +130,7 @@ export class OwnClock {
     }
     if (this.#restampAt === null || !isProven || step.now < this.#restampAt) return [];
     const anew = replica.restamp(step.wallMs, restampMax);
-    if (anew.length < restampMax) this.#restampAt = null;
+    if (anew.length === 0) this.#restampAt = null;
     return anew;
   }
 

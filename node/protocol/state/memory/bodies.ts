@@ -108,10 +108,18 @@ export class Bodies {
   read(slot: number, id: RecordId): Uint8Array | null {
     const young = this.#young.get(slot);
     if (young !== undefined) return young.bytes;
-    const kept = this.#stored(slot, id);
-    if (kept !== null) return new Uint8Array(canonicalOf(kept));
-    if (this.#lost.size < LOST_MAX) this.#lost.set(slot, id);
-    return null;
+    const bytes = this.#copied(slot, id);
+    if (bytes === null && this.#lost.size < LOST_MAX) this.#lost.set(slot, id);
+    return bytes;
+  }
+
+  /**
+   * Like `read`, for a record that may be removed here first. It works until the store removes the record too, and a
+   * miss is no loss. Bytes that are in memory now are kept, because the store may not return them yet.
+   */
+  readerOf(slot: number, id: RecordId): () => Uint8Array | null {
+    const young = this.#young.get(slot)?.bytes;
+    return () => young ?? this.#copied(slot, id);
   }
 
   /** Records whose bytes were found to be lost, as far as they are remembered. */
@@ -128,6 +136,11 @@ export class Bodies {
       return slot;
     }
     return null;
+  }
+
+  #copied(slot: number, id: RecordId): Uint8Array | null {
+    const kept = this.#stored(slot, id);
+    return kept === null ? null : new Uint8Array(canonicalOf(kept));
   }
 
   /** @returns null unless the store has this very record under the slot */

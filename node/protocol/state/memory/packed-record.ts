@@ -171,7 +171,7 @@ export function unpack(
   const entries: PackedEntry[] = [];
   for (let left = flags >>> 2; left > 0; left--) entries.push(reader.entry());
   const key = packed.toString('utf8', keyAt, keyAt + keyBytes);
-  const lengthTo = HEAD_BYTES + WALL_BYTES + 2 + 2 + keyBytes + 2 + entries.length * DOT_BYTES;
+  const lengthTo = valueLengthAt(keyBytes, entries.length);
   if ((flags & ELSEWHERE) !== 0) {
     const dot = dotOf(packedDot, origins);
     const id = packedId(packed, end);
@@ -217,6 +217,19 @@ export function unpack(
 }
 
 const NO_BYTES = new Uint8Array(0);
+
+/** The large record with this head. @param body its canonical bytes; null: they are not here, see `isWhole` */
+export function withBody(head: SignedRecord, body: Uint8Array | null): SignedRecord {
+  const { key, dot, context, stamp, id } = head;
+  const bytes = body ?? NO_BYTES;
+  const value = valueIn(bytes, valueLengthAt(Buffer.byteLength(key), context.length));
+  return { key, value, dot, context, stamp, id, bytes };
+}
+
+/** Where the canonical form has the length of the value. */
+function valueLengthAt(keyBytes: number, contextEntries: number): number {
+  return HEAD_BYTES + WALL_BYTES + 2 + 2 + keyBytes + 2 + contextEntries * DOT_BYTES;
+}
 
 /** @param canonical of a record with a value, or nothing. @param at of the value's length */
 function valueIn(canonical: Uint8Array, at: number): string {

@@ -1,0 +1,22 @@
+/**
+ * A record as it was before a change, for readers of what is durable. One small request can replace thousands of large
+ * values, so a large record is remembered without its body. The store has that body until the change is committed.
+ */
+import type { Bodies } from './memory/bodies.ts';
+import { withBody } from './memory/packed-record.ts';
+import type { SignedRecord } from './record.ts';
+
+export interface FormerRecord extends SignedRecord {
+  /** Present if the body was left out. The record then looks like a lost one, see `isWhole`. */
+  readonly body?: () => Uint8Array | null;
+}
+
+/** @param slot where the store keeps this live record */
+export function withoutBody(record: SignedRecord, slot: number, bodies: Bodies): FormerRecord {
+  return { ...withBody(record, null), body: bodies.readerOf(slot, record.id) };
+}
+
+/** Reads the body if it was left out. The result is not whole if the store has just committed the change. */
+export function recalled(record: FormerRecord): SignedRecord {
+  return record.body === undefined ? record : withBody(record, record.body());
+}

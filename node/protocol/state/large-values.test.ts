@@ -1,0 +1,104 @@
+/** A replica whose large values lie in the store: what it holds of them, and what it does when they are lost. */
+import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { keptForm } from './kept-record.ts';
+import { Bodies } from './memory/bodies.ts';
+import { SIBLINGS_MAX } from './merge.ts';
+import { Replica, REPLICA_DEFAULTS } from './replica.ts';
+
+const NOW = 1_767_225_600_000;
+const AHEAD = NOW + 3_600_000;
+const LARGE = JSON.stringify('v'.repeat(60_000));
+const MIB = 1_048_576;
+const KEYS = Array.from({ length: 50 }, (_, n) => `k${n}`);
+
+describe('a replica with large values', () => {
+  it('holds no body of the values that it replaces', () => {
+    const { replica, write, commit } = make();
+    write(KEYS, LARGE);
+    commit();
+    write(KEYS, null);
+    const before = [...(replica.takeChanges()?.before.values() ?? [])].flat();
+    expect(before.map(({ value, bytes }) => (value?.length ?? 0) + bytes.length)).toEqual(KEYS.map(() => 0));
+  });
+
+  it('reports all records of the conflicts that a batch ends, but only 1 MiB of their values', () => {
+    const { write, merge } = make();
+    for (const key of KEYS) for (const author of [2, 3]) merge(key, author);
+    const result = write(KEYS, null);
+    const replaced = result.ok ? result.written.flatMap((one) => one.replaced) : [];
+    expect(replaced).toHaveLength(2 * KEYS.length);
+    expect(replaced.filter(({ value }) => value === LARGE)).toHaveLength(Math.floor(MIB / LARGE.length));
+  });
+
+  it('gives new stamps to 2 MiB at a time, and reads no other value', () => {
+    const { replica, write, commit, read } = make();
+    write(KEYS, LARGE, AHEAD);
+    commit();
+    // The next large value makes the replica let go of those that the store has.
+    write(['other'], LARGE, AHEAD);
+    commit();
+    replica.comeBack(NOW);
+    read.clear();
+    const first = replica.restamp(NOW, 1_000);
+    expect(first).toHaveLength(Math.ceil((2 * MIB) / LARGE.length));
+    expect(KEYS.filter((_, at) => read.has(at + 1))).toEqual(first.map(({ key }) => key));
+    expect(first.length + replica.restamp(NOW, 1_000).length).toBe(KEYS.length + 1);
+  });
+
+  it('gives new stamps to the others when one value is lost', () => {
+    const { replica, write, commit, disk } = make();
+    for (const key of ['lost', 'whole']) {
+      write([key], LARGE, AHEAD);
+      commit();
+    }
+    disk.delete(1);
+    replica.comeBack(NOW);
+    expect(replica.restamp(NOW, 1).map(({ key }) => key)).toEqual(['whole']);
+    expect(replica.restamp(NOW, 1)).toEqual([]);
+  });
+
+  it('leaves a crowd to other nodes when the value of its winner is lost', () => {
+    const { replica, merge, disk } = make();
+    for (let n = 0; n <= SIBLINGS_MAX; n += 1) merge('k', 2 + n);
+    merge('other', 2);
+    disk.clear();
+    expect(replica.settle('k', NOW)).toBeNull();
+  });
+});
+
+function make() {
+  const identity = testIdentity(1);
+  const disk = new Map<number, Uint8Array>();
+  /** the slots that were read */
+  const read = new Set<number>();
+  const reader = {
+    read: (slot: number) => {
+      read.add(slot);
+      return disk.get(slot) ?? null;
+    },
+  };
+  const bodies = new Bodies(reader, { packedBytesMax: 1_024, youngBytesMax: 0 });
+  const replica = new Replica(
+    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT, bodies },
+    REPLICA_DEFAULTS,
+  );
+  const commit = (): void => {
+    const { put = [], remove = [] } = replica.takeChanges() ?? {};
+    for (const { slot, record } of put) disk.set(slot, keptForm(record));
+    for (const slot of remove) disk.delete(slot);
+  };
+  const write = (keys: readonly string[], value: string | null, wallMs = NOW) =>
+    replica.write(
+      keys.map((key) => ({ key, value })),
+      null,
+      wallMs,
+    );
+  let sequence = 0;
+  const merge = (key: string, by: number): void => {
+    sequence += 1;
+    const stamp = { wallMs: NOW, counter: 0 };
+    replica.merge(testRecord({ author: testIdentity(by), key, value: LARGE, sequence, stamp }), NOW);
+    commit();
+  };
+  return { replica, disk, read, commit, write, merge };
+}
