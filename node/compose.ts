@@ -27,6 +27,7 @@ import type { LatticeEvent } from './protocol/events.ts';
 import type { NodeId } from './protocol/ids.ts';
 import { Api } from './runtime/api.ts';
 import { ChangeLog } from './runtime/change-log.ts';
+import { DiskReserve } from './runtime/disk-reserve.ts';
 import { Driver, DRIVER_DEFAULTS } from './runtime/driver.ts';
 import { Healing } from './runtime/healing.ts';
 import { Intake } from './runtime/intake.ts';
@@ -156,8 +157,14 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     proxies: () => http.proxiesInUse(),
   });
 
+  const reserve = new DiskReserve({
+    space: () => storage.space(),
+    hasKey: (key) => core.state.live(key).length > 0,
+    clock,
+  });
   const api = new Api({
     driver,
+    reserve,
     core,
     identity,
     healing,

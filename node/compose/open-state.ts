@@ -28,7 +28,7 @@ export interface OpenState {
   /** the slot of a shared volume; null: the node has a directory of its own */
   readonly slot: number | null;
   readonly identity: Identity;
-  readonly storage: Storage & Keeper;
+  readonly storage: Storage & Keeper & Pick<LmdbStorage, 'space'>;
   readonly stateWatch: StateWatch;
   readonly core: Core;
   /** what the store lost; empty and null when nothing is lost or the operator gave it up */

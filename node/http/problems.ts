@@ -87,6 +87,11 @@ function problemOf(error: unknown): HttpProblem {
     });
   }
   if (error instanceof StorageFailedError) {
+    if (error.code === 'DISK_RESERVE') {
+      const detail =
+        'Nothing was written: the disk is nearly full. Delete keys, a few at a time, to make room.';
+      return new HttpProblem('storage-full', detail, { extra: { accepted: false } });
+    }
     return codesOf(error).includes('ENOSPC')
       ? new HttpProblem(
           'storage-full',

@@ -6,6 +6,7 @@
 import { NodeStoppingError } from '../errors.ts';
 import type { ChangeLog } from './change-log.ts';
 import { writeBackup } from './backup.ts';
+import type { DiskReserve } from './disk-reserve.ts';
 import type { Driver } from './driver.ts';
 import { assertWhole, entryIn, entryOf } from './entry.ts';
 import type { Healing } from './healing.ts';
@@ -59,6 +60,7 @@ export interface ApiModules {
   readonly core: ReadView;
   readonly identity: Identity;
   readonly surroundings: Surroundings;
+  readonly reserve: DiskReserve;
   readonly healing: Healing;
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
@@ -79,12 +81,13 @@ export class Api implements LatticeApi {
     precondition: Precondition | null,
     acks: AckDemand | null,
   ): Promise<WriteAnswer> {
-    const { healing, driver, surroundings, leaving } = this.#modules;
+    const { healing, driver, surroundings, leaving, reserve } = this.#modules;
     const refusal =
       healing.refusal() ??
       surroundings.storeFailure() ??
       (leaving.isUnderWay ? new NodeStoppingError() : null);
-    return refusal === null ? driver.write(entries, precondition, acks) : Promise.reject(refusal);
+    if (refusal !== null) return Promise.reject(refusal);
+    return reserve.guard(entries, () => driver.write(entries, precondition, acks));
   }
 
   read(key: string): ReadEntry | null | Promise<ReadEntry | null> {
@@ -204,7 +207,7 @@ export class Api implements LatticeApi {
   }
 
   warnings(): readonly string[] {
-    const { core, surroundings } = this.#modules;
+    const { core, surroundings, reserve } = this.#modules;
     const suspects = core
       .members()
       .suspects.map(
@@ -212,7 +215,7 @@ export class Api implements LatticeApi {
           `${id} admitted ${members} members that this node never heard, and w=majority fails. If they do not exist, ` +
           `run at each node: aethel member revoke ${id}`,
       );
-    return [...surroundings.warnings(), ...suspects];
+    return [...surroundings.warnings(), ...reserve.warnings(), ...suspects];
   }
 
   notReady(): readonly string[] {

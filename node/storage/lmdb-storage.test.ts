@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, open as openFile, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -140,6 +140,30 @@ describe('LmdbStorage', () => {
       constructor: StorageCorruptError,
       slot: null,
     });
+  });
+
+  it.each([
+    ['checksum', -1],
+    ['content', 1],
+  ])('reports no loss after it removed a value whose %s was damaged while it ran', async (_, offset) => {
+    const bytes = Buffer.from(valueOf(1));
+    const storage = await LmdbStorage.open(dir);
+    await storage.commit({ put: [{ slot: 1, bytes }], remove: [], meta: META });
+    const content = await readFile(storage.file);
+    const at = content.indexOf(bytes) + offset;
+    const file = await openFile(storage.file, 'r+');
+    await file.write(Buffer.of(content.readUInt8(at) ^ 1), 0, 1, at);
+    await file.close();
+    expect(storage.read(1)).toBeNull();
+    await storage.commit({ put: [{ slot: 2, bytes }], remove: [1], meta: META });
+    await storage.close();
+
+    const again = await LmdbStorage.open(dir);
+    try {
+      expect(copied(again.load().records)).toEqual([{ slot: 2, bytes }]);
+    } finally {
+      await again.close();
+    }
   });
 
   describe('whose file is damaged', () => {

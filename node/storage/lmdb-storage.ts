@@ -30,6 +30,7 @@ import {
 import { recover } from './journaled-writer.ts';
 import { failureOf } from './lmdb-failure.ts';
 import { examine, FILE_NAME } from './lmdb-salvage.ts';
+import { spaceOf, type StoreSpace } from './lmdb-space.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
 import { takeOwnership, type OwnerCell } from './ownership.ts';
 import { contentOf, sealOf, unseal } from './seal.ts';
@@ -172,6 +173,11 @@ export class LmdbStorage implements Storage, Keeper {
   read(slot: number): Uint8Array | null {
     const sealed = this.#closing === null ? this.#db.get(slot) : undefined;
     return sealed === undefined ? null : unseal(slot, sealed);
+  }
+
+  /** See `spaceOf`. What is only in the journal is not counted. */
+  space(): StoreSpace | null {
+    return this.#closing === null ? spaceOf(this.#db, this.file) : null;
   }
 
   /** Whether the writing thread is up. */

@@ -17,7 +17,7 @@ import {
 import { FILE_NAME } from './lmdb-salvage.ts';
 import { OpenFile } from './open-file.ts';
 import { Preallocation, commitBytesMax, type CommitSize } from './preallocation.ts';
-import { seal, sealOf } from './seal.ts';
+import { seal, sealOf, writtenSealOf } from './seal.ts';
 import { metaAfter, type Described } from './store-meta.ts';
 import { difference, TALLY_ZERO, withoutRecord, withRecord, type Tally } from './tally.ts';
 
@@ -191,7 +191,7 @@ export class LmdbWriter {
       const replaced = this.#sealed(slotKey(slot), slots);
       // damaged records stay in the tally until the loss is mended
       if (damaged.has(slot)) damaged = without(damaged, slot);
-      else if (replaced !== null) tally = withoutRecord(tally, sealOf(replaced));
+      else if (replaced !== null) tally = withoutRecord(tally, writtenSealOf(slot, replaced));
       if (sealed !== null) tally = withRecord(tally, sealOf(sealed));
       slots.set(slot, sealed);
       this.#slotMax = Math.max(this.#slotMax, slot);

@@ -8,6 +8,8 @@
 import { crc32 } from 'node:zlib';
 
 const CHECKSUM_BYTES = 4;
+/** Damaged content changes so few bits of its checksum in one case of 100,000. */
+const FLIPPED_BITS_MAX = 4;
 
 export function seal(slot: number, bytes: Uint8Array): Buffer {
   const sealed = Buffer.allocUnsafe(CHECKSUM_BYTES + bytes.length);
@@ -28,6 +30,18 @@ export function sealOf(sealed: Uint8Array): number {
   let seal = 0;
   for (let at = 0; at < CHECKSUM_BYTES; at++) seal = seal * 256 + (sealed[at] ?? 0);
   return sealed.length < CHECKSUM_BYTES ? 0 : seal;
+}
+
+/**
+ * The checksum that a value was sealed with, although it may be damaged. If the stored checksum and that of the content
+ * differ in a few bits, those bits of the stored one have flipped. If they differ in many, the content is damaged.
+ */
+export function writtenSealOf(slot: number, sealed: Uint8Array): number {
+  const stored = sealOf(sealed);
+  const computed = checksum(slot, contentOf(sealed));
+  let flipped = 0;
+  for (let bits = stored ^ computed; bits !== 0; bits >>>= 1) flipped += bits & 1;
+  return flipped <= FLIPPED_BITS_MAX ? computed : stored;
 }
 
 /** The content of a sealed value, unchecked. */

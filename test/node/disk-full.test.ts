@@ -104,6 +104,45 @@ describe('a node whose disk is full', () => {
     for (const key of kept.keys()) expect(acknowledged.has(key) || refused.has(key)).toBe(true);
     await until(async () => ((await entries(peerUrl)).get('room') === 'again' ? true : null), nodes);
   }, 120_000);
+
+  it('accepts deletes when its own records have filled the disk, and writes afterwards', async () => {
+    const node = new NodeProcess();
+    nodes.push(node);
+    const disk = join(node.directory, 'disk');
+    mkdirSync(disk);
+    if (!mount(disk, '24m')) {
+      process.stdout.write('SKIPPED: a full disk: mounting a tmpfs is not permitted here\n');
+      return;
+    }
+    mounts.push(disk);
+    const port = await freePort();
+    const url = `http://127.0.0.1:${port}`;
+    node.start(environment(port, { AETHEL_STATE_DIR: join(disk, 'state') }));
+    await until(async () => ((await talk(`${url}/ready`)).status === 200 ? true : null), nodes);
+
+    for (const round of ['first', 'second']) {
+      const keys: string[] = [];
+      await Promise.all(
+        Array.from({ length: WRITERS }, async (_, writer) => {
+          for (let n = 0; ; n += 1) {
+            const key = `${round}-${writer}-${n}`;
+            const { status } = await talk(keyUrl(url, key), 'PUT', { value: BIG });
+            if (status !== 201) return expect(status).toBe(507);
+            keys.push(key);
+          }
+        }),
+      );
+      expect(keys.length).toBeGreaterThan(300);
+      const ready = await talk(`${url}/ready`);
+      for (const key of keys) expect((await talk(keyUrl(url, key), 'DELETE')).status).toBe(200);
+      expect([ready.status, ready.body['warnings']]).toEqual([200, [expect.stringContaining('nearly full')]]);
+      expect((await entries(url)).size).toBe(0);
+      await until(
+        async () => ((await talk(`${url}/ready`)).body['warnings']?.toString() === '' ? true : null),
+        nodes,
+      );
+    }
+  }, 120_000);
 });
 
 /** Each key as it was last acknowledged, alone and in the listing; of what was refused nothing. */
@@ -132,9 +171,9 @@ async function entries(url: string): Promise<ReadonlyMap<string, unknown>> {
   return found;
 }
 
-function mount(directory: string): boolean {
+function mount(directory: string, size = DISK): boolean {
   try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${DISK}`, 'tmpfs', directory], { stdio: 'ignore' });
+    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs', directory], { stdio: 'ignore' });
     return true;
   } catch {
     return false;

@@ -1,0 +1,153 @@
+/**
+ * Refuses clients' writes shortly before the store fills its disk, so that deletes still have space. A commit that
+ * finds no space is retried until it succeeds, and it blocks all later writes, deletes included (committer.ts).
+ *
+ * LMDB's file never shrinks, and every commit needs space behind its last page (storage/preallocation.ts). Deletes
+ * only free pages inside the file. So the reserve shrinks with the pages in use, and later writes reuse the free pages.
+ */
+import { StorageFailedError } from '../errors.ts';
+import type { Clock } from '../ports.ts';
+import type { WriteEntry } from '../protocol/border.ts';
+
+export interface DiskSpace {
+  /** free on the disk, plus the part of LMDB's file behind its last page */
+  readonly roomBytes: number;
+  /** LMDB's file up to its last page */
+  readonly usedBytes: number;
+  /** the part of `usedBytes` that is not free pages */
+  readonly liveBytes: number;
+  /** the part of `liveBytes` that holds small values */
+  readonly leafBytes: number;
+}
+
+export interface DiskReserveModules {
+  /** null: unknown */
+  readonly space: () => DiskSpace | null;
+  readonly hasKey: (key: string) => boolean;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+}
+
+const MIB = 1_048_576;
+/** Writes in the journal are not measured yet. This part of the reserve does not shrink. */
+const JOURNAL_BYTES = 2 * MIB;
+/** Collecting 500 tombstones may need this much. */
+const COLLECTION_BYTES = 4 * MIB;
+/**
+ * Deleting small values makes a store grow at first: the tombstones need new leaves, and the old leaves stay until they
+ * are nearly empty. The reserve has as much as all leaves take, up to this. A guess.
+ */
+const LEAF_BYTES_MAX = 64 * MIB;
+/** The reserve grows by this share of the store. A guess. Raising it leaves more of a small disk unused. */
+const RESERVE_SHARE = 1 / 4;
+/** It grows by this much at most. Forgetting 8,192 collected tombstones at once may need 160 MiB. */
+const RESERVE_GROWTH_BYTES_MAX = 256 * MIB;
+/** A smaller store has no reserve. If its disk is full, somebody else filled it, and deletes would not help. */
+const GUARDED_BYTES_MIN = 4 * MIB;
+/** Deletes leave this much for the fixed part of a commit (`commitBytesMax`). */
+const COMMIT_BYTES = MIB / 4;
+/** Any commit may rewrite LMDB's lists of free pages: 8 bytes for each page of the file. */
+const LISTS_SHARE = 8 / 4_096;
+/** Other programs and members' records also take space, so a measurement is used for this long at most. */
+const MEASUREMENT_MS_MAX = 100;
+const PAGE_BYTES = 4_096;
+/** What a stored record takes beside its key and value, in a leaf that is half full. A guess. */
+const RECORD_BYTES = 1_024;
+
+export class DiskReserve {
+  readonly #modules: DiskReserveModules;
+  #space: DiskSpace | null = null;
+  #measuredAtMs = -Infinity;
+  /** what the unanswered writes may take */
+  #pendingBytes = 0;
+  /** what the writes that `#space` does not include may take */
+  #takenBytes = 0;
+
+  constructor(modules: DiskReserveModules) {
+    this.#modules = modules;
+  }
+
+  /** Calls `write` if the entries fit. Otherwise it rejects with the code DISK_RESERVE, and nothing is written. */
+  guard<T>(entries: readonly WriteEntry[], write: () => Promise<T>): Promise<T> {
+    const bytes = this.#admit(entries);
+    if (bytes === null)
+      return Promise.reject(
+        new StorageFailedError({ code: 'DISK_RESERVE', detail: 'the disk is nearly full' }),
+      );
+    this.#pendingBytes += bytes;
+    this.#takenBytes += bytes;
+    const release = (): void => {
+      this.#pendingBytes -= bytes;
+    };
+    const answer = write();
+    answer.then(release, release);
+    return answer;
+  }
+
+  warnings(): readonly string[] {
+    const space = this.#modules.space();
+    if (space === null || space.liveBytes < GUARDED_BYTES_MIN || spareBytesOf(space) >= MIB) return [];
+    return ['the disk is nearly full, and writes may get 507. Delete keys, or enlarge the disk'];
+  }
+
+  /** @returns how many bytes the entries may take; null: they do not fit */
+  #admit(entries: readonly WriteEntry[]): number | null {
+    const { clock, hasKey } = this.#modules;
+    if (clock.monotonicMs() - this.#measuredAtMs > MEASUREMENT_MS_MAX) this.#measure();
+    if (this.#space === null) return 0;
+    // Far from the limit, an upper bound saves the measurement and the lookup of each key.
+    const bytesMax = bytesOf(entries, () => true);
+    if (this.#takenBytes + bytesMax < spareBytesOf(this.#space) / 4) return bytesMax;
+    const space = this.#measure();
+    if (space === null) return 0;
+    const bytes = bytesOf(entries, hasKey);
+    const wantedBytes = this.#takenBytes + bytes;
+    if (space.liveBytes + wantedBytes < GUARDED_BYTES_MIN) return bytes;
+    if (entries.some(({ value }) => value !== null)) {
+      const isSmall = entries.every(({ key, value }) => sizeOf(key, value) + RECORD_BYTES <= PAGE_BYTES);
+      return wantedBytes <= spareBytesOf(space, isSmall) ? bytes : null;
+    }
+    // A commit also copies the branches above the leaves; they are at most a sixteenth of the file.
+    const branchBytes = Math.min(2 * wantedBytes, space.usedBytes / 16);
+    // Earlier deletes that are still in the journal may take half of the room.
+    return wantedBytes + branchBytes + COMMIT_BYTES <= usableBytesOf(space) / 2 ? bytes : null;
+  }
+
+  #measure(): DiskSpace | null {
+    this.#space = this.#modules.space();
+    this.#measuredAtMs = this.#modules.clock.monotonicMs();
+    this.#takenBytes = this.#pendingBytes;
+    return this.#space;
+  }
+}
+
+/**
+ * The room beyond the reserve; negative when part of the reserve is used.
+ *
+ * @param isSmall whether each record fits in one page, and so in any free page. Larger ones need adjacent pages
+ */
+function spareBytesOf(space: DiskSpace, isSmall = false): number {
+  const { usedBytes, liveBytes, leafBytes } = space;
+  const growthBytes = Math.min(usedBytes * RESERVE_SHARE, RESERVE_GROWTH_BYTES_MAX);
+  const reserveBytes = COLLECTION_BYTES + Math.min(leafBytes, LEAF_BYTES_MAX) + growthBytes;
+  const keptBytes = (reserveBytes * liveBytes) / usedBytes;
+  const uncoveredBytes = Math.max(0, reserveBytes - (usedBytes - liveBytes));
+  return usableBytesOf(space) - JOURNAL_BYTES - (isSmall ? Math.min(keptBytes, uncoveredBytes) : keptBytes);
+}
+
+function usableBytesOf({ roomBytes, usedBytes }: DiskSpace): number {
+  return roomBytes - usedBytes * LISTS_SHARE;
+}
+
+/** Leaves split in half, and large values take whole pages. Replacing a record copies its leaf and a neighbour. */
+function bytesOf(entries: readonly WriteEntry[], hasKey: (key: string) => boolean): number {
+  let bytes = 0;
+  for (const { key, value } of entries) {
+    const size = sizeOf(key, value);
+    bytes += RECORD_BYTES + size + Math.min(size, PAGE_BYTES) + (hasKey(key) ? 2 * PAGE_BYTES : 0);
+  }
+  return bytes;
+}
+
+function sizeOf(key: string, value: string | null): number {
+  return key.length + (value === null ? 0 : Buffer.byteLength(value));
+}
