@@ -86,6 +86,17 @@ describe('a key that a liar crowds', () => {
     expect(other.root()).toBe(one.root());
   });
 
+  it('keeps that limit of a reserved key that was crowded under the previous version', () => {
+    const key = `${partOf(bob.id)}x`;
+    const stored = Array.from({ length: SIBLINGS_FULL }, (_, n) => ({
+      slot: n + 1,
+      bytes: testRecord({ author: bob, key, sequence: n + 1 }).bytes,
+    }));
+    const replica = replicaOf(ada);
+    toEnd(replica.loading(null, stored, null, 0));
+    expect(replica.live(key)).toHaveLength(SIBLINGS_MAX);
+  });
+
   it('keeps that limit of a reserved key when a collected tombstone returns', () => {
     const key = `${partOf(bob.id)}x`;
     const value = testRecord({ author: bob, key, stamp: at(10) });
@@ -195,9 +206,10 @@ it('lets a write win against a stamp that was too far ahead a moment ago', () =>
 describe('claims about a node’s own sequence', () => {
   const NOW = 1_800_000_000_000;
 
-  it('cannot push it ahead of the clock, neither in a vector nor in a context', () => {
+  it('cannot push it ahead of the clock after the first minute, in a vector or in a context', () => {
     const replica = replicaOf(ada);
-    toEnd(replica.loading(null, [], null, NOW));
+    toEnd(replica.loading(null, [], null, NOW - REPLICA_DEFAULTS.aheadMaxMs));
+    replica.noteOwnSequence(NOW * 1_000, NOW);
     let sequence = 0;
     for (let n = 0; n < 10; n += 1) {
       replica.write([{ key: 'k', value: '1' }], null, NOW + n);
@@ -211,6 +223,12 @@ describe('claims about a node’s own sequence', () => {
       );
     }
     expect(sequence).toBe(NOW * 1_000 + 10);
+  });
+
+  it('count after a restore, if the clock was half a minute ahead before', () => {
+    const replica = replicaOf(ada);
+    toEnd(replica.loading(null, [], null, NOW));
+    expect(replica.noteOwnSequence((NOW + 30_000) * 1_000, NOW + 1_000)).toBe(true);
   });
 
   it('do not break the rewrite of a record whose stamp was ahead', () => {

@@ -195,9 +195,13 @@ export class LiveRecords {
   digUp(tombstone: SignedRecord): void {
     this.#dropGrave(tombstone);
     this.add(tombstone, []);
-    // As `surplusOf` decides on the members that get this tombstone.
-    if (!isReserved(tombstone.key)) return;
-    for (const surplus of this.#store.live(tombstone.key).slice(SIBLINGS_MAX)) this.remove(surplus);
+    this.#trim(tombstone.key);
+  }
+
+  /** Applies the limit of `surplusOf` to a reserved key whose record came without a merge. */
+  #trim(key: string): void {
+    if (isReserved(key))
+      for (const surplus of this.#store.live(key).slice(SIBLINGS_MAX)) this.remove(surplus);
   }
 
   /** Drops the key's collected tombstones that this record covers, together with all they replaced. */
@@ -267,6 +271,7 @@ export class LiveRecords {
   /** Puts back a record that `loading` left out. @param removed what it replaces */
   restore(stored: StoredRecord, removed: readonly SignedRecord[]): void {
     this.#put(stored, removed, null);
+    this.#trim(stored.record.key);
   }
 
   /** Removes a record that is no longer live from the store. */

@@ -19,12 +19,12 @@ export class OwnSequence {
   readonly #aheadMaxMs: number;
   #last = 0;
   /**
-   * The greatest sequence that the store had at the start, or that a peer has shown under our signature. Writes of this
+   * The sequence at the start, or a greater one that a peer has shown under our signature. Writes of this
    * run do not raise it: otherwise a liar could push the sequence further ahead of the clock after each of them.
    */
   #proven = 0;
 
-  /** @param aheadMaxMs how far a claim may exceed a proven sequence that is ahead of the clock */
+  /** @param aheadMaxMs how far a claim may exceed a proven sequence */
   constructor(self: NodeId, aheadMaxMs: number) {
     this.#self = self;
     this.#aheadMaxMs = aheadMaxMs;
@@ -40,8 +40,8 @@ export class OwnSequence {
   }
 
   start(wallMs: number): void {
-    this.#proven = this.#last;
     this.#last = firstSequence(this.#last, wallMs);
+    this.#proven = this.#last;
   }
 
   /**
@@ -62,14 +62,13 @@ export class OwnSequence {
 
   /**
    * A peer says that it has seen our writes up to this one. If that is beyond our last one, our store is a restored
-   * backup. The claim is unsigned, so it cannot move the sequence beyond our clock: the next start relies on that. The
-   * exception is a clock that was ahead before, as a proven sequence shows.
+   * backup. The claim is unsigned, so it cannot move the sequence beyond our clock: the next start relies on that. But
+   * our clock may have been ahead before, so claims shortly beyond a proven sequence count too.
    *
    * @returns whether our sequence was raised
    */
   hear(sequence: number, wallMs: number): boolean {
-    const now = firstSequence(0, wallMs);
-    const credible = this.#proven > now ? this.#proven + firstSequence(0, this.#aheadMaxMs) : now;
+    const credible = Math.max(firstSequence(0, wallMs), this.#proven + firstSequence(0, this.#aheadMaxMs));
     if (sequence <= this.#last || sequence > credible) return false;
     this.#last = sequence;
     return true;
