@@ -2,20 +2,21 @@
  * A member asks for everything, again and again, and does not read the answers. A question has 40 bytes and asks for
  * 10,000 records. Real processes; `askInVain` costs the attacker next to nothing.
  */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { poll } from '../../chaos/kernel/poll.ts';
-import { startProcessCluster, type ProcessSite } from '../../chaos/worlds/processes/cluster.ts';
+import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
+import { CLUSTER_KEY, NodeProcess, until } from '../support/node-process.ts';
 import { testIdentity } from '../support/records.ts';
 import { SealedMember } from '../support/sealed-member.ts';
 import { talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
 
+const METERED = fileURLToPath(new URL('../support/metered-node.ts', import.meta.url));
+const { BUILT_NODE } = process.env;
 const RECORDS = 10_000;
 const AT_ONCE = 16;
 const ATTACK_MS = volume(4_000, 15_000);
@@ -32,70 +33,85 @@ const QUESTION = encodeRequest({
 });
 
 describe('a member that asks for everything without end', () => {
-  let cluster: ProcessSite;
+  const nodes = Array.from({ length: 3 }, () => new NodeProcess());
+  let urls: readonly string[] = [];
 
+  // The nodes dial each other directly. The lab's forwarders would run on this thread, whose stalls would cut them.
   beforeAll(async () => {
-    const main = fileURLToPath(new URL('../support/metered-node.ts', import.meta.url));
-    cluster = await startProcessCluster({ nodes: 3, runId: `dear-${process.pid}`, main });
+    const ports = await freePorts(2 * nodes.length);
+    urls = ports.slice(0, nodes.length).map((port) => `http://127.0.0.1:${port}`);
+    const addresses = ports.slice(nodes.length).map((port) => `/ip4/127.0.0.1/tcp/${port}`);
+    for (const [n, node] of nodes.entries()) {
+      node.program = METERED;
+      node.start({
+        ...(BUILT_NODE !== undefined && { BUILT_NODE }),
+        AETHEL_CLUSTER_KEY: CLUSTER_KEY,
+        AETHEL_STATE_DIR: join(node.directory, 'state'),
+        AETHEL_HTTP_PORT: String(ports[n]),
+        AETHEL_P2P_LISTEN: addresses[n] ?? '',
+        AETHEL_LATTICE_NODES: urls.toSpliced(n, 1).join(),
+        AETHEL_P2P_BOOTSTRAP: addresses.toSpliced(n, 1).join(),
+      });
+    }
+    await areSettled(0);
   }, 90_000);
 
-  afterAll(async () => {
-    expect((await cluster.close()).leftovers).toEqual([]);
-  });
+  afterAll(() => Promise.all(nodes.map((node) => node.close())));
+
+  async function areSettled(records: number): Promise<void> {
+    const look = () => Promise.all(urls.map((url) => isSettled(url, records)));
+    await until(async () => (await look()).every(Boolean) || null, nodes, 60_000);
+  }
 
   it('gets few answers, and the node stays a member on P2P that is ready', async () => {
-    const [victim] = cluster.nodes;
-    if (victim === undefined) throw new Error('no nodes');
+    const [[victim], [url]] = [nodes, urls];
+    if (victim === undefined || url === undefined) throw new Error('no nodes');
     for (let from = 0; from < RECORDS; from += 500) {
       const entries = Array.from({ length: 500 }, (_, n) => ({
         key: `k/${from + n}`,
         value: 'v'.repeat(100),
       }));
-      expect((await talk(`${victim.url}/api/lattice/state`, 'POST', { entries })).status).toBe(200);
+      expect((await talk(`${url}/api/lattice/state`, 'POST', { entries })).status).toBe(200);
     }
     // The attack must be the only disturbance, so no node may still be linking or catching up.
-    await soon('all are linked, and have all records', async () =>
-      (await Promise.all(cluster.nodes.map(({ url }) => isSettled(url)))).every(Boolean),
-    );
-    const key = Buffer.from(readFileSync(join(cluster.directory, 'cluster.key'), 'latin1'), 'hex');
-    const liar = await SealedMember.meet(victim.url, memberKeyOf(key).psk, testIdentity(99));
-    const calm = (await victim.logs()).length;
+    await areSettled(RECORDS);
+    const key = Buffer.from(CLUSTER_KEY, 'hex');
+    const liar = await SealedMember.meet(url, memberKeyOf(key).psk, testIdentity(99));
+    const calm = victim.output.length;
 
-    const until = Date.now() + ATTACK_MS;
+    const endAt = Date.now() + ATTACK_MS;
     let asked = 0;
     const attack = Array.from({ length: AT_ONCE }, async (_, n) => {
       const when = n % 2 === 0 ? 'begun' : 'before';
-      for (; Date.now() < until; asked += 1) await liar.askInVain(liar.exchange(QUESTION), when);
+      for (; Date.now() < endAt; asked += 1) await liar.askInVain(liar.exchange(QUESTION), when);
     });
     const seen = new Set<string>();
-    while (Date.now() < until) {
-      seen.add(await stateOf(cluster.nodes).catch(String));
+    while (Date.now() < endAt) {
+      seen.add(await stateOf(urls).catch(String));
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
     await Promise.all(attack);
 
     expect(asked).toBeGreaterThan(AT_ONCE);
-    const logs = seen.size > 1 ? await Promise.all(cluster.nodes.map((node) => node.logs())) : [];
+    const logs = seen.size > 1 ? nodes.map(({ output }) => output) : [];
     const why = logs.map((log) => log.split('\n').filter((line) => /P2P|STALL/.test(line)));
     expect({ seen: [...seen], why }).toEqual({ seen: ['200 P2P P2P P2P'], why: [] });
-    expect(await reached(victim.url)).toBe(2);
-    const stalls = [...(await victim.logs()).slice(calm).matchAll(/\[STALL\] (\d+) ms/g)].map(([, ms]) =>
-      Number(ms),
-    );
+    expect(await reached(url)).toBe(2);
+    const stalls = [...victim.output.slice(calm).matchAll(/\[STALL\] (\d+) ms/g)].map(([, ms]) => Number(ms));
     expect(Math.max(0, ...stalls)).toBeLessThan(STALL_MS_MAX);
   }, 90_000);
 });
 
 /** Whether the first one is ready, and the mode of each. */
-async function stateOf(nodes: ProcessSite['nodes']): Promise<string> {
-  const ready = await Promise.all(nodes.slice(0, 1).map(({ url }) => talk(`${url}/ready`)));
-  const told = await Promise.all(nodes.map(({ url }) => talk(`${url}/api/lattice/p2p/status`)));
+async function stateOf(urls: readonly string[]): Promise<string> {
+  const ready = await Promise.all(urls.slice(0, 1).map((url) => talk(`${url}/ready`)));
+  const told = await Promise.all(urls.map((url) => talk(`${url}/api/lattice/p2p/status`)));
   return [...ready.map(({ status }) => status), ...told.map(({ body }) => body['sync_mode'])].join(' ');
 }
 
-async function isSettled(url: string): Promise<boolean> {
+async function isSettled(url: string, records: number): Promise<boolean> {
   const { body } = await talk(`${url}/api/lattice/p2p/status`);
-  return body['sync_mode'] === 'P2P' && body['state_size'] === RECORDS && (await reached(url)) === 2;
+  return body['sync_mode'] === 'P2P' && body['state_size'] === records && (await reached(url)) === 2;
 }
 
 /** Members that it reaches over P2P. */
@@ -103,9 +119,4 @@ async function reached(url: string): Promise<number> {
   const { body } = await talk(`${url}/api/lattice/p2p/status`);
   const peers = body['peers'] as readonly { readonly p2p: { readonly state: string } }[];
   return peers.filter(({ p2p }) => p2p.state === 'alive').length;
-}
-
-async function soon(what: string, claim: () => Promise<boolean>): Promise<void> {
-  const held = await poll(async () => ((await claim()) ? true : null), { everyMs: 100, budgetMs: 30_000 });
-  if (held === null) throw new Error(`never: ${what}`);
 }
