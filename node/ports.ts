@@ -220,6 +220,14 @@ export interface KeptBatch {
   readonly meta: BatchMeta;
 }
 
+/** How far a store is from filling its disk. */
+export interface DiskSpace {
+  readonly roomBytes: number; // free on the disk, plus the part of LMDB's file behind its last page
+  readonly usedBytes: number; // LMDB's file up to its last page
+  readonly liveBytes: number; // the part of `usedBytes` that is not free pages
+  readonly leafBytes: number; // the part of `liveBytes` that holds small values
+}
+
 /** Stores batches for the committer. */
 export interface Keeper {
   /** Resolves when the batch is durable, as for `Storage.commit`. */

@@ -6,19 +6,8 @@
  * only free pages inside the file. So the reserve shrinks with the pages in use, and later writes reuse the free pages.
  */
 import { StorageFailedError } from '../errors.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock, DiskSpace } from '../ports.ts';
 import type { WriteEntry } from '../protocol/border.ts';
-
-export interface DiskSpace {
-  /** free on the disk, plus the part of LMDB's file behind its last page */
-  readonly roomBytes: number;
-  /** LMDB's file up to its last page */
-  readonly usedBytes: number;
-  /** the part of `usedBytes` that is not free pages */
-  readonly liveBytes: number;
-  /** the part of `liveBytes` that holds small values */
-  readonly leafBytes: number;
-}
 
 export interface DiskReserveModules {
   /** null: unknown */

@@ -67,3 +67,15 @@ export function sealedMeta(described: Described): Buffer {
 export function slotMaxOf(db: Database): number {
   return [...db.getKeys({ reverse: true, limit: 1 })][0] ?? -1;
 }
+
+interface Stats {
+  readonly pageSize: number;
+  readonly lastPageNumber: number;
+  readonly treeBranchPageCount: number;
+  readonly treeLeafPageCount: number;
+  readonly overflowPages: number;
+}
+
+export function statsOf(db: Database): Stats {
+  return db.getStats() as Stats;
+}

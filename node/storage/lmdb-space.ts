@@ -1,28 +1,14 @@
-/** Measures how far a store is from filling its disk. runtime/disk-reserve.ts explains the numbers. */
+/** Measures how far a store is from filling its disk. */
 import { statfsSync, statSync } from 'node:fs';
-import type { Database } from './lmdb-environment.ts';
-
-export interface StoreSpace {
-  readonly roomBytes: number;
-  readonly usedBytes: number;
-  readonly liveBytes: number;
-  readonly leafBytes: number;
-}
-
-interface Stats {
-  readonly pageSize: number;
-  readonly lastPageNumber: number;
-  readonly treeBranchPageCount: number;
-  readonly treeLeafPageCount: number;
-  readonly overflowPages: number;
-}
+import type { DiskSpace } from '../ports.ts';
+import { statsOf, type Database } from './lmdb-environment.ts';
 
 /** @returns null when the file system has no size, or cannot be asked. The next commit reports a broken one. */
-export function spaceOf(db: Database, file: string): StoreSpace | null {
+export function spaceOf(db: Database, file: string): DiskSpace | null {
   try {
     const { blocks, bavail, bsize } = statfsSync(file);
     if (blocks === 0) return null;
-    const stats = db.getStats() as Stats;
+    const stats = statsOf(db);
     const usedBytes = (stats.lastPageNumber + 1) * stats.pageSize;
     return {
       roomBytes: bavail * bsize + statSync(file).size - usedBytes,

@@ -14,7 +14,7 @@
  * that dies, the caller's thread takes over, beginning with the batches that the thread had.
  */
 import { join, resolve as resolvePath } from 'node:path';
-import type { KeptBatch, Keeper, Storage, StoreBatch, StoreFault } from '../ports.ts';
+import type { DiskSpace, KeptBatch, Keeper, Storage, StoreBatch, StoreFault } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
@@ -30,7 +30,7 @@ import {
 import { recover } from './journaled-writer.ts';
 import { failureOf } from './lmdb-failure.ts';
 import { examine, FILE_NAME } from './lmdb-salvage.ts';
-import { spaceOf, type StoreSpace } from './lmdb-space.ts';
+import { spaceOf } from './lmdb-space.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
 import { takeOwnership, type OwnerCell } from './ownership.ts';
 import { contentOf, sealOf, unseal } from './seal.ts';
@@ -176,7 +176,7 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   /** See `spaceOf`. What is only in the journal is not counted. */
-  space(): StoreSpace | null {
+  space(): DiskSpace | null {
     return this.#closing === null ? spaceOf(this.#db, this.file) : null;
   }
 

@@ -12,6 +12,7 @@ import {
   readDescribed,
   sealedMeta,
   slotMaxOf,
+  statsOf,
   type Database,
 } from './lmdb-environment.ts';
 import { FILE_NAME } from './lmdb-salvage.ts';
@@ -223,10 +224,6 @@ function without(slots: ReadonlySet<number>, slot: number): ReadonlySet<number> 
   const left = new Set(slots);
   left.delete(slot);
   return left;
-}
-
-function statsOf(db: Database): { readonly lastPageNumber: number; readonly pageSize: number } {
-  return db.getStats() as { readonly lastPageNumber: number; readonly pageSize: number };
 }
 
 function sizeOf(slots: ReadonlyMap<number, Buffer | null>, slotMax: number, metaBytes: number): CommitSize {
