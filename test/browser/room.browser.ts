@@ -39,11 +39,15 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await glyphs(page).nth(4).waitFor(BUDGET);
     assert.equal(await glyphs(page).count(), 5);
     await page.locator('[data-group="0"][data-mode="P2P"]').nth(4).waitFor(BUDGET);
-    const fills = await page
-      .locator('.glyph .disc')
-      .evaluateAll((discs) => discs.map((disc) => getComputedStyle(disc).fill));
-    assert.equal(new Set(fills).size, 1);
-    assert.ok((await writes(page)).acknowledged > 0);
+    // A disc takes 300 ms to change its colour, and the bank's first transfer may come after the page has opened.
+    await page.waitForFunction(
+      () =>
+        new Set([...document.querySelectorAll('.glyph .disc')].map((disc) => getComputedStyle(disc).fill))
+          .size === 1,
+      undefined,
+      BUDGET,
+    );
+    await moreWrites(page, 1);
     await screenshot(page, 'steady');
   });
 
