@@ -49,7 +49,7 @@ export class LatticeClient {
   /** All entries are written or none. Deleting a key without a value fails with 404. */
   async batch(
     entries: readonly BatchEntry[],
-    options: Pick<WriteOptions, 'timeoutMs' | 'w'> = {},
+    options: Pick<WriteOptions, 'signatures' | 'timeoutMs' | 'w'> = {},
   ): Promise<WrittenBatch> {
     const { body } = await this.#write('POST', STATE, JSON.stringify({ entries }), options);
     return body as unknown as WrittenBatch;
@@ -88,9 +88,13 @@ export class LatticeClient {
     method: 'PUT' | 'POST' | 'DELETE',
     path: string,
     body: string | undefined,
-    { w, timeoutMs, ifMatch, ifNoneMatch }: WriteOptions,
+    { w, timeoutMs, signatures, ifMatch, ifNoneMatch }: WriteOptions,
   ): ReturnType<Nodes['call']> {
-    const query = queryOf({ w: w?.toString(), timeout_ms: timeoutMs?.toString() });
+    const query = queryOf({
+      w: w?.toString(),
+      timeout_ms: timeoutMs?.toString(),
+      signatures: signatures === true ? '1' : undefined,
+    });
     return this.#nodes.call({
       method,
       path: path + query,

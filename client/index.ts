@@ -2,4 +2,13 @@
 export { LatticeClient } from './client.ts';
 export type { ClientOptions, PutOptions, Range, WriteOptions } from './options.ts';
 export { LatticeError, UnknownOutcomeError } from './errors.ts';
-export type { BatchEntry, Change, Entry, Json, Sibling, Written, WrittenBatch } from './types.ts';
+export type {
+  Acknowledgement,
+  BatchEntry,
+  Change,
+  Entry,
+  Json,
+  Sibling,
+  Written,
+  WrittenBatch,
+} from './types.ts';

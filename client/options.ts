@@ -19,6 +19,8 @@ export interface WriteOptions {
   readonly w?: number | 'majority' | 'all' | `zones:${number}`;
   /** longest wait for the members of `w`, ms */
   readonly timeoutMs?: number;
+  /** adds the members' signed acknowledgements to the answer; default false */
+  readonly signatures?: boolean;
   /** write only if the key has this version; `*`: any value */
   readonly ifMatch?: string;
   /** write only if the key does not have this version; `*`: if it has no value */

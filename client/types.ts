@@ -25,12 +25,21 @@ export interface Sibling<T = Json> {
   readonly timestamp: number;
 }
 
+/** Members' signed statements that these versions are on their disks. Versions of other writes may be among them. */
+export interface Acknowledgement {
+  readonly versions: readonly string[];
+  /** `signature`: Ed25519, in base64 */
+  readonly signatures: readonly { readonly peer_id: string; readonly signature: string }[];
+}
+
 export interface Written {
   readonly key: string;
   readonly version: string;
   readonly merkle_root: string;
   /** nodes that have the write on disk */
   readonly acks: number;
+  /** only with the option `signatures` */
+  readonly acknowledgements?: readonly Acknowledgement[];
 }
 
 export type BatchEntry =
@@ -41,6 +50,8 @@ export interface WrittenBatch {
   readonly entries: readonly { readonly key: string; readonly version: string; readonly created: boolean }[];
   readonly merkle_root: string;
   readonly acks: number;
+  /** only with the option `signatures` */
+  readonly acknowledgements?: readonly Acknowledgement[];
 }
 
 /** `cursor`: where another `watch` of the same prefix would resume. */

@@ -3,6 +3,7 @@ import { CodecError } from '../node/protocol/codec.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import {
   doContradict,
+  isOutOfOrder,
   storyOfNote,
   storyOfRecord,
   storyOfStatement,
@@ -47,6 +48,14 @@ export function judgeStories(texts: readonly string[], signer: NodeId | null): S
     if (lie === undefined) continue;
     const sequence = Math.max(one.first, lie.first);
     lines.push(`contradiction: ${one.author} signed two commits with the sequence ${sequence}`);
+    return { ok: true, lines, hasContradiction: true };
+  }
+  for (const before of stories) {
+    const next = stories.find((another) => isOutOfOrder(before, another));
+    if (next === undefined) continue;
+    lines.push(
+      `contradiction: ${next.author} chained the sequence ${next.first} after the sequence ${before.last}`,
+    );
     return { ok: true, lines, hasContradiction: true };
   }
   if (told.length > 1) lines.push('no contradiction');

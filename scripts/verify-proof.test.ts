@@ -3,6 +3,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
+import { ackStatement } from '../node/protocol/state/acknowledgement.ts';
+import { hashOfStatement, statementOf } from '../node/protocol/state/commit.ts';
+import { publicKeyOf, type RecordId } from '../node/protocol/ids.ts';
+import { testIdentity } from '../test/support/records.ts';
+import { judgeAcknowledgements } from './acknowledgements.ts';
+import { judgeStories } from './stories.ts';
 
 const SCRIPT = new URL('verify-proof.ts', import.meta.url);
 const VECTORS = new URL('../test/vectors/proof-v1.json', import.meta.url);
@@ -17,6 +23,7 @@ const vectors = JSON.parse(readFileSync(VECTORS, 'utf8')) as Vectors;
 /** of seed 01…01, which signed the vectors */
 const PUBLIC_KEY = '8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c';
 const STRANGER = '12D3KooWJWoaqZhDaoEFshF7Rh1bpY9ohihFhzcW6d69Lr2NASuq';
+const [ONE, OTHER] = ['a'.repeat(64), 'b'.repeat(64)] as [RecordId, RecordId];
 
 describe('verify-proof', () => {
   it('finds what is valid valid and says what it proves', async () => {
@@ -82,6 +89,28 @@ describe('verify-proof', () => {
     );
   });
 
+  it('lets no genuine note or acknowledgement stand in for a forged proof', async () => {
+    const [note] = (JSON.parse(readFileSync(NOTES, 'utf8')) as { readonly notes: string[] }).notes;
+    const proof = vectors.invalid[0]?.document;
+    const outputs = await Promise.all([
+      verify([], { proof, note }),
+      verify([], { proof, version: ONE, acks: 1, acknowledgements: [acknowledged([ONE], 1)] }),
+      verify(['--author', STRANGER], { note }),
+    ]);
+    expect(outputs.map(({ code }) => code)).toEqual([1, 1, 2]);
+  });
+
+  it('lists the nodes that signed for a write', async () => {
+    const answer = { version: ONE, acks: 2, acknowledgements: [acknowledged([OTHER, ONE], 1, 2)] };
+    const outputs = await Promise.all([
+      verify([], answer),
+      verify(['--peer-id', testIdentity(3).id], answer),
+      verify([], { version: ONE, acks: 2 }),
+    ]);
+    expect(outputs.map(({ code }) => code)).toEqual([0, 1, 1]);
+    for (const seed of [1, 2]) expect(outputs[0]?.stdout).toContain(`signed: ${testIdentity(seed).id}`);
+  });
+
   it('tells wrong usage from a wrong proof', async () => {
     const outputs = await Promise.all([
       verify(['--help'], ''),
@@ -96,6 +125,55 @@ describe('verify-proof', () => {
     expect(outputs[0]?.stdout).toContain('Usage: node scripts/verify-proof.ts');
   });
 });
+
+describe('the acknowledgements of a write', () => {
+  const entries = [{ version: ONE }, { version: OTHER }];
+  const whole = acknowledged([ONE, OTHER], 1);
+
+  it.each([
+    ['in two parts', true, [whole, acknowledged([ONE], 2), acknowledged([OTHER], 2)]],
+    ['for a part only', false, [whole, acknowledged([ONE], 2)]],
+    ['twice by one member', false, [whole, acknowledged([OTHER, ONE], 1)]],
+    ['of other records', false, [whole, { ...acknowledged([ONE], 2), versions: [ONE, OTHER] }]],
+    ['in another order', false, [whole, { ...acknowledged([OTHER, ONE], 2), versions: [ONE, OTHER] }]],
+    [
+      'by a name that is no key',
+      false,
+      [whole, { versions: [ONE], signatures: [{ peer_id: 'ada', signature: '' }] }],
+    ],
+    ['with a short signature', false, [{ ...whole, signatures: [{ peer_id: STRANGER, signature: 'AA==' }] }]],
+  ])('%s count as two: %s', (_how, ok, acknowledgements) => {
+    expect(judgeAcknowledgements({ entries, acks: 2, acknowledgements }, null)).toMatchObject({ ok });
+  });
+});
+
+describe('the chain of an author', () => {
+  const author = testIdentity(1);
+  const commit = (first: number, previous: Uint8Array): Uint8Array =>
+    statementOf(publicKeyOf(author.id), first, 2, previous, new Uint8Array(32));
+  const start = commit(10, new Uint8Array(32));
+  const after = (first: number): Uint8Array => commit(first, hashOfStatement(start));
+
+  it.each([
+    ['goes on', false, [start, after(12)]],
+    ['forks, as after a restore', false, [start, after(12), after(50)]],
+    ['goes back', true, [start, after(3)]],
+    ['goes back, shown in the other order', true, [after(3), start]],
+  ])('that %s is a contradiction: %s', (_how, hasContradiction, statements) => {
+    const texts = statements.map((one) => Buffer.concat([one, author.sign(one)]).toString('hex'));
+    expect(judgeStories(texts, author.id)).toMatchObject({ ok: true, hasContradiction });
+  });
+});
+
+/** What the identities of these seeds sign for these versions, as the API shows it. */
+function acknowledged(versions: readonly RecordId[], ...seeds: readonly number[]) {
+  const records = versions.map((id) => ({ id }));
+  const signatures = seeds.map(testIdentity).map((member) => ({
+    peer_id: member.id,
+    signature: Buffer.from(member.sign(ackStatement(member.id, records))).toString('base64'),
+  }));
+  return { versions, signatures };
+}
 
 async function verify(
   args: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * `node scripts/verify-proof.ts proof.json`: checks a proof document offline, or signed notes. It needs what was signed
- * and the public key of the node that is expected to have signed it; no node, no network, no configuration.
+ * `node scripts/verify-proof.ts proof.json`: checks a proof document offline, signed notes, or acknowledgements. It
+ * needs what was signed and the public key of the expected signer; no node, no network, no configuration.
  */
 import { createReadStream } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -9,6 +9,7 @@ import type { NodeId } from '../node/protocol/ids.ts';
 import { expiryOf, isExpiry, withoutExpiry } from '../node/protocol/state/expiry.ts';
 import { contenders } from '../node/protocol/state/key-view.ts';
 import { verifyDocument } from '../node/protocol/state/proof-document.ts';
+import { judgeAcknowledgements } from './acknowledgements.ts';
 import { judgeStories } from './stories.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import type { DocumentVerdict } from '../node/protocol/state/proof-document.ts';
@@ -26,7 +27,10 @@ FILE may also hold a signed note, or the API's answer to GET /api/lattice/state?
 With several notes, it says whether two of them prove that their node contradicted
 itself. You can mix notes with evidence in hex from the event "equivocation".
 
-  --peer-id ID      the node that must have signed the root (12D3KooW…)
+FILE may also hold the API's answer to a write with signatures=1. It then lists the
+nodes that signed that they have the write on disk.
+
+  --peer-id ID      the node that must have signed (12D3KooW…)
   --public-key HEX  the same as its Ed25519 public key, 64 hex digits
   --author ID       the node that must have written the winning record
   --help            this text
@@ -59,14 +63,23 @@ async function main(args: readonly string[]): Promise<number> {
     const author = values.author === undefined ? null : nodeId(values.author, '--author');
     const texts: string[] = [];
     for (const file of files) texts.push(await read(file));
+    const json = jsonIn(texts[0] ?? '');
+    const kinds = texts.map((text) => kindsIn(jsonIn(text)));
+    // Otherwise a genuine part would make a file valid whose other part is forged.
+    if (kinds.some((ofOne) => ofOne.length > 1))
+      return tellInvalid('A file must hold only one of a proof, a note and acknowledgements.');
     const notes = texts.flatMap((text) => noteIn(text) ?? []);
+    const isWrite = kinds[0]?.[0] === 'acks';
+    if (author !== null && (notes.length > 0 || isWrite)) throw new UsageError('--author needs a proof');
     if (notes.length > 0 || texts.length > 1) {
       if (notes.length < texts.length) throw new UsageError('several files must all be notes or records');
       return tellStories(notes, peerId);
     }
-    const verdict = judge(texts[0] ?? '', peerId, author);
-    console.log(verdict.ok ? describe(verdict, peerId !== null) : `invalid: ${verdict.reason}`);
-    return verdict.ok ? EXIT_VALID : EXIT_INVALID;
+    if (isWrite) return tellHolders(json, peerId);
+    const verdict = judge(json, peerId, author);
+    if (!verdict.ok) return tellInvalid(verdict.reason);
+    console.log(describe(verdict, peerId !== null));
+    return EXIT_VALID;
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     console.error(`${error.message}\nTry --help.`);
@@ -77,20 +90,45 @@ async function main(args: readonly string[]): Promise<number> {
 /** @returns null when the text is something else, such as a proof */
 function noteIn(text: string): string | null {
   if (!text.trimStart().startsWith('{')) return /^(aethel\/note\/|[0-9a-f]+\s*$)/.test(text) ? text : null;
+  const json = jsonIn(text);
+  return typeof json === 'object' && json !== null && 'note' in json && typeof json.note === 'string'
+    ? json.note
+    : null;
+}
+
+/** @returns undefined when the text is not JSON */
+function jsonIn(text: string): unknown {
   try {
-    const json: unknown = JSON.parse(text);
-    return typeof json === 'object' && json !== null && 'note' in json && typeof json.note === 'string'
-      ? json.note
-      : null;
+    return JSON.parse(text);
   } catch {
-    return null;
+    return undefined;
   }
+}
+
+/** The fields that say what a file holds. */
+function kindsIn(json: unknown): readonly string[] {
+  if (typeof json !== 'object' || json === null) return [];
+  return ['proof', 'path', 'note', 'acks'].filter((field) => field in json);
+}
+
+function tellInvalid(reason: string): number {
+  console.log(`invalid: ${reason}`);
+  return EXIT_INVALID;
+}
+
+function tellHolders(json: unknown, peerId: NodeId | null): number {
+  const verdict = judgeAcknowledgements(json, peerId);
+  if (!verdict.ok) return tellInvalid(verdict.reason);
+  console.log('valid: these nodes signed that they have the write on disk (make sure that they are members)');
+  for (const holder of verdict.holders) console.log(`signed: ${holder}`);
+  for (const version of verdict.versions) console.log(`version: ${version}`);
+  return EXIT_VALID;
 }
 
 function tellStories(notes: readonly string[], peerId: NodeId | null): number {
   const verdict = judgeStories(notes, peerId);
-  console.log(verdict.ok ? verdict.lines.join('\n') : `invalid: ${verdict.reason}`);
-  if (!verdict.ok) return EXIT_INVALID;
+  if (!verdict.ok) return tellInvalid(verdict.reason);
+  console.log(verdict.lines.join('\n'));
   return verdict.hasContradiction ? EXIT_CONTRADICTION : EXIT_VALID;
 }
 
@@ -143,13 +181,8 @@ async function read(file: string): Promise<string> {
   return Buffer.concat(chunks).toString('utf8');
 }
 
-function judge(text: string, peerId: NodeId | null, author: NodeId | null): DocumentVerdict {
-  let json: unknown;
-  try {
-    json = JSON.parse(text);
-  } catch {
-    return { ok: false, reason: 'The text is not JSON.' };
-  }
+function judge(json: unknown, peerId: NodeId | null, author: NodeId | null): DocumentVerdict {
+  if (json === undefined) return { ok: false, reason: 'The text is not JSON.' };
   const verdict = verifyDocument(documentIn(json), peerId);
   if (!verdict.ok || author === null) return verdict;
   if (verdict.winner === null) return { ok: false, reason: `There is no record by ${author} or others.` };
@@ -159,7 +192,7 @@ function judge(text: string, peerId: NodeId | null, author: NodeId | null): Docu
 
 /** The document itself, or the field `proof` of an answer of the API. */
 function documentIn(json: unknown): unknown {
-  if (typeof json !== 'object' || json === null || !('proof' in json) || 'path' in json) return json;
+  if (typeof json !== 'object' || json === null || !('proof' in json)) return json;
   return json.proof;
 }
 

@@ -31,6 +31,7 @@ export const PATIENT = [
   'sim/neighbours.test.ts',
   'sim/polls.test.ts',
   'sim/scale.test.ts',
+  'sim/signatures.test.ts',
   'sim/views.test.ts',
   'sim/zones.test.ts',
   'test/contract/storage.test.ts',

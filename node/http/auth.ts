@@ -47,6 +47,8 @@ export interface ReaderOptions {
 export interface ReaderCheck {
   /** @throws HttpProblem for a client that may not read this path */
   readonly assertReader: (request: IncomingMessage, path: string) => void;
+  /** @throws HttpProblem where reads need a token, and the client's does not allow reading all keys */
+  readonly assertReaderOfAll: (request: IncomingMessage) => void;
   /** Whether the client may know why the node is not ready. Everybody may know whether it is. */
   readonly mayKnowReasons: (request: IncomingMessage) => boolean;
 }
@@ -65,6 +67,10 @@ export function readerCheck(tokens: Tokens, options: ReaderOptions): ReaderCheck
       // A page of another site cannot know a token.
       if (hasTokens(tokens) && authorization !== undefined) rightsIn(request, tokens);
       else if (rightsShown(request, tokens) === null) throw unknownHost(host);
+    },
+    assertReaderOfAll: (request) => {
+      if (options.closed && hasTokens(tokens) && !covers(rightsIn(request, tokens).read, ''))
+        throw notAllowed('read all keys');
     },
     mayKnowReasons: (request) => {
       if (!options.closed || !hasTokens(tokens)) return true;

@@ -57,6 +57,7 @@ const pathText = fc
       'w=1',
       'w=all',
       'timeout_ms=5',
+      'signatures=1',
       'proof=1',
       'wait=0.001',
       'entries=1',

@@ -3,7 +3,7 @@
  * (short-way.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { ProofDocument, ReadEntry } from '../ports.ts';
+import type { ProofDocument, ReadEntry, WriteAnswer } from '../ports.ts';
 import type { AckDemand, Precondition, WriteEntry, Written } from '../protocol/border.ts';
 import { EXPIRY_BYTES, withExpiry } from '../protocol/state/expiry.ts';
 import {
@@ -25,7 +25,7 @@ import { hasQuery, parseQuery } from './query.ts';
 import type { PlainHandler, RouteContext } from './route-context.ts';
 import { BatchRequest, EntryQuery, Key, PutRequest } from './schemas.ts';
 import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
-import { ackDemandOf, LOCAL, write, writtenOf } from './writes.ts';
+import { ackDemandOf, acksText, LOCAL, write, writtenOf } from './writes.ts';
 
 export interface KeyRoutes {
   readonly get: PlainHandler;
@@ -64,7 +64,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
 
     async put(request, response, key) {
       const writable = assertWriter(request);
-      const acks = ackDemandOf(request);
+      const acks = ackDemandOf(context, request);
       assertKey(key);
       assertCovered(writable, key);
       assertNoDots(key);
@@ -77,7 +77,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
 
     async remove(request, response, key) {
       const writable = assertWriter(request);
-      const acks = ackDemandOf(request);
+      const acks = ackDemandOf(context, request);
       assertKey(key);
       assertCovered(writable, key);
       const precondition = preconditionOf(request);
@@ -86,7 +86,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
 
     async batch(request, response) {
       const writable = assertWriter(request);
-      const acks = ackDemandOf(request);
+      const acks = ackDemandOf(context, request);
       assertUnconditional(request);
       const entries = readBatch(await readJson(request, limits.bodyBytesMax));
       for (const { key } of entries) assertCovered(writable, key);
@@ -94,14 +94,11 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
         request,
         () => JSON.stringify(entries),
         async () => {
-          const {
-            written,
-            root,
-            acks: acked,
-          } = writtenOf(request, await write(context, entries, null, acks));
+          const outcome = writtenOf(request, await write(context, entries, null, acks));
+          const { written, root } = outcome;
           const text =
             `{"success":true,"entries":[${written.map(writtenText).join(',')}],"count":${written.length},` +
-            `"merkle_root":"${root}","acks":${acked}}`;
+            `"merkle_root":"${root}",${acksText(outcome)}}`;
           return { status: 200, text, headers: NO_HEADERS };
         },
       );
@@ -233,14 +230,14 @@ const NO_HEADERS: Headers = {};
 
 function writeText(
   { key, version, replaced }: Written,
-  { root, acks }: { readonly root: string; readonly acks: number },
+  outcome: Extract<WriteAnswer, { ok: true }>,
   isConditional: boolean,
 ): string {
   const more =
     (isConditional ? `,"condition":"${LOCAL}"` : '') +
     (replaced.length === 0 ? '' : `,"replaced":${replacedText(replaced)}`);
-  const stored = `"key":${JSON.stringify(key)},"version":"${version}","merkle_root":"${root}"`;
-  return `{"success":true,${stored},"acks":${acks}${more}}`;
+  const stored = `"key":${JSON.stringify(key)},"version":"${version}","merkle_root":"${outcome.root}"`;
+  return `{"success":true,${stored},${acksText(outcome)}${more}}`;
 }
 
 function writtenText({ key, version, created, replaced }: Written): string {

@@ -27,6 +27,15 @@ describe.each([[false], [true]])('with extensions: %s', (hasExtensions) => {
   it.each<[string, Rights, string, string, unknown, number]>([
     ['writes its keys', LIMITED, 'PUT', `${STATE}/own%2Fa`, value, 201],
     ['writes no other key', LIMITED, 'PUT', `${STATE}/shared%2Fa`, value, 403],
+    ['gets no signatures', LIMITED, 'PUT', `${STATE}/own%2Fa?signatures=1`, value, 403],
+    [
+      'gets signatures if it may read all keys',
+      { ...LIMITED, read: [''] },
+      'PUT',
+      `${STATE}/own%2Fa?signatures=1`,
+      value,
+      201,
+    ],
     ['deletes no other key', LIMITED, 'DELETE', `${STATE}/shared%2Fa`, undefined, 403],
     ['writes its keys in a batch', LIMITED, 'POST', STATE, { entries: [{ key: 'own/a', value: 1 }] }, 200],
     [

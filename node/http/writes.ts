@@ -17,16 +17,43 @@ type Unwritten = Extract<WriteAnswer, { ok: false }>;
 
 const ZONES = 'zones:';
 
-/** `w` and `timeout_ms` of a write; null: this node alone, which `w=1` means too. */
-export function ackDemandOf(request: IncomingMessage): AckDemand | null {
+/**
+ * `w`, `timeout_ms` and `signatures` of a write.
+ *
+ * @returns null: this node alone and no signatures, which `w=1` means too
+ * @throws HttpProblem for a bad query, or a client that may not see the signatures
+ */
+export function ackDemandOf(
+  { assertReaderOfAll }: Pick<RouteContext, 'assertReaderOfAll'>,
+  request: IncomingMessage,
+): AckDemand | null {
   if (!hasQuery(request)) return null;
-  const { w, timeout_ms: timeout } = parseQuery(request, WriteQuery);
-  if (w === undefined || w === '1') return null;
+  const { w = '1', timeout_ms: timeout, signatures } = parseQuery(request, WriteQuery);
   const timeoutMs = timeout === undefined ? ACK_TIMEOUT_MS : Number(timeout);
-  if (w === 'majority' || w === 'all') return { need: w, timeoutMs };
-  if (!w.startsWith(ZONES)) return { need: Number(w), timeoutMs };
+  if (signatures !== '1') return w === '1' ? null : { ...needOf(w), timeoutMs };
+  // A version is a hash of key and value, so it would let the client test guesses about other writes.
+  assertReaderOfAll(request);
+  return { ...needOf(w), timeoutMs, withSignatures: true };
+}
+
+function needOf(w: string): Pick<AckDemand, 'need' | 'zones'> {
+  if (w === 'majority' || w === 'all') return { need: w };
+  if (!w.startsWith(ZONES)) return { need: Number(w) };
   const zones = Number(w.slice(ZONES.length));
-  return { need: zones, zones, timeoutMs };
+  return { need: zones, zones };
+}
+
+/** The field `acks` of a successful answer, and the signatures if there are any, as JSON text. */
+export function acksText({ acks, acknowledgements }: Written): string {
+  if (acknowledgements === undefined) return `"acks":${acks}`;
+  const shown = acknowledgements.map(({ records, signatures }) => ({
+    versions: records,
+    signatures: signatures.map(({ member, signature }) => ({
+      peer_id: member,
+      signature: Buffer.from(signature).toString('base64'),
+    })),
+  }));
+  return `"acks":${acks},"acknowledgements":${JSON.stringify(shown)}`;
 }
 
 /** @throws HttpProblem when the node is stopping. Pass the resolved value to `writtenOf` */

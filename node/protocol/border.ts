@@ -7,7 +7,7 @@
  */
 import type { LatticeEvent, LungName } from './events.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
-import type { Digest, NodeId } from './ids.ts';
+import type { Digest, NodeId, RecordId } from './ids.ts';
 import type { MemberVerdict } from './members/certificate.ts';
 import type { Rest } from './members/rest.ts';
 import type { FormerRecord } from './state/former-record.ts';
@@ -60,6 +60,15 @@ export interface AckDemand {
   /** how many zones those members must span; at most `need`. Absent: anywhere */
   readonly zones?: number;
   readonly timeoutMs: number;
+  /** whether the answer must have the signatures of those members. Default false */
+  readonly withSignatures?: boolean;
+}
+
+/** Members' signed statements that these records are on their disks (state/acknowledgement.ts). */
+export interface Acknowledgement {
+  /** in the order in which they were signed; records of other writes may be among them */
+  readonly records: readonly RecordId[];
+  readonly signatures: readonly { readonly member: NodeId; readonly signature: Uint8Array }[];
 }
 
 export type WriteOutcome =
@@ -68,6 +77,8 @@ export type WriteOutcome =
       readonly written: readonly Written[];
       /** members that have it on disk, this one included */
       readonly acks: number;
+      /** only if requested: what these members signed */
+      readonly acknowledgements?: readonly Acknowledgement[];
     }
   /** durable here, and it will spread; but too few members had it in time */
   | {

@@ -261,20 +261,18 @@ export class Core implements ReadView {
       'write',
       null,
     );
-    for (const { request, need, result } of accepted)
-      if (need <= 1) this.#reply(request, { ok: true, written: result.written, acks: 1 });
+    for (const write of accepted) if (write.need <= 1) this.#gossip.answerAlone(write);
   }
 
   /** @returns null if the write is refused; the writer has then been answered */
   #accept(write: WriteRequest): WaitingWrite | null {
     const { request, precondition, acks } = write;
     const need = acks === null ? 1 : needOf(acks.need, this.#roster.count);
-    const { zones = 0, timeoutMs = 0 } = acks ?? {};
     const entries = (): readonly WriteEntry[] => this.#expiries.dated(this.#roster.entriesOf(write));
     const result =
-      this.#refusal(need, zones) ??
+      this.#refusal(need, acks?.zones ?? 0) ??
       orInvalid(() => this.#replica.write(entries(), precondition, this.#step.wallMs));
-    if (result.ok) return { request, need: result.written.length > 0 ? need : 1, zones, timeoutMs, result };
+    if (result.ok) return { request, need: result.written.length > 0 ? need : 1, acks, result };
     this.#reply(request, result);
     return null;
   }

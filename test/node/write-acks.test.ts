@@ -2,6 +2,7 @@
 import { startProcessCluster, type ProcessSite } from '../../chaos/worlds/processes/cluster.ts';
 import { LatticeClient } from '../../chaos/worlds/client.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
+import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
 
 describe('a write that waits for members', () => {
   let cluster: ProcessSite;
@@ -29,6 +30,16 @@ describe('a write that waits for members', () => {
     await author.start();
     for (const node of cluster.nodes) await meshed(node.url, 2);
   }, 60_000);
+
+  it('has their signatures if the client asks, also among many writes', async () => {
+    const url = cluster.nodes[0]?.url ?? '';
+    const keys = Array.from({ length: 20 }, (_, i) => `signed-${i}`);
+    for (const { body } of await Promise.all(keys.map((key) => put(url, key, 'w=all&signatures=1')))) {
+      const verdict = judgeAcknowledgements(body, null);
+      expect(verdict.ok && verdict.holders).toHaveLength(3);
+    }
+    expect((await put(url, 'unsigned', 'w=all')).body).not.toHaveProperty('acknowledgements');
+  }, 30_000);
 
   it('is answered by a majority while one member is down, and told so when all were asked for', async () => {
     const [author, , away] = cluster.nodes;

@@ -86,6 +86,8 @@ export type RestoreRequest = z.infer<typeof RestoreRequest>;
 
 export const NoQuery = z.strictObject({});
 
+const flag = z.enum(['0', '1'], 'must be 0 or 1');
+
 export const WriteQuery = z.strictObject({
   w: z
     .string()
@@ -111,10 +113,14 @@ export const WriteQuery = z.strictObject({
         'After it the answer is 504, and the write keeps spreading.',
     )
     .optional(),
+  signatures: flag
+    .describe(
+      '`1` adds the signed acknowledgements of the members that `acks` counts. They also name the versions of other ' +
+        'writes, so where reads need a token, it must allow reading all keys.',
+    )
+    .optional(),
 });
 export type WriteQuery = z.infer<typeof WriteQuery>;
-
-const flag = z.enum(['0', '1'], 'must be 0 or 1');
 
 export const EntryQuery = z.strictObject({
   proof: flag

@@ -157,6 +157,19 @@ const condition = z
       'cluster’s.',
   );
 
+export const Acknowledgements = z
+  .array(
+    z.object({
+      versions: z
+        .array(z.string().regex(/^[0-9a-f]{64}$/))
+        .describe('The records that were acknowledged together, in the signed order.'),
+      signatures: z
+        .array(z.object({ peer_id: PeerId, signature: z.string().describe('Ed25519, in base64.') }))
+        .describe('One for each member that has these records on disk.'),
+    }),
+  )
+  .describe('With `signatures=1`: what the members signed. `scripts/verify-proof.ts` checks it offline.');
+
 export const WriteResponse = z.object({
   success: z.literal(true),
   key: z.string(),
@@ -165,6 +178,7 @@ export const WriteResponse = z.object({
   condition,
   replaced,
   acks: z.number().int().positive().describe('Nodes that have the write on disk, this one included.'),
+  acknowledgements: Acknowledgements.optional(),
 });
 export type WriteResponse = z.infer<typeof WriteResponse>;
 
@@ -183,6 +197,7 @@ export const BatchResponse = z.object({
   count: z.number().int().nonnegative(),
   merkle_root: Digest,
   acks: z.number().int().positive().describe('Nodes that have the whole batch on disk, this one included.'),
+  acknowledgements: Acknowledgements.optional(),
 });
 export type BatchResponse = z.infer<typeof BatchResponse>;
 

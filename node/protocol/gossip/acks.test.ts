@@ -87,7 +87,7 @@ function make() {
   let sequence = 0;
   const write = (request: number, need: number, count = 1) => {
     const records = Array.from({ length: count }, () => testRecord({ author, sequence: (sequence += 1) }));
-    acks.open(request, { need, zones: 0, written: [], records }, SELF, 0);
+    acks.open(request, { need, zones: 0, written: [], records, signatures: null }, SELF, 0);
     return records;
   };
   return { acks, write };

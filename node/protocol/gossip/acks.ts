@@ -8,6 +8,7 @@ import type { WriteOutcome } from '../border.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { AckQuestions } from './ack-questions.ts';
 import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './knobs.ts';
+import type { Signatures } from './signatures.ts';
 
 export interface Waiting {
   /** members that must have it, this one included */
@@ -18,6 +19,8 @@ export interface Waiting {
   /** for the reply */
   readonly written: Extract<WriteOutcome, { readonly ok: true }>['written'];
   readonly records: readonly SignedRecord[];
+  /** null: the client did not ask for them */
+  readonly signatures: Signatures | null;
   /** how many of the records are not published yet */
   unsent: number;
   /** numbers of the batches that carried the published records */
@@ -55,6 +58,8 @@ export class Acks {
   readonly #batches = new Map<number, Batch>();
   /** records that writes wait for and that are not published yet, with their write */
   readonly #unsent = new Map<RecordId, number>();
+  /** records of the writes that keep signatures */
+  readonly #toSign = new Map<RecordId, Signatures>();
   #lastNumber: number;
   readonly #zonesOf: ZonesOf;
   readonly questions = new AckQuestions((request) => this.#waiting.has(request), ACK_QUESTIONS_DEFAULTS);
@@ -79,7 +84,13 @@ export class Acks {
 
   open(
     request: number,
-    { need, zones, written, records }: Pick<Waiting, 'need' | 'zones' | 'written' | 'records'>,
+    {
+      need,
+      zones,
+      written,
+      records,
+      signatures,
+    }: Pick<Waiting, 'need' | 'zones' | 'written' | 'records' | 'signatures'>,
     self: NodeId,
     now: number,
     patienceMs = ACK_PATIENCE_MS,
@@ -89,6 +100,7 @@ export class Acks {
       zones,
       written,
       records,
+      signatures,
       have: new Set([self]),
       unsent: records.length,
       batches: new Set(),
@@ -97,6 +109,14 @@ export class Acks {
       asked: new Set(),
     });
     for (const { id } of records) this.#unsent.set(id, request);
+    if (signatures !== null) for (const { id } of records) this.#toSign.set(id, signatures);
+  }
+
+  /** Gives a genuine signature to the writes that keep theirs. Call it before the member is counted. */
+  keep(member: NodeId, records: readonly SignedRecord[], signature: Uint8Array): void {
+    if (this.#toSign.size === 0) return;
+    const ids = records.map(({ id }) => id);
+    for (const one of new Set(ids.map((id) => this.#toSign.get(id)))) one?.add(member, ids, signature);
   }
 
   /** Notes that these records are being published. @returns the number of the batch; null when no write waits for it */
@@ -199,9 +219,10 @@ export class Acks {
     return [{ request, waiting }];
   }
 
-  #close(request: number, { records, batches }: Waiting): void {
+  #close(request: number, { records, batches, signatures }: Waiting): void {
     this.#waiting.delete(request);
     for (const { id } of records) this.#unsent.delete(id);
+    if (signatures !== null) for (const { id } of records) this.#toSign.delete(id);
     for (const number of batches) {
       const requests = this.#batches.get(number)?.requests;
       requests?.delete(request);

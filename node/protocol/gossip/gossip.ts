@@ -2,6 +2,7 @@
  * Spreads fresh records. It gossips to the members that gossip reaches, pushes over HTTP to the others, and asks
  * members for the acknowledgements that writes wait for.
  */
+import type { AckDemand } from '../border.ts';
 import type { Cause, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { isAcknowledgement, type Acknowledge } from '../state/acknowledgement.ts';
@@ -22,6 +23,7 @@ import {
 import { Pushes } from './pushes.ts';
 import { Relays } from './relays.ts';
 import { Rumors } from './rumors.ts';
+import { Signatures } from './signatures.ts';
 
 export interface GossipModules {
   readonly step: Step;
@@ -71,9 +73,8 @@ export interface WaitingWrite {
   readonly request: number;
   /** members that must have it, this one included */
   readonly need: number;
-  /** how many zones they must span; 0: anywhere */
-  readonly zones: number;
-  readonly timeoutMs: number;
+  /** what the client asked for */
+  readonly acks: AckDemand | null;
   readonly result: { readonly written: readonly Written[]; readonly records: readonly SignedRecord[] };
 }
 
@@ -208,13 +209,49 @@ export class Gossip {
    * A write is answered once `need` members have it, this one included, or after its time limit. Call it before
    * `spread`, so that its records ask for acknowledgements as they leave.
    */
-  await({ request, need, zones, timeoutMs, result }: WaitingWrite): void {
+  await(write: WaitingWrite): void {
+    const { request, need, result } = write;
+    const { zones = 0, timeoutMs = 0 } = write.acks ?? {};
     const { step, self, ids, reach, passive, isMember } = this.#modules;
-    this.#acks.open(request, { ...result, need, zones }, self, step.now, this.#patienceMs(timeoutMs));
+    const signatures = this.#ownSignature(write);
+    this.#acks.open(
+      request,
+      { ...result, need, zones, signatures },
+      self,
+      step.now,
+      this.#patienceMs(timeoutMs),
+    );
     step.setTimer(`acks:${request}`, timeoutMs);
     // The mesh reaches passive members. A question would keep them in contact, so that the next write asks them again.
     for (const id of ids())
       if (isMember(id) && !reach.isLinked(id) && !passive.has(id)) this.#acks.ask(id, request);
+  }
+
+  /** Answers a write that waits for no other member. */
+  answerAlone(write: WaitingWrite): void {
+    const { step, self } = this.#modules;
+    const { written } = write.result;
+    const acknowledgements = this.#ownSignature(write)?.of(new Set([self]));
+    const outcome = { ok: true, written, acks: 1, ...(acknowledgements && { acknowledgements }) } as const;
+    step.say({ type: 'reply', request: write.request, outcome });
+  }
+
+  /** This node signs like every other member: the answer leaves only when the records are durable here. */
+  #ownSignature({ acks, result: { records } }: WaitingWrite): Signatures | null {
+    if (acks?.withSignatures !== true || records.length === 0) return null;
+    const { self, acknowledge } = this.#modules;
+    return new Signatures().add(
+      self,
+      records.map(({ id }) => id),
+      acknowledge(records, 0),
+    );
+  }
+
+  /** Verifies an acknowledgement, and keeps a genuine one for the clients that want it. */
+  #verify(member: NodeId, records: readonly SignedRecord[], signature: Uint8Array): boolean {
+    const isGenuine = isAcknowledgement(signature, member, records);
+    if (isGenuine) this.#acks.keep(member, records, signature);
+    return isGenuine;
   }
 
   /** Acknowledges a batch if its author waits for that. @param refused how many of its records were refused */
@@ -243,7 +280,7 @@ export class Gossip {
       if (!this.#acks.mayRelay(peer, number)) break;
       const records = isMember(member) ? this.#acks.published(member, number) : null;
       if (records === null) continue;
-      if (isAcknowledgement(signature, member, records))
+      if (this.#verify(member, records, signature))
         this.#finish(this.#acks.acknowledged(member, number, true));
       else this.#acks.spoiled(peer, number);
     }
@@ -283,7 +320,7 @@ export class Gossip {
     const records = this.#modules.isMember(id) ? this.#acks.published(id, number) : null;
     if (records === null) return;
     // A bad signature is not reported: a third member may have sent it other records under this number.
-    const isGenuine = isAcknowledgement(signature, id, records);
+    const isGenuine = this.#verify(id, records, signature);
     this.#finish(this.#acks.acknowledged(id, number, isGenuine));
     this.pump();
   }
@@ -312,7 +349,7 @@ export class Gossip {
     if (answer === null) return this.failedToAcknowledge(id);
     const awaited = this.#acks.questions.awaited(id);
     const isGiven =
-      awaited === null ? answer.refused === 0 : isAcknowledgement(answer.acknowledgement, id, awaited);
+      awaited === null ? answer.refused === 0 : this.#verify(id, awaited, answer.acknowledgement);
     // seam: check-acknowledgement
     if (!isGiven) {
       // A member that refused some of the records does not acknowledge; that is not misbehaviour.
@@ -351,8 +388,9 @@ export class Gossip {
     const { step } = this.#modules;
     for (const { request, waiting } of writes) {
       step.setTimer(`acks:${request}`, null);
-      const { written, have } = waiting;
-      step.say({ type: 'reply', request, outcome: { ok: true, written, acks: have.size } });
+      const { written, have, signatures } = waiting;
+      const signed = signatures && { acknowledgements: signatures.of(have) };
+      step.say({ type: 'reply', request, outcome: { ok: true, written, acks: have.size, ...signed } });
     }
   }
 

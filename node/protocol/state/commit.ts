@@ -124,14 +124,20 @@ export function statementOf(
   return statement;
 }
 
-/** Reads author, first sequence and leaf count from a complete statement. */
+/** Reads all fields but the root from a complete statement. */
 export function readStatement(statement: Uint8Array): {
   readonly author: Uint8Array;
   readonly first: number;
   readonly leaves: number;
+  readonly previous: Uint8Array;
 } {
   const reader = new ByteReader(statement.subarray(COMMIT_DOMAIN.length));
-  return { author: reader.bytes(PUBLIC_KEY_BYTES), first: reader.u64(), leaves: reader.u16() };
+  return {
+    author: reader.bytes(PUBLIC_KEY_BYTES),
+    first: reader.u64(),
+    leaves: reader.u16(),
+    previous: reader.bytes(HASH_BYTES),
+  };
 }
 
 /** How many records share this signature: 1 if the message is a single record, not a commit. */

@@ -1,6 +1,7 @@
 /**
  * Proves that a node equivocated. No sequence is ever used twice, so each belongs to one commit for ever. An author
- * that signs one sequence into two commits has equivocated, and the two signatures prove it.
+ * that signs one sequence into two commits has equivocated, and the two signatures prove it. So has an author whose
+ * commit follows one with later sequences.
  */
 import { nodeIdOf, type NodeId } from '../ids.ts';
 import { hashOfStatement, isStatement, readStatement } from './commit.ts';
@@ -15,19 +16,23 @@ export interface Story {
   readonly last: number;
   /** 32 bytes, see `hashOfStatement` */
   readonly commit: Uint8Array;
+  /** the hash of the commit before it; null: the signature does not say */
+  readonly previous: Uint8Array | null;
 }
 
 /** @returns null when the note says nothing of its node's log */
 export function storyOfNote({ peerId, log }: StateNote): Story | null {
-  return log === null ? null : { author: peerId, first: log.sequence, last: log.sequence, commit: log.head };
+  return log === null
+    ? null
+    : { author: peerId, first: log.sequence, last: log.sequence, commit: log.head, previous: null };
 }
 
 export function storyOfRecord(record: VerifiedRecord): Story {
   const { author, sequence } = record.dot;
-  const { index, leaves } = sealOf(record) ?? { index: 0, leaves: 1 };
+  const { index, leaves, previous } = sealOf(record) ?? { index: 0, leaves: 1, previous: null };
   const first = sequence - index;
   const commit = hashOfStatement(signedOf(record).message);
-  return { author, first, last: first + leaves - 1, commit };
+  return { author, first, last: first + leaves - 1, commit, previous };
 }
 
 /**
@@ -51,11 +56,26 @@ export function storyOfStatement(bytes: Uint8Array): Story | null {
   const message = bytes.subarray(0, -SIGNATURE_BYTES);
   if (!isStatement(message) || !verifySigned({ message, signature: bytes.subarray(-SIGNATURE_BYTES) }))
     return null;
-  const { author, first, leaves } = readStatement(message);
-  return { author: nodeIdOf(author), first, last: first + leaves - 1, commit: hashOfStatement(message) };
+  const { author, first, leaves, previous } = readStatement(message);
+  return {
+    author: nodeIdOf(author),
+    first,
+    last: first + leaves - 1,
+    commit: hashOfStatement(message),
+    previous,
+  };
 }
 
-/** Whether these two cannot both be true. */
+/**
+ * Whether `next` names `before` as its previous commit, although its sequences are not later. Two commits with the same
+ * previous one prove nothing: a node that was restored from a backup makes them (ADR 30).
+ */
+export function isOutOfOrder(before: Story, next: Story): boolean {
+  const isNamed = next.previous !== null && Buffer.compare(next.previous, before.commit) === 0;
+  return before.author === next.author && isNamed && next.first <= before.last;
+}
+
+/** Whether these two give one sequence to different commits. */
 export function doContradict(one: Story, other: Story): boolean {
   const haveCommon = one.first <= other.last && other.first <= one.last;
   return one.author === other.author && haveCommon && Buffer.compare(one.commit, other.commit) !== 0;
