@@ -97,5 +97,9 @@ export class Acknowledgements {
 
 function write(stream: Stream, frame: Uint8Array): void {
   if (stream.status !== 'open' || stream.writeBufferLength > WAITING_BYTES_MAX) return;
-  stream.send(frame);
+  try {
+    stream.send(frame);
+  } catch {
+    // The stream can no longer be written. The author asks for what it misses.
+  }
 }

@@ -4,7 +4,7 @@
  * private network's nonce, so its dialler knows to be patient.
  *
  * A turn ends with the handshake or after a time limit, so a stranger cannot block others for long. A connection gets
- * no turn until it has sent data (`greeting`), because the dialler always sends first. When too many connections stay
+ * no turn until it has sent its `greeting`, because the dialler always sends first. When too many connections stay
  * silent, old ones are closed.
  */
 import type { Clock } from '../../ports.ts';

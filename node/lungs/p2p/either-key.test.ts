@@ -11,6 +11,7 @@ import {
   until,
 } from '../../../test/contract/lung-kit.ts';
 import { eitherKey } from './either-key.ts';
+import { GREETING } from './greeting.ts';
 import { networkKeyOf, swarmKeyOf } from './keys.ts';
 import { P2pLung } from './p2p-lung.ts';
 
@@ -73,7 +74,6 @@ it.each<[Phase, Phase]>([
 });
 
 it('finds the key however the first bytes are split', async () => {
-  const greeting = Buffer.from('\x13/multistream/1.0.0\n');
   await fc.assert(
     fc.asyncProperty(
       fc.constantFrom(OLD, NEW),
@@ -93,7 +93,7 @@ it('finds the key however the first bytes are split', async () => {
             },
           ),
         ]);
-        const said = Buffer.concat([greeting, rest]);
+        const said = Buffer.concat([GREETING, rest]);
         const heard = byteStream(listener).read({ bytes: said.length, signal });
         for (let at = 0, i = 0; at < said.length; i += 1) {
           const end = at + (cuts[i % cuts.length] ?? 1);

@@ -3,8 +3,8 @@
  * with that or the other key.
  *
  * Both sides of libp2p's pnet send a nonce of 24 bytes. They encrypt what follows with XSalsa20 under the shared key
- * and their own nonce. Nothing names the key. But the dialling side speaks first, and its first 20 bytes are always the
- * greeting of multistream-select. So the dialled side tries both keys on them and continues with the one that fits.
+ * and their own nonce. Nothing names the key. But the dialling side speaks first, and its first bytes are always the
+ * same (greeting.ts). So the dialled side tries both keys on them and continues with the one that fits.
  * With a stranger none fits, and the handshake fails under our own key as usual. Noise inside then authenticates the
  * peer, as with one key.
  *
@@ -15,10 +15,10 @@
 import { randomBytes } from 'node:crypto';
 import { AbstractMultiaddrConnection, byteStream } from '@libp2p/utils';
 import sodium from 'sodium-native';
+import { GREETING } from './greeting.ts';
 import type { ConnectionProtector, RawConnection } from './types.ts';
 
 const NONCE_BYTES = 24;
-const GREETING = Buffer.from('\x13/multistream/1.0.0\n');
 
 /**
  * @param own the library's protector with our own key

@@ -17,6 +17,11 @@ export function isHandshakeFailure(error: unknown): boolean {
   return isNamed(error, 'EncryptionFailedError');
 }
 
+/** An error that `isHandshakeFailure` recognises, for a failure that we notice before libp2p does. */
+export function handshakeFailure(reason: string): Error {
+  return Object.assign(new Error(reason), { name: 'EncryptionFailedError' });
+}
+
 /** The other side does not support the protocol of a stream. */
 export function isUnsupportedProtocol(error: unknown): boolean {
   return isNamed(error, 'UnsupportedProtocolError');

@@ -201,7 +201,7 @@ type ProtectOptions = Parameters<Protector['protect']>[1] & {
 
 /**
  * libp2p does not report when TCP is connected, and starts all inbound handshakes at once. The private network's
- * protector is the first to see a connection, so it handles both.
+ * protector is the first to see a connection, so it handles both. It also checks the greeting.
  */
 function watchedProtector(make: MakeProtector, arrivals: Arrivals): MakeProtector {
   return (components) => {
@@ -211,9 +211,13 @@ function watchedProtector(make: MakeProtector, arrivals: Arrivals): MakeProtecto
       protect: async (connection, options: ProtectOptions) => {
         options?.onProgress?.(new CustomEvent(ACCEPTED));
         const own = await protector.protect(connection, options);
+        const greeted = greeting(own, options?.signal);
         if (connection.direction === 'inbound') {
-          await greeting(own, options?.signal);
+          await greeted;
           await arrivals.enter(connection);
+        } else {
+          // The dialling side speaks first. If the answer is wrong, the aborted connection ends the dial.
+          greeted.catch(() => undefined);
         }
         return own;
       },
