@@ -22,6 +22,21 @@ describe('two processes with one identity', () => {
     expect(member.twins).toMatchObject([{ peer: ada.id }]);
   });
 
+  it('are informed however often the copy is started', () => {
+    const [older, member] = [holder(ada, 'a', T), holder(ben, 'c', T)];
+    for (let life = 1; life <= 8; life += 1) {
+      const copy = holder(ada, String(life), T + life);
+      for (let round = 0; round < 4; round += 1) for (const one of [older, copy]) ask(one, member);
+      expect(copy.twins).toContainEqual({
+        peer: ada.id,
+        instance: older.instance,
+        sinceMs: T,
+        isOlder: true,
+      });
+    }
+    expect(member.twins).toHaveLength(1);
+  });
+
   it('find out without a third when one of them asks the other', () => {
     const [older, younger] = [holder(ada, 'a', T), holder(ada, 'b', T + 1)];
     ask(younger, older);

@@ -78,6 +78,8 @@ const HEADER_CHARACTERS_MAX = 4_096;
 export class Holders {
   readonly #modules: HoldersModules;
   readonly #peers = new Map<NodeId, Instances>();
+  /** when a twin among these instances was last reported; ms, monotonic */
+  readonly #reportedAt = new WeakMap<Instances, number>();
   readonly #own: Told;
   /** other instances of our own identity, each with our statement about it */
   readonly #others: Instances = new Map();
@@ -152,6 +154,9 @@ export class Holders {
       if (!other.statements.has(told.instance) || (entry.isTold && other.isTold)) continue;
       entry.isTold = true;
       other.isTold = true;
+      // A member can invent any number of its own twins, and each report is a warning in the log.
+      if (entry.heardAt - (this.#reportedAt.get(known) ?? -Infinity) <= FRESH_MS) continue;
+      this.#reportedAt.set(known, entry.heardAt);
       this.#onTwin({ peer, instance: told.instance, sinceMs: told.sinceMs, isOlder: false });
     }
     return isNews;
@@ -186,7 +191,11 @@ export class Holders {
     known.delete(instance);
     entry.heardAt = heardAt;
     const [longestUnheard] = known.keys();
-    if (known.size >= INSTANCES_MAX && longestUnheard !== undefined) known.delete(longestUnheard);
+    if (known.size >= INSTANCES_MAX && longestUnheard !== undefined) {
+      known.delete(longestUnheard);
+      // Otherwise the statements would pile up, and receivers ignore an instance that has too many.
+      for (const { statements } of [entry, ...known.values()]) statements.delete(longestUnheard);
+    }
     known.set(instance, entry);
     return { entry, isNew };
   }
