@@ -20,6 +20,8 @@ const SHORT_DIGITS = 12;
 /** hex digits of a sequence below 2^53 */
 const SEQUENCE_DIGITS = 14;
 const WORDS = 16 * (DIGITS + SEQUENCE_DIGITS);
+/** Twice the most members. Refused records are looked up too, and a liar can invent their authors. */
+const AUTHORS_CACHED_MAX = 8_192;
 
 export class Fingerprinter {
   readonly #words: Uint32Array;
@@ -87,6 +89,7 @@ export class Fingerprinter {
     const known = this.#authors.get(author);
     if (known !== undefined) return known;
     const fingerprint = this.of(hash('sha256', author, 'hex'));
+    if (this.#authors.size >= AUTHORS_CACHED_MAX) this.#authors.clear();
     this.#authors.set(author, fingerprint);
     return fingerprint;
   }
