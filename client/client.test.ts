@@ -91,6 +91,53 @@ describe('the client', () => {
   });
 
   it(
+    'leaves a frozen node, which does not apply the abandoned write when it wakes up',
+    async () => {
+      const [frozen, other] = [endpoints[2] ?? '', endpoints[1] ?? ''];
+      const atFrozen = new LatticeClient({ endpoints: frozen, token: TOKEN });
+      const hasty = new LatticeClient({ endpoints: [frozen, other], token: TOKEN, tryMs: 2_000 });
+      await hasty.put('frozen', 'warm');
+      nodes[2]?.kill('SIGSTOP');
+      try {
+        await hasty.put('frozen', 'old');
+        await hasty.put('frozen', 'new');
+      } finally {
+        nodes[2]?.kill('SIGCONT');
+      }
+      await lattice.put('thawed', 1, { w: 'all', timeoutMs: 30_000 });
+      const read = async () => {
+        const entry = await atFrozen.get('frozen');
+        return [entry, ...(entry?.siblings ?? [])].some((one) => one?.value === 'new') ? entry : null;
+      };
+      expect(await until(read, nodes, BUDGET_MS)).toMatchObject({ value: 'new' });
+    },
+    2 * BUDGET_MS,
+  );
+
+  it(
+    'misses no change when a watch from now breaks before its first one',
+    async () => {
+      let connections = 0;
+      const breaking: typeof fetch = async (url, init) => {
+        const response = await fetch(url, init);
+        if ((connections += 1) > 1) return response;
+        const reader = response.body?.getReader();
+        // The node's heartbeat would bring a cursor too, but only after 15 s.
+        const first = await reader?.read();
+        await reader?.cancel();
+        await lattice.put('gap/1', 1);
+        const text = new TextDecoder().decode(first?.value as Uint8Array);
+        return new Response(text.includes('still here') ? '' : text);
+      };
+      const client = new LatticeClient({ endpoints, token: TOKEN, fetch: breaking });
+      const watch = client.watch({ prefix: 'gap/', from: 'now', signal: AbortSignal.timeout(BUDGET_MS / 2) });
+      expect((await watch.next()).value).toMatchObject({ type: 'put', key: 'gap/1' });
+      await watch.return();
+    },
+    BUDGET_MS,
+  );
+
+  it(
     'loses nothing when the node that it writes to and watches is killed',
     async () => {
       const stop = new AbortController();

@@ -5,7 +5,10 @@
  *   refused      a node says that the request is wrong: never repeated
  *   not done     a node says that it did nothing, or could not be reached: repeated at the next node
  *   unknown      the node went away, or its disk failed: repeated at the same node first, which can tell from the
- *                Idempotency-Key whether it has already applied the write
+ *                Idempotency-Key whether it has already applied the write. A node that is silent is left at once
+ *
+ * Each try of a write has a deadline. Otherwise a frozen node would apply the abandoned try when it wakes up, and so
+ * replace what the same client has written since.
  */
 import { LatticeError, UnknownOutcomeError } from './errors.ts';
 import type { ClientOptions } from './options.ts';
@@ -35,6 +38,8 @@ export interface Answer {
 interface Failed {
   readonly failure: 'refused' | 'not done' | 'unknown';
   readonly error: LatticeError;
+  /** the try ran out of time */
+  readonly isSilent?: boolean;
 }
 
 /** Problem types which mean that the node did not act on the request. */
@@ -51,6 +56,7 @@ const NOT_DONE: ReadonlySet<string> = new Set(
     'unknown-host',
   ].map((slug) => `urn:aethel:problem:${slug}`),
 );
+const TOO_LATE = 'urn:aethel:problem:too-late';
 /** System error codes which mean that no connection was made. */
 const UNREACHED: ReadonlySet<unknown> = new Set([
   'ECONNREFUSED',
@@ -69,6 +75,8 @@ export class Nodes {
   readonly #endpoints: readonly string[];
   readonly #options: ClientOptions;
   readonly #fetch: typeof globalThis.fetch;
+  /** by node: how far its clock is ahead of ours, ms, if it has told us */
+  readonly #aheadMs = new Map<number, number>();
   /** which node new calls ask first */
   #preferred = 0;
 
@@ -92,14 +100,18 @@ export class Nodes {
       const leftMs = Math.max(endsAt - Date.now(), 1);
       const outcome = await this.#try(at, request, Math.min(tryMs + waitMs, leftMs));
       if (!('failure' in outcome)) return outcome;
-      const { failure, error } = outcome;
-      // The condition may fail only because an earlier try of this write succeeded.
-      if (failure === 'refused') throw mayBeDone && error.status === 412 ? unknown(error) : error;
+      const { failure, error, isSilent = false } = outcome;
+      // A condition or a delete may be refused only because an earlier try of this write succeeded.
+      if (failure === 'refused')
+        throw mayBeDone && error.problem['accepted'] !== true ? unknown(error) : error;
       mayBeDone ||= failure === 'unknown' && request.method !== 'GET';
       triesHere += 1;
       const pauseMs = pauseAfter(tries);
-      if (Date.now() + pauseMs >= endsAt) throw mayBeDone ? unknown(error) : error;
-      const stays = mayBeDone && (request.isMovable === false || triesHere < TRIES_AT_ONE);
+      if (Date.now() + pauseMs >= endsAt) {
+        this.#leave(at);
+        throw mayBeDone ? unknown(error) : error;
+      }
+      const stays = mayBeDone && (request.isMovable === false || (!isSilent && triesHere < TRIES_AT_ONE));
       if (!stays) {
         at = this.#leave(at);
         triesHere = 0;
@@ -139,13 +151,19 @@ export class Nodes {
   async #try(at: number, request: Request, ms: number): Promise<Answer | Failed> {
     const late = AbortSignal.timeout(ms);
     const signal = request.signal === undefined ? late : AbortSignal.any([late, request.signal]);
-    const response = await this.#send(at, request, signal);
-    if (!(response instanceof Response)) return response;
+    const deadline = String(Math.round(Date.now() + (this.#aheadMs.get(at) ?? 0) + ms));
+    const headers = { ...request.headers, ...(request.method !== 'GET' && { 'Aethel-Deadline': deadline }) };
+    const response = await this.#send(at, { ...request, headers }, signal);
+    if (!(response instanceof Response)) return { ...response, isSilent: late.aborted };
     try {
-      return await read(response);
+      const outcome = await read(response);
+      // We still waited for this answer, so the try was not late: the clocks differ.
+      const now = 'error' in outcome && outcome.error.type === TOO_LATE ? outcome.error.problem['now'] : null;
+      if (typeof now === 'number') this.#aheadMs.set(at, now - Date.now());
+      return outcome;
     } catch (error) {
       request.signal?.throwIfAborted();
-      return { failure: 'unknown', error: unreached(response.url, error) };
+      return { failure: 'unknown', error: unreached(response.url, error), isSilent: late.aborted };
     }
   }
 
@@ -176,17 +194,33 @@ export class Nodes {
   }
 }
 
-/** @throws when the answer breaks off, or is not JSON */
+/** @throws when the answer breaks off, or a successful one is not JSON */
 async function read(response: Response): Promise<Answer | Failed> {
   const { status } = response;
   const text = await response.text();
-  const body = text === '' ? {} : (JSON.parse(text) as Readonly<Record<string, unknown>>);
-  if (response.ok) return { status, body };
+  if (response.ok) return { status, body: text === '' ? {} : (JSON.parse(text) as Answer['body']) };
+  const body = problemIn(text);
+  // A proxy wrote this, and the request may have reached the node.
+  if (body === null)
+    return {
+      failure: 'unknown',
+      error: new LatticeError(`No node answered at ${response.url}: HTTP ${status}`, 0),
+    };
   const detail = typeof body['detail'] === 'string' ? body['detail'] : `HTTP ${status}`;
   const error = new LatticeError(detail, status, body);
-  if (NOT_DONE.has(error.type)) return { failure: 'not done', error };
+  if (NOT_DONE.has(error.type) || body['accepted'] === false) return { failure: 'not done', error };
   // `accepted`: the write is durable and spreads, but too few members had it in time.
   return { failure: status < 500 || body['accepted'] === true ? 'refused' : 'unknown', error };
+}
+
+/** @returns null when the text is not a JSON object */
+function problemIn(text: string): Answer['body'] | null {
+  try {
+    const json: unknown = text === '' ? {} : JSON.parse(text);
+    return typeof json === 'object' ? (json as Answer['body'] | null) : null;
+  } catch {
+    return null;
+  }
 }
 
 function unknown(cause: LatticeError): UnknownOutcomeError {

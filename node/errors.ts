@@ -234,6 +234,7 @@ const PROBLEMS = {
   'unknown-route': [404, 'No such route'],
   'method-not-allowed': [405, 'Method not allowed'],
   'request-timeout': [408, 'Request timeout'],
+  'too-late': [408, 'The deadline has passed'],
   'precondition-failed': [412, 'Precondition failed'],
   'too-large': [413, 'Too large'],
   'unsupported-media-type': [415, 'Unsupported media type'],

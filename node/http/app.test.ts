@@ -260,6 +260,17 @@ describe('proofs', () => {
   });
 });
 
+it.each([
+  ['1', 408],
+  ['soon', 400],
+  ['9'.repeat(15), 201],
+])('a write with the deadline %s is answered %d', async (deadline, status) => {
+  const { send, lattice } = await start();
+  const headers = { 'Aethel-Deadline': deadline };
+  expect((await send('PUT', '/api/lattice/state/k', { body: { value: 1 }, headers })).status).toBe(status);
+  expect(lattice.values.size).toBe(status === 201 ? 1 : 0);
+});
+
 describe('acknowledgements', () => {
   it.each<readonly [string, AckDemand | null]>([
     ['', null],

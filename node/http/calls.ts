@@ -39,6 +39,7 @@ const GUARDED: readonly ProblemSlug[] = ['unauthorized', 'forbidden'];
 const WRITING: readonly ProblemSlug[] = [
   ...GUARDED,
   'idempotency-key-reused',
+  'too-late',
   'internal',
   'stopping',
   'healing',

@@ -94,7 +94,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
         request,
         () => JSON.stringify(entries),
         async () => {
-          const outcome = writtenOf(request, await write(context, entries, null, acks));
+          const outcome = writtenOf(request, await write(context, request, entries, null, acks));
           const { written, root } = outcome;
           const text =
             `{"success":true,"entries":[${written.map(writtenText).join(',')}],"count":${written.length},` +
@@ -117,7 +117,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       request,
       () => JSON.stringify(entry),
       async () => {
-        const outcome = writtenOf(request, await write(context, [entry], precondition, acks));
+        const outcome = writtenOf(request, await write(context, request, [entry], precondition, acks));
         const [one] = outcome.written;
         if (one === undefined) throw new Error('a write of one entry returned no result');
         const text = writeText(one, outcome, precondition !== null);

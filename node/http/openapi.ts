@@ -82,6 +82,7 @@ function operation(call: Call): Readonly<Record<string, unknown>> {
       ...queryParameters(call.query),
       ...(call.conditions ?? []).map((name) => header(name, conditionOf(call, name))),
       ...(call.problems.includes('idempotency-key-reused') ? [header('Idempotency-Key', IDEMPOTENCY)] : []),
+      ...(call.problems.includes('too-late') ? [header('Aethel-Deadline', DEADLINE)] : []),
     ],
     ...(call.body === undefined
       ? {}
@@ -114,6 +115,9 @@ const IDEMPOTENCY =
   'adds `Idempotency-Replayed: true`. A different request with the same `Idempotency-Key` gets 422. Only this ' +
   'node remembers it, for ten minutes and not over a restart, and at most 10,000 of them. It does not remember ' +
   'requests that wrote nothing.';
+const DEADLINE =
+  'Milliseconds since the Unix epoch. After this time, by its own clock, the node answers 408 and writes nothing. ' +
+  'Send the time at which you stop waiting. Otherwise a frozen node may apply the write much later, over newer values.';
 
 function header(name: string, description: string): Readonly<Record<string, unknown>> {
   return { name, in: 'header', required: false, description, schema: { type: 'string' } };

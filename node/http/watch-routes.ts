@@ -63,6 +63,8 @@ export function watchRoutes(router: Router, context: RouteContext): void {
     if (!mayWrite) return;
     // Runs before the headers are flushed, so that a failure can still be answered with a problem.
     send();
+    // Without a cursor, a reader that began with `now` would begin with `now` again after a break, and miss changes.
+    if (!isSending) response.write(`id: ${watch.cursor}\n\n`);
     response.flushHeaders();
 
     function send(): void {

@@ -15,6 +15,7 @@ it('hands all bytes on, in order, once the greeting is complete', async () => {
   await greeted;
   await until('all bytes are there', () => Buffer.concat(seen).length >= said.length);
   expect(Buffer.concat(seen)).toEqual(said);
+  far.abort(new Error('done'));
 });
 
 it.each([0, 19, 20, GREETING.length - 1])('hands nothing on if byte %d is wrong', async (at) => {

@@ -1,0 +1,89 @@
+/** Which node a call asks after a failure, and what it reports. The nodes are scripted answers. */
+import { LatticeClient, LatticeError, UnknownOutcomeError, type ClientOptions } from './index.ts';
+
+type Answering = (init: RequestInit) => Promise<Response>;
+
+const written: Answering = async () => Response.json({ key: 'k', version: 'v', acks: 1 });
+const problem =
+  (status: number, slug: string, more: object = {}): Answering =>
+  async () =>
+    Response.json({ type: `urn:aethel:problem:${slug}`, detail: slug, ...more }, { status });
+const lost: Answering = () => Promise.reject(new TypeError('other side closed'));
+const silent: Answering = ({ signal }) =>
+  new Promise((_resolve, reject) => signal?.addEventListener('abort', () => reject(signal.reason as Error)));
+
+it('writes at the next node after one try at a silent one', async () => {
+  const { client, asked } = scripted({ a: silent, b: written }, { tryMs: 20 });
+  await client.put('k', 1);
+  await client.put('k', 2);
+  expect(asked).toEqual(['a', 'b', 'b']);
+});
+
+it('leaves a silent node after a conditional write, which it does not repeat elsewhere', async () => {
+  const { client, asked } = scripted({ a: silent, b: written }, { tryMs: 20, callMs: 100 });
+  await expect(client.put('k', 1, { ifMatch: '*' })).rejects.toThrow(UnknownOutcomeError);
+  expect(asked).not.toContain('b');
+  await client.put('k', 1, { ifMatch: '*' });
+  expect(asked.at(-1)).toBe('b');
+});
+
+it('does not call a batch refused that an earlier try may have written', async () => {
+  const { client } = scripted({ a: lost, b: problem(404, 'not-found') });
+  await expect(client.batch([{ key: 'k', delete: true }])).rejects.toThrow(UnknownOutcomeError);
+});
+
+it('knows that a full node wrote nothing', async () => {
+  const full = problem(507, 'storage-full', { accepted: false });
+  const alone = await scripted({ a: full }, { callMs: 50 })
+    .client.put('k', 1)
+    .catch((error: unknown) => error);
+  expect(alone).toMatchObject({ name: LatticeError.name, status: 507 });
+  const { client, asked } = scripted({ a: full, b: written });
+  await client.put('k', 1, { ifMatch: '*' });
+  expect(asked).toEqual(['a', 'b']);
+});
+
+it('corrects its deadlines when its clock is behind that of the node', async () => {
+  const ahead: Answering = (init) => {
+    const now = Date.now() + 3_600_000;
+    const isLate = Number(new Headers(init.headers).get('Aethel-Deadline')) < now;
+    return (isLate ? problem(408, 'too-late', { accepted: false, now }) : written)(init);
+  };
+  const { client, asked } = scripted({ a: ahead });
+  await client.put('k', 1);
+  await client.put('k', 2);
+  expect(asked).toHaveLength(3);
+});
+
+it('watches at the next node when a proxy answers with a page', async () => {
+  const { client } = scripted({
+    a: async () => new Response('<h1>Bad gateway</h1>', { status: 502 }),
+    b: async () => new Response('id: 1\nevent: live\ndata: {}\n\n'),
+  });
+  const watch = client.watch();
+  expect((await watch.next()).value).toEqual({ type: 'live', cursor: '1' });
+  await watch.return();
+});
+
+it('does not take the page of a proxy for a key without a value', async () => {
+  const { client } = scripted(
+    { a: async () => new Response('<h1>Not found</h1>', { status: 404 }) },
+    { callMs: 50 },
+  );
+  await expect(client.get('k')).rejects.toThrow(LatticeError);
+});
+
+/** @param nodes by host name, in the order of the endpoints */
+function scripted(nodes: Readonly<Record<string, Answering>>, options: Partial<ClientOptions> = {}) {
+  const asked: string[] = [];
+  const client = new LatticeClient({
+    ...options,
+    endpoints: Object.keys(nodes).map((name) => `http://${name}`),
+    fetch: (url, init = {}) => {
+      const { hostname } = new URL(url as string);
+      asked.push(hostname);
+      return (nodes[hostname] ?? lost)(init);
+    },
+  });
+  return { client, asked };
+}
