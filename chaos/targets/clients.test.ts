@@ -5,6 +5,7 @@ import net from 'node:net';
 import { text } from 'node:stream/consumers';
 import { poll } from '../kernel/poll.ts';
 import { seeded } from '../kernel/seeded.ts';
+import type { Adapter } from './adapter-types.ts';
 import { adapterOf, Operations } from './adapter.ts';
 import { Clients } from './clients.ts';
 import type { Server } from './clients.ts';
@@ -100,6 +101,64 @@ describe('two nodes, of which one', () => {
 
   it('acknowledges what it forgets, are caught', async () => {
     expect(await brokenBy('acknowledges and forgets')).toContain('no-lost-writes fail');
+  });
+});
+
+describe('the final reads', () => {
+  type Ending = (key: string, value: string | null, node: string) => string | null;
+
+  /** Two nodes with one honest store, until `ending` changes what they show. */
+  async function endedWith(ending: Ending, { areKeysAnswered = true } = {}) {
+    const values = new Map<string, string>();
+    const honest: Adapter = {
+      read: async ({ key }) => values.get(key) ?? null,
+      write: async ({ key }, value) => {
+        values.set(key, value);
+        if (key.startsWith('key') && !areKeysAnswered) throw new Error('no answer');
+        return true;
+      },
+    };
+    const ended: Adapter = {
+      ...honest,
+      read: async (call) => ending(call.key, await honest.read(call), call.node.name),
+    };
+    const servers = ['a', 'b'].map((name) => ({ name, isUp: true }) as Server);
+    const lines: Line[] = [
+      { type: 'experiment', runId: '', scenario: '', seed: 1, nodes: [], claims: CLAIMS },
+    ];
+    const clients = new Clients({
+      target: { adapter: honest, clients: { port: 'any', every: 1, timeout: 20_000 } },
+      servers,
+      variables: {},
+      random: seeded(1),
+      now: () => performance.now(),
+      record: (operation) => lines.push(operation),
+    });
+    clients.start();
+    await poll(async () => (lines.length > 100 ? true : null), { everyMs: 5, budgetMs: 20_000 });
+    await clients.stop();
+    const finals = await Promise.all(servers.map((server) => clients.readFinal(server, ended, NEVER)));
+    const failed = judgeHistory([...lines, ...finals]).checks.filter(({ verdict }) => verdict === 'fail');
+    return { isSettled: clients.areSettled(finals), broken: failed.map(({ checker }) => checker) };
+  }
+
+  it('are settled if nothing is wrong', async () => {
+    expect(await endedWith((_key, value) => value)).toEqual({ isSettled: true, broken: [] });
+  });
+
+  it('tell wrong values apart', async () => {
+    const garbled: Ending = (key, value, node) => (key.startsWith('key') ? `garbage-${node}` : value);
+    expect(await endedWith(garbled, { areKeysAnswered: false })).toEqual({
+      isSettled: false,
+      broken: ['convergence'],
+    });
+  });
+
+  it('wait for registers that no node shows', async () => {
+    expect(await endedWith((key, value) => (key.startsWith('key') ? value : null))).toEqual({
+      isSettled: false,
+      broken: ['no-lost-writes'],
+    });
   });
 });
 

@@ -6,6 +6,7 @@
  *   banking     transfers and reads balances, one request after the other, if a claim asks for it
  *   probing     asks the steady probe, where there is no adapter
  */
+import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
@@ -13,6 +14,7 @@ import { errorMessage } from '../kernel/error-message.ts';
 import type { Adapter, Asked, Call } from './adapter-types.ts';
 import { COMMON_ACCOUNT, isRead } from './history.ts';
 import type { LineOf, Operation } from './history.ts';
+import { unkeptRegisters } from './judges/finals.ts';
 import { ask, isOk, untilAborted } from './probe.ts';
 import type { Target } from './target.ts';
 import type { Variables } from './template.ts';
@@ -52,6 +54,7 @@ export class Clients {
   /** new keys that were or may have been written */
   readonly #added: string[] = [];
   readonly #acknowledged: string[] = [];
+  readonly #onRegisters: Operation[] = [];
   #loops: readonly Promise<void>[] = [];
   #isRunning = false;
   #count = 0;
@@ -94,12 +97,15 @@ export class Clients {
     );
     const shown = this.#added.filter((key) => listed.has(key));
     const missing: string[] = [];
+    const wrong: Record<string, string> = {};
     const unread = this.#added.filter((key) => !listed.has(key)).values();
     const reader = async (): Promise<void> => {
       for (const key of unread) {
         const value = deadline.aborted ? undefined : await read(key);
-        // A key with the wrong value counts as missing.
-        if (value !== undefined) (value === key ? shown : missing).push(key);
+        if (value === undefined) continue;
+        (value === key ? shown : missing).push(key);
+        // Only a hash, because all keys share one line of the history.
+        if (value !== key && value !== null) wrong[key] = hash('sha256', JSON.stringify(value)).slice(0, 16);
       }
     };
     await Promise.all(Array.from({ length: READERS }, reader));
@@ -107,20 +113,22 @@ export class Clients {
     const registers = values.includes(undefined)
       ? null
       : Object.fromEntries(REGISTERS.map((key, i) => [key, values[i]?.slice(0, 1_000) ?? null]));
-    return { type: 'final', node: node.name, at: this.#modules.now(), shown, missing, registers };
+    return { type: 'final', node: node.name, at: this.#modules.now(), shown, missing, wrong, registers };
   }
 
-  /** Whether all nodes gave the same answers, and show every acknowledged key. */
+  /** Whether all nodes gave the same answers, and no acknowledged write is missing. */
   areSettled(finals: readonly LineOf<'final'>[]): boolean {
-    const [first, ...others] = finals.map(({ shown, missing, registers }) => ({
+    const [first, ...others] = finals.map(({ shown, missing, wrong, registers }) => ({
       shown: new Set(shown),
       answers: shown.length + missing.length,
+      wrong,
       registers,
     }));
     return (
       first?.answers === this.#added.length &&
       first.registers !== null &&
       this.#acknowledged.every((key) => first.shown.has(key)) &&
+      unkeptRegisters(this.#onRegisters, finals).length === 0 &&
       others.every((other) => isDeepStrictEqual(other, first))
     );
   }
@@ -159,6 +167,7 @@ export class Clients {
     else if (lot < READ_SHARE + CAS_SHARE && cas !== undefined && from !== undefined)
       done = await this.#perform(node, { f: 'cas', key, from, value }, (call) => cas(call, from, value));
     else done = await this.#perform(node, { f: 'write', key, value }, (call) => adapter.write(call, value));
+    this.#onRegisters.push(done);
     if (done.outcome === 'ok' && done.value !== null) seen.set(key, done.value);
   }
 

@@ -65,7 +65,10 @@ export const Line = z.discriminatedUnion('type', [
     node,
     at,
     shown: Keys,
+    /** without the value that was written */
     missing: Keys,
+    /** the missing keys that have another value, each with a hash of that value */
+    wrong: z.record(Text, Text).optional(),
     /** the keys that are overwritten; null: it gave no answer for one of them */
     registers: z.record(Text, Text.nullable()).nullable(),
   }),
@@ -83,6 +86,10 @@ export function linesOf<Type extends Line['type']>(
 /** Whether it changes a key. */
 export function isWrite({ f }: Operation): boolean {
   return f === 'write' || f === 'cas' || f === 'add' || f === 'transfer';
+}
+
+export function isOnRegister({ f }: Operation): boolean {
+  return f === 'read' || f === 'write' || f === 'cas';
 }
 
 export function isRead({ f }: Pick<Operation, 'f'>): boolean {

@@ -2,39 +2,81 @@
 import { judged, unknown } from '../../checkers/checker.ts';
 import type { Finding } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
-import { linesOf } from '../history.ts';
-import type { Line } from '../history.ts';
+import { isOnRegister, isWrite, linesOf } from '../history.ts';
+import type { Line, LineOf, Operation } from '../history.ts';
 
 /** Fewer acknowledged writes prove little. */
 const WRITES_MIN = 10;
 
-/** A write is lost if every node says that its key has no value. */
+/** A write is lost if every node answers for its key, and none shows it. A register may show a later write instead. */
 export function noLostWrites(lines: readonly Line[]): Finding {
   const { fates, nodes } = fatesOf(lines, ['ok']);
-  const lost = fates.filter(({ missingOn }) => nodes > 0 && missingOn.length === nodes);
-  const unseen = fates.filter(({ shownOn }) => shownOn === 0).length;
+  const registers = unkeptRegisters(linesOf(lines, 'operation'), linesOf(lines, 'final'));
+  const lost = [
+    ...fates
+      .filter(({ missingOn }) => nodes > 0 && missingOn.length === nodes)
+      .map(({ write: { key, node, endedAt } }) => ({
+        what: say('target.lost', { key, node }),
+        at: endedAt,
+        node,
+      })),
+    ...registers
+      .filter(({ isLost }) => isLost)
+      .map(({ write: { key, value, node, endedAt } }) => ({
+        what: say('target.lost-value', { key, value: value ?? '', node }),
+        at: endedAt,
+        node,
+      })),
+  ];
+  const unseen = fates.filter(({ shownOn }) => shownOn === 0).length + registers.length;
   if (lost.length === 0 && unseen > 0) return unknown(say('target.unread', { count: unseen }));
   if (lost.length === 0 && fates.length < WRITES_MIN)
     return unknown(say('target.few-writes', { count: fates.length }));
-  return judged(
-    lost.map(({ write: { key, node, endedAt } }) => ({
-      what: say('target.lost', { key, node }),
-      at: endedAt,
-      node,
-    })),
-    say('target.written', { count: fates.length, nodes }),
-    { acknowledged: fates.length, lost: lost.length },
-  );
+  return judged(lost, say('target.written', { count: fates.length, nodes }), {
+    acknowledged: fates.length,
+    lost: lost.length,
+  });
 }
 
-/** All nodes show the same keys, including those of unanswered writes, and the same values in the registers. */
+/**
+ * The registers with an acknowledged write for which no node shows a value that may be the last one.
+ *
+ * A value cannot be the last if nobody wrote it, or if its own client went on to write another, and both were
+ * acknowledged. Writes on different nodes are not compared: a store without consensus may keep either.
+ *
+ * @returns the last acknowledged write of each. `isLost` is false if some node gave no answer
+ */
+export function unkeptRegisters(
+  operations: readonly Operation[],
+  finals: readonly LineOf<'final'>[],
+): readonly { readonly write: Operation; readonly isLost: boolean }[] {
+  const byKey = Map.groupBy(operations.filter(isOnRegister).filter(isWrite), ({ key }) => key);
+  return [...byKey].flatMap(([key, writes]) => {
+    const acknowledged = writes.filter(({ outcome }) => outcome === 'ok');
+    const isReplaced = ({ outcome, node, endedAt }: Operation): boolean =>
+      outcome === 'ok' && acknowledged.some((later) => later.node === node && later.invokedAt > endedAt);
+    const values = finals.map(({ registers }) => registers?.[key]);
+    const write = acknowledged.at(-1);
+    if (write === undefined || writes.some((one) => values.includes(one.value) && !isReplaced(one)))
+      return [];
+    return { write, isLost: values.length > 0 && !values.includes(undefined) };
+  });
+}
+
+/** All nodes show the same value for each key, right or wrong, including the keys of unanswered writes. */
 export function convergence(lines: readonly Line[]): Finding {
   const { fates, nodes } = fatesOf(lines, ['ok', 'info']);
   const count = fates.filter(({ write }) => write.outcome === 'ok').length;
   const finals = linesOf(lines, 'final');
-  const apart = fates.flatMap(({ write: { key, endedAt }, shownOn, missingOn: [node] }) =>
-    shownOn > 0 && node !== undefined ? { what: say('target.apart', { key, node }), at: endedAt, node } : [],
-  );
+  const apart = fates.flatMap(({ write: { key, endedAt: at }, shownOn, missingOn }) => {
+    const wrongOn = (name: string): string | undefined =>
+      finals.find(({ node }) => node === name)?.wrong?.[key];
+    const [node] = missingOn;
+    if (node === undefined) return [];
+    if (shownOn > 0) return { what: say('target.apart', { key, node }), at, node };
+    const other = missingOn.find((name) => wrongOn(name) !== wrongOn(node));
+    return other === undefined ? [] : { what: say('target.unlike', { key, node, other }), at, node };
+  });
   const [first, ...others] = finals.filter(({ registers }) => registers !== null);
   const unlike = others.flatMap(({ node, at, registers }) =>
     Object.entries(registers ?? {})

@@ -94,7 +94,11 @@ it.each([
     { more: [operation('read', 'r', 'v3', 460)] },
     { ...STALE, 'monotonic-reads': 'fail' },
   ],
-  ['a value that nobody wrote', { more: [operation('read', 'r', 'other', 460)] }, STALE],
+  [
+    'a value that nobody wrote',
+    { more: [operation('read', 'r', 'other', 460)] },
+    { ...STALE, 'monotonic-reads': 'unknown' },
+  ],
   [
     'a refused value that is read',
     { more: [operation('write', 'r', 'no', 450, { outcome: 'fail' }), operation('read', 'r', 'no', 470)] },
@@ -144,6 +148,59 @@ it.each([
   ],
 ])('judges %s', (_name, planted, verdicts) => {
   expect(not('pass', honest(planted))).toEqual(verdicts);
+});
+
+describe('the final value of a key', () => {
+  const wrong = (value: string) => ({ ...WITHOUT_FIRST, wrong: { 'key-0': value } });
+  const holding = (r: string | null) => ({ registers: { r } });
+  const LOST = { 'no-lost-writes': 'fail' };
+
+  it.each([
+    ['wrong and missing', wrong('x'), WITHOUT_FIRST, { ...LOST, convergence: 'fail' }],
+    ['wrong in two ways', wrong('x'), wrong('y'), { ...LOST, convergence: 'fail' }],
+    ['wrong in the same way', wrong('x'), wrong('x'), LOST],
+    ['gone from a register', holding(null), holding(null), LOST],
+    ['one that nobody wrote', holding('x'), holding('x'), LOST],
+    ['one that its writer has replaced', holding('v18'), holding('v18'), LOST],
+    ['gone from one node only', holding(null), holding('v19'), { convergence: 'fail' }],
+    [
+      'gone from one node and unread on the other',
+      holding(null),
+      { registers: null },
+      { 'no-lost-writes': 'unknown', convergence: 'unknown' },
+    ],
+  ])('is judged if it is %s', (_name, a, b, verdicts) => {
+    expect(not('pass', honest({ finals: [final('a', a), final('b', b)] }))).toEqual(verdicts);
+  });
+
+  it.each([
+    ['an earlier write on another node', [operation('write', 'r', 'w', 5, { node: 'b' })], 'w'],
+    ['an earlier write without an answer', [operation('write', 'r', 'w', 5, { outcome: 'info' })], 'w'],
+    ['the write before an unanswered one', [operation('write', 'r', 'w', 1_980, { outcome: 'info' })], 'v19'],
+    ['the write before a refused one', [operation('write', 'r', 'w', 1_980, { outcome: 'fail' })], 'v19'],
+  ])('may be that of %s', (_name, more, value) => {
+    expect(not('pass', honest({ more, finals: [final('a', holding(value))] }))).toEqual({});
+  });
+});
+
+describe('the reads of one node, after overlapping writes of A and B', () => {
+  const write = (value: string, more = {}): Operation => operation('write', 'q', value, 0, more);
+  const reads = (values: string, more = {}): Operation[] =>
+    values.split('').map((value, i) => operation('read', 'q', value, 100 + 20 * i, more));
+
+  it.each([
+    ['pass', 'show them in either order', {}, reads('BBAA')],
+    ['fail', 'return to a value', {}, reads('ABA')],
+    ['pass', 'overlap, so that they have no order', {}, reads('ABAB', { endedAt: 500 })],
+    ['pass', 'differ from those of another node', {}, [...reads('AB'), ...reads('BA', { node: 'b' })]],
+    ['unknown', 'return to a write that was still under way', { endedAt: 130 }, reads('ABA')],
+    ['unknown', 'return to a write without an answer', { outcome: 'info' }, reads('ABA')],
+    ['fail', 'go on to return to the acknowledged one', { outcome: 'info' }, reads('ABAB')],
+    ['unknown', 'return to a value that was written twice', {}, [write('A'), ...reads('ABA')]],
+  ])('get "%s" if they %s', (verdict, _name, ofA, seen) => {
+    const { checks } = judgeHistory(honest({ more: [write('A', ofA), write('B'), ...seen] }));
+    expect(checks.find(({ checker }) => checker === 'monotonic-reads')?.verdict).toBe(verdict);
+  });
 });
 
 it('passes no claim when nothing was seen', () => {

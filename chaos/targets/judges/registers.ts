@@ -6,7 +6,7 @@ import { judged, unknown } from '../../checkers/checker.ts';
 import type { Finding, Violation } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Spoken } from '../../kernel/messages/message.ts';
-import { linesOf } from '../history.ts';
+import { isOnRegister, linesOf } from '../history.ts';
 import type { Line, Operation } from '../history.ts';
 import { decide } from './linearizability.ts';
 
@@ -52,22 +52,68 @@ export function noStaleReads(lines: readonly Line[]): Finding {
   return ifEnough(registers, violations, say('target.reads', { count: readsOf(registers) }));
 }
 
-/** One node's client never reads an older write after a newer one. */
+/** One node's client never reads an older write after a newer one. A read that cannot be judged prevents a pass. */
 export function monotonicReads(lines: readonly Line[]): Finding {
   const registers = registersOf(lines);
-  const violations = registers.flatMap(({ key, reads, writeOf }) => {
-    const newest = new Map<string, Operation>();
-    return reads.flatMap((read) => {
-      const { node } = read;
-      const [source, before] = [read.value === null ? null : writeOf.get(read.value), newest.get(node)];
-      if (source === undefined) return [];
-      if (source !== null && source.invokedAt > (before?.invokedAt ?? -Infinity)) newest.set(node, source);
-      if (before === undefined || !isBefore(source, before)) return [];
-      const facts = { key, node, value: shown(read.value), newer: shown(before.value) };
-      return violation(say('target.backwards', facts), read);
-    });
-  });
+  const steps = registers.flatMap((register) =>
+    [...Map.groupBy(register.reads, ({ node }) => node).values()]
+      .flatMap((reads) => [...stepsBack(reads, register)])
+      .toSorted((a, b) => a.read.invokedAt - b.read.invokedAt),
+  );
+  const violations = steps
+    .filter(({ isCertain }) => isCertain)
+    .map(({ what, read }) => violation(what, read));
+  if (violations.length === 0 && steps[0] !== undefined) return unknown(steps[0].what);
   return ifEnough(registers, violations, say('target.reads', { count: readsOf(registers) }));
+}
+
+/**
+ * A read goes back if its write ended before the write of an earlier read began. Overlapping writes may take effect in
+ * either order, but only in one: so a read also goes back if it returns to a value that the node has left. Reads that
+ * overlap are not compared.
+ *
+ * @param reads of one node, by start time
+ */
+function* stepsBack(
+  reads: readonly Operation[],
+  { key, writes, writeOf }: Register,
+): Generator<{ readonly read: Operation; readonly what: Spoken; readonly isCertain: boolean }> {
+  const writesOf = Map.groupBy(writes, ({ value }) => value);
+  const sourceOf = ({ value }: Operation): Operation | undefined =>
+    writesOf.get(value)?.length === 1 ? writeOf.get(value) : undefined;
+  // What the node has shown in the reads that have ended.
+  const firstShownAt = new Map<string | null, number>();
+  let newest: Operation | undefined;
+  let last: Operation | undefined;
+  let lastOfOtherValue: Operation | undefined;
+  const remember = (ended: Operation): void => {
+    const source = sourceOf(ended);
+    if (source !== undefined && source.invokedAt > (newest?.invokedAt ?? -Infinity)) newest = source;
+    if (!firstShownAt.has(ended.value)) firstShownAt.set(ended.value, ended.endedAt);
+    if (last?.value !== ended.value) lastOfOtherValue = last;
+    last = ended;
+  };
+  const unended = reads.toSorted((a, b) => b.endedAt - a.endedAt);
+  for (const read of reads) {
+    while ((unended.at(-1)?.endedAt ?? Infinity) < read.invokedAt) remember(unended.pop() as Operation);
+    const facts = { key, node: read.node, value: shown(read.value) };
+    const after = ({ value }: Operation): Spoken =>
+      say('target.backwards', { ...facts, newer: shown(value) });
+    const source = read.value === null ? null : sourceOf(read);
+    const other = last?.value === read.value ? lastOfOtherValue : last;
+    if (source === undefined) yield { read, what: say('target.untraced', facts), isCertain: false };
+    else if (newest !== undefined && isBefore(source, newest))
+      yield { read, what: after(newest), isCertain: true };
+    else if (other !== undefined && other.invokedAt > (firstShownAt.get(read.value) ?? Infinity)) {
+      // Until a write is answered, an adapter or a proxy may send it again.
+      const mayBeRetried = writesOf
+        .get(read.value)
+        ?.some(({ outcome, endedAt }) => outcome === 'info' || endedAt >= other.invokedAt);
+      yield mayBeRetried === true
+        ? { read, what: say('target.retried', facts), isCertain: false }
+        : { read, what: after(other), isCertain: true };
+    }
+  }
 }
 
 interface Register {
@@ -81,7 +127,7 @@ interface Register {
 
 function registersOf(lines: readonly Line[]): readonly Register[] {
   const operations = linesOf(lines, 'operation')
-    .filter(({ f }) => f === 'read' || f === 'write' || f === 'cas')
+    .filter(isOnRegister)
     .toSorted((a, b) => a.invokedAt - b.invokedAt);
   return Array.from(
     Map.groupBy(operations, ({ key }) => key),
