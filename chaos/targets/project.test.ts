@@ -1,3 +1,8 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import net from 'node:net';
+import os from 'node:os';
+import path from 'node:path';
 import { diskOf, withDisks } from './disks.ts';
 import { Experiment } from './experiment.ts';
 import { parseText } from '../kernel/files.ts';
@@ -65,14 +70,14 @@ describe('the copy of a project', () => {
     ['has power over this machine: privileged', { db: { privileged: true } }, {}],
     ['shares memory outside', { db: { ipc: 'host' } }, {}],
     [
-      'controls the Docker engine',
+      'can reach into this machine through',
       { db: { volumes: [{ type: 'bind', source: '/var/run', read_only: true }] } },
       {},
     ],
     ['sees processes outside', { db: { pid: 'host' } }, {}],
     ['can write to /srv/data', { db: { volumes: [{ type: 'bind', source: '/srv/data' }] } }, {}],
     [
-      'controls the Docker engine',
+      'can reach into this machine through',
       { db: { volumes: [{ type: 'bind', source: '/run/docker.sock', read_only: true }] } },
       {},
     ],
@@ -83,6 +88,88 @@ describe('the copy of a project', () => {
     ['the volume v stores its data outside', {}, { volumes: { v: { driver_opts: { device: '/srv' } } } }],
   ])('is refused if it %s', (why, services, more) => {
     expect(() => copyOf(projectOf(services, more), TARGET, LABELS)).toThrow(why);
+  });
+
+  const copying = (db: object, more = {}) => {
+    return () => copyOf(projectOf({ db }, more), { ...TARGET, 'writable-mounts': true }, LABELS);
+  };
+  const bind = (source: string): object => ({ volumes: [{ type: 'bind', source, read_only: true }] });
+
+  it.each([
+    '/',
+    '/run/podman/podman.sock',
+    '/run/user/1000',
+    '/var/run/containerd/',
+    '/dev',
+    '/proc',
+    '/proc/version',
+    '/sys/fs/cgroup',
+    '/var/lib',
+    '/var/lib/docker/volumes',
+    '/srv/../run',
+    '/home/me/.colima/engine.sock',
+  ])('is refused if a mount, a secret, a config or a volume leads to %s', (source) => {
+    const why = `can reach into this machine through ${source}`;
+    expect(copying(bind(source))).toThrow(`db ${why}`);
+    expect(copying({}, { secrets: { s: { file: source } } })).toThrow(`the secret s ${why}`);
+    expect(copying({}, { configs: { c: { file: source } } })).toThrow(`the config c ${why}`);
+    expect(copying({}, { volumes: { v: { driver_opts: { device: source } } } })).toThrow(`volume v ${why}`);
+  });
+
+  it('is refused if a mount with a harmless name is a socket, or a link to the devices', async () => {
+    const directory = mkdtempSync(path.join(os.tmpdir(), 'aethel-project-'));
+    const [socket, link] = [path.join(directory, 'socket'), path.join(directory, 'link')];
+    const server = net.createServer().listen(socket);
+    try {
+      await once(server, 'listening');
+      symlinkSync('/dev', link);
+      for (const source of [socket, link]) expect(copying(bind(source))).toThrow(`through ${source}`);
+    } finally {
+      server.close();
+      rmSync(directory, { recursive: true, force: true });
+    }
+  });
+
+  it.each([
+    ['cap_add ALL', { cap_add: ['ALL'] }],
+    ['cap_add cap_sys_admin', { cap_add: ['CHOWN', 'cap_sys_admin'] }],
+    ['device_cgroup_rules', { device_cgroup_rules: ['b *:* rwm'] }],
+    ['security_opt apparmor:unconfined', { security_opt: ['apparmor:unconfined'] }],
+    ['security_opt label=disable', { security_opt: ['label=disable'] }],
+    ['cgroup host', { cgroup: 'host' }],
+    ['uts host', { uts: 'host' }],
+    ['userns_mode host', { userns_mode: 'host' }],
+    ['cgroup_parent', { cgroup_parent: 'system.slice' }],
+    ['gpus', { gpus: [{ count: -1 }] }],
+    ['deploy.resources.reservations.devices', { deploy: { resources: { reservations: { devices: [{}] } } } }],
+    ['build.privileged', { build: { privileged: true } }],
+    ['post_start.privileged', { post_start: [{ command: ['x'] }, { command: ['y'], privileged: true }] }],
+  ])('is refused with %s', (power, db) => {
+    expect(copying(db)).toThrow(`db has power over this machine: ${power}`);
+  });
+
+  it('is refused if a network names its bridge', () => {
+    const networks = { n: { driver_opts: { 'com.docker.network.bridge.name': 'br0' } } };
+    expect(copying({}, { networks })).toThrow("the network n configures this machine's network");
+  });
+
+  it('may have what ordinary projects have', () => {
+    const sources = ['/etc/localtime', '/dev/null', '/var/lib/shop', '/running', '/run/media/me/usb/shop'];
+    const db = {
+      privileged: false,
+      cap_add: ['IPC_LOCK', 'CAP_NET_BIND_SERVICE'],
+      security_opt: ['no-new-privileges:true'],
+      cgroup: 'private',
+      build: { network: 'host' },
+      deploy: { resources: { reservations: { memory: '1' } } },
+      volumes: sources.map((source) => ({ type: 'bind', source })),
+    };
+    const more = {
+      secrets: { s: { file: '/srv/shop/password' }, t: { environment: 'TOKEN' } },
+      networks: { n: { driver_opts: { 'com.docker.network.driver.mtu': '1400' } } },
+      volumes: { v: { driver_opts: { type: 'tmpfs', device: 'tmpfs' } } },
+    };
+    expect(copying(db, more)).not.toThrow();
   });
 });
 

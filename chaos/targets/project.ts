@@ -1,13 +1,14 @@
 /**
  * The lab never touches a running project. It starts a copy of its own, with other names for containers, networks,
- * volumes and ports, and with the labels by which `chaos clean` finds them. It refuses a project that it cannot copy
- * safely.
+ * volumes and ports, and with the labels by which `chaos clean` finds them. It refuses a project whose copy would
+ * share something with the machine. That guards against accidents; it is not a sandbox.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { BadFileError } from '../kernel/files.ts';
+import { leadsIntoMachine, powersOf } from './powers.ts';
 import type { Target } from './target.ts';
 
 const Labels = z.record(z.string(), z.string()).optional();
@@ -22,6 +23,8 @@ const Shared = z
     }),
   )
   .default({});
+
+const Files = z.record(z.string(), z.looseObject({ file: z.string().optional() })).optional();
 
 const ComposeService = z.looseObject({
   image: z.string().optional(),
@@ -56,6 +59,8 @@ export const Project = z.looseObject({
   services: z.record(z.string(), ComposeService),
   networks: Shared,
   volumes: Shared,
+  secrets: Files,
+  configs: Files,
 });
 export type Project = z.infer<typeof Project>;
 
@@ -99,14 +104,13 @@ export async function readProject(
 
 /** Docker checks every 30 s by default, and a recovery would seem to take that long. */
 const EAGER = { interval: '2s', retries: 300 };
-/** Settings of a service that give it power over the machine. */
-const POWERS = ['privileged', 'devices', 'use_api_socket', 'provider'];
-/** Mounts that include the engine's socket. It can be used through a read-only mount, too. */
-const ENGINE = /^\/(var|(var\/)?run)?\/?$|docker\.sock$/;
+/** The options of a network that affect only the copy's own bridge. */
+const OWN_BRIDGE =
+  /^com\.docker\.network\.(driver\.mtu|bridge\.(enable_icc|enable_ip_masquerade|host_binding_ipv4))$/;
 
 type Copied = Pick<Target, 'name' | 'file' | 'services' | 'writable-mounts'>;
 
-/** @throws BadFileError listing every way in which a copy could affect something outside itself */
+/** @throws BadFileError listing all reasons to refuse the project */
 export function copyOf(project: Project, target: Copied, labels: Readonly<Record<string, string>>): Project {
   const refusals = [...refusalsOf(project, target)];
   if (refusals.length > 0) throw new BadFileError(refusals.map((why) => `${target.file}: ${why}`).join('\n'));
@@ -152,7 +156,10 @@ function aliased(networks: unknown, name: string): object {
   return { networks: mapValues(joined, (one) => ({ ...one, aliases: [...(one?.aliases ?? []), name] })) };
 }
 
-function* refusalsOf({ services, networks, volumes }: Project, target: Copied): Generator<string> {
+function* refusalsOf(project: Project, target: Copied): Generator<string> {
+  const { services, networks, volumes, secrets = {}, configs = {} } = project;
+  const reaches = (who: string, source: string): string =>
+    `${who} can reach into this machine through ${source}: sockets, devices, the kernel or the engine's files`;
   for (const name of Object.keys(target.services)) {
     if (!Object.hasOwn(services, name))
       yield `the compose project has no service ${name}, only ${Object.keys(services).join(', ')}`;
@@ -164,24 +171,36 @@ function* refusalsOf({ services, networks, volumes }: Project, target: Copied): 
       yield `${name} uses a network outside the project: ${mode}`;
     if (pid !== '' && !pid.startsWith('service:')) yield `${name} sees processes outside the project: ${pid}`;
     if (/^(host|container:)/.test(service.ipc ?? '')) yield `${name} shares memory outside the project`;
-    for (const power of POWERS)
-      if ((service[power] ?? false) !== false) yield `${name} has power over this machine: ${power}`;
+    for (const power of powersOf(service)) yield `${name} has power over this machine: ${power}`;
     for (const from of lent) if (from.startsWith('container:')) yield `${name} uses the volumes of ${from}`;
     for (const { type, source = '', read_only: isReadOnly } of mounts) {
-      if (type === 'bind' && ENGINE.test(source)) yield `${name} controls the Docker engine`;
+      if (type === 'npipe' || (type === 'bind' && leadsIntoMachine(source))) yield reaches(name, source);
       else if (type === 'bind' && isReadOnly !== true && !target['writable-mounts'])
         yield `${name} can write to ${source}; mount it with :ro, or allow it with writable-mounts: true`;
     }
   }
-  for (const [name, { external = false, driver = 'bridge' }] of Object.entries(networks)) {
+  // Compose mounts these files.
+  for (const [kind, all] of Object.entries({ secret: secrets, config: configs }))
+    for (const [name, { file }] of Object.entries(all))
+      if (file !== undefined && leadsIntoMachine(file)) yield reaches(`the ${kind} ${name}`, file);
+  for (const [name, { external = false, driver = 'bridge', driver_opts: options = {} }] of Object.entries(
+    networks,
+  )) {
     if (external !== false) yield `the network ${name} is external`;
     else if (driver !== 'bridge') yield `the network ${name} reaches beyond this machine: ${driver}`;
+    else
+      for (const option of Object.keys(options))
+        if (!OWN_BRIDGE.test(option))
+          yield `the network ${name} configures this machine's network: ${option}`;
   }
   for (const [name, { external = false, driver = 'local', driver_opts: options }] of Object.entries(
     volumes,
   )) {
-    const isElsewhere = driver !== 'local' || (options?.['device'] ?? 'tmpfs') !== 'tmpfs';
+    const { device = 'tmpfs', type = 'tmpfs' } = options ?? {};
+    const isElsewhere = driver !== 'local' || device !== 'tmpfs' || type !== 'tmpfs';
     if (external !== false) yield `the volume ${name} is external`;
+    else if (typeof device === 'string' && leadsIntoMachine(device))
+      yield reaches(`the volume ${name}`, device);
     else if (isElsewhere && !target['writable-mounts'])
       yield `the volume ${name} stores its data outside the project`;
   }
