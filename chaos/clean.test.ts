@@ -1,8 +1,19 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { makeScratchDirectory } from './worlds/processes/run-file.ts';
+import { makeScratchDirectory, writeRunFile } from './worlds/processes/run-file.ts';
 import { tryLabDeath } from './trials/lab-death.ts';
 import { clean } from './clean.ts';
 
@@ -31,6 +42,47 @@ describe('a scratch directory', () => {
       expect([ours, orphaned].map((directory) => existsSync(directory))).toEqual([true, false]);
     } finally {
       for (const directory of [ours, orphaned]) rmSync(directory, { recursive: true, force: true });
+    }
+  });
+});
+
+describe('what only has the name of a lab directory', () => {
+  it('is left alone, and named', async () => {
+    const base = mkdtempSync(path.join(os.tmpdir(), 'aethel-lab-mine-'));
+    const made = ['notes', 'empty', 'copy', 'link', 'results.tar.gz'].map((name) => `${base}-${name}`);
+    const [notes = '', empty = '', copy = '', link = '', archive = ''] = made;
+    const [original, linked] = [makeScratchDirectory('test'), path.join(base, 'linked')];
+    try {
+      const { pid } = spawnSync(process.execPath, ['--version']);
+      for (const directory of [notes, empty, linked]) mkdirSync(directory);
+      writeFileSync(path.join(notes, 'run.json'), '{"mine":true}');
+      writeFileSync(archive, 'mine');
+      writeFileSync(path.join(linked, 'run.json'), JSON.stringify({ harness: pid, nodes: [] }));
+      symlinkSync(linked, link);
+      const run = JSON.parse(readFileSync(path.join(original, 'run.json'), 'utf8')) as object;
+      mkdirSync(copy);
+      writeFileSync(path.join(copy, 'run.json'), JSON.stringify({ ...run, harness: pid }));
+      const said: string[] = [];
+      expect(await clean({ force: false }, (line) => said.push(line))).toBe(0);
+      expect(made.filter((place) => !existsSync(place))).toEqual([]);
+      expect(readdirSync(linked)).toEqual(['run.json']);
+      expect(said).toContain(`${empty} is not marked as the lab's, left alone`);
+    } finally {
+      for (const place of [base, original, ...made]) rmSync(place, { recursive: true, force: true });
+    }
+  });
+});
+
+describe('a run file', () => {
+  it('is replaced and never rewritten, so that a kill cannot leave half of it', () => {
+    const directory = makeScratchDirectory('test');
+    try {
+      const before = path.join(directory, 'before');
+      linkSync(path.join(directory, 'run.json'), before);
+      writeRunFile(directory, [7]);
+      expect(JSON.parse(readFileSync(before, 'utf8'))).toMatchObject({ nodes: [] });
+    } finally {
+      rmSync(directory, { recursive: true, force: true });
     }
   });
 });

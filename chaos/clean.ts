@@ -1,15 +1,21 @@
 /**
  * `chaos clean`: removes what killed or crashed runs left behind: labelled containers and networks, and the processes
- * and directories of process clusters. It leaves alone a run whose lab is alive, unless it is forced.
+ * and directories of process clusters. It leaves alone a run whose lab is alive, unless it is forced. A directory
+ * is the lab's only if its run file says so; a name proves nothing.
  */
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { connectEngine, listLabelled, removeLabelled } from './worlds/containers/engine.ts';
 import { unmountDisks } from './worlds/small-disk.ts';
 import { WorldUnavailableError } from './kernel/cluster.ts';
 import { poll } from './kernel/poll.ts';
-import { DIRECTORY_PREFIX, readRunFile, signalNode } from './worlds/processes/run-file.ts';
+import {
+  DIRECTORY_PREFIX,
+  readRunFile,
+  removeLabDirectory,
+  signalNode,
+} from './worlds/processes/run-file.ts';
 
 /** @returns exit code: 0 when nothing of a dead run is left, 3 otherwise */
 export async function clean(
@@ -57,11 +63,15 @@ async function cleanProcesses(force: boolean, say: (line: string) => void): Prom
   for (const name of readdirSync(os.tmpdir()).filter((entry) => entry.startsWith(DIRECTORY_PREFIX))) {
     const directory = path.join(os.tmpdir(), name);
     const run = readRunFile(directory);
-    if (run !== null && isAlive(run.harness) && !force) {
+    if (run === null) {
+      say(`${directory} is not marked as the lab's, left alone`);
+      continue;
+    }
+    if (isAlive(run.harness) && !force) {
       say(`${name} is still running, left alone`);
       continue;
     }
-    for (const pid of run?.nodes ?? []) {
+    for (const pid of run.nodes) {
       if (!signalNode(pid, directory, 'SIGKILL')) continue;
       say(`ended process ${pid} of ${name}`);
       removed += 1;
@@ -75,7 +85,7 @@ async function cleanProcesses(force: boolean, say: (line: string) => void): Prom
     }
     try {
       say(`removing ${directory}`);
-      rmSync(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
+      removeLabDirectory(directory);
       removed += 1;
     } catch {
       left += 1;

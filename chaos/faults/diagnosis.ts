@@ -4,13 +4,13 @@
  */
 import { english } from '../kernel/messages/message.ts';
 import type { Spoken } from '../kernel/messages/message.ts';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { runOnce } from '../worlds/containers/engine.ts';
 import { clocksHere } from '../worlds/processes/faketime.ts';
 import { FAULTS_IMAGE } from '../worlds/containers/image.ts';
-import { makeScratchDirectory } from '../worlds/processes/run-file.ts';
+import { makeScratchDirectory, removeLabDirectory } from '../worlds/processes/run-file.ts';
 import { mountDisk, NO_EXT4, NO_MOUNTS, unmountDisks } from '../worlds/small-disk.ts';
 import { renderTable } from '../worlds/containers/nft.ts';
 import { FULLY_EQUIPPED } from '../worlds/site.ts';
@@ -79,7 +79,7 @@ function disksHere(): ReturnType<typeof mountDisk> {
     return mountDisk(disk);
   } finally {
     unmountDisks(directory);
-    rmSync(directory, { recursive: true, force: true });
+    removeLabDirectory(directory);
   }
 }
 

@@ -21,7 +21,7 @@ import type { Equipment, Guest, KeyStep, Site } from '../site.ts';
 import { Guardian } from '../guardian.ts';
 import { freePorts } from './free-ports.ts';
 import { ProcessNode } from './node.ts';
-import { DIRECTORY_PREFIX, writeRunFile } from './run-file.ts';
+import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from './run-file.ts';
 import { clocksHere, libraryOf } from './faketime.ts';
 import { mountDisk, NO_EXT4, NO_MOUNTS, unmountDisks } from '../small-disk.ts';
 import type { DiskKind } from '../small-disk.ts';
@@ -100,7 +100,7 @@ class LoopbackCluster implements ProcessSite {
     this.runId = options.runId;
     this.directory = path.join(os.tmpdir(), DIRECTORY_PREFIX + options.runId);
     mkdirSync(this.directory, { recursive: true, mode: 0o700 });
-    // Write it first: `chaos clean` removes directories without an owner.
+    // Write it first: `chaos clean` leaves a directory without it alone.
     this.#writeRunFile();
     this.#keyFile = path.join(this.directory, 'cluster.key');
     writeFileSync(this.#keyFile, randomBytes(32).toString('hex'), { mode: 0o600 });
@@ -158,7 +158,7 @@ class LoopbackCluster implements ProcessSite {
     if (mounted > 0) leftovers.push(`${mounted} file systems below ${this.directory}`);
     if (leftovers.length === 0) {
       try {
-        rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+        removeLabDirectory(this.directory);
       } catch (error) {
         leftovers.push(`${this.directory} (${String(error)})`);
       }

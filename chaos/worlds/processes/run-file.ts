@@ -1,7 +1,16 @@
 /**
  * A file in which a process cluster describes itself, so that a guardian or `chaos clean` finds what a killed run left.
  */
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  lstatSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 
@@ -11,9 +20,12 @@ const RUN_FILE = 'run.json';
 
 /** Records the process ids of this run, so that `chaos clean` finds them if the run is killed. */
 export function writeRunFile(directory: string, nodes: readonly number[]): void {
-  const run: RunFile = { harness: process.pid, nodes };
+  const run = { harness: process.pid, nodes, name: path.basename(directory) };
+  const file = path.join(directory, RUN_FILE);
   try {
-    writeFileSync(path.join(directory, RUN_FILE), JSON.stringify(run));
+    // `chaos clean` removes only directories with this file, so it must be whole at every moment.
+    writeFileSync(`${file}.new`, JSON.stringify(run));
+    renameSync(`${file}.new`, file);
   } catch {
     // The directory is gone: the run is being cleaned up.
   }
@@ -26,17 +38,28 @@ export function makeScratchDirectory(what: string): string {
   return directory;
 }
 
+/** Removes the run file last, so that `chaos clean` can finish the work if this is interrupted. */
+export function removeLabDirectory(directory: string): void {
+  const options = { recursive: true, force: true, maxRetries: 5, retryDelay: 100 };
+  for (const name of existsSync(directory) ? readdirSync(directory) : [])
+    if (name !== RUN_FILE) rmSync(path.join(directory, name), options);
+  rmSync(directory, options);
+}
+
 interface RunFile {
   readonly harness: number;
   readonly nodes: readonly number[];
 }
 
-/** @returns null if the file is missing or is not a run file */
+/** @returns null if the lab did not make this directory: it has no run file, or it is a link or a copy */
 export function readRunFile(directory: string): RunFile | null {
   try {
+    if (!lstatSync(directory).isDirectory()) return null;
     const run: unknown = JSON.parse(readFileSync(path.join(directory, RUN_FILE), 'utf8'));
     if (typeof run !== 'object' || run === null || !('harness' in run) || !('nodes' in run)) return null;
     if (typeof run.harness !== 'number' || !Array.isArray(run.nodes)) return null;
+    // Older versions of the lab wrote no name.
+    if ('name' in run && run.name !== path.basename(directory)) return null;
     return { harness: run.harness, nodes: run.nodes.filter((pid) => typeof pid === 'number') };
   } catch {
     return null;
