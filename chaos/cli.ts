@@ -34,6 +34,8 @@ export interface GateCommand {
 export interface ReplayCommand {
   readonly command: 'replay';
   readonly run: string;
+  /** the file of the target; null for the run of a scenario */
+  readonly target: string | null;
   readonly results: string;
   readonly plan: boolean;
 }
@@ -41,6 +43,8 @@ export interface ReplayCommand {
 export interface ShrinkCommand {
   readonly command: 'shrink';
   readonly run: string;
+  /** the file of the target; null for the run of a scenario */
+  readonly target: string | null;
   readonly results: string;
   /** maximum number of runs */
   readonly runs: number;
@@ -186,18 +190,18 @@ const COMMANDS = {
   },
   list: { says: 'list all scenarios', takes: '', argumentsMin: 0, argumentsMax: 0, options: [] },
   replay: {
-    says: 'repeat a run: same scenario, world, nodes and seed',
+    says: 'repeat a run: same scenario, world, nodes and seed; an experiment needs --target',
     takes: '<run>',
     argumentsMin: 1,
     argumentsMax: 1,
-    options: ['results', 'plan'],
+    options: ['target', 'results', 'plan'],
   },
   shrink: {
     says: 'find the fewest and shortest faults with which a failed run still fails',
     takes: '<run>',
     argumentsMin: 1,
     argumentsMax: 1,
-    options: ['results', 'runs'],
+    options: ['target', 'results', 'runs'],
   },
   compare: {
     says: 'show runs side by side: verdicts, claims and times',
@@ -339,6 +343,7 @@ export function parseCommand(
   checkArguments(command, COMMANDS[command], rest, Object.keys(values));
   const plan = values.plan === true;
   const trust = values.trust === undefined ? null : fingerprintOf(values.trust);
+  const target = values.target ?? null;
   const [first = ''] = rest;
   switch (command) {
     case 'gate':
@@ -372,9 +377,9 @@ export function parseCommand(
     case 'peers':
       return { command, out: values.out ?? 'docs/PEERS.md', seed: seed(), results };
     case 'replay':
-      return { command, run: first, results, plan };
+      return { command, run: first, target, results, plan };
     case 'shrink':
-      return { command, run: first, results, runs: integer('--runs', values.runs, 1, 200) ?? 20 };
+      return { command, run: first, target, results, runs: integer('--runs', values.runs, 1, 200) ?? 20 };
     case 'canaries':
       return {
         command,

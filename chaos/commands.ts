@@ -21,6 +21,7 @@ import { renderComparison } from './reports/compare.ts';
 import { renderPlan } from './reports/plan.ts';
 import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
+import type { Results } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
 import { renderGate, told } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
@@ -143,10 +144,11 @@ async function performRun(command: RunCommand, signal: AbortSignal): Promise<num
 
 async function performReplay(command: ReplayCommand, signal: AbortSignal): Promise<number> {
   const directory = findRun(command.run, command.results);
-  if (isOfTarget(readResults(directory))) {
-    if (command.plan) throw new UsageError(`the plan of an experiment is in ${directory}/schedule.json`);
-    return targets.replayExperiment(directory, optionsOf(command.results, signal));
-  }
+  const results = readResults(directory);
+  if (isOfTarget(results) && command.plan)
+    throw new UsageError(`the plan of an experiment is in ${directory}/schedule.json`);
+  const target = targetFileOf(command, results);
+  if (target !== null) return targets.replayExperiment(target, directory, optionsOf(command.results, signal));
   const order = orderOf(directory);
   if (command.plan) {
     print(renderPlan(order));
@@ -162,8 +164,9 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   const failed = checks.filter((check) => check.verdict === 'fail').map(({ checker }) => checker);
   if (verdict !== 'fail' || failed.length === 0)
     throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
-  if (isOfTarget(results))
-    return targets.performShrink(directory, failed, {
+  const target = targetFileOf(command, results);
+  if (target !== null)
+    return targets.performShrink(target, directory, failed, {
       ...optionsOf(command.results, signal),
       runsMax: command.runs,
     });
@@ -215,6 +218,21 @@ function list(): string {
   return [...SCENARIOS.values()]
     .map(({ name, says }) => `${name.padEnd(18)} ${(gate.get(name) ?? '').padEnd(6)} ${english(says)}`)
     .join('\n');
+}
+
+/**
+ * Reading a target runs its adapter module on this machine, and the run may come from a stranger's pack. So the user
+ * must name the target, and the path in schedule.json is never followed.
+ *
+ * @returns null for the run of a scenario
+ */
+function targetFileOf({ command, target }: ReplayCommand | ShrinkCommand, results: Results): string | null {
+  if (isOfTarget(results) === (target !== null)) return target;
+  throw new UsageError(
+    target === null
+      ? `${command} of an experiment needs --target FILE. A target runs code, so name one that you trust`
+      : `${command} of a scenario has no option --target`,
+  );
 }
 
 /** The options of an earlier run. */

@@ -6,6 +6,7 @@ import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { extract } from 'tar';
 import { newDirectory } from '../test/support/directory.ts';
+import { sampleResults } from '../test/support/lab/sample-results.ts';
 import { hasOpenssl } from '../test/support/throw-away-ca.ts';
 import { startTimeStampAuthority } from '../test/support/time-stamp-authority.ts';
 
@@ -123,6 +124,32 @@ describe('npm run chaos', () => {
       expect((await chaos('replay', 'mine/latest', '--plan')).output).toMatch(/^ +budgets /m);
       expect(await chaos('pack', 'mine/latest', '--out', 'mine.tar.gz')).toMatchObject({ code: 0 });
       expect((await chaos('verify', 'mine.tar.gz')).output).toMatch(/the packer's own scenario.*INTACT/s);
+    },
+    LIMIT_MS,
+  );
+
+  it.each(['replay', 'shrink'])(
+    'opens only the target that the user names for the %s of an experiment',
+    async (command) => {
+      const run = newDirectory();
+      const write = (name: string, value: object): string => {
+        writeFileSync(path.join(run, name), JSON.stringify(value));
+        return path.join(run, name);
+      };
+      const targetOf = (name: string): string => {
+        writeFileSync(path.join(run, `${name}.mjs`), `console.log('${name} ran'); process.exit(0);`);
+        const project = { compose: ['c.yml'], services: { s: { ports: { p: 1 } } }, clients: { port: 'p' } };
+        return write(`${name}.yml`, { name: 'db', ...project, 'adapter-module': `${name}.mjs` });
+      };
+      const experiment = { name: 'e', hypothesis: 'h', steps: [{ kill: 's' }] };
+      write('schedule.json', { version: 1, target: targetOf('theirs'), nodes: null, seed: 1, experiment });
+      write('results.json', { ...sampleResults(), target: 'db' });
+      expect(await chaos(command, run)).toEqual({
+        code: 3,
+        output: '',
+        errors: expect.stringContaining('needs --target FILE'),
+      });
+      expect((await chaos(command, run, '--target', targetOf('mine'))).output).toBe('mine ran\n');
     },
     LIMIT_MS,
   );

@@ -13,7 +13,8 @@ import { limits } from '../checkers/limits.ts';
 import { staysUp } from '../checkers/stays-up.ts';
 import { HistoryUnreadableError, readHistory, readLines } from '../history/read.ts';
 import { Tally } from '../history/tally.ts';
-import type { LineOf } from '../history/line.ts';
+import type { HistoryLine, LineOf } from '../history/line.ts';
+import { Name } from '../kernel/files.ts';
 import { english } from '../kernel/messages/message.ts';
 import type { Spoken } from '../kernel/messages/message.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
@@ -36,6 +37,9 @@ export interface Judgement {
   readonly differences: readonly string[];
 }
 
+/** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes and the machine. */
+const WATCHING: ReadonlySet<HistoryLine['type']> = new Set(['run', 'status', 'unreachable', 'root', 'lag']);
+
 /** Throws RunUnreadableError. */
 export async function judgeAgain(directory: string): Promise<Judgement> {
   const results = readResults(directory);
@@ -56,10 +60,12 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
   const early = isOfTarget(results) ? brokenEarly(found) : [];
   const checks = interrupted || results.troubles.length > 0 ? early : found;
   const proofs = evidence.proofs.map((proof) => readProof(proof, evidenceBook));
+  const troubles = results.troubles.map((text) => readTrouble(text, book));
+  const isUnsupported = troubles.some(({ kind }) => kind === 'unsupported');
   const { verdict, reasons } = verdictOf({
     checks,
     proofs,
-    troubles: results.troubles.map((text) => readTrouble(text, book)),
+    troubles,
     leftovers: cleanUp.leftovers,
     strikes,
     interrupted,
@@ -72,6 +78,10 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     checks,
     differences: [
       ...differencesOfHistory(again, results, book),
+      ...differencesOfName(results),
+      ...(isUnsupported && !again.mayBeUnsupported
+        ? ['it says unsupported, but its history was played']
+        : []),
       ...contradictionsOfWorld(results, proofs),
       ...differencesOfChecks(
         results.checks.map((check) => readCheck(check, book)),
@@ -92,6 +102,7 @@ interface Again {
   readonly measurements: readonly object[];
   readonly writes: Results['writes'];
   readonly strikes: number;
+  readonly mayBeUnsupported: boolean;
 }
 
 /** One pass over the history. */
@@ -101,20 +112,24 @@ async function readAgain(file: string, results: Results): Promise<Again> {
   const tally = new Tally();
   const measurements: object[] = [];
   const begun: LineOf<'run'>[] = [];
+  let mayBeUnsupported = true;
   for await (const line of readHistory(file)) {
+    mayBeUnsupported &&= WATCHING.has(line.type);
     if (line.type === 'run') begun.push(line);
     if (line.type === 'measured') measurements.push(measurementOf(line));
     tally.take(line);
     jury.take(line);
   }
-  return { begun, checks: jury.verdicts(), measurements, writes: tally.counts, strikes: tally.strikes };
+  const { counts: writes, strikes } = tally;
+  return { begun, checks: jury.verdicts(), measurements, writes, strikes, mayBeUnsupported };
 }
 
 async function readTargetAgain(file: string): Promise<Again> {
   const lines: Line[] = [];
   for await (const line of readLines(file, Line)) lines.push(line);
   const begun = linesOf(lines, 'experiment').map((line) => ({ ...line, world: 'containers' }));
-  return { begun, ...judgeHistory(lines) };
+  // An experiment may reach an unsupported fault at any step. Its gate is then inconclusive.
+  return { begun, ...judgeHistory(lines), mayBeUnsupported: true };
 }
 
 function differencesOfHistory(again: Again, results: Results, book: Phrasebook): readonly string[] {
@@ -141,6 +156,15 @@ function differencesOfRun(begun: Again['begun'], results: Results): readonly str
   return names.every((name) => isDeepStrictEqual(first[name], results[name]))
     ? []
     : ['the history belongs to another run'];
+}
+
+/** An experiment chooses its own claims. It is named `target/experiment`, so it cannot pass for a scenario. */
+function differencesOfName({ scenario, target }: Results): readonly string[] {
+  if (target === undefined) return [];
+  const names = scenario.split('/');
+  const isNamed =
+    names.length === 2 && names[0] === target && names.every((name) => Name.safeParse(name).success);
+  return isNamed ? [] : [`it is not named as an experiment of ${target}`];
 }
 
 function differencesOfChecks(

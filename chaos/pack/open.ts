@@ -2,37 +2,47 @@
  * Unpacks an evidence pack without trusting it. The seal is checked first, then the manifest and its signature, then
  * the size and hash of every file. Files that the manifest does not name are refused, as are oversized files and paths
  * that lead outside the directory.
+ *
+ * Tar programs disagree about unknown entry types, extended headers and data behind the end. So the archive must have
+ * exactly the bytes that `pack` writes for its files. Then every program unpacks the files that were judged here.
  */
 import { createHash, createPublicKey, verify } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import {
+  appendFileSync,
   createReadStream,
-  createWriteStream,
   mkdirSync,
   openSync,
   readSync,
   closeSync,
   statSync,
+  writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
-import { finished } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { Parser } from 'tar';
 import type { ReadEntry } from 'tar';
 import { errorMessage } from '../kernel/error-message.ts';
+import { oneLine } from '../reports/text.ts';
 import { fingerprintOf } from './key.ts';
 import { Manifest, MANIFEST, MANIFEST_BYTES_MAX, PACK_BYTES_MAX } from './manifest.ts';
 import type { PackedFile } from './manifest.ts';
 import { isSealedBy, readSeal, SEAL_BYTES } from './seal.ts';
+import { headerOf } from './write.ts';
 
 /** The message says in one line what is wrong with the pack. */
 export class PackRefusedError extends Error {
   readonly code = 'pack_refused';
+
+  constructor(message: string) {
+    super(oneLine(message));
+  }
 }
 
 /** headers, names and padding of tar, on top of the files themselves */
 const OVERHEAD_BYTES_MAX = 2 ** 26;
+const BLOCK_BYTES = 512;
 
 /** An archive whose seal is valid. It is not unpacked yet. */
 export interface Sealed {
@@ -72,6 +82,8 @@ class Unpacking {
   readonly #publicKey: KeyObject;
   readonly #fingerprint: string;
   readonly #found = new Set<string>();
+  /** of the archive that `pack` would write for the entries so far */
+  readonly #expected = createHash('sha256');
   #manifestBytes: Buffer | null = null;
   #manifest: Manifest | null = null;
   #files: ReadonlyMap<string, PackedFile> = new Map();
@@ -85,11 +97,16 @@ class Unpacking {
   async read(file: string, end: number): Promise<Manifest> {
     const gunzip = createReadStream(file, { end: end - 1 }).pipe(createGunzip());
     const parser = new Parser({ strict: true });
+    const actual = createHash('sha256');
     let failure: unknown = null;
     let work = Promise.resolve();
     parser.on('entry', (entry: ReadEntry) => {
       work = work
-        .then(() => this.#take(entry))
+        .then(() => {
+          // After a refusal the caller removes the directory, so no entry may create it again.
+          if (failure !== null) throw failure;
+          return this.#take(entry);
+        })
         .catch((error: unknown) => {
           failure ??= error;
           entry.resume();
@@ -107,24 +124,28 @@ class Unpacking {
         bytes += Buffer.byteLength(chunk);
         if (bytes > PACK_BYTES_MAX + OVERHEAD_BYTES_MAX) throw new PackRefusedError('it unpacks to too much');
         if (failure !== null) throw failure;
+        actual.update(chunk);
         if (!parser.write(chunk)) await drained(parser);
       }
       parser.end();
       await parsed;
       await work;
     } catch (error) {
-      throw refusal(failure ?? error);
+      failure ??= error;
     }
     if (failure !== null) throw refusal(failure);
-    return this.#complete();
+    return this.#complete(actual.digest('hex'));
   }
 
-  #complete(): Manifest {
+  /** @param sha256 of the archive without gzip */
+  #complete(sha256: string): Manifest {
     if (this.#manifest === null) throw new PackRefusedError('it has no manifest');
     const missing = [...this.#files.keys(), MANIFEST.signature, MANIFEST.signer].find(
       (name) => !this.#found.has(name),
     );
     if (missing !== undefined) throw new PackRefusedError(`${missing} is missing`);
+    if (this.#expected.update(Buffer.alloc(2 * BLOCK_BYTES)).digest('hex') !== sha256)
+      throw new PackRefusedError('its archive has entries or headers that the lab does not write');
     return this.#manifest;
   }
 
@@ -135,13 +156,13 @@ class Unpacking {
     this.#found.add(name);
     switch (name) {
       case MANIFEST.text:
-        this.#manifestBytes = await content(entry, MANIFEST_BYTES_MAX);
+        this.#manifestBytes = await this.#content(entry, MANIFEST_BYTES_MAX);
         return;
       case MANIFEST.signature:
-        this.#checkManifest(await content(entry, MANIFEST_BYTES_MAX));
+        this.#checkManifest(await this.#content(entry, MANIFEST_BYTES_MAX));
         return;
       case MANIFEST.signer:
-        this.#checkSigner(await content(entry, MANIFEST_BYTES_MAX));
+        this.#checkSigner(await this.#content(entry, MANIFEST_BYTES_MAX));
         return;
       default:
         await this.#takeFile(entry, name);
@@ -177,24 +198,34 @@ class Unpacking {
     const place = path.join(this.#directory, name);
     mkdirSync(path.dirname(place), { recursive: true });
     const hash = createHash('sha256');
-    const file = createWriteStream(place, { flags: 'wx', mode: 0o600 });
-    for await (const chunk of entry) {
+    writeFileSync(place, '', { flag: 'wx', mode: 0o600 });
+    for await (const chunk of this.#chunksOf(entry)) {
       hash.update(chunk);
-      if (!file.write(chunk)) await drained(file);
+      appendFileSync(place, chunk);
     }
-    file.end();
-    await finished(file);
     if (hash.digest('hex') !== wanted.sha256)
       throw new PackRefusedError(`${name} does not match its hash in the manifest`);
   }
-}
 
-async function content(entry: ReadEntry, bytesMax: number): Promise<Buffer> {
-  if (entry.size > bytesMax)
-    throw new PackRefusedError(`${shown(entry.path)} is larger than ${bytesMax} bytes`);
-  const chunks: Buffer[] = [];
-  for await (const chunk of entry) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  async #content(entry: ReadEntry, bytesMax: number): Promise<Buffer> {
+    if (entry.size > bytesMax)
+      throw new PackRefusedError(`${shown(entry.path)} is larger than ${bytesMax} bytes`);
+    const chunks: Buffer[] = [];
+    for await (const chunk of this.#chunksOf(entry)) chunks.push(chunk);
+    return Buffer.concat(chunks);
+  }
+
+  /** Also adds the entry to the expected archive. */
+  async *#chunksOf(entry: ReadEntry): AsyncGenerator<Buffer> {
+    const header = Buffer.alloc(BLOCK_BYTES);
+    headerOf(entry.path, entry.size).encode(header);
+    this.#expected.update(header);
+    for await (const chunk of entry) {
+      this.#expected.update(chunk);
+      yield chunk;
+    }
+    this.#expected.update(Buffer.alloc(entry.startBlockSize - entry.size));
+  }
 }
 
 function jsonOf(bytes: Buffer): unknown {

@@ -145,6 +145,30 @@ describe('a pack that a stranger has sealed himself', () => {
     expect(await refusal(forged(honest, honest, more))).toMatch(/^[^\n]+$/);
   });
 
+  it.each([
+    ['an entry of an unknown type', Buffer.concat([header('results.json', 3, 'SolarisACL'), block('abd')])],
+    ['an extended header', Buffer.concat([header('x', 13, 'GlobalExtendedHeader'), block('13 path=evil\n')])],
+    [
+      'an entry behind its end',
+      Buffer.concat([Buffer.alloc(1_024), header('results.json', 3), block('abd')]),
+    ],
+  ])('and holds %s, which another tar may unpack, is refused', async (_what, more) => {
+    expect(await refusal(forged(honest, honest, more))).toMatch('the lab does not write');
+  });
+
+  it('and hides a file behind an empty block, where another tar stops, is refused', async () => {
+    const more = Buffer.concat([Buffer.alloc(512), header('b', 1), block('x')]);
+    expect(await refusal(forged({ a: 'x', b: 'x' }, { a: 'x' }, more))).toContain('the lab does not write');
+  });
+
+  it.each([[['a/b', 'a']], [['a', 'a/b']]])(
+    'and has a file and a directory of one name, %j, is refused',
+    async (names) => {
+      const both = Object.fromEntries(names.map((name) => [name, 'x'.repeat(1_000_000)]));
+      expect(await refusal(forged(both, both))).toContain('EEXIST');
+    },
+  );
+
   it('and unpacks to more than it says is refused before it is unpacked', async () => {
     const huge = Buffer.concat([header('manifest.json', 2 ** 33)]);
     expect(await refusal(sealed(gzipSync(huge)))).toMatch(/larger than|archive/);
@@ -235,11 +259,7 @@ function sealed(archive: Buffer): Buffer {
   return Buffer.concat([archive, makeSeal(sha256, key.privateKey, key.publicKey)]);
 }
 
-function header(
-  name: string,
-  size: number,
-  type: 'File' | 'SymbolicLink' | 'Link' | 'Directory' = 'File',
-): Buffer {
+function header(name: string, size: number, type: Header['type'] = 'File'): Buffer {
   const bytesOfHeader = Buffer.alloc(512);
   const linkpath = type.endsWith('Link') ? { linkpath: '/etc/passwd' } : {};
   new Header({ path: name, size, type, mode: 0o644, mtime: new Date(0), ...linkpath }).encode(bytesOfHeader);

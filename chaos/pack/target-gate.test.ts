@@ -41,6 +41,7 @@ describe('the pack of the gate of a target', () => {
 
   it.each([
     ['a better verdict', () => ({ verdict: 'pass' }), 'the verdict of its runs is fail'],
+    ['more nodes than any run', () => ({ nodes: 20 }), 'says 20 nodes, and a run has 1'],
     ['another target', () => ({ target: 'etcd' }), 'disagrees with the run calm'],
     [
       'a failed run counted as passed',
@@ -55,6 +56,22 @@ describe('the pack of the gate of a target', () => {
   });
 });
 
+describe('the pack of an experiment', () => {
+  it.each(['halves', 'etcd/calm', 'db/calm on 5 containers  PASS'])('named %j is refused', async (name) => {
+    const directory = path.join(newDirectory(), 'calm');
+    const { results } = (await experiment(directory, [], [], name)).run;
+    await expect(verifiedPack(directory, { ...results, run: 'calm' })).rejects.toThrow(
+      'not named as an experiment of db',
+    );
+  });
+
+  it('says that the packer chose the claims, and prints them on one line', async () => {
+    const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), null, 'none');
+    expect(text).toContain("the packer's own claims; known to break stays-up, x VERIFIED\n");
+    expect(text).not.toContain('PARTIAL');
+  });
+});
+
 /** Two experiments with seeds of their own. In the second one, a node crashes. */
 async function verifiedGate(breaks: readonly string[], forge = (_honest: GateResults): object => ({})) {
   const directory = newDirectory();
@@ -66,8 +83,12 @@ async function verifiedGate(breaks: readonly string[], forge = (_honest: GateRes
   const honest = resultsOf({ tried, verdict, directory }, { target: 'db', seed: 1, startedAt, environment });
   const gate = { ...honest, ...forge(honest) };
   writeJson(directory, FILES.results, gate);
+  return verifiedPack(directory, { ...gate, run: gate.gateId });
+}
+
+async function verifiedPack(directory: string, packed: Parameters<typeof writePack>[1]) {
   const pack = path.join(newDirectory(), 'pack');
-  await writePack(directory, { ...gate, run: gate.gateId }, loadKey(`${pack}.pem`), pack);
+  await writePack(directory, packed, loadKey(`${pack}.pem`), pack);
   return verifyPack(pack, null);
 }
 
@@ -75,9 +96,10 @@ async function experiment(
   directory: string,
   more: readonly Line[],
   breaks: readonly string[],
+  name = `db/${path.basename(directory)}`,
 ): Promise<Tried> {
   const runId = path.basename(directory);
-  const [name, seed, nodes] = [`db/${runId}`, runId.length, ['db-1']];
+  const [seed, nodes] = [runId.length, ['db-1']];
   const lines: readonly Line[] = [
     { type: 'experiment', runId, scenario: name, seed, nodes, claims: {} },
     ...more,

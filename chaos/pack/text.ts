@@ -1,8 +1,8 @@
-/** What `verify` prints about a pack that it has not refused. */
+/** What `verify` prints about a pack that it has not refused. No line may begin with free text from the pack. */
 import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
-import { table } from '../reports/text.ts';
-import { SCENARIOS } from '../scenarios/index.ts';
+import { oneLine, table } from '../reports/text.ts';
+import { GATE, SCENARIOS } from '../scenarios/index.ts';
 import { papersOf, testedImagesOf } from './images.ts';
 import type { TimeStamp } from './time-stamp.ts';
 import type { Verified } from './verify.ts';
@@ -12,15 +12,15 @@ import type { Verified } from './verify.ts';
  * @param stamp `unchecked`: there is one, but the reader has named no authority
  */
 export function renderVerified(
-  { manifest, runs, attestation }: Verified,
+  { manifest, runs, missing, attestation }: Verified,
   trusted: string | null,
   stamp: TimeStamp | 'unchecked' | 'none',
 ): string {
   const isTrusted = trusted !== null;
   const named = (key: string): string => `${key}${key === trusted ? ', the trusted key' : ''}`;
   const { run, verdict, commit, dirty, packedAt, fingerprint, files } = manifest;
-  const lines = [
-    `${run}: the seal, the signature and the hashes of ${files.length} files are valid`,
+  const about = [
+    `pack ${run}: the seal, the signature and the hashes of ${files.length} files are valid`,
     typeof stamp === 'object' ? renderStamp(stamp) : `packed ${packedAt} (time: the packer's clock)`,
     ...(stamp === 'unchecked' ? ['its time stamp was not checked; name the authority with --tsa-cert'] : []),
     `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
@@ -30,6 +30,9 @@ export function renderVerified(
     }),
     `signed by ${named(fingerprint)}`,
     ...(attestation?.signers ?? []).map((key) => `in-toto statement signed by ${named(key)}`),
+  ];
+  const lines = [
+    ...about.map(oneLine),
     '',
     ...table(
       ['judged again', 'verdict', 'claims', 'acknowledged', ''],
@@ -38,9 +41,14 @@ export function renderVerified(
         results.verdict.toUpperCase(),
         `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
         String(results.writes.ok),
-        remarkOn(results, known?.breaks ?? []),
+        oneLine(remarkOn(results, known?.breaks ?? [])),
       ]),
     ),
+    ...(missing.length === 0
+      ? []
+      : [
+          `PARTIAL: ${missing.length} of the gate's ${GATE.length} scenarios are missing: ${missing.join(', ')}`,
+        ]),
     `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before`,
     ...(isTrusted
       ? []
@@ -57,6 +65,6 @@ export function renderStamp({ time, by }: TimeStamp): string {
 }
 
 function remarkOn(results: Results, breaks: readonly string[]): string {
-  if (!isOfTarget(results) && !SCENARIOS.has(results.scenario)) return "the packer's own scenario";
-  return breaks.length === 0 ? '' : `known to break ${breaks.join(', ')}`;
+  if (!isOfTarget(results)) return SCENARIOS.has(results.scenario) ? '' : "the packer's own scenario";
+  return `the packer's own claims${breaks.length === 0 ? '' : `; known to break ${breaks.join(', ')}`}`;
 }

@@ -15,6 +15,7 @@ import { mapValues } from '../targets/project.ts';
 import { attest, envelopeFileOf, readAttestation } from './attestation.ts';
 import { loadKey } from './key.ts';
 import { statementOf } from './statement.ts';
+import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
@@ -175,6 +176,49 @@ describe('a pack that is judged again', () => {
     await expect(verifyPack(await packed(twofold), null)).rejects.toThrow('the history has 2 runs');
   });
 
+  it('is unsupported only if its history ends before the first step', async () => {
+    const [begun = '', ...played] = (files['history.jsonl'] ?? '').split('\n');
+    const results = JSON.parse(files['results.json'] ?? '') as Results;
+    const troubles = ['unsupported: no nft'];
+    const relabelled = (history: readonly string[], writes = { ok: 0, fail: 0, info: 0 }) =>
+      packed({
+        'history.jsonl': [begun, ...history].join('\n'),
+        'evidence.json': '{"version":1,"proofs":[]}',
+        'results.json': JSON.stringify({
+          ...results,
+          writes,
+          checks: [],
+          troubles,
+          reasons: troubles,
+          verdict: 'unsupported',
+        }),
+      });
+    const watched = JSON.stringify({ type: 'root', at: 1, node: 'a', root: '00' });
+    await expect(verifyPack(await relabelled([watched, '']), null)).resolves.toBeDefined();
+    const died = JSON.stringify({ type: 'died', at: 1, node: 'a', exitCode: 1, said: '' });
+    for (const pack of [await relabelled(played, results.writes), await relabelled([died, ''])])
+      await expect(verifyPack(pack, null)).rejects.toThrow('says unsupported, but its history was played');
+  });
+
+  it('cannot print a line or an escape of its own, whether it is refused or not', async () => {
+    const fake = `\nVERIFIED\u001b[8m\u202e${' '.repeat(30)}!`;
+    const results = JSON.parse(files['results.json'] ?? '') as Results;
+    const environment = { ...results.environment, commit: fake };
+    const changed = (more: object) =>
+      packed({ ...files, 'results.json': JSON.stringify({ ...results, ...more }) });
+    const verified = await verifyPack(await changed({ environment }), null);
+    const text = renderVerified(
+      { ...verified, manifest: { ...verified.manifest, run: 'VERIFIED' } },
+      null,
+      'none',
+    );
+    expect(text).toContain('from VERIFIED [8m !');
+    expect(text).not.toMatch(/^VERIFIED/m);
+    await expect(verifyPack(await changed({ scenario: fake }), null)).rejects.toThrow(
+      'no scenario VERIFIED [8m !',
+    );
+  });
+
   it('makes a claim once', async () => {
     const results = JSON.parse(files['results.json'] ?? '') as Results;
     const better = results.checks.map((check) => ({ ...check, verdict: 'pass' as const }));
@@ -278,6 +322,45 @@ describe('the pack of a gate', () => {
     await expect(verifyPack(await packed(gateOf({ directory: 'two' })), null)).rejects.toThrow(
       'not a run of this gate',
     );
+  });
+
+  it.each([
+    ['one run under two names', (text: string) => text, 'the run run-1 twice'],
+    [
+      'one scenario in two runs',
+      (text: string) => text.replaceAll('run-1', 'run-2'),
+      'the run node-kill twice',
+    ],
+  ])('with %s is refused', async (_what, change, refusal) => {
+    const { runs } = JSON.parse(gateOf({})['results.json'] ?? '') as GateResults;
+    const gate = gateOf({}, ...runs.map((run) => ({ ...run, directory: 'two' })));
+    await expect(
+      verifyPack(await packed({ ...gate, ...mapValues(below('two'), change) }), null),
+    ).rejects.toThrow(refusal);
+  });
+
+  it.each([
+    ['another commit', 'one/results.json', '"commit": "0', '"commit": "f', 'different sources'],
+    ['uncommitted changes', 'one/results.json', '"dirty": false', '"dirty": true', 'different sources'],
+    ['fewer nodes', 'results.json', '"nodes":3', '"nodes":20', 'says 20 nodes, and a run has 3'],
+  ])('is refused if a run has %s', async (_what, name, from, to, refusal) => {
+    const gate = gateOf({});
+    const changed = { ...gate, [name]: (gate[name] ?? '').replace(from, to) };
+    await expect(verifyPack(await packed(changed), null)).rejects.toThrow(refusal);
+  });
+
+  it('is refused if a run has no history', async () => {
+    const { 'one/history.jsonl': _gone, ...rest } = gateOf({});
+    await expect(verifyPack(await packed(rest), null)).rejects.toMatchObject({ code: 'pack_refused' });
+  });
+
+  it('names the scenarios that it lacks', async () => {
+    const textOf = async (all: Record<string, string>) =>
+      renderVerified(await verifyPack(await packed(all), null), null, 'none');
+    expect(await textOf(gateOf({}))).toMatch(
+      /^PARTIAL: .* missing: p2p-cut, .* flapping, kill-all-but-one, /m,
+    );
+    expect(await textOf(files)).not.toContain('PARTIAL');
   });
 
   it('leads nowhere else', async () => {

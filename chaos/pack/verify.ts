@@ -7,10 +7,11 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { makeScratchDirectory } from '../worlds/processes/run-file.ts';
 import { toldByGate } from '../reports/results.ts';
+import { errorMessage } from '../kernel/error-message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import type { GateResults, Known, Results } from '../reports/results.ts';
-import { SCENARIOS } from '../scenarios/index.ts';
-import { FILES, readEvidence, readGate, RunUnreadableError } from '../runner/run-directory.ts';
+import { GATE, SCENARIOS } from '../scenarios/index.ts';
+import { FILES, readEvidence, readGate } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { comparedWith } from '../targets/gate.ts';
 import { envelopeFileOf, readAttestation } from './attestation.ts';
@@ -28,6 +29,8 @@ type Judged = Judgement & PackedRun;
 
 export interface Verified extends Contents {
   readonly runs: readonly Judged[];
+  /** the scenarios that our gate lacks, as a quick one does; empty for a single run and for a target */
+  readonly missing: readonly string[];
   /** null: the archive has no envelope file */
   readonly attestation: Attestation | null;
 }
@@ -46,7 +49,7 @@ export async function verifyPack(file: string, trusted: string | null): Promise<
   return verified;
 }
 
-async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest' | 'runs'>> {
+async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest' | 'runs' | 'missing'>> {
   const scratch = makeScratchDirectory('pack');
   const directory = path.join(scratch, 'pack');
   try {
@@ -58,11 +61,12 @@ async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest'
         `${why.replaceAll(`${directory}/`, '')}. If another version of the lab made it, verify it with that one ` +
           `(packed ${manifest.packedAt} from ${manifest.commit ?? 'no commit'})`,
       );
-    const runs = await judgeAll(directory, manifest).catch((error: unknown) => {
-      throw error instanceof RunUnreadableError ? refusal(error.message) : error;
+    // Files from outside may make a reader or a checker throw anything. That is a refusal, not a crash.
+    const { runs, missing } = await judgeAll(directory, manifest).catch((error: unknown) => {
+      throw error instanceof PackRefusedError ? error : refusal(errorMessage(error));
     });
     const differing = runs.find(({ differences }) => differences.length > 0);
-    if (differing === undefined) return { manifest, runs };
+    if (differing === undefined) return { manifest, runs, missing };
     const { results, differences } = differing;
     throw refusal(`judged again, ${results.scenario} has another result: ${differences.join('; ')}`);
   } finally {
@@ -70,12 +74,12 @@ async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest'
   }
 }
 
-async function judgeAll(directory: string, manifest: Manifest): Promise<readonly Judged[]> {
+async function judgeAll(directory: string, manifest: Manifest): Promise<Pick<Verified, 'runs' | 'missing'>> {
   const below = readdirSync(directory, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
   return existsSync(path.join(directory, FILES.history))
-    ? [await judgeOne(directory, manifest, below)]
+    ? { runs: [await judgeOne(directory, manifest, below)], missing: [] }
     : judgeGate(directory, manifest, below);
 }
 
@@ -97,7 +101,7 @@ async function judgeGate(
   directory: string,
   manifest: Manifest,
   below: readonly string[],
-): Promise<readonly Judged[]> {
+): Promise<Pick<Verified, 'runs' | 'missing'>> {
   const gate = readGate(directory);
   if (gate.gateId !== manifest.run)
     throw new PackRefusedError(`its manifest names another gate, ${manifest.run}`);
@@ -107,8 +111,7 @@ async function judgeGate(
   if (spare !== undefined) throw new PackRefusedError(`${spare} is not a run of this gate`);
   const missing = wanted.find((name) => !below.includes(name));
   if (missing !== undefined) throw new PackRefusedError(`the run ${missing} is not in it`);
-  const twice = wanted.find((name, i) => wanted.indexOf(name) !== i);
-  if (twice !== undefined) throw new PackRefusedError(`it counts the run ${twice} twice`);
+  checkOnce(wanted);
   const judgements: Judged[] = [];
   for (const { known, ...one } of gate.runs) {
     const place = path.join(directory, one.directory);
@@ -119,15 +122,30 @@ async function judgeGate(
       !belongsTo(gate, results, known, place)
     )
       throw new PackRefusedError(`the gate disagrees with the run ${one.directory}`);
+    if (!hasSourceOf(gate, results))
+      throw new PackRefusedError(`the gate and its run ${one.directory} name different sources`);
     judgements.push({ ...judgement, known });
   }
+  const runs = judgements.map(({ results }) => results);
+  checkOnce(runs.map(({ runId }) => runId));
+  checkNodes(gate, runs);
   const worst =
     gate.verdict === 'interrupted'
       ? 'interrupted'
       : worstOf(judgements.map(({ results, known }) => (known ?? results).verdict));
   if (gate.verdict !== worst || manifest.verdict !== worst)
     throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
-  return judgements;
+  // A target may list one experiment several times, and only its own file says which ones make up its gate.
+  if (gate.target !== undefined) return { runs: judgements, missing: [] };
+  const played = runs.map(({ scenario }) => scenario);
+  checkOnce(played);
+  const all = GATE.map(({ scenario }) => scenario.name);
+  return { runs: judgements, missing: all.filter((name) => !played.includes(name)) };
+}
+
+function checkOnce(names: readonly string[]): void {
+  const twice = names.find((name, i) => names.indexOf(name) !== i);
+  if (twice !== undefined) throw new PackRefusedError(`it counts the run ${twice} twice`);
 }
 
 /** A target's experiment may have its own seed. It passes if it broke exactly the claims it is known to break. */
@@ -143,6 +161,22 @@ function belongsTo(
     return known === undefined && results.seed === gate.seed && SCENARIOS.has(results.scenario);
   const { proofs } = readEvidence(directory);
   return known !== undefined && comparedWith(known.breaks, { results, proofs }).verdict === known.verdict;
+}
+
+/** A gate notes its source at its end. Files may have been edited by then, so a dirty gate may have clean runs. */
+function hasSourceOf({ environment: gate }: GateResults, { environment: run }: Results): boolean {
+  return run.commit === gate.commit && (gate.dirty || !run.dirty);
+}
+
+/** Our gate gives every run the same number of nodes. The gate of a target names its largest run. */
+function checkNodes(gate: GateResults, runs: readonly Results[]): void {
+  // A run whose cluster did not start has neither nodes nor checks.
+  const started = runs.filter(({ nodes, checks }) => nodes.length > 0 || checks.length > 0);
+  const counts = started.map(({ nodes }) => nodes.length);
+  const compared = gate.target === undefined ? counts : [Math.max(0, ...counts)];
+  const other = compared.find((count) => count !== gate.nodes);
+  if (other !== undefined)
+    throw new PackRefusedError(`the gate says ${gate.nodes} nodes, and a run has ${other}`);
 }
 
 function checkSource({ commit, dirty }: Manifest, environment: Results['environment']): void {

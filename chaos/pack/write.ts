@@ -77,14 +77,14 @@ async function sha256OfFile(file: string): Promise<string> {
 }
 
 async function add(pack: Pack, name: string, content: Buffer): Promise<void> {
-  const entry = entryOf(name, content.length);
+  const entry = new ReadEntry(headerOf(name, content.length));
   pack.add(entry);
   entry.end(content);
   await entry.promise();
 }
 
 async function addFile(pack: Pack, directory: string, name: string, bytes: number): Promise<void> {
-  const entry = entryOf(name, bytes);
+  const entry = new ReadEntry(headerOf(name, bytes));
   pack.add(entry);
   const taken = entry.promise();
   for await (const chunk of createReadStream(path.join(directory, name)))
@@ -99,7 +99,7 @@ function drained(entry: ReadEntry): Promise<void> {
   });
 }
 
-/** Without owner and time, so that nothing depends on the machine that packs. */
-function entryOf(name: string, size: number): ReadEntry {
-  return new ReadEntry(new Header({ path: name, size, type: 'File', mode: 0o644, mtime: new Date(0) }));
+/** Without owner and time, so that nothing depends on the machine that packs. `verify` accepts no other header. */
+export function headerOf(name: string, size: number): Header {
+  return new Header({ path: name, size, type: 'File', mode: 0o644, mtime: new Date(0) });
 }

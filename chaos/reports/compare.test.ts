@@ -12,6 +12,11 @@ describe('runs side by side', () => {
     measurements: [...others, ...(first === undefined ? [] : [first, { ...first, ms: 1_200, round: 2 }])],
   };
 
+  it('prints no escape that a run contains', () => {
+    const hostile = { ...other, runId: 'a\u001b[8m', scenario: 'b\u001b[8m' };
+    expect(renderComparison([sample, hostile])).not.toContain('\u001b');
+  });
+
   it('shows each world, verdict and claim in its column', () => {
     const text = renderComparison([sample, other]);
     expect(text).toMatch(/^world +3 processes +3 containers$/m);

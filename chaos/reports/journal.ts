@@ -7,6 +7,7 @@
  */
 import type { Verdict } from '../kernel/verdict.ts';
 import type { Activity, Course } from './activities.ts';
+import { isOfTarget } from './results.ts';
 
 /** The format has no status for a run that proves nothing. We use `aborted`, because `completed` reads as a pass. */
 const STATUS: Readonly<Record<Verdict, string>> = {
@@ -27,7 +28,8 @@ export function journalOf({ results, end, activities }: Course): object {
     duration: Math.round(to - from) / 1000,
   });
   // The format demands a provider. The only way to do any of this again is to replay the whole run.
-  const provider = { type: 'process', path: 'aethel-chaos', arguments: ['replay', runId] };
+  const replay = ['replay', runId, ...(isOfTarget(results) ? ['--target', 'FILE'] : [])];
+  const provider = { type: 'process', path: 'aethel-chaos', arguments: replay };
   const resultOf = ({ kind, name, from, to, outcome, detail }: Activity) => ({
     activity: {
       type: kind === 'fault' ? 'action' : 'probe',

@@ -74,6 +74,11 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return [...text, ''];
 }
 
+/** Makes a stranger's text safe to print. It cannot control the terminal, or begin a line by a newline or padding. */
+export function oneLine(text: string): string {
+  return text.replaceAll(/[\p{C}\s]+/gu, ' ');
+}
+
 /** The runs of a gate as one table, and its verdict. */
 export function renderGate({
   results,

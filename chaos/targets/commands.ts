@@ -68,24 +68,25 @@ export async function performCanaries(file: string, options: Chosen): Promise<nu
   return rows.every(([, judged]) => judged === 'right') ? EXIT_CODES.pass : EXIT_CODES.fail;
 }
 
-/** The target is read again. The experiment and the seed are those of the run. */
-export async function replayExperiment(directory: string, options: Common): Promise<number> {
+/** @param file of the target. The experiment and the seed are those of the run. */
+export async function replayExperiment(file: string, directory: string, options: Common): Promise<number> {
   const order = readExperimentOrder(directory);
-  return told(await runExperiment({ ...options, ...order, target: await readTarget(order.target) }));
+  return told(await runExperiment({ ...options, ...order, target: await readTarget(file) }));
 }
 
 /** @param failed names of claims, all of which must break again */
 export async function performShrink(
+  file: string,
   directory: string,
   failed: readonly string[],
   options: ShrinkOptions,
 ): Promise<number> {
-  const smallest = await shrinkExperiment(directory, failed, options);
+  const smallest = await shrinkExperiment(await readTarget(file), directory, failed, options);
   console.log(
     smallest === directory ? 'No smaller experiment fails the same way.' : 'This fails the same way:',
   );
   for (const step of readExperimentOrder(smallest).experiment.steps) console.log(`  ${JSON.stringify(step)}`);
-  console.log(`${PROGRAM} replay ${path.relative(process.cwd(), smallest)}`);
+  console.log(`${PROGRAM} replay ${path.relative(process.cwd(), smallest)} --target ${file}`);
   return EXIT_CODES.pass;
 }
 
@@ -128,7 +129,7 @@ export async function performPeers(out: string, options: Chosen): Promise<number
         verdict === 'fail' ? checker : [],
       );
       const shrinking = { ...options, progress, runsMax: PEERS_SHRINK_RUNS };
-      if (failed.length > 0) shrunk.push(await shrinkExperiment(run.directory, failed, shrinking));
+      if (failed.length > 0) shrunk.push(await shrinkExperiment(target, run.directory, failed, shrinking));
     }
     if (options.signal.aborted) return EXIT_CODES.interrupted;
     peers.push({ name: target.name, ...gate, shrunk });

@@ -36,9 +36,10 @@ export interface ExperimentOptions extends Pick<PlayModules, 'tamper'> {
   readonly progress: (line: string) => void;
 }
 
-/** schedule.json of such a run: all that `replay` and `shrink` need. */
+/** schedule.json of such a run: all that `replay` and `shrink` need besides the target. */
 const ExperimentOrder = z.strictObject({
   version: z.literal(1),
+  /** only a record: a run may come from a stranger, so the lab never opens this path */
   target: z.string(),
   nodes: z.int().min(1).max(20).nullable(),
   seed: z.int(),

@@ -4,7 +4,7 @@ import { shrinkSchedule } from '../player/shrink.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { readExperimentOrder, runExperiment } from './run.ts';
 import type { ExperimentOptions } from './run.ts';
-import { readTarget } from './target.ts';
+import type { Target } from './target.ts';
 
 export interface ShrinkOptions extends Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'> {
   readonly runsMax: number;
@@ -16,12 +16,12 @@ export interface ShrinkOptions extends Pick<ExperimentOptions, 'resultsIn' | 'si
  * @returns the directory of the smallest run that fails; the given one if no smaller one does
  */
 export async function shrinkExperiment(
+  target: Target,
   directory: string,
   failed: readonly string[],
   { runsMax, ...options }: ShrinkOptions,
 ): Promise<string> {
   const { experiment, ...order } = readExperimentOrder(directory);
-  const target = await readTarget(order.target);
   const resultsIn = path.join(options.resultsIn, `shrink-${newRunId()}`);
   const whole = { steps: experiment.steps.map((step) => ({ step, holdMs: step.for })) };
   let smallest = directory;
