@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { CODE_POINT } from '../test/support/code-point.ts';
 import { CLUSTER_KEY as KEY, OTHER_CLUSTER_KEY } from '../test/support/cluster-keys.ts';
 import { inspectConfig, loadConfig } from './config.ts';
+import { checkConfig } from './config/check.ts';
 import { ConfigError, lineOf } from './errors.ts';
 import type { Config, Inspection } from './config.ts';
 import { CLOSED, type Exposure, type Files } from './config/exposure.ts';
@@ -289,6 +290,62 @@ describe('invalid values', () => {
   );
 });
 
+describe('a secret in the wrong place', () => {
+  const SECRET = 'vk3x9q71/mzt5w2pd';
+  const printed = (env: Env, files = {}): string => checkConfig(inspect(env, files), true).text;
+
+  it.each([
+    'AETHEL_CLUSTER_KEY_FILE',
+    'AETHEL_CLUSTER_KEY_ACCEPTED_FILE',
+    'AETHEL_API_TOKEN_FILE',
+    'AETHEL_API_TOKENS_FILE',
+    'AETHEL_TLS_KEY_FILE',
+    'AETHEL_TLS_CERT_FILE',
+  ])('is not printed as the path in %s', (name) => {
+    const text = printed({ AETHEL_CLUSTER_KEY: undefined, [name]: SECRET });
+    expect(text).toContain('cannot be read (ENOENT)');
+    expect(text).not.toContain(SECRET);
+  });
+
+  it.each([
+    ['AETHEL_LOG_LEVEL', 'AETHEL_LOG_LEVEL=info'],
+    ['AETHEL_STATE_DIR', 'AETHEL_STATE_DIR=/data '],
+    ['AETHEL_HTTP_NAMES', 'AETHEL_HTTP_NAMES=a, '],
+    ['AETHEL_CLUSTER_KEY', `AETHEL_CLUSTER_KEY=${KEY}`],
+    ['NO_PROXY', 'NO_PROXY=a '],
+    ['.env', 'TZ=UTC '],
+    ['.env', 'TZ="UTC"'],
+  ])('is refused and not printed on the line of %s: %s', (name, start) => {
+    const files = { '.env': `${start}AETHEL_API_TOKEN=${SECRET}\n` };
+    expect(problemsOf({}, files)).toMatchObject([
+      { name, problem: expect.stringContaining('has AETHEL_API_TOKEN= inside its value'), at: { line: 1 } },
+    ]);
+    expect(printed({}, files)).not.toContain(SECRET);
+  });
+
+  it("is not seen in a comment, or in another program's quotes or proxy", () => {
+    const text =
+      'AETHEL_ZONE=a # AETHEL_ZONE=b\nTZ=UTC # AETHEL_ZONE=c\nRUN="AETHEL_ZONE=d node"\nARGS=-e HTTP_PROXY=x\n';
+    expect(load({}, { '.env': text }).zone).toBe('a');
+  });
+
+  it.each([
+    ['AETHEL_TRACES_URL', 'https://user:hunter2/hunter2@host'],
+    ['AETHEL_TRACES_URL', 'https://user:hunter2@hunter2@host'],
+    ['AETHEL_TRACES_URL', 'user:hunter2@host'],
+    ['AETHEL_TRACES_URL', 'https://user:hunter2'],
+    ['AETHEL_TRACES_URL', 'https://host/?token=hunter2'],
+    ['AETHEL_LATTICE_NODES', 'http://a,http://user:hunter2,hunter2 hunter2@host'],
+    ['NO_PROXY', 'http://user:hunter2@host'],
+    ['AETHEL_ENV_FILE', 'AETHEL_API_TOKEN=hunter2'],
+    ['AETHEL_OPERATOR_KEY', KEY],
+    ['AETHEL_OPERATOR_KEY', 'aethel_0123abcd_hunter2'],
+    ['AETHEL_OPERATOR_KEY', '-----BEGIN PRIVATE KEY-----\nhunter2'],
+  ])('is not printed from %s=%j', (name, value) => {
+    expect(printed({ [name]: value })).not.toMatch(new RegExp(`hunter2|${KEY}`));
+  });
+});
+
 describe('files that others can reach', () => {
   const inspected = (
     is: Exposure['is'],
@@ -437,7 +494,7 @@ describe('files', () => {
 
   it('refuses a secret file that is missing or short, and a secret given twice', () => {
     const env = { AETHEL_CLUSTER_KEY: undefined, AETHEL_CLUSTER_KEY_FILE: '/run/key' };
-    expect(problemsOf(env)[0]?.problem).toBe('/run/key cannot be read (ENOENT)');
+    expect(problemsOf(env)[0]?.problem).toContain('the file cannot be read (ENOENT)');
     expect(problemsOf(env, { '/run/key': 'short\n' })[0]?.problem).toContain('(is 5)');
     expect(problemsOf({ AETHEL_CLUSTER_KEY_FILE: '/run/key' }, { '/run/key': KEY })[0]?.problem).toContain(
       'choose one',

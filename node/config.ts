@@ -14,6 +14,7 @@ import {
   complainOfTwoGrounds,
   describeInjected,
   shownName,
+  withoutSwallowed,
 } from './config/complaints.ts';
 import { withoutInjected } from './config/injected.ts';
 import { CLOSED, type Exposure, type Files } from './config/exposure.ts';
@@ -163,7 +164,7 @@ export function inspectConfig(env: Env, files: Files): Inspection {
 
   const { given: sifted, injected } = withoutInjected(env);
   if (injected.length > 0) warn(injected[0] ?? '', describeInjected(injected));
-  const all = { ...withProxies(sifted), ...withProxies(file.variables) };
+  const all = withoutSwallowed({ ...withProxies(sifted), ...withProxies(file.variables) }, complain);
   const given = withoutEmpty(all);
   complainOfNames(given, complain);
   complainOfQuotes(given, complain);
@@ -220,7 +221,9 @@ export function inspectConfig(env: Env, files: Files): Inspection {
     return given[name] === undefined ? 'default' : 'environment';
   };
   const clusterKeyFile = given['AETHEL_CLUSTER_KEY_FILE'] ?? null;
-  const settings = settingsOf(given, proxies, originOf);
+  // The path of a refused file may be the secret itself.
+  const refused = problems.map(({ name }) => name).filter((name) => name.endsWith('_FILE'));
+  const settings = settingsOf(given, proxies, originOf).filter(({ name }) => !refused.includes(name));
   const apiToken = token === null ? null : textOf(token);
   const told = { problems, warnings, secrets, settings, clusterKeyFile, apiTokensFile, apiToken };
   if (problems.length > 0 || !variables.success || clusterKey === null) return { config: null, ...told };

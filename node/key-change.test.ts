@@ -64,6 +64,21 @@ it('waits until nodes have read the step before', async () => {
   expect(Date.now() - at).toBeGreaterThan(200);
 });
 
+it('refuses a step while another one waits, and still lists the keys', async () => {
+  await run('add');
+  const first = changeKey('use', file, 300);
+  const [second, list] = [run('remove'), run('list')];
+  await expect(second).rejects.toThrow('another command is changing it');
+  expect(await list).toHaveLength(2);
+  expect((await first).keys[1]).toEqual({ fingerprint: OLD, use: 'accepted' });
+});
+
+it.each<KeyStep>(['list', 'add'])('%s does not print a key that was given as the path', async (step) => {
+  const message = await changeKey(step, CLUSTER_KEY).catch(String);
+  expect(message).toContain('ENOENT');
+  expect(message).not.toContain(CLUSTER_KEY);
+});
+
 async function run(step: KeyStep): Promise<readonly string[]> {
   const { keys, advice } = await changeKey(step, file, 0);
   return [

@@ -14,6 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fingerprintOf, keyFileText } from './config/key-file.ts';
 import { clusterKeyOf } from './config/secrets.ts';
 import { KeygenError } from './errors.ts';
+import { lockFile } from './file-lock.ts';
 import { readKeyFile, reasonOf } from './keygen.ts';
 import type { ClusterKeys } from './ports.ts';
 import { replaceFile } from './replace-file.ts';
@@ -33,15 +34,22 @@ export interface KeyReport {
 export async function changeKey(step: KeyStep, file: string, pauseMs = STEP_PAUSE_MS): Promise<KeyReport> {
   const keys = keysOf(file);
   if (step === 'list') return { keys: describe(keys), advice: null };
-  const next = nextKeys(step, keys);
+  let release: (() => void) | undefined;
   try {
+    // No waiting for the lock: a second `key use` would undo the first.
+    release = lockFile(file, 0);
+    // Another command may have changed the keys before we had the lock.
+    const next = nextKeys(step, keysOf(file));
     const ageMs = Math.max(0, Date.now() - statSync(file).mtimeMs);
     if (step !== 'add') await sleep(Math.max(0, pauseMs - ageMs));
     replaceFile(realpathSync(file), keyFileText(next));
+    return { keys: describe(next), advice: ADVICE[step] };
   } catch (error) {
+    if (error instanceof KeygenError) throw error;
     throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
+  } finally {
+    release?.();
   }
-  return { keys: describe(next), advice: ADVICE[step] };
 }
 
 const ADVICE = {

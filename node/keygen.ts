@@ -92,8 +92,10 @@ export function readKeyFile(file: string): Secret {
     warn: () => undefined,
   });
   if (secret !== null) return secret;
+  // A name that leads to no file may be the key itself.
+  const name = existsSync(file) ? file : 'the key file';
   throw new KeygenError(
-    `${file} cannot be used: ${problems.join('; ')}. keygen creates a new key where there is none`,
+    `${name} cannot be used: ${problems.join('; ')}. keygen creates a new key where there is none`,
   );
 }
 

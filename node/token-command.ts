@@ -7,9 +7,13 @@ import { existsSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseTokenFile, Role, TokenName, tokenFileText, type TokenEntry } from './config/token-file.ts';
 import { TokenError } from './errors.ts';
+import { lockFile } from './file-lock.ts';
 import { saltedHash } from './http/tokens.ts';
 import { reasonOf, writeFlushed } from './keygen.ts';
 import { replaceFile } from './replace-file.ts';
+
+/** A guess. Another command needs the file for milliseconds, unless it is frozen. */
+const PATIENCE_MS = 10_000;
 
 /**
  * @param words `add NAME ROLE…`, `list` or `revoke NAME…`
@@ -19,12 +23,20 @@ import { replaceFile } from './replace-file.ts';
  */
 export function runToken(words: readonly string[], file: string, isCertificate = false): string {
   const [verb, ...names] = words;
-  const tokens = tokensIn(file);
-  if (verb === 'add') return add(tokens, names, file, isCertificate);
-  if (verb === 'revoke') return revoke(tokens, names, file);
   if (verb === 'list' && names.length === 0)
-    return tokens.length === 0 ? 'there are no tokens' : tokens.map(lineOf).join('\n');
-  throw new TokenError('use token add NAME ROLE…, token list or token revoke NAME…; see --help');
+    return tokensIn(file).map(lineOf).join('\n') || 'there are no tokens';
+  if (verb !== 'add' && verb !== 'revoke')
+    throw new TokenError('use token add NAME ROLE…, token list or token revoke NAME…; see --help');
+  const release = writing(file, () => {
+    if (verb === 'add') mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+    return lockFile(file, PATIENCE_MS);
+  });
+  try {
+    const tokens = tokensIn(file);
+    return verb === 'add' ? add(tokens, names, file, isCertificate) : revoke(tokens, names, file);
+  } finally {
+    release();
+  }
 }
 
 function add(
@@ -96,10 +108,12 @@ function write(file: string, tokens: readonly TokenEntry[]): void {
   // Never write a file that a node would refuse.
   const problem = parseTokenFile(text);
   if (typeof problem === 'string') throw new TokenError(problem);
+  writing(file, () => (existsSync(file) ? replaceFile(realpathSync(file), text) : writeFlushed(file, text)));
+}
+
+function writing<T>(file: string, run: () => T): T {
   try {
-    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    if (existsSync(file)) replaceFile(realpathSync(file), text);
-    else writeFlushed(file, text);
+    return run();
   } catch (error) {
     throw new TokenError(`cannot write ${file}: ${reasonOf(error)}`);
   }

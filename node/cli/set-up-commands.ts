@@ -4,11 +4,10 @@ import { checkConfig } from '../config/check.ts';
 import { disk } from '../config/exposure.ts';
 import { inspectConfig } from '../config.ts';
 import { CommandError, EXIT } from '../errors.ts';
-import { changeKey, type KeyStep } from '../key-change.ts';
+import type { KeyStep } from '../key-change.ts';
 import { makeKeyFile } from '../keygen.ts';
 import { certify, initOperator } from '../operator.ts';
 import type { Word } from '../protocol/members/certificate.ts';
-import { runToken } from '../token-command.ts';
 import type { Call, Command } from './command.ts';
 
 const OPERATOR: readonly [string, string] = ['--operator <dir>', 'the directory of the operator’s key'];
@@ -136,6 +135,8 @@ function keyStep(step: KeyStep, summary: string): Command {
     run: async ({ value, say }) => {
       const file = value('file') ?? inspectConfig(process.env, disk).clusterKeyFile;
       if (file === null) throw new CommandError('key needs --file FILE, or AETHEL_CLUSTER_KEY_FILE');
+      // The file's lock needs a package with native code, which other commands do not load.
+      const { changeKey } = await import('../key-change.ts');
       const { keys, advice } = await changeKey(step, file);
       const lines = keys.map(({ fingerprint, use }) => `${fingerprint}  ${use}`);
       say([...lines, ...(advice === null ? [] : [advice])].join('\n'), { keys });
@@ -163,6 +164,7 @@ function tokenStep(verb: 'add' | 'list' | 'revoke', args: string | undefined, su
       const file = value('file') ?? inspectConfig(process.env, disk).apiTokensFile;
       if (file === null) throw new CommandError('token needs --file FILE, or AETHEL_API_TOKENS_FILE');
       const isCertificate = has('certificate');
+      const { runToken } = await import('../token-command.ts');
       const text = runToken([verb, ...names], file, isCertificate);
       const added = { name: names[0], token: isCertificate ? null : text };
       say(text, verb === 'add' ? added : text.split('\n'));

@@ -7,7 +7,7 @@
 import { readFileSync } from 'node:fs';
 import { inspectConfig } from '../config.ts';
 import { disk } from '../config/exposure.ts';
-import { codeOf } from '../config/values.ts';
+import { clip, unreadable } from '../config/values.ts';
 import { CommandError, EXIT, lineOf } from '../errors.ts';
 import type { Command } from './command.ts';
 import { NodeClient } from './node-client.ts';
@@ -38,7 +38,7 @@ function near(host: string): string {
 function baseUrl(text: string): string {
   const url = URL.parse(text);
   if (url === null || (url.protocol !== 'http:' && url.protocol !== 'https:'))
-    throw new CommandError(`--at ${text} is not a URL like http://192.0.2.1:8000`);
+    throw new CommandError(`--at ${clip(text)} is not a URL like http://192.0.2.1:8000`);
   return url.origin + url.pathname.replace(/\/+$/, '');
 }
 
@@ -46,6 +46,6 @@ function readToken(file: string): string {
   try {
     return readFileSync(file, 'utf8').trim();
   } catch (error) {
-    throw new CommandError(`--token-file ${file} cannot be read (${codeOf(error)})`, EXIT.store);
+    throw new CommandError(`--token-file: ${unreadable(error)}`, EXIT.store);
   }
 }

@@ -1,11 +1,12 @@
 /**
- * Mistakes that concern more than one value: misspelt names, quotes that became part of a value, and contradicting
- * settings.
+ * Mistakes that concern more than one value: misspelt names, quotes or other settings that became part of a value, and
+ * contradicting settings.
  */
 import { nearest } from './nearest.ts';
-import { normalized } from './env-file.ts';
+import { normalized, swallowed } from './env-file.ts';
+import { PROXY_VARIABLES } from './proxies.ts';
 import { SECRETS } from './secrets.ts';
-import { clip, type Complain, type Env } from './values.ts';
+import { clip, SETTING_START, type Complain, type Env } from './values.ts';
 import { KNOWN, TOOLING, Variables } from './variables.ts';
 
 export function complainOfNames(given: Env, complain: Complain): void {
@@ -26,6 +27,18 @@ export function complainOfNames(given: Env, complain: Complain): void {
 export function shownName(name: string): string {
   const secret = KNOWN.includes(name) ? undefined : SECRETS.find((start) => name.startsWith(start));
   return secret === undefined ? clip(name) : `${secret}…`;
+}
+
+/** Reports values that contain another setting, and cuts it off, because it may be a secret. */
+export function withoutSwallowed(env: Env, complain: Complain): Env {
+  const entries = Object.entries(env).map(([name, value]): [string, string | undefined] => {
+    const isOurs = name.startsWith('AETHEL_') || PROXY_VARIABLES.some((proxy) => proxy === name);
+    const other = isOurs ? SETTING_START.exec(value ?? '') : null;
+    if (other === null) return [name, value];
+    complain(shownName(name), swallowed(other[1] ?? ''));
+    return [name, other.input.slice(0, other.index).trimEnd()];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** `docker run --env-file` keeps quotes as part of the value. */

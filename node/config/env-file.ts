@@ -91,6 +91,9 @@ export function readEnvFile(bytes: Uint8Array, { known, isSecret }: EnvFileRules
     if (!known.has(name) && !name.startsWith(PREFIX)) {
       if (TOO_LATE.has(name))
         warnings.push({ line, name, text: 'has no effect here: set it in the environment' });
+      const bare = beforeComment(afterQuotes(rest.trimStart()));
+      const other = [...known].find((one) => one.startsWith(PREFIX) && bare.includes(`${one}=`));
+      if (other !== undefined) problems.push({ line, name: null, text: swallowed(other) });
       at = passForeign(rows, at, rest);
       continue;
     }
@@ -187,6 +190,19 @@ function judge(row: string, name: string, rest: string): Judgement {
 
 const DOLLAR =
   'has a $ outside of single quotes: text for the node, a variable for docker compose; use single quotes';
+
+/** The problem of a value that contains the setting `name`. */
+export function swallowed(name: string): string {
+  return `has ${name}= inside its value; write each setting on a line of its own`;
+}
+
+/** The text after the closing quotes, or all of it if it does not begin with quotes. */
+function afterQuotes(written: string): string {
+  const quote = written.charAt(0);
+  if (!QUOTES.has(quote)) return written;
+  const end = closing(written, quote);
+  return end < 0 ? '' : written.slice(end + 1);
+}
 
 function beforeComment(written: string): string {
   const comment = written.indexOf('#');

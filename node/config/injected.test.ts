@@ -29,10 +29,21 @@ describe('a variable of a container engine', () => {
     ]);
   });
 
+  it('replaces no cluster name, even beside a link called aethel-cluster', () => {
+    const beside = (name: string): string | undefined =>
+      withoutInjected({ AETHEL_CLUSTER_NAME: name, AETHEL_CLUSTER_PORT: 'tcp://10.0.0.1:80' }).given[
+        'AETHEL_CLUSTER_NAME'
+      ];
+    expect([beside('/eu/prod'), beside('/web/aethel-cluster')]).toEqual(['/eu/prod', undefined]);
+  });
+
   it.each([
     ['AETHEL_HTTP_PORT', '8000'],
     ['AETHEL_PORT', '8000'],
     ['AETHEL_NODE_NAME', 'node-1'],
+    ['AETHEL_NODE_NAME', '/eu/node-1'],
+    ['AETHEL_CLUSTER_NAME', '/eu/prod'],
+    ['AETHEL_CLUSTER_NAME', '/eu/aethel-cluster'],
     ['AETHEL_ENV_FILE', '.env.nodeA'],
     ['AETHEL_SERVICE', 'x'],
   ])('cannot be %s=%s', (name, value) => {

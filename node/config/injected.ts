@@ -17,7 +17,7 @@ export interface Sifted {
 
 export function withoutInjected(env: Env): Sifted {
   const links = Object.keys(env).flatMap((name) =>
-    isLinkName(name, env[name]) ? [name.slice(0, -'NAME'.length)] : [],
+    isLinkName(name, env) ? [name.slice(0, -'NAME'.length)] : [],
   );
   const isInjected = (name: string): boolean =>
     name.startsWith('AETHEL_') &&
@@ -41,6 +41,10 @@ function isOfService(name: string, value = ''): boolean {
   );
 }
 
-function isLinkName(name: string, value = ''): boolean {
-  return /^AETHEL(_[A-Z0-9_]+)?_NAME$/.test(name) && /^\/[^/\s]+\/[^/\s]+$/.test(value);
+/** Docker names the variable after the link's alias, which is also the end of the value. */
+function isLinkName(name: string, env: Env): boolean {
+  const [, alias] = /^\/[^/\s]+\/(aethel(?:[-_][\w-]+)?)$/i.exec(env[name] ?? '') ?? [];
+  if (alias === undefined || name !== `${alias.toUpperCase().replaceAll('-', '_')}_NAME`) return false;
+  // Such a value is also a valid cluster name, and dropping that could merge clusters. So require the link's port.
+  return name !== 'AETHEL_CLUSTER_NAME' || env['AETHEL_CLUSTER_PORT'] !== undefined;
 }

@@ -26,7 +26,7 @@ it.each([
   ['a phrase', 'use seven otters\naccept no rain'],
   ['a key too short', `use ${CLUSTER_KEY}\naccept ${'ab'.repeat(31)}`],
   ['three lines', `${keyFileText({ own: ONE, accepted: OTHER })}accept ${CLUSTER_KEY}`],
-])('takes anything else as one key: %s', (_what, text) => {
+])('splits nothing else: %s', (_what, text) => {
   const { own, accepted } = keysIn(Buffer.from(text));
   expect([String(own), accepted]).toEqual([text, null]);
 });

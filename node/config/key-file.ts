@@ -19,6 +19,18 @@ export function keysIn(bytes: Uint8Array): ClusterKeys {
   return { own: Buffer.from(own), accepted: Buffer.from(accepted) };
 }
 
+const LIKE_TWO_KEYS = [
+  /\b(use|accept)\W*[0-9a-f]{12}/i,
+  /^\s*(use|accept)[ \t]+\S{16,}\s*$/im,
+  /\b[0-9a-f]{64}\b.*\b[0-9a-f]{64}\b/is,
+];
+
+/** Whether a secret looks like the two lines, or a part of them. As one key it would be hashed into a third key. */
+export function isLikeTwoKeys(bytes: Uint8Array): boolean {
+  const text = Buffer.from(bytes).toString('latin1');
+  return LIKE_TWO_KEYS.some((pattern) => pattern.test(text));
+}
+
 /** @param keys 32 bytes each */
 export function keyFileText({ own, accepted }: ClusterKeys): string {
   const [first, second] = [own, accepted ?? own].map((key) => Buffer.from(key).toString('hex'));

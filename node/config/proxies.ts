@@ -4,7 +4,7 @@
  */
 import { domainToASCII } from 'node:url';
 import { isIP } from 'node:net';
-import type { Complain, Env } from './values.ts';
+import { shownItems, type Complain, type Env } from './values.ts';
 
 export interface Proxies {
   /** URLs with their scheme, or null */
@@ -68,10 +68,10 @@ function exemptOf(value: string | undefined, complain: Complain): readonly strin
   if (items.length > EXEMPT_MAX) complain('NO_PROXY', `has ${items.length} entries, at most ${EXEMPT_MAX}`);
   const bad = items.filter((_, at) => good[at] === null);
   if (bad.length > 0) {
-    const shown = bad.slice(0, 3).map((item) => JSON.stringify(item.slice(0, 80)));
+    const shown = shownItems(bad, value ?? '');
     complain(
       'NO_PROXY',
-      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or blanks (not ${shown.join(', ')})`,
+      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or blanks (not ${shown})`,
     );
   }
   return [...new Set(good.filter((item) => item !== null))];

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
+import { CLUSTER_KEY, OTHER_CLUSTER_KEY as OTHER } from '../../test/support/cluster-keys.ts';
 import { CLOSED } from './exposure.ts';
 import { clusterKeyOf, readSecret, type SecretContext } from './secrets.ts';
 
@@ -36,6 +36,36 @@ describe('the bytes of a key file', () => {
     const secret = readSecret('AETHEL_CLUSTER_KEY', contextOf(bytes, problems));
     expect(secret).toBeNull();
     expect(problems).toEqual([expect.stringContaining(word)]);
+  });
+});
+
+describe('a mistake in the two lines of a key change', () => {
+  it.each([
+    ['`use` alone', `use ${CLUSTER_KEY}\n`],
+    ['`accept` alone', `accept ${CLUSTER_KEY}\n`],
+    ['`accept` first', `accept ${OTHER}\nuse ${CLUSTER_KEY}\n`],
+    ['63 digits', `use ${CLUSTER_KEY}\naccept ${OTHER.slice(1)}\n`],
+    ['a file that was cut off', `use ${CLUSTER_KEY.slice(0, 14)}`],
+    ['a third line', `use ${CLUSTER_KEY}\naccept ${OTHER}\n# since Monday\n`],
+    ['colons', `use: ${CLUSTER_KEY}\naccept: ${OTHER}\n`],
+    ['no words', `${CLUSTER_KEY}\n${OTHER}\n`],
+    ['keys that are not hex', 'use vk3x9q71mzt5w2pd\naccept dp2w5tzm17q9x3kv\n'],
+  ])('is refused: %s', (_what, text) => {
+    expect(() => keyOf(Buffer.from(text))).toThrow('must be one key alone');
+  });
+
+  it.each(['AETHEL_CLUSTER_KEY', 'AETHEL_CLUSTER_KEY_ACCEPTED'] as const)(
+    'is to put them into %s',
+    (name) => {
+      const problems: string[] = [];
+      const given = { [name]: `use ${CLUSTER_KEY}\naccept ${OTHER}` };
+      expect(readSecret(name, { ...contextOf(RANDOM, problems), given })).toBeNull();
+      expect(problems).toEqual([expect.stringContaining('must be one key alone')]);
+    },
+  );
+
+  it('is not seen in a phrase with these words', () => {
+    expect(keyOf(Buffer.from('use seven otters\naccept no rain'))).toHaveLength(64);
   });
 });
 

@@ -10,8 +10,8 @@ import { hash } from 'node:crypto';
 import { isUtf16 } from './env-file.ts';
 import type { Exposure, Files } from './exposure.ts';
 import { isGuessable } from './guessable.ts';
-import { keysIn } from './key-file.ts';
-import { clip, codeOf, type Complain, type Env } from './values.ts';
+import { isLikeTwoKeys, keysIn } from './key-file.ts';
+import { clip, unreadable, type Complain, type Env } from './values.ts';
 
 export const SECRETS = ['AETHEL_CLUSTER_KEY', 'AETHEL_CLUSTER_KEY_ACCEPTED', 'AETHEL_API_TOKEN'] as const;
 export type SecretName = (typeof SECRETS)[number];
@@ -69,7 +69,7 @@ function fromFile(source: string, path: string, context: SecretContext): Secret 
     bytes = files.read(path);
     if (!isClosedEnough(source, path, files.exposure(path), context)) return null;
   } catch (error) {
-    complain(source, `${clip(path)} cannot be read (${codeOf(error)})`);
+    complain(source, unreadable(error));
     return null;
   }
   if (isUtf16(bytes)) {
@@ -115,6 +115,14 @@ function judge(source: string, bytes: Uint8Array, { complain, warn }: SecretCont
     complain(
       source,
       `must be ${SECRET_BYTES_MIN}–${SECRET_BYTES_MAX} bytes (is ${bytes.length}); ${MAKE_ONE}`,
+    );
+    return null;
+  }
+  if (source.startsWith('AETHEL_CLUSTER_KEY') && isLikeTwoKeys(bytes)) {
+    complain(
+      source,
+      'must be one key alone, without `use` or `accept`. Only the file of AETHEL_CLUSTER_KEY_FILE may have two: ' +
+        'the line `use KEY`, then the line `accept KEY`, each with 64 hex digits',
     );
     return null;
   }

@@ -25,7 +25,7 @@ const KEY = { AETHEL_TLS_KEY_FILE: 'key' };
     [{ ...CERT, AETHEL_TLS_KEY_FILE: 'other' }, 'AETHEL_TLS_KEY_FILE: is not the key of the certificate'],
     [{ ...KEY, AETHEL_TLS_CERT_FILE: 'key' }, 'AETHEL_TLS_CERT_FILE: key is not a certificate in PEM'],
     [{ ...CERT, AETHEL_TLS_KEY_FILE: 'cert' }, 'AETHEL_TLS_KEY_FILE: cert is not a private key in PEM'],
-    [{ ...CERT, AETHEL_TLS_KEY_FILE: 'none' }, 'AETHEL_TLS_KEY_FILE: none cannot be read (ENOENT)'],
+    [{ ...CERT, AETHEL_TLS_KEY_FILE: 'none' }, 'AETHEL_TLS_KEY_FILE: the file cannot be read (ENOENT)'],
   ])('%j: %s', (env, problem) => {
     const { problems } = inspect(env);
     const texts = problems.map((one) => `${one.name}: ${one.problem}`);

@@ -1,7 +1,7 @@
 /** The certificate of the HTTP API and its key, and the authority whose certificates clients need. All PEM. */
 import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
 import { isClosedEnough, type SecretContext } from './secrets.ts';
-import { clip, codeOf } from './values.ts';
+import { clip, unreadable } from './values.ts';
 
 export interface TlsFiles {
   /** with its intermediate certificates; null: the API speaks plain HTTP */
@@ -75,7 +75,7 @@ function read<T>(
     if (name === 'AETHEL_TLS_KEY_FILE' && !isClosedEnough(name, path, files.exposure(path), context))
       return null;
   } catch (error) {
-    complain(name, `${clip(path)} cannot be read (${codeOf(error)})`);
+    complain(name, unreadable(error));
     return null;
   }
   try {

@@ -8,7 +8,7 @@ import { z } from 'zod';
 import { subjectOf, type ApiTokens, type Rights } from '../http/tokens.ts';
 import type { Exposure, Files } from './exposure.ts';
 import { isClosedEnough, type SecretContext } from './secrets.ts';
-import { clip, codeOf } from './values.ts';
+import { clip, codeOf, unreadable } from './values.ts';
 
 /** Guesses: more than people manage by hand, and few enough to search for each request. */
 const TOKENS_MAX = 256;
@@ -87,7 +87,7 @@ export function readTokens(
     exposure = files.exposure(path);
   } catch (error) {
     const hint = codeOf(error) === 'ENOENT' ? '; `token add` creates it' : '';
-    complain(SOURCE, `${clip(path)} cannot be read (${codeOf(error)})${hint}`);
+    complain(SOURCE, `${unreadable(error)}${hint}`);
     return null;
   }
   if (exposure.is !== 'readable' && !isClosedEnough(SOURCE, path, exposure, { complain, warn })) return null;

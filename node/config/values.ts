@@ -49,8 +49,8 @@ export function list(parse: (item: string) => string | null, problem: string) {
     const good = items.map(parse);
     const bad = items.filter((_, i) => good[i] === null);
     if (bad.length > 0) {
-      const shown = bad.slice(0, 3).map((item) => JSON.stringify(clip(item)));
-      context.issues.push({ code: 'custom', message: `${problem} (not ${shown.join(', ')})`, input: value });
+      const shown = shownItems(bad, value);
+      context.issues.push({ code: 'custom', message: `${problem} (not ${shown})`, input: value });
       return z.NEVER;
     }
     return [...new Set(good.filter((item) => item !== null))];
@@ -138,10 +138,37 @@ export function baseUrlOf(value: string): string | null {
   return host === '' ? null : `${protocol}//${host}${port === '' ? '' : `:${port}`}`;
 }
 
-/** Shortens a value for one line, and removes the password of a URL. */
+/** The start of a setting. Inside a value it means that a line break is missing. */
+export const SETTING_START = /(AETHEL_[A-Z0-9_]{1,64}|(?:HTTPS?|NO)_PROXY|(?:https?|no)_proxy)[ \t]*=/;
+
+/** What a message leaves out of a value, with its replacement. */
+const HIDDEN: readonly (readonly [RegExp, string])[] = [
+  [new RegExp(`${SETTING_START.source}.*`, 's'), '$1=…'],
+  // The user and password of a URL. A password may contain any character, and the scheme may be missing.
+  [/^(\W?(?:[a-z]+:)?\/\/|(?=[^:]*:)).*@/is, '$1…@'],
+  // A password that a `#` has cut off from its `@`.
+  [/^(\W?[a-z]+:\/\/[^/:@[]*:)(?!\d*(\/|$)).*/is, '$1…'],
+  // The query of a URL.
+  [/^(\W?[a-z]+:\/\/[^?]*\?).+/is, '$1…'],
+  // Keys and tokens, as our commands make them.
+  [/[0-9a-f]{32,}|aethel_[0-9a-f]{8}_[\w-]+|-----BEGIN.*/gis, '…'],
+];
+
+/** Shortens a value for one line, and removes what looks like a secret. */
 export function clip(value: string): string {
-  const shown = value.replace(/\/\/[^/@\s]*@/g, '//…@');
+  const shown = HIDDEN.reduce((rest, [pattern, replacement]) => rest.replace(pattern, replacement), value);
   return shown.length <= 80 ? shown : `${shown.slice(0, 80)}…`;
+}
+
+/** The first wrong items of a list. A password may contain separators, so a list with an `@` is clipped as a whole. */
+export function shownItems(items: readonly string[], whole: string): string {
+  const shown = whole.includes('@') ? [whole] : items.slice(0, 3);
+  return shown.map((item) => JSON.stringify(clip(item))).join(', ');
+}
+
+/** The problem with a file of secrets. It leaves out the path, where people put the secret itself by mistake. */
+export function unreadable(error: unknown): string {
+  return `the file cannot be read (${codeOf(error)}); its path is not shown, in case it is the secret itself`;
 }
 
 /** Recognised by shape, because Node's own errors may come from another realm. */

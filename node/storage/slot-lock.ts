@@ -70,7 +70,8 @@ export class SlotLocks {
   }
 }
 
-function isFile(descriptor: number, file: string): boolean {
+/** Whether the name still leads to the open file. */
+export function isFile(descriptor: number, file: string): boolean {
   return fstatSync(descriptor).ino === statSync(file, { throwIfNoEntry: false })?.ino;
 }
 

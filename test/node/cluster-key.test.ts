@@ -129,6 +129,24 @@ it('changes its key by three commands while all nodes run, and no write fails', 
   expect(await statusOf(last)).toMatchObject({ peers: [], sync_mode: 'NONE' });
 }, 180_000);
 
+it('keeps its keys when their file gets a mistake, and says so', async () => {
+  const places = await placesOf(2);
+  const [first, second] = places;
+  if (first === undefined || second === undefined) throw new Error('two places');
+  const file = join(newDirectory(), 'cluster.key');
+  writeFileSync(file, `use ${NEW}\naccept ${OLD}\n`, { mode: 0o600 });
+  const node = new NodeProcess();
+  begin(node, first, places, { AETHEL_CLUSTER_KEY_FILE: file });
+  begin(new NodeProcess(), second, places, { AETHEL_CLUSTER_KEY: NEW });
+  await whole(places);
+
+  writeFileSync(file, `use ${NEW}\n`);
+  await until(async () => /Reload failed.*must be one key alone/s.exec(node.output), nodes, BUDGET_MS);
+  await whole(places);
+  expect(node.output).not.toContain('The cluster keys have changed');
+  expect(node.output).not.toContain(NEW);
+}, 180_000);
+
 interface Written {
   readonly count: number;
   /** what was answered instead of success */
