@@ -44,7 +44,11 @@ export class Exchanges {
   readonly #answers = new Map<number, (reply: SyncReply) => void>();
   /** virtual time at which the verifier finishes its queue */
   #verifiedAt = 0;
+  /** virtual time at which the line has carried all messages that are on their way here */
+  #carriedAt = 0;
   #next = 1;
+  /** the speed of the line that all requests and replies to this machine share; null: no limit */
+  lineBytesPerMs: number | null = null;
   /** answers HTTP pushes in this machine's place; see impostor.ts */
   impostor: ((pushed: readonly SignedRecord[]) => SyncReply) | null = null;
   /** the last acknowledgement that this machine sent */
@@ -73,12 +77,13 @@ export class Exchanges {
       const back = wire.reply(reply);
       world.traffic.sent('answer', back.bytes, peer.number, self.number);
       const arrive = (): void => {
-        if (self.life === life) this.#answered(exchange, back.open());
+        if (self.life === life) this.#carry(back.bytes, () => this.#answered(exchange, back.open()));
       };
       if (lung === 'p2p') peer.p2p.send(self, arrive);
       else world.send(peer.number, self.number, 'http', () => self.receive(arrive));
     };
-    const arrive = (): void => peer.exchanges.#serve(self.id, lung, parcel.open(), answer);
+    const serve = (): void => peer.exchanges.#serve(self.id, lung, parcel.open(), answer);
+    const arrive = (): void => peer.exchanges.#carry(parcel.bytes, serve);
     switch (lung) {
       case 'p2p':
         if (self.p2p.isLinked(peer.number)) return self.p2p.send(peer, arrive);
@@ -131,6 +136,14 @@ export class Exchanges {
     const count = recordsOf(message).length;
     if (count === 0) asked();
     else this.#verify(count, asked);
+  }
+
+  /** Simulates the time on the line. Messages pass one at a time, in arrival order. */
+  #carry(bytes: number, done: () => void): void {
+    if (this.lineBytesPerMs === null) return done();
+    const { now } = this.#modules.world;
+    this.#carriedAt = Math.max(now, this.#carriedAt) + bytes / this.lineBytesPerMs;
+    this.#self.later(this.#carriedAt - now, done);
   }
 
   #answered(exchange: number, message: SyncReply<VerifiedRecord> | null): void {

@@ -25,6 +25,10 @@ export interface HealTrial {
   readonly isHttpOnly: boolean;
   /** the first member that the first returning node asks stops at that moment, for good */
   readonly freezesDonor: boolean;
+  /** of each value that is written during the cut, as JSON; default 100 */
+  readonly valueBytes?: number;
+  /** the speed at which a node receives anti-entropy; default: no limit */
+  readonly lineBytesPerMs?: number | null;
 }
 
 export interface HealFindings {
@@ -46,13 +50,13 @@ const AFTERMATH_MS = 3_000;
 const POLL_MS = 5;
 /** Records in one write. */
 const PER_WRITE = 20;
-/** 100 bytes as JSON. */
-const VALUE = JSON.stringify('v'.repeat(98));
+export const VALUE_BYTES = 100;
 /** Keys written after the heal. */
 const FRESH = 'fresh/';
 
 export function measureHeal(trial: HealTrial): HealFindings {
   const { seed, nodes, returning, missed, writesPerSecond, isHttpOnly, freezesDonor } = trial;
+  const { valueBytes = VALUE_BYTES, lineBytesPerMs = null } = trial;
   const world = new World({ ...WORLD_DEFAULTS, seed });
   const counter = new Counter(nodes);
   const hosts = makeHosts(world, {
@@ -65,14 +69,17 @@ export function measureHeal(trial: HealTrial): HealFindings {
     watch: counter,
     keepsEvents: false,
   });
-  for (const host of hosts) host.start();
+  for (const host of hosts) {
+    host.exchanges.lineBytesPerMs = lineBytesPerMs;
+    host.start();
+  }
   world.runTo(WARM_UP_MS);
 
   world.rule = (from, to) => (from < returning === to < returning ? 'pass' : 'drop');
   const each = Math.round(missed / (nodes - returning) / PER_WRITE);
   for (const host of hosts)
     for (let i = 0; i < each; i += 1)
-      world.after((i * CUT_MS) / 2 / each, () => write(host, `${host.number}/${i}`, PER_WRITE));
+      world.after((i * CUT_MS) / 2 / each, () => write(host, `${host.number}/${i}`, PER_WRITE, valueBytes));
   world.runTo(world.now + CUT_MS);
 
   const healedAt = world.now;
@@ -92,7 +99,7 @@ export function measureHeal(trial: HealTrial): HealFindings {
   const writeOn = (): void => {
     const host = hosts[fresh % nodes];
     if (isOver || host === undefined) return;
-    write(host, `${FRESH}${fresh}`, 1);
+    write(host, `${FRESH}${fresh}`, 1, VALUE_BYTES);
     fresh += 1;
     world.after(1_000 / writesPerSecond, writeOn);
   };
@@ -116,8 +123,9 @@ export function measureHeal(trial: HealTrial): HealFindings {
   };
 }
 
-function write(host: Host, key: string, count: number): void {
-  const entries = Array.from({ length: count }, (_, i) => ({ key: `${key}/${i}`, value: VALUE }));
+function write(host: Host, key: string, count: number, valueBytes: number): void {
+  const value = JSON.stringify('v'.repeat(valueBytes - 2));
+  const entries = Array.from({ length: count }, (_, i) => ({ key: `${key}/${i}`, value }));
   host.write(entries, () => {});
 }
 

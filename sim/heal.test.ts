@@ -25,6 +25,14 @@ describe('a member that comes back', () => {
     expect(tookMs).toBeLessThan(limitMs);
   });
 
+  it('gets values of 60 KB about once over a line of 12 MB/s', () => {
+    const large = { nodes: 4, missed: 900, valueBytes: 60_000, lineBytesPerMs: 12_000 };
+    const { received, tookMs } = measureHeal({ ...TRIAL, ...large });
+    expect(received.returning).toBeLessThan(1.3);
+    // The line needs 4.5 s for them.
+    expect(tookMs).toBeLessThan(6_500);
+  });
+
   it('is not alone: two come back together, and each gets what it missed about once', () => {
     const { received, tookMs } = measureHeal({ ...TRIAL, returning: 2 });
     expect(received.returning).toBeLessThan(1.3);

@@ -3,7 +3,7 @@
  * many records it receives per missing record, and how long it takes until everybody has everything.
  */
 import { parseArgs } from 'node:util';
-import { measureHeal, type HealFindings, type HealTrial } from './heal-measure.ts';
+import { measureHeal, VALUE_BYTES, type HealFindings, type HealTrial } from './heal-measure.ts';
 import { subcommand, wholeNumber } from './subcommand.ts';
 
 const HELP = `Usage: npm run sim -- heal [options]
@@ -13,6 +13,8 @@ with the first member that it asks frozen at that moment, and while writes go on
 
   --nodes N,N,…    sizes of the cluster, 2 to 100; default 5,9,20
   --missed R,R,…   records that it missed, 100 to 100000; default 1000
+  --value B        bytes of each value, 2 to 65536; default 100
+  --line M         MB a second at which a member receives anti-entropy, 1 to 10000; default: no limit
   --seeds S        worlds of each kind, 1 to 100; default 3
   --help
 
@@ -37,12 +39,13 @@ function measureAll(options: Options): number {
     '| nodes | missed | how it comes back | sent to it / missed | bytes / missed | ms, median | ms, worst |',
   );
   console.log('| ---: | ---: | --- | ---: | ---: | ---: | ---: |');
+  const { valueBytes, lineBytesPerMs } = options;
   let isHealed = true;
   for (const nodes of options.nodes)
     for (const missed of options.missed)
       for (const [name, kind] of Object.entries(KINDS)) {
         const found = Array.from({ length: options.seeds }, (_, i) =>
-          measureHeal({ seed: i + 1, nodes, returning: 1, missed, ...kind }),
+          measureHeal({ seed: i + 1, nodes, returning: 1, missed, valueBytes, lineBytesPerMs, ...kind }),
         );
         isHealed &&= found.every(({ tookMs }) => tookMs !== null);
         console.log(rowOf([`${nodes}`, missed.toLocaleString('en'), name], found));
@@ -68,6 +71,8 @@ function median(values: readonly number[]): number {
 interface Options {
   readonly nodes: readonly number[];
   readonly missed: readonly number[];
+  readonly valueBytes: number;
+  readonly lineBytesPerMs: number | null;
   readonly seeds: number;
   readonly help: boolean;
 }
@@ -78,6 +83,8 @@ function parse(args: readonly string[]): Options {
     options: {
       nodes: { type: 'string', default: '5,9,20' },
       missed: { type: 'string', default: '1000' },
+      value: { type: 'string', default: `${VALUE_BYTES}` },
+      line: { type: 'string' },
       seeds: { type: 'string', default: '3' },
       help: { type: 'boolean', default: false },
     },
@@ -85,6 +92,8 @@ function parse(args: readonly string[]): Options {
   return {
     nodes: numbers('--nodes', values.nodes, 2, 100),
     missed: numbers('--missed', values.missed, 100, 100_000),
+    valueBytes: wholeNumber('--value', values.value, 2, 65_536),
+    lineBytesPerMs: values.line === undefined ? null : 1_000 * wholeNumber('--line', values.line, 1, 10_000),
     seeds: numbers('--seeds', values.seeds, 1, 100)[0] ?? 1,
     help: values.help,
   };

@@ -301,7 +301,7 @@ export class Core implements ReadView {
     // seam: merge-answer
     const { fresh, refused } = this.#admission.admit(records, peer, lung);
     if (fresh.length > 0) this.#announced.cause = 'sync';
-    session.learn(fresh);
+    session.learn(fresh, this.#step.now);
     if (refused > 0) session.noteGap();
   }
 

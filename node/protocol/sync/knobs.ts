@@ -44,6 +44,11 @@ export interface SyncKnobs {
   readonly fetchPatienceMs: number;
   readonly fetchRecordMs: number;
   /**
+   * A fetch may take longer while large records arrive at this rate (haul.ts). Default 2500 bytes a ms, 20 Mbit/s: a
+   * guess. Lowering it lets a slow member delay a heal; raising it sends records twice on slow links.
+   */
+  readonly fetchBytesPerMs: number;
+  /**
    * A member counts as reconciling with us for this long after its last question. Default 400 ms: its next heartbeat
    * shows the outcome.
    */
@@ -71,6 +76,7 @@ export const SYNC_DEFAULTS: SyncKnobs = {
   fetchSilenceMs: 250,
   fetchPatienceMs: 400,
   fetchRecordMs: 0.25,
+  fetchBytesPerMs: 2_500,
   askedHoldMs: 400,
   sessionBackoffMinMs: 250,
   sessionBackoffMaxMs: 4_000,
@@ -175,6 +181,13 @@ export const LEARNT_MAX = 100;
  */
 export const FIRST_PAGE_BYTES = 16_384;
 export const PAGE_GROWTH = 8;
+
+// ── haul.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Smaller records are judged by their number alone: at `fetchRecordMs` each, they need at most 4 MB/s. */
+export const LARGE_RECORD_BYTES = 1_024;
+/** The rate is measured over this time. It must exceed `fetchSilenceMs`, so that it always includes a page. */
+export const HAUL_MS = 400;
 
 // ── descent.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -18,6 +18,7 @@ import { VersionVector } from '../state/version-vector.ts';
 import { Delta, type Settled, type Share } from './delta.ts';
 import { Descent } from './descent.ts';
 import type { Freight } from './freight.ts';
+import { Haul } from './haul.ts';
 import { LEARNT_MAX, type SessionOptions } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Symbols } from './symbols.ts';
@@ -49,6 +50,7 @@ interface Step {
 export class Session {
   readonly start: SessionStart;
   readonly transfers: Transfers;
+  readonly haul: Haul;
   /** the records that were new here, if they are few */
   readonly learnt: SignedRecord[] = [];
   readonly #options: SessionOptions;
@@ -73,6 +75,7 @@ export class Session {
     this.#options = options;
     this.#delta = new Delta(options, start.settled, start.freight, start.share);
     this.transfers = new Transfers(options, start.freight);
+    this.haul = new Haul(start.share.vector);
   }
 
   /** The last rung taken. */
@@ -120,8 +123,9 @@ export class Session {
     this.#delta.hasGaps = true;
   }
 
-  /** Notes records that were new here. */
-  learn(records: readonly SignedRecord[]): void {
+  /** Notes records that were new here. @param now ms, monotonic */
+  learn(records: readonly SignedRecord[], now: number): void {
+    this.haul.add(records, now);
     this.#learnt += records.length;
     if (this.#learnt <= LEARNT_MAX) this.learnt.push(...records);
     else this.learnt.length = 0;

@@ -1,11 +1,12 @@
 /** Who brings what, and for how long it is believed. */
-import { testIdentity } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { Settled } from './delta.ts';
-import { SYNC_DEFAULTS } from './knobs.ts';
-import { Shares, type Fetching, type Partner } from './shares.ts';
+import { Haul } from './haul.ts';
+import { HAUL_MS, SYNC_DEFAULTS } from './knobs.ts';
+import { Shares, type Fetching, type Partner, type Task } from './shares.ts';
 
 const ROOT = 'root' as Digest;
 const MISSED = 1_000;
@@ -31,6 +32,7 @@ function session(peer: string, more: Partial<Fetching> = {}): Fetching {
     heardAt: null,
     peerRoot: null,
     coming: vectorOf(MISSED),
+    haul: new Haul(new VersionVector()),
     ...more,
   };
 }
@@ -72,6 +74,36 @@ describe('records that a member brings', () => {
     const other = { ...partner('B', null), root: 'another' as Digest };
     expect(sharesAt(0, [asked]).taskWith(other)).toBe('either');
   });
+});
+
+describe('a member that brings large records', () => {
+  const NOW = 5_000;
+  const value = JSON.stringify('v'.repeat(60_000));
+  const large = (sequence: number, by = 9) => testRecord({ author: testIdentity(by), sequence, value });
+  /** 1.2 MB, which is 3 MB/s over `HAUL_MS`. */
+  const page = Array.from({ length: 20 }, (_, i) => large(i + 1));
+
+  it('is on time while enough bytes arrive', () => {
+    expect(taskAfter({})).toBe('wait');
+  });
+
+  it.each([
+    ['is silent', { heardAt: NOW - SYNC_DEFAULTS.fetchSilenceMs - 1 }],
+    ['brings too few', { records: page.slice(10) }],
+    ['brought much, and now only talks', { at: NOW - HAUL_MS - 1 }],
+    ['brings what the other member does not have', { records: page.map((_, i) => large(i + 1, 8)) }],
+    ['brings dots that we had', { had: vectorOf(page.length) }],
+    ['brings one dot again and again', { records: page.map(() => large(1)) }],
+  ])('is late if it %s', (_how, conduct) => {
+    expect(taskAfter(conduct)).toBe('fetch');
+  });
+
+  /** What to do about B, long after A was asked. A brought `records` at the time `at`. */
+  function taskAfter({ records = page, at = NOW, heardAt = NOW, had = new VersionVector() }): Task {
+    const haul = new Haul(had);
+    haul.add(records, at);
+    return sharesAt(NOW, [session('A', { heardAt, haul })], vectorOf(page.length)).taskWith(partner('B'));
+  }
 });
 
 it('leaves much to the member that lacks it, and asks a changed one first with a page of one record', () => {

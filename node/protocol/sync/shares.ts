@@ -25,7 +25,7 @@ export interface SharesModules {
 }
 
 /** What this class needs to know about a session. */
-export type Fetching = Pick<Session, 'heardAt' | 'peerRoot' | 'coming'> & {
+export type Fetching = Pick<Session, 'heardAt' | 'peerRoot' | 'coming' | 'haul'> & {
   readonly start: Pick<Session['start'], 'peer' | 'lung' | 'at' | 'roots'> & {
     readonly share: Pick<Share, 'vector'>;
   };
@@ -122,17 +122,18 @@ export class Shares {
     return dots;
   }
 
-  /** @param seen what another member has: a share of it must have arrived by now */
+  /** @param seen what another member has: a share of it must have arrived by now, or be arriving fast in bytes */
   #isLate(session: Fetching, seen: VersionVector | null): boolean {
     const { step, rttMs, replica } = this.#modules;
-    const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs } = this.#knobs;
-    const { start, heardAt } = session;
+    const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs, fetchBytesPerMs } = this.#knobs;
+    const { start, heardAt, haul } = session;
     const { now, slownessMs } = step;
     const usualMs = slownessMs + 2 * rttMs(start.peer, start.lung);
     const silenceMs = heardAt === null ? fetchSignMs : fetchSilenceMs;
     if (now - (heardAt ?? start.at) > silenceMs + usualMs) return true;
     const leftMs = start.at + fetchPatienceMs + usualMs - now;
     if (leftMs >= 0 || seen === null) return leftMs < 0;
+    if (haul.bytesPerMs(seen, now) >= fetchBytesPerMs) return false;
     const came = seen.without(start.share.vector).count - seen.without(replica.vector).count;
     return leftMs + came * fetchRecordMs < 0;
   }
