@@ -2,10 +2,10 @@
  * `chaos verify`: checks who signed a pack, and only then unpacks it into a temporary directory and judges every run in
  * it again.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { makeScratchDirectory } from '../worlds/processes/run-file.ts';
+import { makeScratchDirectory, removeLabDirectory } from '../worlds/processes/run-file.ts';
 import { toldByGate } from '../reports/results.ts';
 import { errorMessage } from '../kernel/error-message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
@@ -70,7 +70,7 @@ async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest'
     const { results, differences } = differing;
     throw refusal(`judged again, ${results.scenario} has another result: ${differences.join('; ')}`);
   } finally {
-    rmSync(scratch, { recursive: true, force: true });
+    removeLabDirectory(scratch);
   }
 }
 
