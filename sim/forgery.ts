@@ -28,11 +28,15 @@ export function forgedBatch(how: Forgery, { author, sign, key, wallMs }: Claim):
   );
   new AuthorLog(author, sign).seal(drafts);
   const [, record] = drafts as [DraftRecord, DraftRecord, DraftRecord];
-  const at = placeOf(how, bodyBytesOf(record.bytes));
-  // This changes a digit of the value, a hash, or the commit size from three to four.
-  if (at !== null) record.bytes[at] = (record.bytes[at] ?? 0) + 1;
+  forge(how, record);
   const batch = encodeBatch([record]);
   return how === 'cut-short' ? batch.subarray(0, -1) : batch;
+}
+
+/** Changes a digit of the value, a hash, or the commit size from three to four. @param record the second of three */
+export function forge(how: Forgery, { bytes }: DraftRecord): void {
+  const at = placeOf(how, bodyBytesOf(bytes));
+  if (at !== null) bytes[at] = (bytes[at] ?? 0) + 1;
 }
 
 /** The byte in which a forged record differs, or null. @param sealAt where its seal begins */

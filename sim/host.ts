@@ -328,7 +328,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     const { world, watch } = this.#modules;
     if (!this.#isUp) return;
     world.trace.step(world.now, this.number, INPUT_CODES[input.type]);
-    if (input.type === 'asked') this.liar?.asked(input.exchange, input.message);
+    if (input.type === 'asked') this.liar?.asked(input);
     const now = { wallMs: this.wallMs(), monotonicMs: world.now * this.#rate };
     for (const effect of this.#core.step(input, now)) this.#take(effect);
     watch?.stepped(this, input);

@@ -2,10 +2,10 @@
  * A member that lies. It holds a valid identity and takes part in everything, but its messages may be false. It cannot
  * sign in the name of others. The same liar runs on simulated nodes (host.ts) and on real ones (chaos/liars).
  */
-import type { Beacon, Effect } from '../node/protocol/border.ts';
+import type { Beacon, Effect, Input } from '../node/protocol/border.ts';
 import type { BatchAcknowledgement } from '../node/protocol/gossip/batch.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
-import type { VerifiedRecord } from '../node/protocol/state/record.ts';
+import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';
 import type { SyncReply, SyncRequest } from '../node/protocol/sync/messages.ts';
 import type { Rng } from './rng.ts';
 
@@ -27,32 +27,36 @@ export interface Lies {
   /** @param to who hears it; null: anybody */
   readonly beacon?: (truth: Beacon, to: NodeId | null) => Beacon;
   readonly question?: (truth: SyncRequest) => SyncRequest;
-  readonly answer?: (truth: Answer, question: SyncRequest) => Answer;
+  readonly answer?: (truth: Answer, question: SyncRequest, to: NodeId) => Answer;
   /** falsifies the acknowledgement of a gossiped batch */
   readonly acknowledgement?: (truth: BatchAcknowledgement) => BatchAcknowledgement;
+  /** whether it leaves this record out of its gossip, questions and answers; the other lies apply afterwards */
+  readonly hides?: (record: SignedRecord) => boolean;
   /**
-   * Genuine records to spread by gossip, on each call.
+   * Records to spread by gossip, on each call. They may be forged.
    *
    * @param known all live records on its node
    */
-  readonly records?: (known: Iterable<VerifiedRecord>) => readonly VerifiedRecord[];
+  readonly records?: (known: Iterable<VerifiedRecord>) => readonly SignedRecord[];
 }
 
 export type Answer = Exclude<SyncReply, { readonly type: 'refused' }>;
+
+type Asked = Input & { readonly type: 'asked' };
 
 const QUESTIONS_KEPT = 1_000;
 
 export class Liar {
   readonly #lies: Lies;
-  readonly #questions = new Map<number, SyncRequest>();
+  readonly #questions = new Map<number, Asked>();
 
   constructor(lies: Lies) {
     this.#lies = lies;
   }
 
   /** Remembers a request, so that the reply to it can be falsified later. */
-  asked(exchange: number, message: SyncRequest): void {
-    this.#questions.set(exchange, message);
+  asked(question: Asked): void {
+    this.#questions.set(question.exchange, question);
     const [oldest] = this.#questions.keys();
     if (oldest !== undefined && this.#questions.size > QUESTIONS_KEPT) this.#questions.delete(oldest);
   }
@@ -60,8 +64,11 @@ export class Liar {
   /** Returns the effect to perform in place of the true one. */
   told(truth: Effect): Effect {
     if (truth.type === 'beat') return { ...truth, beacon: this.beacon(truth.beacon, truth.peer) };
-    if (truth.type === 'ask')
-      return { ...truth, message: this.#lies.question?.(truth.message) ?? truth.message };
+    if (truth.type === 'publish') return this.#shown(truth);
+    if (truth.type === 'ask') {
+      const message = this.#shown(truth.message);
+      return { ...truth, message: this.#lies.question?.(message) ?? message };
+    }
     if (truth.type === 'answer') return { ...truth, message: this.#answer(truth) };
     if (truth.type === 'acknowledge') return { ...truth, ...this.#lies.acknowledgement?.(truth) };
     return truth;
@@ -72,7 +79,7 @@ export class Liar {
     return this.#lies.beacon?.(truth, to) ?? truth;
   }
 
-  records(known: Iterable<VerifiedRecord>): readonly VerifiedRecord[] {
+  records(known: Iterable<VerifiedRecord>): readonly SignedRecord[] {
     return this.#lies.records?.(known) ?? [];
   }
 
@@ -80,6 +87,14 @@ export class Liar {
     const question = this.#questions.get(exchange);
     this.#questions.delete(exchange);
     if (message.type === 'refused' || question === undefined) return message;
-    return this.#lies.answer?.(message, question) ?? message;
+    const shown = this.#shown(message);
+    return this.#lies.answer?.(shown, question.message, question.peer) ?? shown;
+  }
+
+  /** The message without the records that the liar hides. */
+  #shown<M extends { readonly type: string; readonly records?: readonly SignedRecord[] }>(message: M): M {
+    const { hides } = this.#lies;
+    if (hides === undefined || message.records === undefined) return message;
+    return { ...message, records: message.records.filter((record) => !hides(record)) };
   }
 }

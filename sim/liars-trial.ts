@@ -6,6 +6,7 @@
  */
 import type { WriteOutcome } from '../node/protocol/border.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import { verifyRecord } from '../node/protocol/state/record.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
 import type { Platter } from './disk.ts';
 import type { Host, HostWatch } from './host.ts';
@@ -60,8 +61,10 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
     clients.act(round);
     disturb(world, honest, backups);
     const liar = hosts[below(world.rng, liars)];
-    if (world.rng() < PLANTED_SHARE)
-      oneOf(honest, world.rng).plant(liar?.liar?.records(liar.disk.records()) ?? []);
+    if (world.rng() < PLANTED_SHARE) {
+      const spread = liar?.liar?.records(liar.disk.records()) ?? [];
+      oneOf(honest, world.rng).plant(spread.flatMap((record) => verifyRecord(record) ?? []));
+    }
     world.runTo(world.now + ROUND_MS_MAX * world.rng());
   }
   world.rule = () => 'pass';
@@ -76,7 +79,7 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
   return wrong;
 }
 
-function liarOn(host: Host, hosts: readonly Host[], lie: LieName, rng: Rng): Liar {
+export function liarOn(host: Host, hosts: readonly Host[], lie: LieName, rng: Rng): Liar {
   const members = (): ReturnType<LiarModules['members']> =>
     hosts.map(({ id, core }) => ({ id, root: core.state.root(), seen: core.state.vector.last(id) }));
   const sign = (bytes: Uint8Array): Uint8Array => host.signAs(bytes);

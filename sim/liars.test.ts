@@ -17,3 +17,12 @@ it.each(SEEDS)(
   },
   60_000,
 );
+
+it.each(['forges-path', 'miscounts', 'reorders', 'withholds', 'omits', 'replays'] as const)(
+  'the lie %s does no harm while links are cut and members die or go back to a backup',
+  (lie) => {
+    expect(playTrial({ seed: 1, nodes: 5, liars: 1, lie })).toEqual([]);
+    expect(playTrial({ seed: 2, nodes: 7, liars: 2, lie })).toEqual([]);
+  },
+  60_000,
+);

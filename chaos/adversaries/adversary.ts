@@ -8,7 +8,10 @@ export interface Adversary {
   readonly tries: string;
   /** only an operator admits members (`AETHEL_OPERATOR_KEY`); default false: the cluster key is enough */
   readonly hasOperator?: boolean;
-  /** Removes the defence from the honest nodes. Then the attack must do harm, or it proves nothing. */
+  /**
+   * Removes the defence from the honest nodes. Then the attack must do harm, or it proves nothing. Empty: nodes need no
+   * defence against this attack, and `--weakened` skips it.
+   */
   readonly weakness: readonly Edit[];
   /** @throws Harm when the attack worked, Unproven when it did not take place */
   attack(arena: Arena): Promise<void>;

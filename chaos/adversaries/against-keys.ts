@@ -1,9 +1,7 @@
 /** Adversaries that want to lock a key, or to keep a node busy with it. */
-import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
 import type { Adversary } from './adversary.ts';
-import { demandCheap, Harm, restart, STATE, type Arena } from './arena.ts';
+import { demandCheap, Harm, LIARS, restart, STATE, type Arena } from './arena.ts';
 
-const LIARS = `${TRIAL_KEYS}liar/`;
 /** docs/SECURITY.md, "Bounds" */
 const SIBLINGS_MAX = 20;
 const SAME_DOT_MAX = 8;

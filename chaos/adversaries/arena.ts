@@ -7,10 +7,13 @@ import type { ContainerSite } from '../worlds/containers/cluster.ts';
 import type { LabNode } from '../worlds/lab-node.ts';
 import type { ProcessSite } from '../worlds/processes/cluster.ts';
 import type { Guest } from '../worlds/site.ts';
+import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
 import type { Operator } from './operator.ts';
 
 export const HONEST = 3;
 export const STATE = '/api/lattice/state';
+/** The prefix of the keys that a liar writes. */
+export const LIARS = `${TRIAL_KEYS}liar/`;
 const ENTRIES = Array.from({ length: 100 }, (_, n) => ({
   key: `k/${n}`,
   value: `the value of ${n}.`,

@@ -20,8 +20,13 @@ export interface AdversariesOptions {
 /** @returns the exit code: it passes if no adversary does harm, or with weakened nodes if each one does */
 export async function performAdversaries(options: AdversariesOptions, signal: AbortSignal): Promise<number> {
   const { only, world, isWeakened } = options;
-  const adversaries = ADVERSARIES.filter(({ name }) => name.includes(only ?? ''));
-  if (adversaries.length === 0) throw new UsageError(`no adversary has ${only} in its name`);
+  const named = ADVERSARIES.filter(({ name }) => name.includes(only ?? ''));
+  if (named.length === 0) throw new UsageError(`no adversary has ${only} in its name`);
+  const skipped = named.filter(({ weakness }) => isWeakened && weakness.length === 0);
+  const adversaries = named.filter((one) => !skipped.includes(one));
+  const undefended = `there is no defence to remove for ${skipped.map(({ name }) => name).join(', ')}`;
+  if (adversaries.length === 0) throw new UsageError(undefended);
+  if (skipped.length > 0) console.log(`skipped: ${undefended}`);
   const wanted = isWeakened ? 'harmed' : 'withstood';
   // This directory does not become `latest`: there is nothing in it to replay or pack.
   const directory = path.resolve(options.results, `adversaries-${newRunId()}`);

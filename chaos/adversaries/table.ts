@@ -1,10 +1,16 @@
 /** Every adversary. Most repeat an attack of the security review that once worked, with the volume that it had then. */
 import type { Adversary } from './adversary.ts';
+import { AGAINST_COMMITS } from './against-commits.ts';
 import { AGAINST_KEYS } from './against-keys.ts';
 import { AGAINST_MEMBERS } from './against-members.ts';
 import { AGAINST_VALUES } from './against-values.ts';
 
-export const ADVERSARIES: readonly Adversary[] = [...AGAINST_VALUES, ...AGAINST_KEYS, ...AGAINST_MEMBERS];
+export const ADVERSARIES: readonly Adversary[] = [
+  ...AGAINST_VALUES,
+  ...AGAINST_KEYS,
+  ...AGAINST_MEMBERS,
+  ...AGAINST_COMMITS,
+];
 
 /** Tells weakened.ts whose defence to remove. */
 export const WEAKNESS_VARIABLE = 'AETHEL_WEAKNESS';

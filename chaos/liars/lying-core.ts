@@ -3,7 +3,12 @@ import type { Effect, Input, Now } from '../../node/protocol/border.ts';
 import type { Core } from '../../node/protocol/core.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import type { StateView } from '../../node/protocol/read-view.ts';
-import { trustStored, type VerifiedRecord } from '../../node/protocol/state/record.ts';
+import {
+  trustStored,
+  verifyRecord,
+  type SignedRecord,
+  type VerifiedRecord,
+} from '../../node/protocol/state/record.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
 import { Liar, type LiarModules } from '../../sim/liar.ts';
 import { LIES, type LieName } from '../../sim/lies/table.ts';
@@ -63,7 +68,7 @@ export class LyingCore {
   }
 
   #untrue(input: Input, now: Now, truth: readonly Effect[]): readonly Effect[] {
-    if (input.type === 'asked') this.#liar.asked(input.exchange, input.message);
+    if (input.type === 'asked') this.#liar.asked(input);
     const told = truth.map((effect) => this.#liar.told(effect));
     this.#count(told.filter((effect, i) => effect !== truth[i]).length);
     if (!this.#isLinked()) this.#spreadAt = now.monotonicMs + MESH_MS;
@@ -80,9 +85,9 @@ export class LyingCore {
    * A busy member drops gossip and leaves it to anti-entropy, which needs somebody who has the records. So the liar
    * stores the records that it spreads, except those it authored: its core would conclude that it has a twin.
    */
-  #keep(spread: readonly VerifiedRecord[], now: Now): readonly Effect[] {
+  #keep(spread: readonly SignedRecord[], now: Now): readonly Effect[] {
     const { self, members } = this.#modules;
-    const records = spread.filter(({ dot }) => dot.author !== self);
+    const records = spread.filter(({ dot }) => dot.author !== self).flatMap((one) => verifyRecord(one) ?? []);
     const [member] = members();
     if (records.length === 0 || member === undefined) return [];
     return this.#step({ type: 'gossip', peer: member.id, records, awaited: null }, now);

@@ -81,7 +81,7 @@ function written(
 }
 
 /** Honest nodes start their sequences from their clock in µs too. */
-function nextSequence({ wallMs }: LiarModules): number {
+export function nextSequence({ wallMs }: LiarModules): number {
   return Math.floor(wallMs() * 1_000);
 }
 

@@ -7,7 +7,7 @@ import { recordsOf, type SyncRequest } from '../../node/protocol/sync/messages.t
 import type { Answer, LiarModules, Lies } from '../liar.ts';
 import { below } from '../rng.ts';
 
-const NO_ROOT = 'f'.repeat(64) as Digest;
+export const NO_ROOT = 'f'.repeat(64) as Digest;
 const AHEAD_MS = 600_000;
 
 /** Claims to have no records, and to have replaced every record that others offer. */
@@ -81,6 +81,18 @@ export function acknowledgesForAll({ rng, members, sign }: LiarModules): Lies {
       const acknowledgement = acknowledgerOf(name, sign)(recordsOf(question), 0);
       return { ...truth, refused: 0, covered: [], acknowledgement };
     },
+  };
+}
+
+/** Signs one acknowledgement, and sends it again for all later records. */
+export function replaysAcknowledgement(): Lies {
+  let first: Uint8Array | null = null;
+  return {
+    acknowledgement: ({ number, signature }) => ({ number, signature: (first ??= signature) }),
+    answer: (truth) =>
+      truth.type === 'transferred' && truth.acknowledgement.length > 0
+        ? { ...truth, acknowledgement: (first ??= truth.acknowledgement) }
+        : truth,
   };
 }
 

@@ -122,7 +122,7 @@ export const ENGLISH = {
   'scenario.intruder': 'sends requests without the cluster key to every node: all are rejected',
   'scenario.kill-all-but-one': 'kills all nodes but one: it reports NONE and accepts writes; all keep their data',
   'scenario.kill-alone': 'isolates one node and kills it: writes that only this node had survive its restart',
-  'scenario.liar': 'one more member joins and lies in ten ways: nothing is lost, and the others agree and serve',
+  'scenario.liar': 'one more member joins and lies in many ways: nothing is lost, and the others agree and serve',
   'scenario.loss': 'drops a fifth of all packets of two nodes: every write still arrives',
   'scenario.majorities-ring': 'lets every node reach a majority, each a different one: writes still reach all nodes',
   'scenario.rolling-upgrade':

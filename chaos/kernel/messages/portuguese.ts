@@ -119,7 +119,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'scenario.intruder': 'envia a todos os nós requisições sem a chave do cluster: todas são recusadas',
   'scenario.kill-all-but-one': 'derruba todos os nós menos um: ele aceita escritas em NONE; todos mantêm seus dados',
   'scenario.kill-alone': 'isola um nó e o derruba: as escritas que só ele tinha sobrevivem ao reinício',
-  'scenario.liar': 'mais um membro entra e mente de dez modos: nada se perde, e os demais concordam e atendem',
+  'scenario.liar': 'mais um membro entra e mente de vários modos: nada se perde, e os demais concordam e atendem',
   'scenario.loss': 'descarta um quinto dos pacotes de dois nós: todas as escritas ainda chegam',
   'scenario.majorities-ring': 'deixa cada nó alcançar uma maioria, sempre diferente: as escritas ainda chegam a todos',
   'scenario.rolling-upgrade':
