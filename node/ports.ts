@@ -441,6 +441,7 @@ export interface LatticeApi {
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
     acks: AckDemand | null,
+    deadlineMs?: number,
   ): Promise<WriteAnswer>;
   /** Returns the entry itself when no commit is under way, which is the usual case. */
   read(key: string): ReadEntry | null | Promise<ReadEntry | null>;

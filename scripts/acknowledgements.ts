@@ -5,9 +5,13 @@ import { isNodeId, type NodeId, type RecordId } from '../node/protocol/ids.ts';
 import { isAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
 
 const Written = z.object({ version: z.string() });
-const Answer = z
-  .object({ acknowledgements: Acknowledgements, acks: z.number() })
-  .and(z.union([z.object({ entries: z.array(Written).min(1) }), Written]));
+const Answer = z.object({ acknowledgements: Acknowledgements, acks: z.number() }).and(
+  // Not both: one of them would go unchecked.
+  z.union([
+    z.object({ entries: z.array(Written).min(1), version: z.never().optional() }),
+    Written.extend({ entries: z.never().optional() }),
+  ]),
+);
 
 export type AcknowledgementsVerdict =
   /** `holders` signed that they have all of `versions` on disk; sorted */
@@ -35,7 +39,8 @@ export function judgeAcknowledgements(json: unknown, expected: NodeId | null): A
       signedBy.set(member, signed);
     }
   }
-  const versions = ('entries' in answer ? answer.entries : [answer]).map(({ version }) => version);
+  const versions =
+    answer.entries === undefined ? [answer.version] : answer.entries.map(({ version }) => version);
   const holders = [...signedBy].flatMap(([member, ids]) =>
     versions.every((id) => ids.has(id)) ? [member] : [],
   );

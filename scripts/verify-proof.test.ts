@@ -89,15 +89,22 @@ describe('verify-proof', () => {
     );
   });
 
-  it('lets no genuine note or acknowledgement stand in for a forged proof', async () => {
+  it('lets no genuine part of a file stand in for a forged one', async () => {
     const [note] = (JSON.parse(readFileSync(NOTES, 'utf8')) as { readonly notes: string[] }).notes;
     const proof = vectors.invalid[0]?.document;
     const outputs = await Promise.all([
       verify([], { proof, note }),
       verify([], { proof, version: ONE, acks: 1, acknowledgements: [acknowledged([ONE], 1)] }),
+      verify([], { proof: vectors.valid[0]?.document, acknowledgements: [] }),
+      verify([], {
+        version: OTHER,
+        entries: [{ version: ONE }],
+        acks: 1,
+        acknowledgements: [acknowledged([ONE], 1)],
+      }),
       verify(['--author', STRANGER], { note }),
     ]);
-    expect(outputs.map(({ code }) => code)).toEqual([1, 1, 2]);
+    expect(outputs.map(({ code }) => code)).toEqual([1, 1, 1, 1, 2]);
   });
 
   it('lists the nodes that signed for a write', async () => {

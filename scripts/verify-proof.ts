@@ -108,7 +108,8 @@ function jsonIn(text: string): unknown {
 /** The fields that say what a file holds. */
 function kindsIn(json: unknown): readonly string[] {
   if (typeof json !== 'object' || json === null) return [];
-  return ['proof', 'path', 'note', 'acks'].filter((field) => field in json);
+  const isWrite = 'acks' in json || 'acknowledgements' in json;
+  return [...['proof', 'path', 'note'].filter((field) => field in json), ...(isWrite ? ['acks'] : [])];
 }
 
 function tellInvalid(reason: string): number {

@@ -116,8 +116,9 @@ const IDEMPOTENCY =
   'node remembers it, for ten minutes and not over a restart, and at most 10,000 of them. It does not remember ' +
   'requests that wrote nothing.';
 const DEADLINE =
-  'Milliseconds since the Unix epoch. After this time, by its own clock, the node answers 408 and writes nothing. ' +
-  'Send the time at which you stop waiting. Otherwise a frozen node may apply the write much later, over newer values.';
+  'Milliseconds since the Unix epoch. If the node has not begun the write by then, it answers 408 and writes ' +
+  'nothing. Send the time at which you stop waiting. Otherwise a frozen node may apply the write much later, over ' +
+  'newer values.';
 
 function header(name: string, description: string): Readonly<Record<string, unknown>> {
   return { name, in: 'header', required: false, description, schema: { type: 'string' } };

@@ -49,8 +49,8 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'A requisição não chegou inteira a tempo. Envie-a mais rápido, ou em partes menores.',
   ],
   'too-late': [
-    'The write arrived after its `Aethel-Deadline`, so nothing was written. Compare your clock with `now`.',
-    'A escrita chegou depois do seu `Aethel-Deadline`, então nada foi escrito. Compare o seu relógio com `now`.',
+    'The write got its turn after its `Aethel-Deadline`, so nothing was written. Compare your clock with `now`.',
+    'A vez da escrita chegou depois do seu `Aethel-Deadline`, então nada foi escrito. Compare o seu relógio com `now`.',
   ],
   'precondition-failed': [
     'The key has changed: the condition in `If-Match` or `If-None-Match` does not hold. Read it before you retry.',

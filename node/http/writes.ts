@@ -56,7 +56,7 @@ export function acksText({ acks, acknowledgements }: Written): string {
   return `"acks":${acks},"acknowledgements":${JSON.stringify(shown)}`;
 }
 
-/** @throws HttpProblem when the node is stopping, or the request is late. Pass the resolved value to `writtenOf` */
+/** @throws HttpProblem when the node is stopping, or for a bad deadline. Pass the resolved value to `writtenOf` */
 export function write(
   { api, closing }: Pick<RouteContext, 'api' | 'closing'>,
   request: IncomingMessage,
@@ -65,25 +65,14 @@ export function write(
   acks: AckDemand | null,
 ): Promise<WriteAnswer> {
   if (closing.aborted) throw new HttpProblem('stopping', 'The node is stopping. Use another node.');
-  assertInTime(request);
-  return api.write(entries, precondition, acks);
+  return api.write(entries, precondition, acks, deadlineOf(request));
 }
 
-/** A request may wait in a socket for any time, while its client gives up and writes newer values at another node. */
-function assertInTime({ headers }: IncomingMessage): void {
+function deadlineOf({ headers }: IncomingMessage): number | undefined {
   const deadline = headers['aethel-deadline'];
-  if (deadline === undefined) return;
-  if (!/^[0-9]{1,15}$/.test(String(deadline)))
-    throw new HttpProblem('bad-request', 'Aethel-Deadline: must be milliseconds since the Unix epoch.');
-  const now = Date.now();
-  if (now <= Number(deadline)) return;
-  throw new HttpProblem(
-    'too-late',
-    `Nothing was written: the deadline passed ${now - Number(deadline)} ms ago.`,
-    {
-      extra: { accepted: false, now },
-    },
-  );
+  if (deadline === undefined) return undefined;
+  if (/^[0-9]{1,15}$/.test(String(deadline))) return Number(deadline);
+  throw new HttpProblem('bad-request', 'Aethel-Deadline: must be milliseconds since the Unix epoch.');
 }
 
 /** @throws HttpProblem when nothing was written, or when fewer members acknowledged it than the client asked for */
@@ -143,6 +132,10 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
     case 'clock':
       return new HttpProblem('bad-clock', `Nothing was written: ${outcome.detail}`, {
         extra: { accepted: false },
+      });
+    case 'late':
+      return new HttpProblem('too-late', 'Nothing was written: the deadline has passed.', {
+        extra: { accepted: false, now: Date.now() },
       });
     case 'outsider':
       return new HttpProblem(

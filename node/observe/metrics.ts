@@ -365,11 +365,11 @@ export function meteredApi(
   traces: Pick<Traces, 'answered'> | null = null,
 ): LatticeApi {
   return {
-    write: (entries, precondition, acks) => {
+    write: (entries, precondition, acks, deadlineMs) => {
       const start = performance.now();
       const observe = (outcome: WriteResult): void =>
         metrics.observeWrite(outcome, entries.length, (performance.now() - start) / 1000);
-      return api.write(entries, precondition, acks).then(
+      return api.write(entries, precondition, acks, deadlineMs).then(
         (result) => {
           observe(result.ok ? 'ok' : result.reason);
           traces?.answered(result, start);

@@ -101,6 +101,8 @@ export type WriteOutcome =
   | { readonly ok: false; readonly reason: 'members'; readonly reachable: number; readonly need: number }
   /** not written: this node's clock is too far from its peers' */
   | { readonly ok: false; readonly reason: 'clock'; readonly detail: string }
+  /** not written: its deadline passed before its turn came */
+  | { readonly ok: false; readonly reason: 'late' }
   /** not written: the operator has not admitted this node, so no member would accept the write */
   | { readonly ok: false; readonly reason: 'outsider' }
   /** not written: an older live process has this node's identity */
@@ -123,6 +125,8 @@ export interface WriteRequest {
   readonly precondition: Precondition | null;
   /** null: this node alone */
   readonly acks: AckDemand | null;
+  /** ms since the epoch; after it, the caller answers `late` and does not step the write. Absent: none */
+  readonly deadlineMs?: number | undefined;
   /** instead of the entries: this node signs that it stops, see members/rest.ts */
   readonly parting?: Rest;
   /** instead of the entries: an admission or removal of other nodes to sign, see members/register.ts */

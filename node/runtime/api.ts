@@ -80,6 +80,7 @@ export class Api implements LatticeApi {
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
     acks: AckDemand | null,
+    deadlineMs?: number,
   ): Promise<WriteAnswer> {
     const { healing, driver, surroundings, leaving, reserve } = this.#modules;
     const refusal =
@@ -87,7 +88,7 @@ export class Api implements LatticeApi {
       surroundings.storeFailure() ??
       (leaving.isUnderWay ? new NodeStoppingError() : null);
     if (refusal !== null) return Promise.reject(refusal);
-    return reserve.guard(entries, () => driver.write(entries, precondition, acks));
+    return reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
   }
 
   read(key: string): ReadEntry | null | Promise<ReadEntry | null> {

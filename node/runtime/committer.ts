@@ -124,12 +124,13 @@ export class Committer {
   stepWrites(): void {
     this.#isStepDue = false;
     if (this.#writes.length === 0) return;
-    const writes = this.#writes;
+    const writes = this.#writes.filter((write) => !this.#refuseIfLate(write));
     this.#writes = [];
     this.#entries = 0;
     this.#stepped += writes.length;
     this.#stopWaiting?.();
     this.#stopWaiting = null;
+    if (writes.length === 0) return;
     if (this.#failure !== null) {
       for (const { request } of writes) this.#modules.refuse(request, this.#failure);
       return;
@@ -143,6 +144,17 @@ export class Committer {
         throw error;
       });
     }
+  }
+
+  /**
+   * A write may wait for any time, in a socket or behind a stalled commit, and gets its stamp only when it is stepped.
+   * Meanwhile its client may have given up and written newer values at another node.
+   */
+  #refuseIfLate({ request, deadlineMs }: WriteRequest): boolean {
+    const { clock, perform } = this.#modules;
+    if (deadlineMs === undefined || clock.wallMs() <= deadlineMs) return false;
+    perform({ type: 'reply', request, outcome: { ok: false, reason: 'late' } });
+    return true;
   }
 
   /** Steps the writes that wait at the end of this turn, unless others are worth waiting for. */

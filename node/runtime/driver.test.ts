@@ -35,6 +35,19 @@ describe('the driver', () => {
     expect(sent.filter(({ type }) => type === 'ask')).toHaveLength(1);
   });
 
+  it('drops a write whose deadline passes while it waits behind a stalled commit', async () => {
+    const { driver, store, time } = make();
+    const stalled = driver.write([{ key: 'other', value: '1' }], null, null, time.wallMs);
+    await store.asked(1);
+    const late = driver.write([{ key: 'k', value: '1' }], null, null, time.wallMs + 1_000);
+    time.wallMs += 1_001;
+    store.finish();
+    expect(await stalled).toMatchObject({ ok: true });
+    expect(await late).toMatchObject({ ok: false, reason: 'late' });
+    expect(await driver.settled()).toBe(true);
+    expect(store.batches).toHaveLength(1);
+  });
+
   it('answers no write before its known members are durable, because they count for w=', async () => {
     const { driver, store } = make({ members: 0 });
     linkPeer(driver);
@@ -520,8 +533,9 @@ function make(options: MakeOptions = {}) {
   const sent: LungEffect[] = [];
   let steps = 0;
   const timers: { ms: number; run: () => void }[] = [];
+  const time = { wallMs: 1_767_225_600_000 };
   const clock: Clock = {
-    wallMs: () => 1_767_225_600_000,
+    wallMs: () => time.wallMs,
     monotonicMs: () => 0,
     after: (ms, run) => {
       if (ms === COMMITTER_DEFAULTS.company.waitMsMax) {
@@ -559,7 +573,7 @@ function make(options: MakeOptions = {}) {
     await turn();
     timers.find((timer) => timer.ms === ms)?.run();
   };
-  return { driver, core, sent, fire, steps: () => steps, store: keeper as HeldKeeper };
+  return { time, driver, core, sent, fire, steps: () => steps, store: keeper as HeldKeeper };
 }
 
 function keeperOf(storage: Storage): Keeper {

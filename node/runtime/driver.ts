@@ -128,8 +128,9 @@ export class Driver {
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
     acks: AckDemand | null = null,
+    deadlineMs?: number,
   ): Promise<WriteAnswer> {
-    return this.#write({ entries, precondition, acks });
+    return this.#write({ entries, precondition, acks, deadlineMs });
   }
 
   /** Writes a signed record saying that this node stops, and waits as for any write. */

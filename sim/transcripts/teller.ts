@@ -104,6 +104,7 @@ export function tellOutcome(keys: string, outcome: WriteOutcome): string {
     case 'twin':
     case 'invalid':
       return `refuses ${keys}: ${outcome.detail}`;
+    case 'late':
     case 'outsider':
     case 'precondition':
     case 'not-found':

@@ -66,9 +66,11 @@ export class FakeLattice implements LatticeApi {
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
     acks: AckDemand | null,
+    deadlineMs = Infinity,
   ): Promise<WriteAnswer> {
     this.demands.push(acks);
     if (this.failure !== null) throw this.failure;
+    if (Date.now() > deadlineMs) return { ok: false, reason: 'late', root: this.root() };
     if (this.outcome !== null) return { ...this.outcome, root: this.root() };
     for (const [index, { key, value }] of entries.entries()) {
       const version = this.#versionOf(key);

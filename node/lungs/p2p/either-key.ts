@@ -12,7 +12,7 @@
  *
  * @see https://github.com/libp2p/specs/blob/master/pnet/Private-Networks-PSK-V1.md
  */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { AbstractMultiaddrConnection, byteStream } from '@libp2p/utils';
 import sodium from 'sodium-native';
 import { GREETING } from './greeting.ts';
@@ -92,7 +92,9 @@ class EitherKeyConnection extends AbstractMultiaddrConnection {
     if (this.#early.length < GREETING.length) return;
     const { keys, remoteNonce } = this.#secrets;
     const first = this.#early.subarray(0, GREETING.length);
-    const fitting = keys.findIndex((key) => GREETING.equals(new Cipher(remoteNonce, key).apply(first)));
+    const fitting = keys.findIndex((key) =>
+      timingSafeEqual(GREETING, new Cipher(remoteNonce, key).apply(first)),
+    );
     const { inbound } = this.#settle(fitting);
     this.onData(inbound.apply(this.#early));
   }
