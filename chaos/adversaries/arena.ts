@@ -71,10 +71,10 @@ export class Arena {
     return node;
   }
 
-  /** Resolves when the new member has begun to lie. */
+  /** Resolves when the new member has begun to lie, or waits to be asked. */
   async joinLiar(lie: LieName): Promise<LabNode> {
     const liar = await this.join({ program: 'chaos/liars/node.ts', env: { AETHEL_LIES: lie } });
-    await this.untilLogged(liar, `tells the lie ${lie}`);
+    await this.untilLogged(liar, ` the lie ${lie}`);
     return liar;
   }
 

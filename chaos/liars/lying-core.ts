@@ -1,4 +1,5 @@
 /** Makes the core of a real node lie: whoever calls it gets effects and a root that may be untrue. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Effect, Input, Now } from '../../node/protocol/border.ts';
 import type { Core } from '../../node/protocol/core.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
@@ -30,6 +31,9 @@ export class LyingCore {
   #liar = new Liar({});
   #name: LieName | null = null;
   #told = 0;
+  /** the current lie falsifies only answers and relayed records, so others must give it a chance */
+  #needsChance = false;
+  #isWaiting = false;
   /** when it may spread records next */
   #spreadAt = 0;
 
@@ -57,21 +61,29 @@ export class LyingCore {
   }
 
   tell(name: LieName): void {
-    this.#liar = new Liar(LIES[name](this.#modules));
+    const lies = LIES[name](this.#modules);
+    this.#liar = new Liar(lies);
+    this.#needsChance = lies.beacon === undefined && lies.records === undefined;
+    this.#isWaiting = false;
     this.#name = name;
     this.#told = 0;
   }
 
-  /** Whether the current lie has been sent at least once. */
-  get hasTold(): boolean {
-    return this.#told > 0;
+  /** Whether the current lie has been sent at least once, or could have been if a member had asked. */
+  get hasHadTurn(): boolean {
+    return this.#told > 0 || this.#isWaiting;
   }
 
   #untrue(input: Input, now: Now, truth: readonly Effect[]): readonly Effect[] {
     if (input.type === 'asked') this.#liar.asked(input);
     const told = truth.map((effect) => this.#liar.told(effect));
-    this.#count(told.filter((effect, i) => effect !== truth[i]).length);
+    if (this.#told === 0)
+      this.#count(told.filter((effect, i) => !isDeepStrictEqual(effect, truth[i])).length);
     if (!this.#isLinked()) this.#spreadAt = now.monotonicMs + MESH_MS;
+    else if (this.#needsChance && !this.hasHadTurn) {
+      this.#isWaiting = true;
+      console.log(`[LIAR] waits to tell the lie ${this.#name}`);
+    }
     if (now.monotonicMs < this.#spreadAt) return told;
     this.#spreadAt = now.monotonicMs + SPREAD_EVERY_MS;
     // The lab computes roots from listings, which show no tombstones.

@@ -4,8 +4,8 @@
  *
  *     AETHEL_LIES=covers,crowds AETHEL_LIE_MS=3000 node chaos/liars/node.ts
  *
- * It starts with the first lie. Every AETHEL_LIE_MS it moves on to the next one, provided it has told the current one.
- * After the last lie it starts over.
+ * It starts with the first lie. Every AETHEL_LIE_MS it moves on to the next one, provided it has told the current one
+ * or was not asked for it. After the last lie it starts over.
  */
 import assert from 'node:assert/strict';
 import type { Core } from '../../node/protocol/core.ts';
@@ -35,7 +35,7 @@ function tell(): void {
 }
 
 function tellNext(): void {
-  if (liar?.hasTold !== true) return;
+  if (liar?.hasHadTurn !== true) return;
   names.push(...names.splice(0, 1));
   tell();
 }

@@ -50,19 +50,22 @@ interface Host {
 function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFault {
   let member: LabNode | null = null;
   const env = { AETHEL_LIES: lies.join(), AETHEL_LIE_MS: String(eachMs) };
+  // A lie that falsifies only answers is not missing if nobody asked. But it does not count as sent.
   const missing = async (): Promise<readonly string[]> => {
     const said = (await member?.logs()) ?? '';
-    return lies.filter((lie) => !said.includes(`[LIAR] tells the lie ${lie}\n`));
+    return lies.filter((lie) => !said.includes(` the lie ${lie}\n`));
   };
   const told = async (): Promise<readonly Check[]> => {
     await poll(async () => ((await missing()).length === 0 ? true : null), LAST_LIE);
     const untold = await missing();
-    const claim =
-      untold.length === 0
-        ? say('evidence.lies-told', { lies: lies.join(', ') })
-        : say('evidence.lies-missing', { lies: untold.join(', ') });
+    const said = (await member?.logs()) ?? '';
+    const sent = lies.filter((lie) => said.includes(`[LIAR] tells the lie ${lie}\n`));
+    const isProven = untold.length === 0 && sent.length > 0;
+    const claim = isProven
+      ? say('evidence.lies-told', { lies: sent.join(', ') })
+      : say('evidence.lies-missing', { lies: (untold.length > 0 ? untold : lies).join(', ') });
     const isThere = member !== null && member.state === 'running' && (await answers(member.url));
-    return [{ claim, holds: isThere && untold.length === 0 }];
+    return [{ claim, holds: isThere && isProven }];
   };
   return new StepFault({
     name: 'liar',

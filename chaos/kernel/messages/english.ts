@@ -221,7 +221,7 @@ export const ENGLISH = {
   'evidence.first-byte': '{from} → {to}: first byte after {ms} ms ({least} at least)',
   'evidence.resolves': '{node} resolves names',
   'evidence.resolves-not': '{node} cannot resolve names',
-  'evidence.lies-told': 'the liar told each of its lies: {lies}',
+  'evidence.lies-told': 'the liar told these lies: {lies}',
   'evidence.lies-missing': 'the liar did not tell: {lies}',
   'evidence.liar-gone': 'the liar is gone',
   'evidence.links': '{count} links are affected, and no others',

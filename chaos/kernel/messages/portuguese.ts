@@ -212,7 +212,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'evidence.first-byte': '{from} → {to}: primeiro byte após {ms} ms (no mínimo {least})',
   'evidence.resolves': '{node} resolve nomes',
   'evidence.resolves-not': '{node} não resolve nomes',
-  'evidence.lies-told': 'o mentiroso disse cada uma das mentiras: {lies}',
+  'evidence.lies-told': 'o mentiroso contou estas mentiras: {lies}',
   'evidence.lies-missing': 'o mentiroso não disse: {lies}',
   'evidence.liar-gone': 'o mentiroso saiu',
   'evidence.links': '{count} conexões são afetadas, e nenhuma outra',
