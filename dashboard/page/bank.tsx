@@ -1,5 +1,6 @@
 /** The bank: the sum of the accounts on each node, and the accounts. */
 import type { Books } from '../room/model.ts';
+import { verdictOnSums } from '../room/sums.ts';
 import { letterOf, looksOf } from './look.ts';
 import { usePage } from './page-context.ts';
 
@@ -12,14 +13,15 @@ export function BankView() {
   if (books === null) return <p class="quiet">{words.connecting}</p>;
   const looks = new Map(looksOf(view).map((look) => [look.node.name, look]));
   const present = books.nodes.filter(({ node }) => looks.get(node)?.isOut === false);
-  const isIntact = present.length > 0 && present.every(({ sum }) => sum === books.issued);
+  const verdict = verdictOnSums(present, books.issued);
+  const captions = { good: `✓ ${words.onEveryNode}`, bad: `✗ ${words.sumBroken}`, unknown: words.sumUnknown };
   return (
     <div class="bank" tabIndex={0} role="group" aria-label={words.bank}>
       <div class="bank-left">
-        <div class={`bank-sum ${isIntact ? 'is-good' : 'is-bad'}`}>
+        <div class={`bank-sum is-${verdict}`}>
           <span>{words.sum}</span>
-          <strong>{figures.money(present[0]?.sum ?? books.issued)}</strong>
-          <span>{isIntact ? `✓ ${words.onEveryNode}` : `✗ ${words.sumBroken}`}</span>
+          <strong>{present[0] === undefined ? '–' : figures.money(present[0].sum)}</strong>
+          <span>{captions[verdict]}</span>
         </div>
         <table class="grid">
           <thead>
@@ -115,7 +117,7 @@ function Accounts({ books, nodes }: { readonly books: Books; readonly nodes: rea
                 </span>
               </th>
               <td class="is-number">
-                {figures.money(first)}
+                {shown.length === 0 ? '–' : figures.money(first)}
                 {balances.some((balance) => balance !== first) && <span class="is-warn"> ≠</span>}
               </td>
             </tr>

@@ -121,6 +121,7 @@ export const ENGLISH: PageWords = {
   sum: 'Sum of all accounts',
   onEveryNode: 'the same on every node that answers',
   sumBroken: 'does not match the amount issued',
+  sumUnknown: 'no node can be read now',
   account: 'Account',
   balance: 'Balance',
   transfers: 'Transfers',
@@ -190,6 +191,10 @@ export const ENGLISH: PageWords = {
         return `${figures.count(detail.transfers)} transfers on each of ${detail.nodes} nodes`;
       case 'failed-requests':
         return `${figures.count(detail.count)} ${detail.count === 1 ? 'request' : 'requests'} failed`;
+      case 'stalled':
+        return 'transfers are no longer acknowledged';
+      case 'no-nodes':
+        return 'no node is running';
       case 'trouble':
         return detail.text;
     }

@@ -122,6 +122,7 @@ export const PORTUGUESE: PageWords = {
   sum: 'Soma de todas as contas',
   onEveryNode: 'a mesma em todos os nós ativos',
   sumBroken: 'diferente do total emitido',
+  sumUnknown: 'nenhum nó pode ser lido agora',
   account: 'Conta',
   balance: 'Saldo',
   transfers: 'Transferências',
@@ -193,6 +194,10 @@ export const PORTUGUESE: PageWords = {
         return detail.count === 1
           ? '1 requisição falhou'
           : `${figures.count(detail.count)} requisições falharam`;
+      case 'stalled':
+        return 'as transferências deixaram de ser confirmadas';
+      case 'no-nodes':
+        return 'nenhum nó está em execução';
       case 'trouble':
         return detail.text;
     }

@@ -78,6 +78,7 @@ export interface PageWords {
   readonly sum: string;
   readonly onEveryNode: string;
   readonly sumBroken: string;
+  readonly sumUnknown: string;
   readonly account: string;
   readonly balance: string;
   readonly transfers: string;

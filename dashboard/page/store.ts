@@ -91,7 +91,11 @@ async function send(command: Command): Promise<string | null> {
   try {
     const response = await fetch('room/command', {
       method: 'POST',
-      headers: { 'content-type': 'application/json', 'x-aethel-room-token': token },
+      headers: {
+        'content-type': 'application/json',
+        'accept-language': document.documentElement.lang,
+        'x-aethel-room-token': token,
+      },
       body: JSON.stringify(command),
     });
     if (response.ok) return null;

@@ -133,6 +133,8 @@ export interface TourStep {
 export type StepDetail =
   | { readonly type: 'audited'; readonly transfers: number; readonly nodes: number }
   | { readonly type: 'failed-requests'; readonly count: number }
+  | { readonly type: 'stalled' }
+  | { readonly type: 'no-nodes' }
   | { readonly type: 'trouble'; readonly text: string };
 
 export interface TourView {

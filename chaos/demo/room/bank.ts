@@ -94,7 +94,10 @@ export class Bank {
   readonly #clients: Clients;
   /** by number: what was acknowledged, and must be everywhere in the end */
   readonly #ledger = new Map<number, Acknowledged>();
-  readonly #readers: ReadonlyMap<string, Reader>;
+  /** by node; a node that was never read has none */
+  readonly #readers = new Map<string, Reader>();
+  /** nodes to read from the beginning */
+  readonly #forgotten = new Set<string>();
   readonly #shunned = new Map<string, { readonly until: number; readonly forMs: number }>();
   #recent: readonly Transfer[] = [];
   #lastId = 0;
@@ -105,7 +108,6 @@ export class Bank {
     this.#cluster = cluster;
     this.#apply = apply;
     this.#clients = new Clients(cluster);
-    this.#readers = new Map(cluster.nodes.map((node) => [node.name, new Reader()]));
   }
 
   get acknowledged(): number {
@@ -124,7 +126,7 @@ export class Bank {
 
   /** A node that was started again may have other entries than before: its books are read from the beginning. */
   forget(node: string): void {
-    this.#readers.get(node)?.clear();
+    this.#forgotten.add(node);
     this.#shunned.delete(node);
   }
 
@@ -213,15 +215,7 @@ export class Bank {
     while (!signal.aborted) {
       await pause(untilNext(READ_AT_MS), signal);
       const askedAt = performance.now();
-      await Promise.all(
-        this.#cluster.nodes.map(async (node) => {
-          if (node.state !== 'running') return;
-          await this.#readers
-            .get(node.name)
-            ?.read(this.#clients.to(node))
-            .catch(() => undefined);
-        }),
-      );
+      await Promise.all(this.#cluster.nodes.map((node) => this.#read(node)));
       this.#apply({ type: 'books', at: Date.now(), books: this.#books() });
       const { length } = this.#cluster.nodes;
       const restMs = (beatsPerRound(length) - 1) * BEAT_MS;
@@ -229,15 +223,28 @@ export class Bank {
     }
   }
 
+  /** A new reader replaces the old one only after a complete read, so that half-read books are never shown. */
+  async #read(node: ClusterNode): Promise<void> {
+    if (node.state !== 'running') return;
+    const isForgotten = this.#forgotten.delete(node.name);
+    const reader = (isForgotten ? undefined : this.#readers.get(node.name)) ?? new Reader();
+    try {
+      await reader.read(this.#clients.to(node));
+      this.#readers.set(node.name, reader);
+    } catch {
+      if (isForgotten) this.#forgotten.add(node.name);
+    }
+  }
+
   /** A transfer counts as missing only once its acknowledgement is older than the answer timeout. */
   #books(): Books {
+    const { nodes } = this.#cluster;
+    const until = Date.now() - answerTimeoutMs(nodes.length);
     return {
       accounts: ACCOUNTS,
       issued: issuedInAll(),
       acknowledged: this.#ledger.size,
-      nodes: [...this.#readers].map(([name, reader]) =>
-        reader.books(name, this.#ledger, Date.now() - answerTimeoutMs(this.#readers.size)),
-      ),
+      nodes: nodes.flatMap(({ name }) => this.#readers.get(name)?.books(name, this.#ledger, until) ?? []),
       recent: this.#recent,
     };
   }
@@ -249,12 +256,6 @@ class Reader {
   readonly #transfers = new Map<number, TransferFact>();
   /** every transfer up to this one is here */
   #complete = 0;
-
-  clear(): void {
-    this.#issued.clear();
-    this.#transfers.clear();
-    this.#complete = 0;
-  }
 
   holds(id: number, fact: TransferFact): boolean {
     const had = this.#transfers.get(id);

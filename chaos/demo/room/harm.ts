@@ -2,11 +2,12 @@
  * The active faults of the control room. It injects, checks and lifts them one at a time, in the order of the requests,
  * so that two faults never change one link at the same time. The faults themselves are the lab's (chaos/faults).
  */
-import { english } from '../../kernel/messages/message.ts';
+import { errorMessage } from '../../kernel/error-message.ts';
+import { say } from '../../kernel/messages/message.ts';
 import type { CutLung, FaultDeed, FaultView, RoomEvent } from '../../../dashboard/room/model.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
-import { split } from '../../faults/grudges.ts';
+import { isCut, split } from '../../faults/grudges.ts';
 import type { Evidence, Fault } from '../../kernel/fault.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { hold } from '../../player/hold.ts';
@@ -77,10 +78,30 @@ export class Harm {
     return this.#inTurn(() => this.#look(this.#inForce(id)));
   }
 
+  /** Lifts every fault that it can. Then it throws if one could not be lifted; that one stays active. */
   endAll(): Promise<void> {
     return this.#inTurn(async () => {
-      for (const active of this.#active.values()) await this.#end(active);
+      const errors: unknown[] = [];
+      for (const active of this.#active.values())
+        await this.#end(active).catch((error: unknown) => errors.push(error));
+      if (errors.length > 0) throw new AggregateError(errors, errors.map(errorMessage).join('; '));
     });
+  }
+
+  /** Whether the active faults leave a path between two nodes: on either lung, directly or through running nodes. */
+  leavesPath(from: string, to: string): boolean {
+    const specs = this.active.map(({ deed }) => specOf(deed, this.#cluster));
+    const cuts = specs.filter((spec) => spec.kind === 'partition');
+    const isLinked = (a: string, b: string): boolean =>
+      ['p2p', 'http'].some((lung) =>
+        cuts.every(({ grudges, scope }) => (scope !== lung && scope !== 'both') || !isCut(grudges, a, b)),
+      );
+    const reached = new Set([from]);
+    for (const near of reached) {
+      for (const { name, state } of this.#cluster.nodes)
+        if (state === 'running' && isLinked(near, name)) reached.add(name);
+    }
+    return reached.has(to);
   }
 
   /** Lifts the faults that keep this node down. A running node is killed and started again. */
@@ -126,7 +147,7 @@ export class Harm {
     this.#refuseNonsense(deed);
     const spec = specOf(deed, this.#cluster);
     const reason = this.#cluster.supports(spec);
-    if (reason !== null) throw new RoomRefusal(english(reason));
+    if (reason !== null) throw new RoomRefusal(reason);
     const fault = this.#cluster.fault(spec);
     const id = this.#lastId + 1;
     const held = await hold(fault, (evidence) => this.#provenAtEnd(id, evidence), { probes: false });
@@ -158,7 +179,7 @@ export class Harm {
 
   #inForce(id: number): ActiveFault {
     const active = this.#active.get(id);
-    if (active === undefined) throw new RoomRefusal(`Fault ${id} is not in force.`);
+    if (active === undefined) throw new RoomRefusal(say('room.no-fault', { id }));
     return active;
   }
 
@@ -167,19 +188,19 @@ export class Harm {
       case 'kill':
       case 'freeze': {
         const { state } = this.#node(deed.node);
-        if (state === 'stopped' || (deed.kind === 'freeze' && state === 'frozen'))
-          throw new RoomRefusal(`${deed.node} is ${state}.`);
+        if (state === 'frozen') throw new RoomRefusal(say('room.frozen', { node: deed.node }));
+        if (state !== 'running') throw new RoomRefusal(say('room.not-running', { node: deed.node }));
         return;
       }
       case 'cut':
         for (const name of deed.nodes) this.#node(name);
         if (this.active.some((fault) => JSON.stringify(fault.deed) === JSON.stringify(deed)))
-          throw new RoomRefusal('This cut is in force.');
+          throw new RoomRefusal(say('room.same-cut'));
         return;
       case 'partition': {
         const names = deed.groups.flat();
         for (const name of names) this.#node(name);
-        if (new Set(names).size !== names.length) throw new RoomRefusal('A node is on both sides.');
+        if (new Set(names).size !== names.length) throw new RoomRefusal(say('room.both-sides'));
         return;
       }
     }
@@ -187,7 +208,7 @@ export class Harm {
 
   #node(name: string): ClusterNode {
     const node = this.#cluster.nodes.find((one) => one.name === name);
-    if (node === undefined) throw new RoomRefusal(`There is no node ${name}.`);
+    if (node === undefined) throw new RoomRefusal(say('room.no-node', { node: name }));
     return node;
   }
 

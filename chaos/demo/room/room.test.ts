@@ -89,6 +89,24 @@ describe('the control room on real nodes', () => {
   );
 
   it(
+    'shows the last books of a node that came back until it has read them again',
+    async () => {
+      await room.execute({ do: 'kill', node: 'node1' });
+      await seen(() => room.view.cluster.nodes[0]?.reach === 'down');
+      // The node is reported as back, but it cannot be read yet.
+      room.apply({ type: 'reach', at: Date.now(), node: 'node1', reach: 'up' });
+      const before = room.view.books;
+      await seen(() => room.view.books !== before);
+      const { books } = room.view;
+      await room.execute({ do: 'heal-all' });
+      expect(books?.nodes[0]).toMatchObject({ node: 'node1', sum: books?.issued });
+      await seen(() => (room.view.books?.nodes[0]?.transfers ?? 0) > (books?.acknowledged ?? 0));
+      await seen(() => mode('node1') === 'P2P');
+    },
+    BUDGET_MS,
+  );
+
+  it(
     'makes a conflict that every node shows alike, and settles it',
     async () => {
       await room.execute({ do: 'conflict' });

@@ -3,6 +3,7 @@
  * page. Every event goes through `apply`, so the room and its pages build their views from the same events.
  */
 import { errorMessage } from '../../kernel/error-message.ts';
+import { say } from '../../kernel/messages/message.ts';
 import type { Command } from '../../../dashboard/room/commands.ts';
 import type { ConflictView, RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
 import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
@@ -148,7 +149,7 @@ export class Room {
 
   async #write(name: string, key: string, value: string): Promise<void> {
     const node = this.#running().find((one) => one.name === name);
-    if (node === undefined) throw new RoomRefusal(`${name} does not run.`);
+    if (node === undefined) throw new RoomRefusal(say('room.not-running', { node: name }));
     const { outcome } = await this.#clients.to(node).put(key, value);
     this.apply({ type: 'fact', at: Date.now(), fact: { type: 'written', node: name, key, outcome } });
   }
@@ -157,7 +158,10 @@ export class Room {
   async #conflict(): Promise<void> {
     const [first, ...others] = this.#running();
     const last = others.at(-1);
-    if (first === undefined || last === undefined) throw new RoomRefusal('Two running nodes are needed.');
+    if (first === undefined || last === undefined) throw new RoomRefusal(say('room.two-nodes'));
+    // Each try would make a conflict that no node shows before the heal.
+    if (!this.#harm.leavesPath(first.name, last.name))
+      throw new RoomRefusal(say('room.apart', { first: first.name, last: last.name }));
     for (let tries = 0; tries < CONFLICT_TRIES; tries += 1) {
       this.#conflicts += 1;
       const key = `notice/${this.#conflicts}`;
@@ -173,7 +177,7 @@ export class Room {
       await this.#showConflict(key, (conflict) => conflict.agreeing.length === this.#running().length);
       return;
     }
-    throw new RoomRefusal('The writes came one after the other each time; try again.');
+    throw new RoomRefusal(say('room.no-race'));
   }
 
   /** Settles the conflict: a write on a node that has both values replaces both. */
@@ -181,9 +185,9 @@ export class Room {
     const { conflict } = this.#view;
     const [node] = this.#running();
     if (conflict === null || conflict.settled || node === undefined)
-      throw new RoomRefusal('There is no conflict to settle.');
+      throw new RoomRefusal(say('room.no-conflict'));
     const { outcome } = await this.#clients.to(node).put(conflict.key, `settled on ${node.name}`);
-    if (outcome !== 'ok') throw new RoomRefusal(`${node.name} did not acknowledge the write.`);
+    if (outcome !== 'ok') throw new RoomRefusal(say('room.unacknowledged', { node: node.name }));
     await this.#showConflict(
       conflict.key,
       (shown) => shown.siblings.length === 0 && shown.agreeing.length === this.#running().length,
@@ -231,8 +235,7 @@ export class Room {
   }
 
   async #startTour(): Promise<void> {
-    if (this.#tour !== null) throw new RoomRefusal('The tour is under way.');
-    await this.#harm.endAll();
+    if (this.#tour !== null) throw new RoomRefusal(say('room.touring'));
     const stop = new AbortController();
     const modules = {
       cluster: this.#cluster,
@@ -242,11 +245,14 @@ export class Room {
       view: () => this.#view,
       apply: this.apply,
     };
-    const ended = new Tour(modules, this.#pace)
-      .play(stop.signal)
+    // The tour counts as under way while the faults are lifted, so it can be stopped then, but not started again.
+    const healed = this.#harm.endAll();
+    const ended = healed
+      .then(() => new Tour(modules, this.#pace).play(stop.signal))
       .catch((error: unknown) => this.#trouble(error))
       .finally(() => (this.#tour = null));
     this.#tour = { ended, stop };
+    await healed;
   }
 
   async #tick(signal: AbortSignal): Promise<void> {

@@ -2,6 +2,7 @@ import http from 'node:http';
 import type { Command } from '../../../dashboard/room/commands.ts';
 import { TOKEN_HEADER } from '../../../dashboard/room/commands.ts';
 import { emptyRoom } from '../../../dashboard/room/reduce.ts';
+import { say } from '../../kernel/messages/message.ts';
 import { Feed } from './feed.ts';
 import { loopbackHosts } from './guard.ts';
 import { listenOn, roomApp, RoomRefusal } from './server.ts';
@@ -23,6 +24,7 @@ describe('the control room over HTTP', () => {
     const desk = {
       execute: async (command: Command) => {
         if (command.do === 'stop-tour') throw new RoomRefusal('no tour');
+        if (command.do === 'conflict') throw new RoomRefusal(say('room.two-nodes'));
         if (command.do === 'settle') throw new Error('the lab is on fire');
         done.push(command);
       },
@@ -86,6 +88,15 @@ describe('the control room over HTTP', () => {
       status: 500,
       body: expect.stringContaining('on fire'),
     });
+  });
+
+  it.each([
+    ['pt-BR', 'dois nós'],
+    ['en', 'Two running nodes'],
+    ['de', 'Two running nodes'],
+  ])('words a refusal for a page in %s', async (language, words) => {
+    const headers = { ...own(), 'accept-language': language };
+    expect((await ask('POST', '/room/command', headers, '{"do":"conflict"}')).body).toContain(words);
   });
 
   it.each([

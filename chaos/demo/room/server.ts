@@ -7,6 +7,8 @@ import { once } from 'node:events';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
 import { errorMessage } from '../../kernel/error-message.ts';
+import { english, inWords } from '../../kernel/messages/message.ts';
+import type { Spoken } from '../../kernel/messages/message.ts';
 import { Command } from '../../../dashboard/room/commands.ts';
 import type { PageFiles } from '../../../dashboard/build.ts';
 import type { Feed } from './feed.ts';
@@ -23,6 +25,12 @@ export interface RoomDesk {
 /** The command is valid but not possible now: for example, the fault is over, or the node is already down. */
 export class RoomRefusal extends Error {
   readonly code = 'room_refusal';
+  readonly reason: Spoken;
+
+  constructor(reason: Spoken) {
+    super(english(reason));
+    this.reason = reason;
+  }
 }
 
 /** The placeholder in the page's HTML for this session's token. */
@@ -79,7 +87,8 @@ export function roomApp(
       response.json({ success: true });
     } catch (error) {
       if (!(error instanceof RoomRefusal)) throw error;
-      problem(response, 409, 'Not now', error.message);
+      const language = request.acceptsLanguages('en', 'pt') === 'pt' ? 'pt' : 'en';
+      problem(response, 409, 'Not now', inWords(error.reason, language));
     }
   });
 

@@ -34,6 +34,8 @@ export interface TourPace {
   readonly readMs: number;
   /** acknowledged transfers during the fault before the verdict, so that there is something to look at */
   readonly transfers: number;
+  /** for each thing that a step waits for; default: `BUDGET_MS` */
+  readonly budgetMs?: number;
 }
 
 /** The pace for a live audience. At twenty transfers a second, they watch for about six seconds. */
@@ -48,6 +50,8 @@ interface Outcome {
   readonly tookMs: number | null;
   readonly detail: StepDetail | null;
 }
+
+const STALLED: Outcome = { state: 'fail', tookMs: null, detail: { type: 'stalled' } };
 
 export class Tour {
   readonly #modules: TourModules;
@@ -72,12 +76,14 @@ export class Tour {
     const { apply } = this.#modules;
     this.#show(true);
     for (const name of TOUR_STEPS) {
+      if (!signal.aborted) {
+        this.#change(name, { state: 'announced' });
+        await pause(this.#pace.readMs, signal);
+      }
       if (signal.aborted) {
         this.#change(name, { state: 'skipped' });
         continue;
       }
-      this.#change(name, { state: 'announced' });
-      await pause(this.#pace.readMs, signal);
       this.#change(name, { state: 'running' });
       const outcome = await this.#act(name, signal).catch((error: unknown): Outcome => ({
         state: 'inconclusive',
@@ -96,8 +102,7 @@ export class Tour {
       });
       await pause(this.#pace.readMs, signal);
     }
-    await this.#modules.harm.endAll();
-    this.#show(false);
+    await this.#modules.harm.endAll().finally(() => this.#show(false));
   }
 
   async #act(name: TourStepName, signal: AbortSignal): Promise<Outcome> {
@@ -120,7 +125,9 @@ export class Tour {
   async #seeSteadyState(signal: AbortSignal): Promise<Outcome> {
     const tookMs = await this.#patiently(() => this.#allBreathe('P2P') && this.#isOneState(), signal);
     if (tookMs === null) return { state: 'fail', tookMs, detail: null };
-    return this.#judged(tookMs, await this.#watchTransfers(signal), true);
+    const failedBefore = this.#failed();
+    if (!(await this.#watchTransfers(signal))) return STALLED;
+    return this.#judged(tookMs, this.#failed() - failedBefore, true);
   }
 
   /** Cuts one lung of all nodes at once. Then it lifts the cut and waits until all nodes are on P2P again. */
@@ -131,18 +138,20 @@ export class Tour {
     const names = cluster.nodes.map(({ name }) => name);
     const cut = await harm.begin(harm.cutOf(names, lung));
     let tookMs: number | null = null;
+    let isPaying = false;
     let isProven = false;
     try {
       const switched = await this.#patiently(() => this.#allBreathe(expected), signal);
       const carried = await this.#patiently(() => this.#isOver(cut.id, 'fault'), signal);
       if (switched !== null && carried !== null)
         tookMs = this.#recoveryMs(cut.id) ?? performance.now() - startedAt;
-      await this.#watchTransfers(signal);
+      isPaying = await this.#watchTransfers(signal);
       isProven = await this.#isProven(cut.id, signal);
     } finally {
       await harm.end(cut.id);
     }
     const back = await this.#patiently(() => this.#allBreathe('P2P') && this.#isOneState(), signal);
+    if (!isPaying) return STALLED;
     return this.#judged(back === null ? null : tookMs, this.#failed() - failedBefore, isProven);
   }
 
@@ -150,7 +159,7 @@ export class Tour {
     const victim = this.#modules.cluster.nodes.at(-1)?.name ?? '';
     const { id } = await this.#modules.harm.begin({ kind: 'kill', node: victim });
     const carried = await this.#patiently(() => this.#isOver(id, 'fault'), signal);
-    await this.#watchTransfers(signal);
+    if (!(await this.#watchTransfers(signal))) return STALLED;
     const isProven = await this.#isProven(id, signal);
     // Requests to a dead node fail before its clients turn to another one. The clients retry, so these do not count.
     return this.#judged(carried === null ? null : this.#recoveryMs(id), 0, isProven);
@@ -159,6 +168,7 @@ export class Tour {
   async #sumUp(signal: AbortSignal): Promise<Outcome> {
     const { cluster, bank } = this.#modules;
     const up = cluster.nodes.filter(({ state }) => state === 'running');
+    if (up.length === 0) return { state: 'inconclusive', tookMs: null, detail: { type: 'no-nodes' } };
     const startedAt = performance.now();
     let detail: StepDetail | null = null;
     const tookMs = await this.#patiently(async () => {
@@ -198,14 +208,18 @@ export class Tour {
     return { state: proven ? 'pass' : 'inconclusive', tookMs, detail };
   }
 
-  /** @returns requests that failed meanwhile */
-  async #watchTransfers(signal: AbortSignal): Promise<number> {
-    const [acknowledged, failed] = [this.#modules.bank.acknowledged, this.#failed()];
-    await this.#patiently(
-      () => this.#modules.bank.acknowledged >= acknowledged + this.#pace.transfers,
-      signal,
-    );
-    return this.#failed() - failed;
+  /**
+   * A large cluster makes fewer transfers within the budget than the pace asks for. Then one more is enough.
+   *
+   * @returns whether transfers are still acknowledged
+   */
+  async #watchTransfers(signal: AbortSignal): Promise<boolean> {
+    const { bank } = this.#modules;
+    const seeMore = async (count: number): Promise<boolean> => {
+      const goal = bank.acknowledged + count;
+      return (await this.#patiently(() => bank.acknowledged >= goal, signal)) !== null;
+    };
+    return (await seeMore(this.#pace.transfers)) || seeMore(1);
   }
 
   #failed(): number {
@@ -244,7 +258,7 @@ export class Tour {
   }
 
   async #patiently(holds: () => boolean | Promise<boolean>, signal: AbortSignal): Promise<number | null> {
-    return until(holds, { budgetMs: BUDGET_MS, everyMs: LOOK_EVERY_MS, signal });
+    return until(holds, { budgetMs: this.#pace.budgetMs ?? BUDGET_MS, everyMs: LOOK_EVERY_MS, signal });
   }
 
   #change(name: TourStepName, change: Partial<TourStep>): void {

@@ -330,4 +330,17 @@ export const ENGLISH = {
   'target.ended': '{node} ended although the lab did not end it',
   'target.never-back': 'the target did not recover from fault {id}',
   'target.watched': 'watched for nodes that end by themselves, or do not come back after a fault',
+
+  'room.not-running': '{node} does not run.',
+  'room.frozen': '{node} is frozen. Heal or restart it first.',
+  'room.no-node': 'There is no node {node}.',
+  'room.no-fault': 'Fault {id} is not in force.',
+  'room.same-cut': 'This cut is in force.',
+  'room.both-sides': 'A node is on both sides.',
+  'room.two-nodes': 'Two running nodes are needed.',
+  'room.apart': '{first} and {last} cannot reach each other. Heal the network first.',
+  'room.no-race': 'The writes came one after the other each time; try again.',
+  'room.no-conflict': 'There is no conflict to settle.',
+  'room.unacknowledged': '{node} did not acknowledge the write.',
+  'room.touring': 'The tour is under way.',
 } as const;

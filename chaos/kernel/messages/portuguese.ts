@@ -319,4 +319,17 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'target.ended': '{node} parou sem que o laboratório o parasse',
   'target.never-back': 'o alvo não se recuperou da falha {id}',
   'target.watched': 'foram procurados nós que param sozinhos ou não voltam após uma falha',
+
+  'room.not-running': '{node} não está em execução.',
+  'room.frozen': '{node} está congelado. Desfaça a falha ou reinicie o nó primeiro.',
+  'room.no-node': 'Não existe o nó {node}.',
+  'room.no-fault': 'A falha {id} não está em vigor.',
+  'room.same-cut': 'Este corte já está em vigor.',
+  'room.both-sides': 'Um nó está nos dois lados.',
+  'room.two-nodes': 'São necessários dois nós em execução.',
+  'room.apart': '{first} e {last} não conseguem se comunicar. Desfaça as falhas de rede primeiro.',
+  'room.no-race': 'As escritas chegaram sempre uma depois da outra; tente de novo.',
+  'room.no-conflict': 'Não há conflito a resolver.',
+  'room.unacknowledged': '{node} não confirmou a escrita.',
+  'room.touring': 'O roteiro já está em andamento.',
 };
