@@ -59,7 +59,8 @@ it('keeps the permissions, follows links, and leaves no other file', async () =>
 
 it('waits until nodes have read the step before', async () => {
   await run('add');
-  const at = Date.now();
+  // The pause counts from the file's last change, which was before `add` flushed it.
+  const at = statSync(file).mtimeMs;
   await changeKey('use', file, 300);
   expect(Date.now() - at).toBeGreaterThan(200);
 });

@@ -102,8 +102,9 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await moreWrites(page, 20);
     await screenshot(page, 'killed');
     await page.getByRole('button', { name: 'Restart' }).click();
-    await glyph(page, 'node5').and(page.locator('[data-group="0"][data-mode="P2P"]')).waitFor(BUDGET);
-    assert.equal(await page.locator('.glyph[data-group="0"]').count(), 5);
+    // One look for both: node5's old root may count as the others' for a moment, before it has caught up.
+    const graph = page.locator('.graph:has([data-node="node5"][data-mode="P2P"])');
+    await graph.locator('.glyph[data-group="0"]').nth(4).waitFor(BUDGET);
   });
 
   it('keeps both sides of a conflict, and one value once it is settled', async () => {

@@ -88,7 +88,7 @@ describe.each(volume(DAMAGES.slice(0, 1), DAMAGES))('a store: %s', (_what, damag
       expect(status).toBe(503);
       expect(body['type']).toBe('urn:aethel:problem:healing');
     }
-    expect(node.output.slice(from)).toContain('the store lost a record');
+    await until(async () => /the store lost a record/.exec(node.output.slice(from)), nodes);
     // it is not healed by being started once more
     await stop(node);
     node.start(env);

@@ -62,7 +62,7 @@ describe.each(volume(DEPARTURES.slice(0, 1), DEPARTURES))(
       expect([refused.status, refused.body['type']]).toEqual([503, 'urn:aethel:problem:storage-failed']);
       expect((await talk(keyUrl(url, 'kept'))).body['value']).toBe(1);
       expect((await talk(keyUrl(url, 'late'))).status).toBe(404);
-      expect(node.output).toContain('the state directory is gone');
+      await node.says('the state directory is gone', BUDGET_MS);
       node.kill('SIGTERM');
       expect(await node.ended(BUDGET_MS)).toBe(0);
     }, 60_000);

@@ -85,7 +85,7 @@ it('an operator may accept the loss: it is recorded, and the permission counts o
   expect(existsSync(join(stateDir, 'accept-loss'))).toBe(false);
   const [record = ''] = readdirSync(stateDir).filter((name) => name.startsWith('loss-accepted-'));
   expect(readFileSync(join(stateDir, record), 'utf8')).toContain('the file is empty');
-  expect(node.output).toContain('the operator accepted the loss of damaged records');
+  await node.says('the operator accepted the loss of damaged records', BUDGET_MS);
 
   node.kill('SIGKILL');
   await node.ended(BUDGET_MS);

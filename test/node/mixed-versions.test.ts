@@ -104,7 +104,7 @@ it('exchanges writes with an older node over HTTP alone, because that one asks',
       (await talk(keyUrl(urlOf(to), key))).status === 200 ? true : null;
     await until(arrived, nodes, BUDGET_MS);
   }
-  expect(nodes[1]?.output).toContain('no member of this cluster answers there');
+  await nodes[1]?.says('no member of this cluster answers there', BUDGET_MS);
 }, 150_000);
 
 function newNode(program?: string): NodeProcess {

@@ -94,7 +94,8 @@ it('takes a revoked member back over both lungs when the operator admits it agai
   expect(await member('admit', [2])).toContain('the list has 3 members now');
   await until(async () => ((await reach([0, 1, 2])) ? true : null), nodes, BUDGET_MS);
   expect(await put(2, 'back', 'all')).toMatchObject({ status: 201, body: { acks: 3 } });
-  expect(await get(2, 'after')).toMatchObject({ status: 200 });
+  // Its own write does not wait for what it has missed.
+  await until(async () => ((await get(2, 'after')).status === 200 ? true : null), nodes, BUDGET_MS);
 }, 90_000);
 
 it('believes no other operator', async () => {

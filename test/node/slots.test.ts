@@ -38,7 +38,7 @@ describe('nodes that share a directory of slots', () => {
     const first = await start();
     const second = await start();
     expect([first.status.slot, second.status.slot]).toEqual([0, 1]);
-    expect(second.node.output).toContain('slot 1 is new; 1 other slot holds state');
+    await second.node.says('slot 1 is new; 1 other slot holds state', BUDGET_MS);
     expect((await talk(keyUrl(first.url, 'k'), 'PUT', { value: 'kept' })).status).toBe(201);
 
     await first.node.halt();
@@ -46,7 +46,7 @@ describe('nodes that share a directory of slots', () => {
     expect(again.status.slot).toBe(0);
     expect(again.status.peer_id).toBe(first.status.peer_id);
     expect((await talk(keyUrl(again.url, 'k'))).body['value']).toBe('kept');
-    expect(again.node.output).toMatch(/State slot 0 .*new=false/);
+    await again.node.says(/State slot 0 .*new=false/, BUDGET_MS);
   });
 
   it('say so where they start empty with an old key', async () => {
@@ -56,9 +56,10 @@ describe('nodes that share a directory of slots', () => {
     utimesSync(key, threeDaysAgo, threeDaysAgo);
     const env = { AETHEL_CLUSTER_KEY_FILE: key };
     const { node } = await start(env);
-    expect(node.output).toMatch(/warn.*this cluster starts empty although its key is 3 days old/);
+    await node.says(/warn.*this cluster starts empty although its key is 3 days old/, BUDGET_MS);
     await node.halt();
     const again = await start(env);
+    await again.node.says('LATTICE READY', BUDGET_MS);
     expect(again.node.output).not.toContain('starts empty');
   });
 

@@ -26,7 +26,8 @@ it(
     const second = runToken(['add', 'second', 'write'], file);
     runToken(['revoke', 'first'], file);
     await until(async () => ((await put(second, 'b/1')) < 300 ? true : null), nodes, BUDGET_MS);
-    expect(await put(first, 'a/1')).toBe(401);
+    // The node may have read the file between the two commands.
+    await until(async () => ((await put(first, 'a/1')) === 401 ? true : null), nodes, BUDGET_MS);
   },
   2 * BUDGET_MS,
 );

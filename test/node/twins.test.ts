@@ -25,11 +25,14 @@ describe('two nodes with one state directory', () => {
     const original = await usedOnce(a);
     begin({ ...a.env, ...linked(c) }, original);
     await written(a, 'before', nodes);
+    // The copy writes only until it hears of the original, so the others are frozen until it has written.
+    for (const node of [member, original]) node.kill('SIGSTOP');
     const twin = begin({ ...copy.env, ...linked(c) }, copied(original));
     await until(async () => ((await put(copy, 'early')).status < 300 ? true : null), nodes);
+    for (const node of [member, original]) node.kill('SIGCONT');
 
     await stopped(copy);
-    expect(twin.output).toMatch(/two live processes have the identity/);
+    await twin.says(/two live processes have the identity/, 20_000);
     await original.says(/This one is the older and continues/, 20_000);
     await member.says(/the younger one stops writing/, 20_000);
     expect(await put(a, 'after')).toMatchObject({ status: 201 });

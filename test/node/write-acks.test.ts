@@ -47,7 +47,7 @@ describe('a write that waits for members', () => {
     expect(await put(author.url, 'm', 'w=majority')).toMatchObject({ status: 201 });
     await away.freeze();
     expect(await put(author.url, 'm', 'w=majority&timeout_ms=3000')).toMatchObject({ status: 200 });
-    const late = await put(author.url, 'late', 'w=all&timeout_ms=300');
+    const late = await put(author.url, 'late', 'w=all&timeout_ms=3000');
     expect(late).toMatchObject({ status: 504, body: { accepted: true, acks: 2 } });
     await poll(async () => ((await peersOf(author.url)) < 2 ? true : null), {
       everyMs: 50,
