@@ -13,7 +13,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
     tries: 'A member sends a record with a genuine signature and a wrong hash in its path.',
     weakness: [{ seam: 'check-signature', code: () => 'return true;' }],
     async attack(arena) {
-      await arena.joinLiar('forges-path');
+      await arena.joinLiar('forges-path', HONEST);
       await untilRefused(arena, 'path');
     },
   },
@@ -22,7 +22,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
     tries: 'A member signs a commit of three records, and says that it has four.',
     weakness: [{ seam: 'check-signature', code: () => 'return true;' }],
     async attack(arena) {
-      await arena.joinLiar('miscounts');
+      await arena.joinLiar('miscounts', HONEST);
       await untilRefused(arena, 'count');
     },
   },

@@ -71,9 +71,14 @@ export class Arena {
     return node;
   }
 
-  /** Resolves when the new member has begun to lie, or waits to be asked. */
-  async joinLiar(lie: LieName): Promise<LabNode> {
-    const liar = await this.join({ program: 'chaos/liars/node.ts', env: { AETHEL_LIES: lie } });
+  /**
+   * Resolves when the new member has begun to lie, or waits to be asked.
+   *
+   * @param links how many members it must reach before it sends records; a forgery reaches nobody who links later
+   */
+  async joinLiar(lie: LieName, links = 1): Promise<LabNode> {
+    const env = { AETHEL_LIES: lie, AETHEL_LIE_LINKS: String(links) };
+    const liar = await this.join({ program: 'chaos/liars/node.ts', env });
     await this.untilLogged(liar, ` the lie ${lie}`);
     return liar;
   }

@@ -37,10 +37,11 @@ export class LyingCore {
   /** when it may spread records next */
   #spreadAt = 0;
 
-  constructor(core: Core, { id, sign }: Signer) {
+  /** @param links it spreads records only while it reaches so many members over P2P */
+  constructor(core: Core, { id, sign }: Signer, links: number) {
     const { state } = core;
     this.#state = state;
-    this.#isLinked = () => core.peers().some(({ p2p }) => p2p.state === 'alive');
+    this.#isLinked = () => core.peers().filter(({ p2p }) => p2p.state === 'alive').length >= links;
     this.#modules = {
       self: id,
       sign,

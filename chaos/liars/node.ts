@@ -5,7 +5,8 @@
  *     AETHEL_LIES=covers,crowds AETHEL_LIE_MS=3000 node chaos/liars/node.ts
  *
  * It starts with the first lie. Every AETHEL_LIE_MS it moves on to the next one, provided it has told the current one
- * or was not asked for it. After the last lie it starts over.
+ * or was not asked for it. After the last lie it starts over. It spreads records once it has AETHEL_LIE_LINKS members
+ * on P2P; the default is 1.
  */
 import assert from 'node:assert/strict';
 import type { Core } from '../../node/protocol/core.ts';
@@ -17,15 +18,17 @@ import { untrueCore } from './untrue-core.ts';
 
 const names = (process.env['AETHEL_LIES'] ?? '').split(',').filter(isLie);
 const lieMs = Number(process.env['AETHEL_LIE_MS'] ?? 0);
+const links = Number(process.env['AETHEL_LIE_LINKS'] ?? 1);
 assert(names.length > 0, 'AETHEL_LIES names no lie');
 // The node refuses settings that it does not know.
 delete process.env['AETHEL_LIES'];
 delete process.env['AETHEL_LIE_MS'];
+delete process.env['AETHEL_LIE_LINKS'];
 
 let liar: LyingCore | null = null;
 
 function lieWith(core: Core, identity: Signer): void {
-  liar = new LyingCore(core, identity);
+  liar = new LyingCore(core, identity, links);
   tell();
 }
 
