@@ -104,7 +104,8 @@ describe('a node that was told one address only', () => {
       const moved = start(newC, { ...all, ...listen(p2pNewC), ...stateOf(c) });
       for (const port of [newB, newC, httpA]) await reaches(port, 2);
       await moved.says('no answer from a configured address', 40_000);
-      const told = moved.output.split('\n').filter((line) => line.includes('nobody answers at a configured'));
+      const told = moved.output.match(/no answer from a configured address +address=\S+/g) ?? [];
+      expect(told).not.toEqual([]);
       expect(new Set(told).size).toBe(told.length);
     },
     120_000,

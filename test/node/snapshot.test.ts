@@ -53,15 +53,18 @@ describe('a newcomer behind a line that breaks', () => {
       });
       const root = async (url: string): Promise<unknown> =>
         (await talk(`${url}/api/lattice/state`)).body['merkle_root'];
+      // Asserted afterwards, because `until` takes a throw for "not yet".
+      const shown = new Set<unknown>(['59:99']);
       await until(
         async () => {
           const { status, body } = await talk(keyUrl(urlB, 'k/59/99'));
-          if (status === 200) expect(body['value']).toBe('59:99');
+          if (status === 200) shown.add(body['value']);
           return (await root(urlB)) === (await root(urlA)) ? true : null;
         },
         nodes,
         60_000,
       );
+      expect([...shown]).toEqual(['59:99']);
       // Over P2P the other side dials back once it knows the newcomer, past the line.
       expect(line.cuts).toBeGreaterThanOrEqual(lung === 'http' ? CUTS : 1);
       const metrics = await (await fetch(`${urlB}/metrics`)).text();

@@ -56,13 +56,15 @@ describe('a node', () => {
     const told = (): number => node.output.split('SIGUSR2 is ignored').length - 1;
     // The terminal stops in its own time: until then lines arrive.
     let sent = 0;
+    const statuses = new Set<number>();
     await until(async () => {
       const before = told();
       process.kill(pid, 'SIGUSR2');
       sent += 1;
-      expect((await talk(keyUrl(url, `key-${sent}`), 'PUT', { value: 1 })).status).toBe(201);
+      statuses.add((await talk(keyUrl(url, `key-${sent}`), 'PUT', { value: 1 })).status);
       return sent > 5 && told() === before ? true : null;
     }, [node]);
+    expect([...statuses]).toEqual([201]);
     for (let n = 0; n < 5; n += 1) {
       process.kill(pid, 'SIGUSR2');
       expect((await talk(keyUrl(url, `stopped-${n}`), 'PUT', { value: 1 })).status).toBe(201);
