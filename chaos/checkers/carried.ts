@@ -23,6 +23,11 @@ export const carried: Checker = {
 const ARRIVALS_MIN = 6;
 /** A write acknowledged this shortly before the end of the cut may still be on its way. */
 const GRACE_MS = 1_000;
+/**
+ * A write that arrives while the cut is being lifted may have used either lung, so it proves nothing. It is late if it
+ * had already waited this long, five times its budget.
+ */
+const WAITED_MS_MAX = 5_000;
 
 class Carried implements Judge {
   readonly #nodes: readonly string[];
@@ -64,8 +69,10 @@ class Carried implements Judge {
         for (const reader of this.#nodes.filter((other) => other !== fact.node)) {
           if (!this.#mustCross(window, fact.node, reader, fact.at)) continue;
           const at = this.#seen.get(fact.key)?.get(reader);
-          if (at !== undefined && at <= window.liftedAt) arrivals += 1;
-          else lates.push(late(fact, reader, window.liftedAt));
+          if (at === undefined || at > window.liftedAt) lates.push(late(fact, reader, window.liftedAt));
+          else if (at <= window.liftingAt) arrivals += 1;
+          else if (window.liftingAt - fact.at > WAITED_MS_MAX)
+            lates.push(late(fact, reader, window.liftingAt));
         }
       }
     }

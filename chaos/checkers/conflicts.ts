@@ -9,7 +9,7 @@ import { say } from '../kernel/messages/message.ts';
 import type { Message } from '../kernel/messages/message.ts';
 import { judged, unknown } from './checker.ts';
 import type { Checker, Finding, Judge, Violation } from './checker.ts';
-import { liveVersions, mayReplace, versionOf, Writes } from './operations.ts';
+import { liveVersions, mayReplace, replacedBy, Writes } from './operations.ts';
 import type { Write } from './operations.ts';
 import { cutsLink, FaultWindows, isAnythingStarted } from './windows.ts';
 import type { FaultWindow } from './windows.ts';
@@ -82,13 +82,14 @@ class ConflictsSurfaced implements Judge {
       ),
     );
     for (const [i, one] of writes.entries()) {
-      for (const other of writes.slice(i + 1)) this.#checkPair(one, other, there, isFirst, object);
+      for (const other of writes.slice(i + 1)) this.#checkPair(one, other, writes, there, isFirst, object);
     }
   }
 
   #checkPair(
     one: Write,
     other: Write,
+    writes: readonly Write[],
     there: readonly Write[],
     isFirst: boolean,
     object: (what: Message) => void,
@@ -100,7 +101,9 @@ class ConflictsSurfaced implements Judge {
       [other, one],
     ] as const) {
       // The write that replaced it may have been replaced as well; one of them is there in the end.
-      const isReplaced = there.some((third) => mayReplace(third, mine) && !this.#areApart(third, mine));
+      const isReplaced = there.some((third) =>
+        mayReplace(third, mine, writes, (a, b) => this.#areApart(a, b)),
+      );
       if (!there.includes(mine) && !isReplaced)
         object(say('conflicts.gone', { key: mine.key, node: mine.node, other: theirs.node }));
     }
@@ -117,7 +120,7 @@ class ConflictsSurfaced implements Judge {
       (window) =>
         window.isProven &&
         window.completeAt < from &&
-        window.liftedAt > to &&
+        window.liftingAt > to &&
         this.#separates(window, one.node, other.node),
     );
   }
@@ -133,17 +136,4 @@ class ConflictsSurfaced implements Judge {
     }
     return !reached.has(b);
   }
-}
-
-/**
- * The records that a write replaced. For a conflict, `knew` holds the combined version and then the siblings. The
- * winner is derived from these.
- */
-function replacedBy({ knew }: Write, writes: readonly Write[]): readonly string[] {
-  const [named, ...siblings] = knew ?? [];
-  if (named === undefined || siblings.length === 0) return knew ?? [];
-  const winner = writes.find(
-    ({ version }) => version !== null && versionOf([version, ...siblings]) === named,
-  );
-  return winner?.version === undefined || winner.version === null ? siblings : [winner.version, ...siblings];
 }

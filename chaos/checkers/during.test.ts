@@ -1,3 +1,4 @@
+import type { SyncMode } from '../../node/protocol/events.ts';
 import { isolate, split } from '../faults/grudges.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import type { Scope } from '../faults/schema.ts';
@@ -16,6 +17,11 @@ const LIFTED_AT = 10_000;
 
 function cut(scope: Scope): FaultSpec {
   return { kind: 'partition', grudges: isolate(NODES, 'a'), scope, how: 'drop' };
+}
+
+/** The first fault is lifted on some nodes from this time on. */
+function lifting(spec: FaultSpec, at: number): HistoryLine {
+  return { type: 'fault', at, id: 0, phase: 'lifting', spec, nodes: [] };
 }
 
 /** `a` is cut off on P2P, says HTTP, and comes back. */
@@ -52,6 +58,42 @@ describe('an honest mode', () => {
     story.status('a', 4_000, 'P2P', 1, 2);
     story.status('a', 5_000, 'HTTP', 0, 2);
     expect(judge(modeHonesty, story.inOrder()).verdict).toBe('fail');
+  });
+
+  /** `a` is cut off until `liftedAt`, and says these modes. */
+  function saying(scope: Scope, liftedAt: number, modes: Record<number, SyncMode>): Story {
+    const story = new Story();
+    story.mark('steady', 0);
+    for (const node of NODES) story.status(node, 0, 'P2P', 2, 2);
+    story.fault(cut(scope), CUT_AT, liftedAt);
+    for (const [at, mode] of Object.entries(modes)) story.status('a', Number(at), mode, 2, 2);
+    story.mark('recovered', 80_000);
+    return story;
+  }
+
+  it.each([
+    ['just before the heal', saying('both', 61_000, { 60_900: 'NONE', 61_200: 'P2P' }), 'P2P for 59850'],
+    [
+      'at both ends',
+      saying('p2p', 11_000, { 1_500: 'HTTP', 1_900: 'P2P', 10_900: 'HTTP', 11_200: 'P2P' }),
+      'P2P for 9000',
+    ],
+    ['long after the heal', saying('p2p', 11_000, { 1_500: 'HTTP', 70_000: 'P2P' }), 'HTTP for 59000'],
+  ])('is not right only %s', (_, story, text) => {
+    const { verdict, violations } = judge(modeHonesty, story.inOrder());
+    expect(verdict).toBe('fail');
+    expect(violations[0]?.text).toContain(`a reported ${text} ms`);
+  });
+
+  it('may come late on a slow machine, or from a node that did not answer', () => {
+    const slow = saying('both', 61_000, { 5_500: 'NONE', 61_200: 'P2P' });
+    expect(judge(modeHonesty, slow.inOrder()).verdict).toBe('pass');
+    const silent = saying('both', 61_000, { 9_000: 'NONE', 61_200: 'P2P' });
+    silent.lines.push({ type: 'unreachable', at: 3_000, node: 'a', reason: 'no answer' });
+    expect(judge(modeHonesty, silent.inOrder()).verdict).toBe('pass');
+    const stalled = saying('both', 61_000, { 9_000: 'NONE', 61_200: 'P2P' });
+    stalled.lines.push({ type: 'lag', at: 3_000, loopMs: 400, stalledMs: null });
+    expect(judge(modeHonesty, stalled.inOrder()).verdict).toBe('unknown');
   });
 
   it('names no lung by which it reaches nobody', () => {
@@ -159,6 +201,17 @@ describe('writes cross the cut', () => {
     ).toBe('fail');
   });
 
+  it.each([
+    [8_000, { verdict: 'pass', detail: '12 writes crossed' }],
+    [2_500, { verdict: 'fail' }],
+  ])('not counting one of %i ms that arrives while the cut is being lifted', (at, finding) => {
+    const story = crossing();
+    story.lines.push(lifting(cut('p2p'), 9_500));
+    story.write('a', at, 'fact/a/held', at);
+    for (const reader of ['b', 'c']) story.seen(reader, 9_900, 'fact/a/held');
+    expect(judge(carried, story.inOrder())).toMatchObject(finding);
+  });
+
   it('is not known when hardly anything was written meanwhile, or both lungs were cut', () => {
     expect(judge(carried, cutOff().lines).verdict).toBe('unknown');
     expect(judge(carried, cutOff('both').lines).verdict).toBe('unknown');
@@ -210,6 +263,26 @@ describe('conflicts', () => {
     story.unwritten('info', 'c', 12_500, 'shared/1', 'c');
     story.finish(20_000);
     expect(judge(conflictsSurfaced, story.inOrder()).verdict).toBe('fail');
+  });
+
+  it('are not swallowed by a write that named only one side', () => {
+    const story = conflicted();
+    const version = story.write('a', 12_500, 'shared/1', 'r', [storyVersion(story, 'shared/1', 'a')]);
+    const kept = new Map(story.state);
+    story.state.set('shared/1', [{ version, value: 'r' }]);
+    story.finish(20_000, { node: 'a', state: kept });
+    expect(judge(conflictsSurfaced, story.inOrder()).violations.map(({ text }) => text)).toContain(
+      'shared/1: the write on b was concurrent with the one on a, and is gone',
+    );
+  });
+
+  it('are not proven while the cut is being lifted', () => {
+    const story = conflicted();
+    story.lines.push(lifting(halves, 9_500));
+    story.write('a', 9_800, 'shared/3', 'a');
+    story.state.set('shared/3', [{ version: story.write('b', 9_803, 'shared/3', 'b'), value: 'b' }]);
+    story.finish(20_000);
+    expect(judge(conflictsSurfaced, story.inOrder()).verdict).toBe('pass');
   });
 
   it('are not proven across a start, when a new namespace has no rules for a moment', () => {
@@ -305,6 +378,34 @@ describe('monotonic reads', () => {
     const elsewhere = counted();
     elsewhere.read('c', 5_000, 'register/a', 1);
     expect(judge(monotonicReads, elsewhere.lines).verdict).toBe('pass');
+  });
+
+  it('show no value that nobody wrote', () => {
+    const story = counted();
+    story.read('b', 5_000, 'register/a', 777);
+    expect(judge(monotonicReads, story.lines).violations.map(({ text }) => text)).toEqual([
+      'b shows register/a = 777, which was refused or never written',
+    ]);
+  });
+
+  it.each([
+    ['fail', 'fail'],
+    ['info', 'pass'],
+    [null, 'pass'],
+  ] as const)('of a write that then ends in %s: %s', (type, verdict) => {
+    const story = counted();
+    story.lines.push({
+      type: 'invoke',
+      f: 'write',
+      at: 4_000,
+      op: 999,
+      node: 'a',
+      key: 'register/a',
+      value: 31,
+    });
+    story.read('b', 5_000, 'register/a', 31);
+    if (type !== null) story.lines.push({ type, at: 6_000, op: 999, node: 'a', reason: '' });
+    expect(judge(monotonicReads, story.lines).verdict).toBe(verdict);
   });
 
   it('are not known of a few', () => {

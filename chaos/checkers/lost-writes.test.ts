@@ -104,6 +104,46 @@ describe('no acknowledged write is lost', () => {
     expect(texts(story)[0]).toBe('fact/a/600 was readable, but is missing on a');
   });
 
+  it('fails when a refused write was readable and is gone', () => {
+    const story = told();
+    story.unwritten('fail', 'a', 600, 'fact/a/600', 'a#600');
+    story.seen('b', 700, 'fact/a/600');
+    story.finish(1_000);
+    expect(texts(story)).toEqual(['fact/a/600 was refused, but was readable']);
+  });
+
+  it('lets a batch of unknown outcome be there only as a whole, unless its store was damaged', () => {
+    const keeping = (keys: readonly string[]): Story => {
+      const story = told();
+      story.lines.push(
+        { type: 'invoke', f: 'batch', at: 600, op: 99, node: 'a', entries: Object.entries({ x: 1, y: 1 }) },
+        { type: 'info', at: 605, op: 99, node: 'a', reason: 'killed' },
+      );
+      for (const key of keys) story.state.set(key, [{ version: 'f'.repeat(64), value: 1 }]);
+      story.finish(1_000);
+      return story;
+    };
+    expect(texts(keeping([]))).toEqual([]);
+    expect(texts(keeping(['x', 'y']))).toEqual([]);
+    const half = keeping(['x']);
+    expect(texts(half)).toEqual(['y is on no node, but x of the same batch is on all']);
+    half.fault({ kind: 'corrupt', nodes: ['a'], how: 'torn', seed: 1 }, 600, 700, ['a']);
+    expect(texts(half)).toEqual([]);
+  });
+
+  it('lets If-Match replace only the write that it names, and what that one may have known', () => {
+    const naming = (named: (versions: readonly string[]) => string | undefined): Story => {
+      const story = told();
+      const versions = [story.write('a', 600, 'k', 1), story.write('b', 700, 'k', 2)];
+      story.state.set('k', [{ version: story.write('a', 800, 'k', 3, [named(versions) ?? '']), value: 3 }]);
+      story.finish(1_000);
+      return story;
+    };
+    expect(texts(naming(([first]) => first))[0]).toBe('k was acknowledged, but is missing on a');
+    expect(texts(naming(([, second]) => second))).toEqual([]);
+    expect(texts(naming(() => 'the version of an unacknowledged write'))).toEqual([]);
+  });
+
   it('lets a write be replaced by one that may have known it, and by no other', () => {
     const story = told();
     const first = story.write('a', 600, 'k', 1);

@@ -3,7 +3,10 @@
  *
  * - every acknowledged version is there with its value, unless another write may have replaced it;
  * - no refused write is there, and no value that nobody wrote;
- * - a write with an unknown outcome (`info`) may be there or not, but must be there if it was readable before.
+ * - a write with an unknown outcome (`info`) may be there or not, but must be there if it was readable before;
+ * - a batch with an unknown outcome is there as a whole or not at all.
+ *
+ * A refused write was never readable either.
  *
  * The numbers classify writes as Jepsen's set-full checker does: stable (readable on all nodes), lost, stale (readable
  * on all nodes only long after its acknowledgement), never read.
@@ -33,6 +36,8 @@ export const lostWrites: Checker = {
 interface Followed extends Write {
   /** the last node whose final read had it; nodes are read one after the other */
   foundOn: string;
+  /** how many final reads had it */
+  finds: number;
   readers: number;
   lastSeenAt: number;
   isLost: boolean;
@@ -45,6 +50,8 @@ class LostWrites implements Judge {
   readonly #seenFirst = new Map<string, { readers: number; lastSeenAt: number }>();
   readonly #read = new Set<string>();
   readonly #violations: Violation[] = [];
+  /** nodes whose store was damaged: they may have lost the rest of a batch that they had begun to pass on */
+  readonly #damaged = new Set<string>();
   #isReading = false;
   #acknowledged = 0;
 
@@ -54,6 +61,8 @@ class LostWrites implements Judge {
 
   take(line: HistoryLine): void {
     for (const write of this.#writes.take(line)) this.#follow(write);
+    if (line.type === 'fault' && line.spec.kind === 'corrupt')
+      for (const node of line.nodes) this.#damaged.add(node);
     if (line.type === 'seen') this.#seen(line);
     if (line.type === 'entries') this.#found(line);
     if (line.type === 'final') this.#ended(line);
@@ -64,7 +73,7 @@ class LostWrites implements Judge {
     if (unread.length > 0) return unknown(say('checked.unread', { nodes: unread.join(', ') }));
     if (this.#acknowledged === 0) return unknown(say('lost-writes.none'));
     const detail = say('lost-writes.checked', { count: this.#acknowledged, nodes: this.#nodes.length });
-    return judged(this.#violations, detail, this.#numbers());
+    return judged([...this.#violations, ...this.#unacknowledged()], detail, this.#numbers());
   }
 
   #follow(write: Write): void {
@@ -75,6 +84,7 @@ class LostWrites implements Judge {
     const followed: Followed = {
       ...write,
       foundOn: '',
+      finds: 0,
       readers: early?.readers ?? 0,
       lastSeenAt: early?.lastSeenAt ?? 0,
       isLost: false,
@@ -134,15 +144,34 @@ class LostWrites implements Judge {
     this.#read.add(node);
     for (const writes of this.#byKey.values()) {
       for (const write of writes) {
+        if (write.foundOn === node) write.finds += 1;
         const mustBe = write.outcome === 'ok' || (write.outcome === 'info' && write.readers > 0);
         if (!mustBe || write.foundOn === node) continue;
         // The write that replaced it may have been replaced as well; one of them is there in the end.
-        if (writes.some((other) => other.foundOn === node && mayReplace(other, write))) continue;
+        if (writes.some((other) => other.foundOn === node && mayReplace(other, write, writes))) continue;
         write.isLost = true;
         const code = write.outcome === 'ok' ? 'lost-writes.lost' : 'lost-writes.vanished';
         this.#violations.push({ what: say(code, { key: write.key, node }), at, node });
       }
     }
+  }
+
+  /** Judges unacknowledged writes that no node has in the end. Keys with several writes prove nothing here. */
+  #unacknowledged(): readonly Violation[] {
+    const sole = [...this.#byKey.values()].flatMap((writes) =>
+      writes.length === 1 ? writes.filter(({ outcome }) => outcome !== 'ok') : [],
+    );
+    const keptKeys = new Map(
+      sole.filter(({ finds }) => finds === this.#nodes.length).map(({ op, key }) => [op, key]),
+    );
+    return sole.flatMap(({ op, key, node, outcome, finds, readers, invokedAt: at }) => {
+      if (finds > 0) return [];
+      if (outcome === 'fail')
+        return readers > 0 ? [{ what: say('lost-writes.refused-seen', { key }), at, node }] : [];
+      const other = keptKeys.get(op);
+      if (other === undefined || this.#damaged.has(node)) return [];
+      return [{ what: say('lost-writes.half-batch', { key, other }), at, node }];
+    });
   }
 
   #numbers(): Readonly<Record<string, number>> {

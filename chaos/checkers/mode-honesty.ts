@@ -4,6 +4,7 @@
  * reaches a node over it, else NONE. The checker splits the run into spans with one expected mode, and demands:
  *
  * - within a span that is long enough, the node comes to report the expected mode, and then keeps it;
+ * - it does not report another mode for long, even if it corrects itself before the span ends;
  * - at no time does a node report a lung on which it counts no live peer itself.
  */
 import type { SyncMode } from '../../node/protocol/events.ts';
@@ -30,6 +31,9 @@ const JUDGED_MS = 2_500;
 const RETURN_JUDGED_MS = 10_000;
 /** A cut does not begin or end on all nodes at once. */
 const MARGIN_MS = 1_000;
+/** How long a node may report a wrong mode without a break. Twice the times above, to leave room for slow machines. */
+const WRONG_MS_MAX = 2 * JUDGED_MS;
+const RETURN_WRONG_MS_MAX = 2 * RETURN_JUDGED_MS;
 
 type Status = LineOf<'status'>;
 
@@ -38,6 +42,7 @@ class ModeHonesty implements Judge {
   readonly #windows = new FaultWindows();
   readonly #stalls = new Stalls();
   readonly #statuses: Status[] = [];
+  readonly #silences: LineOf<'unreachable'>[] = [];
   readonly #forces: LineOf<'force'>[] = [];
   #steadyAt: number | null = null;
   #endedAt = 0;
@@ -51,6 +56,7 @@ class ModeHonesty implements Judge {
     this.#stalls.take(line);
     this.#endedAt = Math.max(this.#endedAt, line.at);
     if (line.type === 'status') this.#statuses.push(line);
+    if (line.type === 'unreachable') this.#silences.push(line);
     if (line.type === 'force') this.#forces.push(line);
     if (line.type === 'mark' && line.mark === 'steady') this.#steadyAt ??= line.at;
   }
@@ -169,7 +175,31 @@ class ModeHonesty implements Judge {
       const what = say('mode-honesty.period', { node, said, ms: Math.round(to - from), mode });
       lates.push({ violation: { what, at: from, node }, from, to, limitMs: JUDGED_MS });
     }
-    return { isJudged, lates };
+    return { isJudged, lates: lates.length > 0 ? lates : this.#longWrong(node, own, from, to, mode) };
+  }
+
+  /** The periods between `from` and `to` in which the node answered with another mode than `mode` for too long. */
+  #longWrong(
+    node: string,
+    own: readonly Status[],
+    from: number,
+    to: number,
+    mode: SyncMode,
+  ): readonly Late[] {
+    const lines = [...own, ...this.#silences.filter((line) => line.node === node)].toSorted(
+      (a, b) => a.at - b.at,
+    );
+    const isWrong = (line: HistoryLine | undefined): line is Status =>
+      line?.type === 'status' && line.mode !== mode;
+    const turns = lines.filter((line, i) => isWrong(line) !== isWrong(lines[i - 1]));
+    return turns.flatMap((line, i) => {
+      const start = Math.max(from, line.at);
+      const end = Math.min(to, turns[i + 1]?.at ?? to);
+      if (!isWrong(line) || end - start <= (mode === 'P2P' ? RETURN_WRONG_MS_MAX : WRONG_MS_MAX)) return [];
+      const said = own.findLast(({ at }) => at < end)?.mode ?? line.mode;
+      const what = say('mode-honesty.period', { node, said, ms: Math.round(end - start), mode });
+      return [{ violation: { what, at: start, node }, from: start, to: end, limitMs: JUDGED_MS }];
+    });
   }
 }
 

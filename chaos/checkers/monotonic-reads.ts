@@ -1,6 +1,7 @@
 /**
  * No node shows an older value after a newer one. Registers count upwards, each written by one client on one node. No
  * node may show a smaller value than before. The register's own node may not show less than it last acknowledged.
+ * No node may show a value that nobody wrote, or whose write was refused.
  */
 import { REGISTER_PREFIX } from '../history/keys.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
@@ -8,6 +9,7 @@ import { say } from '../kernel/messages/message.ts';
 import { judged, unknown } from './checker.ts';
 import type { Checker, Finding, Judge, Violation } from './checker.ts';
 import { Writes } from './operations.ts';
+import type { Write } from './operations.ts';
 
 export const monotonicReads: Checker = {
   name: 'monotonic-reads',
@@ -24,13 +26,16 @@ class MonotonicReads implements Judge {
   readonly #floors = new Map<string, number>();
   /** by operation: the least value when it began */
   readonly #reads = new Map<number, { readonly key: string; readonly floor: number }>();
+  /** key and value of every write that may have been done */
+  readonly #written = new Set<string>();
+  /** by key and value: the first read of a value whose write had not ended, in case there is no such write */
+  readonly #doubts = new Map<string, Violation>();
   readonly #violations: Violation[] = [];
   #judged = 0;
   #shown = 0;
 
   take(line: HistoryLine): void {
-    for (const { key, node, value, outcome } of this.#writes.take(line))
-      if (outcome === 'ok' && key.startsWith(REGISTER_PREFIX)) this.#raise(node, key, Number(value));
+    for (const write of this.#writes.take(line)) this.#wrote(write);
     if (line.type === 'invoke' && line.f === 'read' && line.key.startsWith(REGISTER_PREFIX))
       this.#reads.set(line.op, { key: line.key, floor: this.#floorOf(line.node, line.key) });
     if (line.type === 'ok' && line.f === 'read') this.#ended(line);
@@ -39,7 +44,16 @@ class MonotonicReads implements Judge {
 
   verdict(): Finding {
     if (this.#judged < READS_MIN) return unknown(say('monotonic-reads.too-few', { count: this.#judged }));
-    return judged(this.#violations, say('monotonic-reads.seen', { count: this.#judged, value: this.#shown }));
+    for (const write of this.#writes.unended()) this.#wrote(write);
+    const detail = say('monotonic-reads.seen', { count: this.#judged, value: this.#shown });
+    return judged([...this.#violations, ...this.#doubts.values()], detail);
+  }
+
+  #wrote({ key, node, value, outcome }: Write): void {
+    if (outcome === 'fail' || !key.startsWith(REGISTER_PREFIX)) return;
+    this.#written.add(`${key} ${value}`);
+    this.#doubts.delete(`${key} ${value}`);
+    if (outcome === 'ok') this.#raise(node, key, Number(value));
   }
 
   #ended({ op, node, at, found }: Extract<LineOf<'ok'>, { readonly f: 'read' }>): void {
@@ -55,6 +69,9 @@ class MonotonicReads implements Judge {
         at,
         node,
       });
+    const pair = `${key} ${value}`;
+    if (found !== null && !this.#written.has(pair) && !this.#doubts.has(pair))
+      this.#doubts.set(pair, { what: say('monotonic-reads.unwritten', { node, key, value }), at, node });
     this.#raise(node, key, value);
   }
 

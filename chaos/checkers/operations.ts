@@ -3,6 +3,8 @@ import { hash } from 'node:crypto';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 
 export interface Write {
+  /** the same for all writes of a batch */
+  readonly op: number;
   readonly key: string;
   /** JSON text */
   readonly value: string;
@@ -50,11 +52,12 @@ function writesOf(
   endedAt: number,
   versions: readonly string[],
 ): readonly Write[] {
-  const { at: invokedAt, node } = invoke;
+  const { at: invokedAt, node, op } = invoke;
   const entries: readonly (readonly [string, unknown])[] =
     invoke.f === 'write' ? [[invoke.key, invoke.value]] : invoke.f === 'batch' ? invoke.entries : [];
   const knew = invoke.f === 'write' ? (invoke.knew ?? null) : null;
   return entries.map(([key, value], i) => ({
+    op,
     key,
     value: JSON.stringify(value),
     node,
@@ -74,10 +77,39 @@ function versionsOf(line: LineOf<'ok' | 'fail' | 'info'>): readonly string[] {
 
 /**
  * Whether `later` may have replaced `earlier`, a write of the same key. That is possible unless `later` failed, or
- * ended before `earlier` began. Concurrent writes are both kept.
+ * ended before `earlier` began. Concurrent writes are both kept. A write with If-Match replaces only the records that
+ * it names, and what those had replaced.
+ *
+ * @param writes all writes of the key
+ * @param areApart whether two writes provably did not know of each other
  */
-export function mayReplace(later: Write, earlier: Write): boolean {
-  return later !== earlier && later.outcome !== 'fail' && later.endedAt > earlier.invokedAt;
+export function mayReplace(
+  later: Write,
+  earlier: Write,
+  writes: readonly Write[],
+  areApart: (one: Write, other: Write) => boolean = () => false,
+): boolean {
+  const mayKnow = (write: Write): boolean =>
+    write.outcome !== 'fail' && write.endedAt > earlier.invokedAt && !areApart(write, earlier);
+  if (later === earlier || !mayKnow(later)) return false;
+  const ids = replacedBy(later, writes);
+  const named = writes.filter(({ version }) => version !== null && ids.includes(version));
+  // An unacknowledged write has no known version. If `later` names one, it may have replaced anything.
+  if (ids.length === 0 || named.length !== later.knew?.length) return true;
+  return named.some((write) => write === earlier || mayKnow(write));
+}
+
+/**
+ * The records that a write replaced. For a conflict, `knew` holds the combined version and then the siblings. The
+ * winner is derived from these.
+ */
+export function replacedBy({ knew }: Write, writes: readonly Write[]): readonly string[] {
+  const [named, ...siblings] = knew ?? [];
+  if (named === undefined || siblings.length === 0) return knew ?? [];
+  const winner = writes.find(
+    ({ version }) => version !== null && versionOf([version, ...siblings]) === named,
+  );
+  return winner?.version === undefined || winner.version === null ? siblings : [winner.version, ...siblings];
 }
 
 /** All versions that a node shows of a key, the winner first. */
