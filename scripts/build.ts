@@ -186,9 +186,11 @@ function readArguments(): { readonly dist: string; readonly isLibrary: boolean }
     process.exit(0);
   }
   if (positionals.length > 1 || Object.keys(unknown).length > 0) refuse(USAGE);
-  const dist = path.resolve(positionals[0] ?? path.join(ROOT, 'dist'));
+  // The project's own dist/ holds only generated files, such as the demo's page.
+  const own = path.join(ROOT, 'dist');
+  const dist = path.resolve(positionals[0] ?? own);
   const found = existsSync(dist) ? readdirSync(dist) : [];
-  if (found.length > 0 && !found.includes('aethel-node.mjs'))
+  if (dist !== own && found.length > 0 && !found.includes('aethel-node.mjs'))
     refuse(`${dist} is not empty and holds no earlier build. Name another directory.`);
   return { dist, isLibrary: library === true };
 }
