@@ -63,12 +63,13 @@ async function main(args: readonly string[]): Promise<number> {
     const author = values.author === undefined ? null : nodeId(values.author, '--author');
     const texts: string[] = [];
     for (const file of files) texts.push(await read(file));
-    const json = jsonIn(texts[0] ?? '');
-    const kinds = texts.map((text) => kindsIn(jsonIn(text)));
+    const jsons = texts.map(jsonIn);
+    const [json] = jsons;
+    const kinds = jsons.map(kindsIn);
     // Otherwise a genuine part would make a file valid whose other part is forged.
     if (kinds.some((ofOne) => ofOne.length > 1))
       return tellInvalid('A file must hold only one of a proof, a note and acknowledgements.');
-    const notes = texts.flatMap((text) => noteIn(text) ?? []);
+    const notes = texts.flatMap((text, i) => noteIn(text, jsons[i]) ?? []);
     const isWrite = kinds[0]?.[0] === 'acks';
     if (author !== null && (notes.length > 0 || isWrite)) throw new UsageError('--author needs a proof');
     if (notes.length > 0 || texts.length > 1) {
@@ -87,10 +88,9 @@ async function main(args: readonly string[]): Promise<number> {
   }
 }
 
-/** @returns null when the text is something else, such as a proof */
-function noteIn(text: string): string | null {
+/** @param json the parsed text. @returns null when it is something else, such as a proof */
+function noteIn(text: string, json: unknown): string | null {
   if (!text.trimStart().startsWith('{')) return /^(aethel\/note\/|[0-9a-f]+\s*$)/.test(text) ? text : null;
-  const json = jsonIn(text);
   return typeof json === 'object' && json !== null && 'note' in json && typeof json.note === 'string'
     ? json.note
     : null;

@@ -62,13 +62,11 @@ function storeOf(values: Map<string, string>, manner: Manner): http.Server {
   );
 }
 
-async function brokenBy(manner: Manner): Promise<readonly string[]> {
-  const values = new Map<string, string>();
-  const listeners = [storeOf(values, 'honest'), storeOf(values, manner)];
-  const servers = await Promise.all(listeners.map((listener, i) => serving(listener, `node-${i}`)));
+/** Running clients, and the history that they write. */
+function started(adapter: Adapter, servers: readonly Server[], everyMs: number) {
   const lines: Line[] = [{ type: 'experiment', runId: '', scenario: '', seed: 1, nodes: [], claims: CLAIMS }];
   const clients = new Clients({
-    target: { adapter: ADAPTER, clients: { port: 'any', every: 5, timeout: 20_000 } },
+    target: { adapter, clients: { port: 'any', every: everyMs, timeout: 20_000 } },
     servers,
     variables: {},
     random: seeded(1),
@@ -76,6 +74,14 @@ async function brokenBy(manner: Manner): Promise<readonly string[]> {
     record: (operation) => lines.push(operation),
   });
   clients.start();
+  return { clients, lines };
+}
+
+async function brokenBy(manner: Manner): Promise<readonly string[]> {
+  const values = new Map<string, string>();
+  const listeners = [storeOf(values, 'honest'), storeOf(values, manner)];
+  const servers = await Promise.all(listeners.map((listener, i) => serving(listener, `node-${i}`)));
+  const { clients, lines } = started(ADAPTER, servers, 5);
   const isEnough = (): boolean => lines.filter((line) => 'f' in line && line.f === 'read').length > 120;
   await poll(async () => (isEnough() ? true : null), { everyMs: 20, budgetMs: 20_000 });
   await clients.stop();
@@ -123,18 +129,7 @@ describe('the final reads', () => {
       read: async (call) => ending(call.key, await honest.read(call), call.node.name),
     };
     const servers = ['a', 'b'].map((name) => ({ name, isUp: true }) as Server);
-    const lines: Line[] = [
-      { type: 'experiment', runId: '', scenario: '', seed: 1, nodes: [], claims: CLAIMS },
-    ];
-    const clients = new Clients({
-      target: { adapter: honest, clients: { port: 'any', every: 1, timeout: 20_000 } },
-      servers,
-      variables: {},
-      random: seeded(1),
-      now: () => performance.now(),
-      record: (operation) => lines.push(operation),
-    });
-    clients.start();
+    const { clients, lines } = started(honest, servers, 1);
     await poll(async () => (lines.length > 100 ? true : null), { everyMs: 5, budgetMs: 20_000 });
     await clients.stop();
     const finals = await Promise.all(servers.map((server) => clients.readFinal(server, ended, NEVER)));

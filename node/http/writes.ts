@@ -30,13 +30,13 @@ export function ackDemandOf(
   if (!hasQuery(request)) return null;
   const { w = '1', timeout_ms: timeout, signatures } = parseQuery(request, WriteQuery);
   const timeoutMs = timeout === undefined ? ACK_TIMEOUT_MS : Number(timeout);
-  if (signatures !== '1') return w === '1' ? null : { ...needOf(w), timeoutMs };
+  if (signatures !== '1') return w === '1' ? null : { ...parseW(w), timeoutMs };
   // A version is a hash of key and value, so it would let the client test guesses about other writes.
   assertReaderOfAll(request);
-  return { ...needOf(w), timeoutMs, withSignatures: true };
+  return { ...parseW(w), timeoutMs, withSignatures: true };
 }
 
-function needOf(w: string): Pick<AckDemand, 'need' | 'zones'> {
+function parseW(w: string): Pick<AckDemand, 'need' | 'zones'> {
   if (w === 'majority' || w === 'all') return { need: w };
   if (!w.startsWith(ZONES)) return { need: Number(w) };
   const zones = Number(w.slice(ZONES.length));

@@ -51,19 +51,20 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
   let member: LabNode | null = null;
   const env = { AETHEL_LIES: lies.join(), AETHEL_LIE_MS: String(eachMs) };
   // A lie that falsifies only answers is not missing if nobody asked. But it does not count as sent.
-  const missing = async (): Promise<readonly string[]> => {
+  const readLog = async (): Promise<Readonly<Record<'sent' | 'missing', readonly string[]>>> => {
     const said = (await member?.logs()) ?? '';
-    return lies.filter((lie) => !said.includes(` the lie ${lie}\n`));
+    return {
+      sent: lies.filter((lie) => said.includes(`[LIAR] tells the lie ${lie}\n`)),
+      missing: lies.filter((lie) => !said.includes(` the lie ${lie}\n`)),
+    };
   };
   const told = async (): Promise<readonly Check[]> => {
-    await poll(async () => ((await missing()).length === 0 ? true : null), LAST_LIE);
-    const untold = await missing();
-    const said = (await member?.logs()) ?? '';
-    const sent = lies.filter((lie) => said.includes(`[LIAR] tells the lie ${lie}\n`));
-    const isProven = untold.length === 0 && sent.length > 0;
+    await poll(async () => ((await readLog()).missing.length === 0 ? true : null), LAST_LIE);
+    const { sent, missing } = await readLog();
+    const isProven = missing.length === 0 && sent.length > 0;
     const claim = isProven
       ? say('evidence.lies-told', { lies: sent.join(', ') })
-      : say('evidence.lies-missing', { lies: (untold.length > 0 ? untold : lies).join(', ') });
+      : say('evidence.lies-missing', { lies: (missing.length > 0 ? missing : lies).join(', ') });
     const isThere = member !== null && member.state === 'running' && (await answers(member.url));
     return [{ claim, holds: isThere && isProven }];
   };
@@ -74,7 +75,7 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
     inject: async () => {
       member = await cluster.grow({ program: 'chaos/liars/node.ts', env });
       // The fault is in force from the first lie on. The liar needs a link before it can send one.
-      await poll(async () => ((await missing()).length < lies.length ? true : null), FIRST_LIE);
+      await poll(async () => ((await readLog()).missing.length < lies.length ? true : null), FIRST_LIE);
     },
     bites: told,
     lift: async () => {
