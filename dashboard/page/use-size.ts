@@ -1,5 +1,5 @@
 /** Tracks the size of an element. */
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 
 export interface Size {
   readonly width: number;
@@ -10,12 +10,13 @@ export interface Size {
 export function useSize(before: Size) {
   const frame = useRef<HTMLDivElement>(null);
   const [size, setSize] = useState(before);
-  useEffect(() => {
+  // Before the first paint, so that no frame is drawn at the guessed size.
+  useLayoutEffect(() => {
     const element = frame.current;
     if (element === null) return undefined;
-    const observer = new ResizeObserver(() =>
-      setSize({ width: element.clientWidth, height: element.clientHeight }),
-    );
+    const measure = (): void => setSize({ width: element.clientWidth, height: element.clientHeight });
+    measure();
+    const observer = new ResizeObserver(measure);
     observer.observe(element);
     return () => observer.disconnect();
   }, []);

@@ -178,9 +178,17 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
 
   it('fits a phone, without scrolling sideways', async () => {
     const phone = await open('?lang=pt&theme=light', { width: 390, height: 844 });
+    // The width of every frame counts, the first ones too.
+    await phone.addInitScript(`
+      window.widest = 0;
+      (function look() {
+        widest = Math.max(widest, document.documentElement?.scrollWidth ?? 0);
+        requestAnimationFrame(look);
+      })();`);
+    await phone.reload();
     await glyphs(phone).nth(4).waitFor(BUDGET);
-    assert.ok(await phone.evaluate(() => document.documentElement.scrollWidth <= window.innerWidth));
     assert.deepEqual(await axe(phone), []);
+    assert.equal(await phone.evaluate('widest'), 390);
     await screenshot(phone, 'phone');
     await phone.close();
   });
