@@ -1,11 +1,21 @@
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { CommitGroup } from './commit-group.ts';
 
+const step = { type: 'persist', before: new Map(), sequence: 1, wallMs: 1, counter: 0 } as const;
+
 it('names a record that it does not store, because members must not get it before the commit', () => {
   const record = testRecord({ author: testIdentity(1) });
-  const step = { type: 'persist', before: new Map(), sequence: 1, wallMs: 1, counter: 0 } as const;
   const group = new CommitGroup();
   group.add({ ...step, put: [{ slot: 1, record }], remove: [] });
   group.add({ ...step, put: [], remove: [1] });
   expect([group.size, [...group.recordIds()]]).toEqual([0, [record.id]]);
+});
+
+it('removes a repaired record from the store, which has its damaged bytes', () => {
+  const record = testRecord({ author: testIdentity(1) });
+  const group = new CommitGroup();
+  group.add({ ...step, put: [{ slot: 1, record, isRepair: true }], remove: [] });
+  group.add({ ...step, put: [], remove: [1] });
+  const { put, remove } = group.batch({ knowledge: new Uint8Array() });
+  expect([put.size, remove]).toEqual([0, [1]]);
 });

@@ -17,6 +17,8 @@ export type HeldEffect = Extract<
 export class CommitGroup {
   readonly #put = new Map<number, SignedRecord>();
   readonly #remove = new Set<number>();
+  /** slots in `#put` that the store has already, with damaged bytes */
+  readonly #repaired = new Set<number>();
   /** records that were put and then removed again. Their signatures are not durable either */
   readonly #dropped: RecordId[] = [];
   readonly #before = new Map<string, readonly FormerRecord[]>();
@@ -34,12 +36,15 @@ export class CommitGroup {
   /** Adds what one step changed. */
   add({ put, remove, before, sequence, wallMs, counter }: Persist): void {
     this.#meta = { sequence, wallMs, counter };
-    for (const { slot, record } of put) this.#put.set(slot, record);
+    for (const { slot, record, isRepair } of put) {
+      this.#put.set(slot, record);
+      if (isRepair) this.#repaired.add(slot);
+    }
     for (const [key, live] of before) if (!this.#before.has(key)) this.#before.set(key, live);
     // A record that comes and goes within one group is never stored.
     for (const slot of remove) {
       const dropped = this.#put.get(slot);
-      if (dropped === undefined) this.#remove.add(slot);
+      if (dropped === undefined || this.#repaired.has(slot)) this.#remove.add(slot);
       else this.#dropped.push(dropped.id);
       this.#put.delete(slot);
     }

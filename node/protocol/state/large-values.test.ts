@@ -57,6 +57,20 @@ describe('a replica with large values', () => {
     expect(replica.restamp(NOW, 1)).toEqual([]);
   });
 
+  it('removes a value from the store that is repaired and replaced in one step', () => {
+    const { replica, merge, write, commit, disk } = make();
+    const record = testRecord({ author: testIdentity(2), key: 'k', value: LARGE });
+    replica.merge(record, NOW);
+    commit();
+    merge('other', 3);
+    disk.set(1, disk.get(2) ?? new Uint8Array());
+    expect(replica.get('k')?.winner.value).toBe('');
+    expect(replica.merge(record, NOW)).toBe('known');
+    write(['k'], '1', NOW);
+    commit();
+    expect([...disk.keys()]).toEqual([2, 3]);
+  });
+
   it('leaves a crowd to other nodes when the value of its winner is lost', () => {
     const { replica, merge, disk } = make();
     for (let n = 0; n <= SIBLINGS_MAX; n += 1) merge('k', 2 + n);

@@ -166,7 +166,7 @@ export class LiveRecords {
   /** Stores the bytes of a live record again if they were lost. */
   heal(record: SignedRecord): void {
     const slot = this.#bodies.heal(record);
-    if (slot !== null) this.#changes.put({ slot, record });
+    if (slot !== null) this.#changes.put({ slot, record, isRepair: true });
   }
 
   remove(record: SignedRecord): void {

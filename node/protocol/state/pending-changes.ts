@@ -24,6 +24,7 @@ export class PendingChanges {
 
   /** A record that comes and goes between two calls of `take` is in neither list. */
   remove(slot: number): void {
+    if (this.#put.get(slot)?.isRepair) this.#put.delete(slot);
     // seam: remove-from-disk
     if (!this.#put.delete(slot)) this.#removed.add(slot);
   }

@@ -63,6 +63,8 @@ export type Mismatch =
 export interface StoredRecord {
   readonly slot: number;
   readonly record: SignedRecord;
+  /** the store has this slot already, with damaged bytes */
+  readonly isRepair?: true;
 }
 
 /** An own record that still has to be sealed; see `DraftRecord`. */
