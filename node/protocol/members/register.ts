@@ -19,11 +19,6 @@ export interface RegisterModules {
   readonly replica: { live(key: string): readonly SignedRecord[] };
 }
 
-export interface Admitter {
-  readonly id: NodeId;
-  readonly members: number;
-}
-
 type Out = Exclude<Word, 'admit'>;
 
 export class Register {
@@ -127,23 +122,9 @@ export class Register {
     return [...entries, ...orphans.map((id) => verdictEntry(self, id, 'admit'))];
   }
 
-  /**
-   * For each other member, how many of these members it alone admitted; highest count first.
-   *
-   * @param list certificates of nodes outside it do not count
-   */
-  admittersOf(members: readonly NodeId[], list: ReadonlySet<NodeId>): readonly Admitter[] {
-    /** null: several admitted it */
-    const sole = new Map<NodeId, NodeId | null>();
-    for (const admitter of list)
-      for (const member of this.#admitted.get(admitter) ?? [])
-        sole.set(member, sole.has(member) ? null : admitter);
-    const by = new Map<NodeId, number>();
-    for (const member of members) {
-      const admitter = sole.get(member) ?? null;
-      if (admitter !== null && admitter !== this.#modules.self) by.set(admitter, (by.get(admitter) ?? 0) + 1);
-    }
-    return Array.from(by, ([id, count]) => ({ id, members: count })).sort((a, b) => b.members - a.members);
+  /** The nodes that this one has admitted. */
+  admittedBy(admitter: NodeId): Iterable<NodeId> {
+    return this.#admitted.get(admitter) ?? [];
   }
 
   /** Withdraws this node's certificates for members that are gone, where nothing depends on them. */

@@ -14,9 +14,10 @@ import type { WriteEntry } from '../state/write.ts';
 import { Admissions } from './admissions.ts';
 import { auditEndEntry } from './audit-end.ts';
 import { verdictEntry } from './certificate.ts';
+import { admittersOf, type Admitter } from './inventions.ts';
 import { SUSPICIOUS_MIN, TELL_EVERY_MS, type MembersKnobs } from './knobs.ts';
 import { Outsiders, type OutsidersModules } from './outsiders.ts';
-import { Register, type Admitter } from './register.ts';
+import { Register } from './register.ts';
 import { restEntry } from './rest.ts';
 import type { Suspicions } from './suspicions.ts';
 import type { Zones } from './zones.ts';
@@ -166,8 +167,11 @@ export class Roster {
   get #suspects(): readonly Admitter[] {
     if (this.#knobs.operator !== null || this.#reachable >= this.#modules.majorityOf(this.count)) return [];
     const wasHeard = this.#wasHeard();
-    const unheard = [...this.#list].filter((id) => id !== this.#modules.self && !wasHeard(id));
-    return this.#register.admittersOf(unheard, this.#list).filter(({ members }) => members >= SUSPICIOUS_MIN);
+    const { self } = this.#modules;
+    const [heard, unheard] = [new Set([self]), new Set<NodeId>()];
+    for (const id of this.#list) (id === self || wasHeard(id) ? heard : unheard).add(id);
+    const by = (id: NodeId): Iterable<NodeId> => this.#register.admittedBy(id);
+    return admittersOf({ heard, unheard, by }, SUSPICIOUS_MIN).filter(({ id }) => id !== self);
   }
 
   /** What a request writes: a client's entries, or this node's statement about itself or others. */
