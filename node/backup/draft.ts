@@ -52,29 +52,29 @@ export class BackupDraft {
   }
 
   /**
-   * Assembles the backup file once the last try is complete. The draft is empty afterwards.
+   * Assembles and verifies the backup file once the last try is complete. The draft is empty afterwards.
    *
    * @param isRest the last try asked only for what earlier tries lacked. Another command may have deleted them since
-   * @returns false: the earlier tries lack records that the node named, or are damaged
+   * @returns why the result is no valid backup; null: it is valid, and has replaced the file
    */
-  async finish(isRest: boolean): Promise<boolean> {
+  async finish(isRest: boolean): Promise<CodecError | null> {
     const earlier = this.#tries();
     let whole = earlier.pop() ?? '';
     try {
-      if (isRest || earlier.length > 0) {
+      if (isRest) {
         const last = whole;
         whole = join(this.directory, 'joined');
         await pipeline(joined(earlier, last), createWriteStream(whole, PRIVATE));
-        await verifyBackup(whole);
       }
+      await verifyBackup(whole);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       this.clear();
-      return false;
+      return error;
     }
     renameSync(whole, this.#file);
     this.clear();
-    return true;
+    return null;
   }
 
   clear(): void {

@@ -25,8 +25,9 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     asksNode: true,
     help:
       'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
-      'file is replaced when the new one is complete. Until then, <file>.part has what was received: the command ' +
-      'resumes from it after a broken connection. After an interruption, run the same command again.',
+      'file is replaced when the new one is verified. Until then, <file>.part has what was received: the command ' +
+      'resumes from it after a broken connection. After an interruption, run the same command again. ' +
+      'The command verifies the backup, and exits with 7 if it is damaged.',
     examples: ['aethel backup monday.aethel', 'docker compose exec -T node aethel backup - > monday.aethel'],
     run: backup,
   },

@@ -5,7 +5,9 @@ import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BackupDraft } from '../backup/draft.ts';
 import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
-import { BackupReader } from '../protocol/backup/format.ts';
+import { BackupContent } from '../protocol/backup/content.ts';
+import { BackupReader, type BackupPart } from '../protocol/backup/format.ts';
+import { CodecError } from '../protocol/codec.ts';
 import type { Call } from './command.ts';
 
 const BACKUP = '/api/lattice/backup';
@@ -15,22 +17,41 @@ const PAUSE_MS = 1_000;
 const STATUS_BAD_REQUEST = 400;
 const STATUS_SERVER_ERROR = 500;
 
-/** @returns the size of the backup in bytes */
+/** The node sent records that are not genuine, or that do not have its signed root. Another try would not help. */
+class DamagedBackupError extends CommandError {
+  constructor(cause: CodecError) {
+    super(`the backup is damaged: ${cause.reason}`, EXIT.no, { cause });
+  }
+}
+
+/** Verifies while it prints, because the output cannot be read again. @returns the size of the backup in bytes */
 export async function printBackup({ node, write }: Call): Promise<number> {
   const response = await node().open(BACKUP);
+  const content = new BackupContent();
+  const verify = (part: BackupPart): void => {
+    try {
+      content.take(part);
+    } catch (error) {
+      throw error instanceof CodecError ? new DamagedBackupError(error) : error;
+    }
+  };
   let bytes = 0;
   try {
-    for await (const piece of checked(response)) {
+    for await (const piece of checked(response, verify)) {
       bytes += piece.length;
       await write(piece);
     }
   } catch (error) {
-    throw incomplete(error, '');
+    throw error instanceof DamagedBackupError ? error : incomplete(error, '');
   }
   return bytes;
 }
 
-/** Resumes what an earlier command left. @returns the size of the backup in bytes */
+/**
+ * Resumes what an earlier command left. Verifies after the download, because a node gives up on a slow reader.
+ *
+ * @returns the size of the backup in bytes
+ */
 export async function saveBackup({ node, warn }: Call, file: string): Promise<number> {
   const draft = new BackupDraft(file);
   for (let tries = 1; ; tries++) {
@@ -38,9 +59,12 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
     try {
       const response = await node().open(held === '' ? BACKUP : `${BACKUP}?held=${held}`);
       await pipeline(checked(response), draft.next());
-      if (await draft.finish(held !== '')) return statSync(file).size;
+      const flaw = await draft.finish(held !== '');
+      if (flaw === null) return statSync(file).size;
+      if (held === '') throw new DamagedBackupError(flaw);
       throw new Error('the partial download does not match the state of the node');
     } catch (error) {
+      if (error instanceof DamagedBackupError) throw error;
       const status = error instanceof RefusedError ? error.status : null;
       // A node of the previous version cannot resume a backup.
       if (status === STATUS_BAD_REQUEST && held !== '') draft.clear();
@@ -54,11 +78,14 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
   }
 }
 
-/** Checks only the form: `verify` checks the signatures. @throws when the backup is cut off */
-async function* checked(response: IncomingMessage): AsyncGenerator<Buffer, void, undefined> {
+/** Checks the form and the checksum, and gives each part to `take`. @throws when the backup is cut off */
+async function* checked(
+  response: IncomingMessage,
+  take?: (part: BackupPart) => void,
+): AsyncGenerator<Buffer, void, undefined> {
   const reader = new BackupReader();
   for await (const chunk of response) {
-    for (const part of reader.push(chunk as Buffer)) void part;
+    for (const part of reader.push(chunk as Buffer)) take?.(part);
     yield chunk as Buffer;
   }
   reader.end();

@@ -1,0 +1,63 @@
+import { hash } from 'node:crypto';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { Readable } from 'node:stream';
+import { BACKED_UP, readBackup, testBackup } from '../../test/support/backup.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { EXIT } from '../errors.ts';
+import type { Call } from './command.ts';
+import { printBackup, saveBackup } from './download.ts';
+
+const GOOD = testBackup();
+const DIGEST_BYTES = 32;
+
+describe.each([
+  ['lacks a record of its signed root', testBackup(BACKED_UP.slice(2)), 'was signed'],
+  ['has a changed value', withChangedValue(), 'wrong signature'],
+])('a backup that has the right checksum, but %s', (_what, bytes, reason) => {
+  const refusal = { exitCode: EXIT.no, message: expect.stringContaining(reason) };
+
+  it('does not replace the earlier file', async () => {
+    const file = join(newDirectory(), 'backup');
+    writeFileSync(file, 'earlier');
+    await expect(saveBackup(callOf(bytes), file)).rejects.toMatchObject(refusal);
+    expect([readdirSync(dirname(file)), readFileSync(file, 'utf8')]).toEqual([['backup'], 'earlier']);
+  });
+
+  it('fails on standard output', async () => {
+    await expect(printBackup(callOf(bytes))).rejects.toMatchObject(refusal);
+  });
+});
+
+it('fails on standard output if the backup is cut off', async () => {
+  await expect(printBackup(callOf(GOOD.subarray(0, -1)))).rejects.toMatchObject({
+    exitCode: EXIT.refused,
+    message: expect.stringContaining('cut off'),
+  });
+});
+
+it('saves and prints a good backup', async () => {
+  const file = join(newDirectory(), 'backup');
+  const printed: Uint8Array[] = [];
+  await saveBackup(callOf(GOOD), file);
+  await printBackup(callOf(GOOD, printed));
+  for (const bytes of [readFileSync(file), Buffer.concat(printed)])
+    expect(readBackup(bytes).note).toEqual(readBackup(GOOD).note);
+});
+
+/** As from a node whose memory is damaged: it computes the checksum from the wrong bytes. */
+function withChangedValue(): Buffer {
+  const body = Buffer.from(GOOD.subarray(0, -DIGEST_BYTES));
+  body.write('"old"', body.indexOf('"new"'));
+  return Buffer.concat([body, hash('sha256', body, 'buffer')]);
+}
+
+/** A command whose node answers with these bytes, in two pieces. */
+function callOf(bytes: Buffer, printed: Uint8Array[] = []): Call {
+  const open = async (): Promise<Readable> => Readable.from([bytes.subarray(0, 100), bytes.subarray(100)]);
+  return {
+    node: () => ({ open }),
+    write: async (piece: Uint8Array) => void printed.push(piece),
+    warn: () => {},
+  } as unknown as Call;
+}
