@@ -56,9 +56,8 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     },
   );
   const { checks: found, strikes } = again;
-  // A scenario that was cut short was not checked.
   const early = isOfTarget(results) ? brokenEarly(found) : [];
-  const checks = interrupted || results.troubles.length > 0 ? early : found;
+  const checks = hasEndedEarly(results) ? early : found;
   const proofs = evidence.proofs.map((proof) => readProof(proof, evidenceBook));
   const troubles = results.troubles.map((text) => readTrouble(text, book));
   const isUnsupported = troubles.some(({ kind }) => kind === 'unsupported');
@@ -82,6 +81,9 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
       ...(isUnsupported && !again.mayBeUnsupported
         ? ['it says unsupported, but its history was played']
         : []),
+      ...(isUnsupported && !isOfTarget(results) && proofs.length > 0
+        ? ['it says unsupported, but has proofs of faults']
+        : []),
       ...contradictionsOfWorld(results, proofs),
       ...differencesOfChecks(
         results.checks.map((check) => readCheck(check, book)),
@@ -92,6 +94,11 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
       ...(areSameReasons ? [] : ['the reasons of the verdict differ']),
     ],
   };
+}
+
+/** Such a run is not checked. Only the packer knows why it ended, and whether its history is whole. */
+export function hasEndedEarly({ interrupted, troubles }: Results): boolean {
+  return interrupted || troubles.length > 0;
 }
 
 /** The parts of results.json that can be recomputed from the history. */

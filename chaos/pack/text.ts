@@ -4,6 +4,7 @@ import type { Results } from '../reports/results.ts';
 import { oneLine, table } from '../reports/text.ts';
 import { GATE, SCENARIOS } from '../scenarios/index.ts';
 import { papersOf, testedImagesOf } from './images.ts';
+import { hasEndedEarly } from './judge-again.ts';
 import type { TimeStamp } from './time-stamp.ts';
 import type { Verified } from './verify.ts';
 
@@ -31,6 +32,8 @@ export function renderVerified(
     `signed by ${named(fingerprint)}`,
     ...(attestation?.signers ?? []).map((key) => `in-toto statement signed by ${named(key)}`),
   ];
+  const early = runs.map(({ results }) => results).filter(hasEndedEarly);
+  const but = early.length === 0 ? '' : `, but ${early.length} of ${runs.length} runs could not be judged`;
   const lines = [
     ...about.map(oneLine),
     '',
@@ -49,7 +52,8 @@ export function renderVerified(
       : [
           `PARTIAL: ${missing.length} of the gate's ${GATE.length} scenarios are missing: ${missing.join(', ')}`,
         ]),
-    `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before`,
+    ...linesOfEarly(early, runs.length),
+    `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before${but}`,
     ...(isTrusted
       ? []
       : [
@@ -62,6 +66,15 @@ export function renderVerified(
 
 export function renderStamp({ time, by }: TimeStamp): string {
   return `packed by ${time.toISOString()} at the latest (time: RFC 3161 stamp of ${by})`;
+}
+
+function linesOfEarly(early: readonly Results[], total: number): readonly string[] {
+  if (early.length === 0) return [];
+  const names = oneLine(early.map(({ scenario }) => scenario).join(', '));
+  return [
+    `NOT JUDGED: ${early.length} of ${total} runs ended early, according to the packer: ${names}`,
+    'A failed run whose history was cut would look the same. Repeat these runs yourself.',
+  ];
 }
 
 function remarkOn(results: Results, breaks: readonly string[]): string {

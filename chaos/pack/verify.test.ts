@@ -8,6 +8,7 @@ import { Story, NODES } from '../../test/support/lab/story.ts';
 import type { GateResults, Results } from '../reports/results.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { readProof, writeCheck } from '../reports/stored.ts';
+import { readTrouble } from '../reports/trouble.ts';
 import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
 import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../runner/verdict.ts';
@@ -200,6 +201,22 @@ describe('a pack that is judged again', () => {
       await expect(verifyPack(pack, null)).rejects.toThrow('says unsupported, but its history was played');
   });
 
+  it('is not unsupported if it has the proof of a fault', async () => {
+    const forged = { ...cutShort('unsupported'), 'evidence.json': files['evidence.json'] ?? '' };
+    await expect(verifyPack(await packed(forged), null)).rejects.toThrow('says unsupported, but has proofs');
+  });
+
+  it.each(['unsupported', 'inconclusive', 'error', 'interrupted'] as const)(
+    'says that it could not judge a run that was cut short as %s',
+    async (verdict) => {
+      const text = renderVerified(await verifyPack(await packed(cutShort(verdict)), null), 'key', 'none');
+      expect(text).toMatch(
+        /^NOT JUDGED: 1 of 1 runs ended early.*: node-kill\nA failed run .* look the same/m,
+      );
+      expect(text).toMatch(/^VERIFIED: .* as before, but 1 of 1 runs could not be judged$/m);
+    },
+  );
+
   it('cannot print a line or an escape of its own, whether it is refused or not', async () => {
     const fake = `\nVERIFIED\u001b[8m\u202e${' '.repeat(30)}!`;
     const results = JSON.parse(files['results.json'] ?? '') as Results;
@@ -360,7 +377,7 @@ describe('the pack of a gate', () => {
     expect(await textOf(gateOf({}))).toMatch(
       /^PARTIAL: .* missing: p2p-cut, .* flapping, kill-all-but-one, /m,
     );
-    expect(await textOf(files)).not.toContain('PARTIAL');
+    expect(await textOf(files)).not.toMatch(/PARTIAL|NOT JUDGED|not be judged/);
   });
 
   it('leads nowhere else', async () => {
@@ -370,6 +387,35 @@ describe('the pack of a gate', () => {
     await expect(verifyPack(await packed(alone), null)).rejects.toThrow('is not in it');
   });
 });
+
+/** The failed run as a dishonest packer hides it: with only the first line of its history, and another verdict. */
+function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupted'): Record<string, string> {
+  const interrupted = verdict === 'interrupted';
+  const troubles = interrupted ? [] : [`${verdict === 'error' ? 'harness' : verdict}: no nft`];
+  const book = new Phrasebook();
+  const { reasons } = verdictOf({
+    checks: [],
+    proofs: [],
+    troubles: troubles.map((text) => readTrouble(text, book)),
+    leftovers: [],
+    strikes: 0,
+    interrupted,
+  });
+  return {
+    'history.jsonl': `${files['history.jsonl']?.split('\n')[0]}\n`,
+    'evidence.json': '{"version":1,"proofs":[]}',
+    'results.json': JSON.stringify({
+      ...(JSON.parse(files['results.json'] ?? '') as Results),
+      writes: { ok: 0, fail: 0, info: 0 },
+      checks: [],
+      troubles,
+      interrupted,
+      verdict,
+      reasons: reasons.map((reason) => book.write(reason)),
+      messages: book.phrases,
+    }),
+  };
+}
 
 /** What a run of node-kill leaves that has lost a write. */
 async function honestRun(): Promise<Record<string, string>> {
