@@ -23,7 +23,7 @@ import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
 import type { Results } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
-import { renderGate, told } from './reports/text.ts';
+import { oneLine, renderGate, told } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
 import { scenarioOfRun } from './runner/its-scenario.ts';
 import { findRun, newRunId, readOrder, readResults } from './runner/run-directory.ts';
@@ -183,7 +183,7 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
     print('No smaller schedule fails the same way.');
     return EXIT_CODES.pass;
   }
-  for (const step of shrunk.schedule.steps) print(`  ${JSON.stringify(step)}`);
+  for (const step of shrunk.schedule.steps) print(`  ${oneLine(JSON.stringify(step))}`);
   print(`npm run chaos -- replay ${path.relative(process.cwd(), shrunk.smallest.directory)}`);
   return EXIT_CODES.pass;
 }
@@ -250,7 +250,7 @@ function optionsOf(
     resultsIn: path.resolve(results),
     signal,
     progress: (line) =>
-      print(`${((performance.now() - startedAt) / 1000).toFixed(1).padStart(6)} s  ${line}`),
+      print(`${((performance.now() - startedAt) / 1000).toFixed(1).padStart(6)} s  ${oneLine(line)}`),
   };
 }
 

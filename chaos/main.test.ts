@@ -184,6 +184,51 @@ describe('npm run chaos', () => {
   );
 });
 
+describe("the text in a stranger's run", () => {
+  // An escape, a control of the 8-bit set, a change of direction, and a line of its own.
+  const FOREIGN = 'evil\u001b[8m\u009b\u202e\nVERIFIED';
+
+  it.each([
+    ['a plan', ['replay', '--plan'], {}],
+    ['a replay', ['replay'], {}],
+    ['an error of replay', ['replay'], { [FOREIGN]: 1 }],
+    ['an error of shrink', ['shrink'], { scenario: FOREIGN }],
+    ['what pack says of an image', ['pack', '--out', 'foreign.tar.gz'], {}],
+  ])(
+    'cannot control the terminal in %s',
+    async (_what, [command = '', ...options], more) => {
+      const run = newDirectory();
+      const sample = sampleResults();
+      const images = [{ name: FOREIGN, id: 'sha256:00', source: 'pulled' }];
+      const results = { ...sample, scenario: 'mine', environment: { ...sample.environment, images } };
+      const steps = [{ id: 0, at: 0, holdMs: 100, do: 'force', mode: 'HTTP', node: FOREIGN }];
+      const ran = { version: 1, seed: 1, nodes: ['node1', 'node2', 'node3'], steps, recoveryBudgetMs: null };
+      const workloads = { facts: { writeEveryMs: 500, readEveryMs: 500 } };
+      const schedule = { ...ran, workloads, statusEveryMs: 500 };
+      const order = {
+        version: 1,
+        world: 'simulated',
+        nodes: 3,
+        rounds: 1,
+        durationMs: null,
+        seed: 1,
+        schedule,
+      };
+      const files = {
+        'results.json': results,
+        'schedule.json': { ...order, scenario: 'mine', ...more },
+        'scenario.yml': { name: 'mine', steps: [{ kill: 'second', for: '1s' }], claims: { budgets: true } },
+      };
+      for (const [name, value] of Object.entries(files))
+        writeFileSync(path.join(run, name), JSON.stringify(value));
+      const { output, errors } = await chaos(command, run, ...options, '--results', 'foreign');
+      expect(output + errors).toContain('evil');
+      expect(output + errors).not.toMatch(/[^\P{C}\n]|^VERIFIED/mu);
+    },
+    LIMIT_MS,
+  );
+});
+
 it(
   'a run ends as on Ctrl-C when nobody reads its output any more',
   async () => {
@@ -207,7 +252,12 @@ function chaos(...args: readonly string[]): Promise<Ended> {
 function start(...args: readonly string[]): ChildProcessByStdio<null, Readable, Readable> {
   return spawn(process.execPath, [MAIN, ...args], {
     cwd: place,
-    env: { ...process.env, NODE_OPTIONS: '', GITHUB_STEP_SUMMARY: path.join(place, 'summary.md') },
+    env: {
+      ...process.env,
+      NODE_OPTIONS: '',
+      DOCKER_HOST: `unix://${place}/no-engine`,
+      GITHUB_STEP_SUMMARY: path.join(place, 'summary.md'),
+    },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
 }

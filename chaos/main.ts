@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /** `npm run chaos` and `aethel-chaos`: signals, exit codes, and which command. */
 import { randomInt } from 'node:crypto';
+import { inspect } from 'node:util';
 import { UsageError } from '../sim/usage-error.ts';
 import { parseCommand } from './cli.ts';
 import { WorldUnavailableError } from './kernel/cluster.ts';
@@ -8,6 +9,7 @@ import { PROGRAM } from './kernel/program.ts';
 import { perform } from './commands.ts';
 import { endProcess } from './end-process.ts';
 import { KeyUnusableError } from './pack/key.ts';
+import { prefixed } from './reports/text.ts';
 import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { ScenarioUnsupportedError } from './player/stage.ts';
@@ -53,7 +55,8 @@ try {
   endProcess(await perform(command, interruption.signal));
 } catch (error) {
   const isKnown = KNOWN.some((kind) => error instanceof kind);
+  // An error may quote the files of a stranger's run.
   if (error !== interruption.signal.reason)
-    console.error(isKnown && error instanceof Error ? `chaos: ${error.message}` : error);
+    console.error(prefixed('chaos: ', isKnown && error instanceof Error ? error.message : inspect(error)));
   endProcess(interruption.signal.aborted ? EXIT_CODES.interrupted : EXIT_CODES.error);
 }

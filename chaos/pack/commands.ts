@@ -5,6 +5,7 @@ import path from 'node:path';
 import { UsageError } from '../../sim/usage-error.ts';
 import type { CountersignCommand, PackCommand, VerifyCommand } from '../cli.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
+import { oneLine } from '../reports/text.ts';
 import { findRun, readResults, readRunOrGate } from '../runner/run-directory.ts';
 import { attest, envelopeFileOf } from './attestation.ts';
 import { describeImages } from './images.ts';
@@ -24,21 +25,21 @@ export async function performPack(command: PackCommand, signal: AbortSignal): Pr
   if (key.isNew) console.log(`created a new key: ${command.key}`);
   const file = command.out ?? `${directory}.evidence.tar.gz`;
   const { runs, ...packed } = readPackable(directory);
-  for (const trouble of await describeImages(directory, runs)) console.log(trouble);
+  for (const trouble of await describeImages(directory, runs)) console.log(oneLine(trouble));
   for (const stale of [envelopeFileOf(file), stampFileOf(file)]) rmSync(stale, { force: true });
   const { manifest, sha256 } = await writePack(directory, packed, key, file);
   attest(file, { manifest, sha256, runs }, null, key);
-  console.log(`${envelopeFileOf(file)}: its in-toto statement`);
-  console.log(`${file}: ${manifest.files.length} files, signed by\n${key.fingerprint}`);
+  console.log(`${oneLine(envelopeFileOf(file))}: its in-toto statement`);
+  console.log(`${oneLine(file)}: ${manifest.files.length} files, signed by\n${key.fingerprint}`);
   if (tsa === null) return EXIT_CODES.pass;
   try {
     const { answer, stamp } = await requestStamp(tsa.url, sha256, tsa.authority, signal);
     writeFileSync(stampFileOf(file), answer);
-    console.log(`${stampFileOf(file)}: ${renderStamp(stamp)}`);
+    console.log(oneLine(`${stampFileOf(file)}: ${renderStamp(stamp)}`));
     return EXIT_CODES.pass;
   } catch (error) {
     if (!(error instanceof TimeStampError)) throw error;
-    console.error(`chaos: the pack is written, but has no time stamp: ${error.message}`);
+    console.error(`chaos: the pack is written, but has no time stamp: ${oneLine(error.message)}`);
     return signal.aborted ? EXIT_CODES.interrupted : EXIT_CODES.error;
   }
 }

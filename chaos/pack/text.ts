@@ -44,7 +44,7 @@ export function renderVerified(
         results.verdict.toUpperCase(),
         `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
         String(results.writes.ok),
-        oneLine(remarkOn(results, known?.breaks ?? [])),
+        remarkOn(results, known?.breaks ?? []),
       ]),
     ),
     ...(missing.length === 0

@@ -1,6 +1,6 @@
 /** Compares runs, also of different worlds: verdicts, claims, and times in milliseconds. */
 import type { Results } from './results.ts';
-import { oneLine, table } from './text.ts';
+import { table } from './text.ts';
 
 export function renderComparison(runs: readonly Results[]): string {
   const rounds = (run: Results, what: string): string => {
@@ -24,10 +24,7 @@ export function renderComparison(runs: readonly Results[]): string {
     ]),
     ...measured.map((what) => [`${what}, ms`, ...runs.map((run) => rounds(run, what))]),
   ];
-  return table(
-    ['', ...runs.map((run) => oneLine(run.runId))],
-    rows.map((row) => row.map(oneLine)),
-  ).join('\n');
+  return table(['', ...runs.map((run) => run.runId)], rows).join('\n');
 }
 
 /** `989`, or `989 – 1200`. */

@@ -10,6 +10,7 @@ import type { FaultSpec } from '../faults/registry.ts';
 import { english } from '../kernel/messages/message.ts';
 import type { Schedule, Step } from '../player/schedule.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
+import { oneLine } from './text.ts';
 
 export interface PlanOf {
   readonly scenario: Scenario;
@@ -35,12 +36,12 @@ export function renderPlan({
   const schedule =
     given ?? scenario.schedule({ nodes: names, seed, rounds, durationMs, supports: () => null });
   return [
-    `${scenario.name}: ${english(scenario.says)}`,
+    oneLine(`${scenario.name}: ${english(scenario.says)}`),
     `  ${nodes} ${world}, seed ${seed}${world === 'containers' ? '; 192.0.2.N stands for the address of nodeN' : ''}`,
     `  clients: ${JSON.stringify(schedule.workloads)}`,
     ...schedule.steps.flatMap((step) => linesOf(step, world, names)),
     '  claims:',
-    ...scenario.checkers.map(({ name, claim }) => `    ${name.padEnd(18)} ${english(claim)}`),
+    ...scenario.checkers.map(({ name, claim }) => `    ${name.padEnd(18)} ${oneLine(english(claim))}`),
     '',
   ].join('\n');
 }
@@ -49,10 +50,10 @@ function linesOf(step: Step, world: string, names: readonly string[]): readonly 
   const { id, at, holdMs, round } = step;
   const place = `#${id}${round === undefined ? '' : `, round ${round},`}`;
   const when = `  ${place} at ${(at / 1000).toFixed(1)} s for ${(holdMs / 1000).toFixed(1)} s:`;
-  if (step.do === 'force') return [`${when} force ${step.mode} on ${step.node}`];
-  if (step.do === 'intrude') return [`${when} somebody without the cluster's key asks ${step.node}`];
+  if (step.do === 'force') return [`${when} force ${step.mode} on ${oneLine(step.node)}`];
+  if (step.do === 'intrude') return [`${when} somebody without the cluster's key asks ${oneLine(step.node)}`];
   return [
-    `${when} ${JSON.stringify(step.spec)}`,
+    `${when} ${oneLine(JSON.stringify(step.spec))}`,
     ...(world === 'containers' ? rulesOf(step.spec, names) : []),
   ];
 }

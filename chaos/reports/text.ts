@@ -46,7 +46,7 @@ function renderResult({ results: result, proofs, directory }: Run): string {
       : `clean-up: LEFT BEHIND ${result.cleanUp.leftovers.join(', ')}`,
     `report: ${directory}`,
     `verdict: ${result.verdict.toUpperCase()}`,
-    ...result.reasons.map((reason) => `  ${reason}`),
+    ...result.reasons.map((reason) => prefixed('  ', reason)),
   ];
   return `${lines.join('\n')}\n`;
 }
@@ -60,10 +60,10 @@ function milliseconds(ms: number | null): string {
   return ms === null ? 'never' : `${Math.round(ms)} ms`;
 }
 
-/** Pads columns to their longest cell. @returns no lines for no rows */
+/** Cleans each cell, and pads columns to their longest cell. @returns no lines for no rows */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
   if (rows.length === 0) return [];
-  const all = [head, ...rows];
+  const all = [head, ...rows].map((row) => row.map(oneLine));
   const widths = head.map((_, column) => Math.max(...all.map((row) => (row[column] ?? '').length)));
   const text = all.map((row) =>
     row
@@ -77,6 +77,14 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
 /** Makes a stranger's text safe to print. It cannot control the terminal, or begin a line by a newline or padding. */
 export function oneLine(text: string): string {
   return text.replaceAll(/[\p{C}\s]+/gu, ' ');
+}
+
+/** As `oneLine`, for a text whose lines matter. Each of them begins with the prefix. */
+export function prefixed(prefix: string, text: string): string {
+  return text
+    .split('\n')
+    .map((line) => prefix + oneLine(line))
+    .join('\n');
 }
 
 /** The runs of a gate as one table, and its verdict. */

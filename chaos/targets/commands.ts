@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { UsageError } from '../../sim/usage-error.ts';
 import { PROGRAM } from '../kernel/program.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import { table, told } from '../reports/text.ts';
+import { oneLine, table, told } from '../reports/text.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
@@ -85,8 +85,9 @@ export async function performShrink(
   console.log(
     smallest === directory ? 'No smaller experiment fails the same way.' : 'This fails the same way:',
   );
-  for (const step of readExperimentOrder(smallest).experiment.steps) console.log(`  ${JSON.stringify(step)}`);
-  console.log(`${PROGRAM} replay ${path.relative(process.cwd(), smallest)} --target ${file}`);
+  for (const step of readExperimentOrder(smallest).experiment.steps)
+    console.log(`  ${oneLine(JSON.stringify(step))}`);
+  console.log(`${PROGRAM} replay ${oneLine(path.relative(process.cwd(), smallest))} --target ${file}`);
   return EXIT_CODES.pass;
 }
 
