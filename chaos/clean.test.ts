@@ -13,9 +13,11 @@ import {
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { ContainerRuntimeClient } from 'testcontainers';
+import { labelsOf } from './worlds/containers/engine.ts';
 import { makeScratchDirectory, writeRunFile } from './worlds/processes/run-file.ts';
 import { tryLabDeath } from './trials/lab-death.ts';
-import { clean } from './clean.ts';
+import { clean, cleanEngine } from './clean.ts';
 
 const FAKE = fileURLToPath(new URL('../test/support/lab/fake-node.ts', import.meta.url));
 
@@ -44,6 +46,53 @@ describe('a scratch directory', () => {
       for (const directory of [ours, orphaned]) rmSync(directory, { recursive: true, force: true });
     }
   });
+});
+
+describe('a run of another machine or PID namespace', () => {
+  // No process has this id here. In the other namespace, it may be a live lab.
+  const { pid } = spawnSync(process.execPath, ['--version']);
+
+  it.each([
+    [false, ['live', 'theirs']],
+    [true, []],
+  ])('with force=%s, an engine keeps %j', async (force, kept) => {
+    const dead = { 'aethel.lab.harness': String(pid) };
+    const labels = new Map([
+      ['dead', { ...labelsOf('dead'), ...dead }],
+      ['live', labelsOf('live')],
+      ['of-an-older-lab', { 'aethel.lab': 'of-an-older-lab', ...dead }],
+      ['theirs', { ...labelsOf('theirs'), ...dead, 'aethel.lab.pid-space': 'other' }],
+    ]);
+    const said: string[] = [];
+    const tally = await cleanEngine(engineWith(labels), force, (line) => said.push(line));
+    expect([[...labels.keys()], tally.left]).toEqual([kept, 0]);
+    expect(said.some((line) => line.startsWith('run theirs was started on another machine'))).toBe(!force);
+  });
+
+  it('keeps its directory', async () => {
+    const directory = makeScratchDirectory('test');
+    try {
+      const file = path.join(directory, 'run.json');
+      const run = JSON.parse(readFileSync(file, 'utf8')) as object;
+      writeFileSync(file, JSON.stringify({ ...run, harness: pid, pidSpace: 'other' }));
+      expect(await clean({ force: false }, () => {})).toBe(0);
+      expect(existsSync(directory)).toBe(true);
+    } finally {
+      rmSync(directory, { recursive: true, force: true });
+    }
+  });
+
+  /** An engine with one container for each entry. Removing a container deletes its entry. */
+  function engineWith(labels: Map<string, Record<string, string>>): ContainerRuntimeClient {
+    const dockerode = {
+      listContainers: async () =>
+        Array.from(labels, ([Id, Labels]) => ({ Id, Labels, Names: [], Mounts: [] })),
+      listNetworks: async () => [],
+      listVolumes: async () => ({ Volumes: [] }),
+      getContainer: (id: string) => ({ remove: async () => labels.delete(id) }),
+    };
+    return { container: { dockerode } } as unknown as ContainerRuntimeClient;
+  }
 });
 
 describe('what only has the name of a lab directory', () => {

@@ -1,12 +1,14 @@
 /**
  * `chaos clean`: removes what killed or crashed runs left behind: labelled containers and networks, and the processes
- * and directories of process clusters. It leaves alone a run whose lab is alive, unless it is forced. A directory
+ * and directories of process clusters. It leaves alone a run whose lab may be alive, unless it is forced. A directory
  * is the lab's only if its run file says so; a name proves nothing.
  */
 import { readdirSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import type { ContainerRuntimeClient } from 'testcontainers';
 import { connectEngine, listLabelled, removeLabelled } from './worlds/containers/engine.ts';
+import { PID_SPACE, type Owner } from './worlds/pid-space.ts';
 import { unmountDisks } from './worlds/small-disk.ts';
 import { WorldUnavailableError } from './kernel/cluster.ts';
 import { poll } from './kernel/poll.ts';
@@ -46,10 +48,18 @@ async function cleanContainers(force: boolean, say: (line: string) => void): Pro
     say('no Docker engine answers: nothing to clean there');
     return { removed: 0, left: 0 };
   }
-  const isOurs = ({ harness }: { readonly harness: number }): boolean => force || !isAlive(harness);
+  return cleanEngine(engine, force, say);
+}
+
+export async function cleanEngine(
+  engine: ContainerRuntimeClient,
+  force: boolean,
+  say: (line: string) => void,
+): Promise<Tally> {
+  const isOurs = (owner: Owner): boolean => force || whyKept(owner) === null;
   const all = await listLabelled(engine, null);
-  for (const run of new Set(all.filter((thing) => !isOurs(thing)).map((thing) => thing.run)))
-    say(`run ${run} is still running, left alone`);
+  const kept = all.filter((thing) => !isOurs(thing));
+  for (const line of new Set(kept.map((thing) => `run ${thing.run} ${whyKept(thing)}`))) say(line);
   const found = all.filter(isOurs);
   for (const { kind, name, run } of found) say(`removing ${kind} ${name} of run ${run}`);
   await removeLabelled(engine, found);
@@ -67,8 +77,9 @@ async function cleanProcesses(force: boolean, say: (line: string) => void): Prom
       say(`${directory} is not marked as the lab's, left alone`);
       continue;
     }
-    if (isAlive(run.harness) && !force) {
-      say(`${name} is still running, left alone`);
+    const why = force ? null : whyKept(run);
+    if (why !== null) {
+      say(`${name} ${why}`);
       continue;
     }
     for (const pid of run.nodes) {
@@ -92,6 +103,13 @@ async function cleanProcesses(force: boolean, say: (line: string) => void): Prom
     }
   }
   return { removed, left };
+}
+
+/** @returns null if the run's lab is dead */
+function whyKept({ harness, pidSpace }: Owner): string | null {
+  if (pidSpace !== null && pidSpace !== PID_SPACE)
+    return 'was started on another machine or in another container, left alone (--force removes all runs)';
+  return isAlive(harness) ? 'is still running, left alone' : null;
 }
 
 function isAlive(pid: number): boolean {

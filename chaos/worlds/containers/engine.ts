@@ -8,15 +8,18 @@ import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
 import { WorldUnavailableError } from '../../kernel/cluster.ts';
 import type { CloseReport } from '../../kernel/cluster.ts';
+import { PID_SPACE, type Owner } from '../pid-space.ts';
 import { releasePowerDisk } from '../power-disk.ts';
 
 /** value: the run's id */
 export const RUN_LABEL = 'aethel.lab';
 /** value: process id of the lab that started it, on the machine that runs it */
 const HARNESS_LABEL = 'aethel.lab.harness';
+/** value: where that process id is valid */
+const PID_SPACE_LABEL = 'aethel.lab.pid-space';
 
 export function labelsOf(runId: string): Record<string, string> {
-  return { [RUN_LABEL]: runId, [HARNESS_LABEL]: String(process.pid) };
+  return { [RUN_LABEL]: runId, [HARNESS_LABEL]: String(process.pid), [PID_SPACE_LABEL]: PID_SPACE };
 }
 
 /** @throws WorldUnavailableError with the reason and a remedy, if no engine answers */
@@ -90,12 +93,11 @@ export async function runOnce(
   }
 }
 
-export interface Labelled {
+export interface Labelled extends Owner {
   readonly kind: 'container' | 'network' | 'volume';
   readonly id: string;
   readonly name: string;
   readonly run: string;
-  readonly harness: number;
   /** of a container: the directories of its volumes, on the engine's machine */
   readonly volumes?: readonly string[];
 }
@@ -179,6 +181,7 @@ function labelled(
     name: name.replace(/^\//, ''),
     run: labels[RUN_LABEL] ?? '',
     harness: Number(labels[HARNESS_LABEL] ?? 0),
+    pidSpace: labels[PID_SPACE_LABEL] ?? null,
   };
 }
 

@@ -12,6 +12,7 @@ import { isolate } from '../../faults/grudges.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import type { Scope } from '../../faults/schema.ts';
 import { startProcessCluster } from './cluster.ts';
+import { PID_SPACE } from '../pid-space.ts';
 import { DIRECTORY_PREFIX, readRunFile } from './run-file.ts';
 import type { ProcessSite } from './cluster.ts';
 import { NodeStartError } from '../../kernel/cluster.ts';
@@ -64,6 +65,7 @@ describe('the process cluster', () => {
     const opening = startProcessCluster({ nodes: 1, runId, main: FAKE });
     expect(readRunFile(path.join(os.tmpdir(), DIRECTORY_PREFIX + runId))).toEqual({
       harness: process.pid,
+      pidSpace: PID_SPACE,
       nodes: [],
     });
     await (await opening).close();

@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { PID_SPACE, type Owner } from '../pid-space.ts';
 
 /** In every lab directory's name. */
 export const DIRECTORY_PREFIX = 'aethel-lab-';
@@ -20,7 +21,7 @@ const RUN_FILE = 'run.json';
 
 /** Records the process ids of this run, so that `chaos clean` finds them if the run is killed. */
 export function writeRunFile(directory: string, nodes: readonly number[]): void {
-  const run = { harness: process.pid, nodes, name: path.basename(directory) };
+  const run = { harness: process.pid, pidSpace: PID_SPACE, nodes, name: path.basename(directory) };
   const file = path.join(directory, RUN_FILE);
   try {
     // `chaos clean` removes only directories with this file, so it must be whole at every moment.
@@ -46,8 +47,7 @@ export function removeLabDirectory(directory: string): void {
   rmSync(directory, options);
 }
 
-interface RunFile {
-  readonly harness: number;
+interface RunFile extends Owner {
   readonly nodes: readonly number[];
 }
 
@@ -60,7 +60,8 @@ export function readRunFile(directory: string): RunFile | null {
     if (typeof run.harness !== 'number' || !Array.isArray(run.nodes)) return null;
     // Older versions of the lab wrote no name.
     if ('name' in run && run.name !== path.basename(directory)) return null;
-    return { harness: run.harness, nodes: run.nodes.filter((pid) => typeof pid === 'number') };
+    const pidSpace = 'pidSpace' in run && typeof run.pidSpace === 'string' ? run.pidSpace : null;
+    return { harness: run.harness, pidSpace, nodes: run.nodes.filter((pid) => typeof pid === 'number') };
   } catch {
     return null;
   }
