@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { readdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
 
@@ -19,4 +19,21 @@ it.each([
   });
   expect([status, stdout + stderr]).toEqual([exitCode, expect.stringContaining(text)]);
   expect(readdirSync(cwd)).toEqual(['notes.txt']);
+});
+
+it("builds into the project's own dist/ although that holds only the demo's page", () => {
+  // A project with the real script and an empty node, so that the test leaves the real dist/ alone.
+  const root = newDirectory();
+  for (const name of ['build.ts', 'licences.ts', 'licences'])
+    cpSync(join(dirname(BUILD), name), join(root, 'scripts', name), { recursive: true });
+  cpSync(join(dirname(BUILD), '../package.json'), join(root, 'package.json'));
+  symlinkSync(join(dirname(BUILD), '../node_modules'), join(root, 'node_modules'), 'junction');
+  const sources = ['node/main.ts', 'node/signing/verifying-worker.ts', 'node/storage/writing-worker.ts'];
+  for (const file of [...sources, 'dist/page/index.html']) {
+    mkdirSync(dirname(join(root, file)), { recursive: true });
+    writeFileSync(join(root, file), '');
+  }
+  const built = spawnSync(process.execPath, [join(root, 'scripts/build.ts')], { encoding: 'utf8' });
+  expect(built).toMatchObject({ status: 0, stderr: '' });
+  expect(readdirSync(join(root, 'dist'))).toContain('aethel-node.mjs');
 });
