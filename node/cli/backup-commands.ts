@@ -27,7 +27,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
       'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
       'file is replaced when the new one is verified. Until then, <file>.part has what was received: the command ' +
       'resumes from it after a broken connection. After an interruption, run the same command again. ' +
-      'The command verifies the backup, and exits with 7 if it is damaged.',
+      'The command exits with 7 if the file is damaged. It does not verify standard output; run "aethel verify" on it.',
     examples: ['aethel backup monday.aethel', 'docker compose exec -T node aethel backup - > monday.aethel'],
     run: backup,
   },

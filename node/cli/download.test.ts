@@ -23,10 +23,6 @@ describe.each([
     await expect(saveBackup(callOf(bytes), file)).rejects.toMatchObject(refusal);
     expect([readdirSync(dirname(file)), readFileSync(file, 'utf8')]).toEqual([['backup'], 'earlier']);
   });
-
-  it('fails on standard output', async () => {
-    await expect(printBackup(callOf(bytes))).rejects.toMatchObject(refusal);
-  });
 });
 
 it('fails on standard output if the backup is cut off', async () => {

@@ -5,9 +5,8 @@ import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BackupDraft } from '../backup/draft.ts';
 import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
-import { BackupContent } from '../protocol/backup/content.ts';
-import { BackupReader, type BackupPart } from '../protocol/backup/format.ts';
-import { CodecError } from '../protocol/codec.ts';
+import { BackupReader } from '../protocol/backup/format.ts';
+import type { CodecError } from '../protocol/codec.ts';
 import type { Call } from './command.ts';
 
 const BACKUP = '/api/lattice/backup';
@@ -24,25 +23,22 @@ class DamagedBackupError extends CommandError {
   }
 }
 
-/** Verifies while it prints, because the output cannot be read again. @returns the size of the backup in bytes */
+/**
+ * Does not verify the records. This command usually runs in the node's container: verifying would take the node's
+ * memory, and the node gives up on a slow reader.
+ *
+ * @returns the size of the backup in bytes
+ */
 export async function printBackup({ node, write }: Call): Promise<number> {
   const response = await node().open(BACKUP);
-  const content = new BackupContent();
-  const verify = (part: BackupPart): void => {
-    try {
-      content.take(part);
-    } catch (error) {
-      throw error instanceof CodecError ? new DamagedBackupError(error) : error;
-    }
-  };
   let bytes = 0;
   try {
-    for await (const piece of checked(response, verify)) {
+    for await (const piece of checked(response)) {
       bytes += piece.length;
       await write(piece);
     }
   } catch (error) {
-    throw error instanceof DamagedBackupError ? error : incomplete(error, '');
+    throw incomplete(error, '');
   }
   return bytes;
 }
@@ -78,14 +74,11 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
   }
 }
 
-/** Checks the form and the checksum, and gives each part to `take`. @throws when the backup is cut off */
-async function* checked(
-  response: IncomingMessage,
-  take?: (part: BackupPart) => void,
-): AsyncGenerator<Buffer, void, undefined> {
+/** Checks the form and the checksum. @throws when the backup is cut off */
+async function* checked(response: IncomingMessage): AsyncGenerator<Buffer, void, undefined> {
   const reader = new BackupReader();
   for await (const chunk of response) {
-    for (const part of reader.push(chunk as Buffer)) take?.(part);
+    for (const part of reader.push(chunk as Buffer)) void part;
     yield chunk as Buffer;
   }
   reader.end();
