@@ -1,4 +1,7 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer, get } from 'node:https';
+import type { AddressInfo } from 'node:net';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { forwardProxy, type ForwardProxy } from '../../../test/support/forward-proxy.ts';
@@ -31,6 +34,22 @@ describe('the path to a member', () => {
     ['http://11.1.2.3:8000', ['10.0.0.0/8'], true],
     ['http://[2001:db8::1]:8000', ['2001:db8::/32'], false],
     ['http://10.1.2.3:8000', ['10.0.0.0/99', '/8', 'nonsense/8'], true],
+    ['http://member.test:8000', ['*'], false],
+    ['http://member.test:8000', ['Member.Test'], false],
+    ['http://a.member.test:8000', ['member.test'], true],
+    ['http://member.test:8000', ['member.test:8000'], false],
+    ['http://member.test:8000', ['member.test:80'], true],
+    ['http://member.test', ['member.test:80'], false],
+    ['http://member.test', ['.test'], false],
+    ['http://member.test', ['.member.test'], false],
+    ['http://member.test', ['*.test'], false],
+    ['http://member.test', ['*.member.test', '.ber.test'], true],
+    ['http://10.0.0.9', ['10.0.0.9'], false],
+    ['http://10.0.0.9', ['10.0.0.1-10.0.0.9'], false],
+    ['http://10.0.0.10', ['10.0.0.1-10.0.0.9', '10.0.0.20-10.0.0.1', 'a-b'], true],
+    ['http://[2001:db8::1]:8000', ['2001:DB8:0::1'], false],
+    ['http://[2001:db8::1]:8000', ['[2001:db8::1]'], false],
+    ['http://[2001:db8::1]:8000', ['[2001:db8::1]:8000'], false],
   ])('to %s, with %j exempt, leads through the proxy: %s', (url, exempt, isProxied) => {
     expect(poolFor(url, { http: PROXY, https: null, exempt }).isProxied).toBe(isProxied);
   });
@@ -106,6 +125,42 @@ describe('HttpLung behind a proxy', () => {
       await poll(lung);
       await ask(lung);
       expect(proxy.asked).toEqual([expect.stringMatching(/^CONNECT member\.test:\d+$/)]);
+    });
+
+    it('does not let axios apply HTTPS_PROXY of the process on top of the tunnel', async () => {
+      const before = process.env;
+      process.env = { ...before, https_proxy: 'http://127.0.0.1:1', no_proxy: '', NO_PROXY: '' };
+      try {
+        await throughTunnel();
+      } finally {
+        process.env = before;
+      }
+      expect(proxy.asked).toEqual([expect.stringMatching(/^CONNECT member\.test:\d+$/)]);
+    });
+
+    it("checks the certificate of an https:// proxy against the proxy's own address", async () => {
+      const asked: string[] = [];
+      const secure = createServer(ca.server).on('connect', ({ url }, socket) => {
+        asked.push(String(url));
+        socket.destroy();
+      });
+      await once(secure.listen(0, '127.0.0.1'), 'listening');
+      try {
+        const https = `https://127.0.0.1:${(secure.address() as AddressInfo).port}`;
+        await world.lung({ urls: ['https://other.test'], proxies: { http: null, https, exempt: [] } });
+        expect(await eventually(() => asked[0])).toBe('other.test:443');
+      } finally {
+        secure.close();
+      }
+    });
+
+    it('refuses a member inside the tunnel whose certificate has another name', async () => {
+      const server = await world.server({ tls: ca.server });
+      const url = server.url.replace('127.0.0.1', 'other.test');
+      const { agent } = poolFor(url, { http: null, https: proxy.url, exempt: [] });
+      const [error] = await once(get(url, { agent }), 'error');
+      expect(error).toMatchObject({ code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
+      await eventually(() => proxy.open() === 0);
     });
 
     it('opens a new tunnel when the old one broke', async () => {
