@@ -7,6 +7,8 @@ describe('an invalid proxy variable', () => {
   const wrong: readonly [Env, string][] = [
     [{ HTTP_PROXY: 'socks5h://proxy:1080' }, 'HTTP_PROXY'],
     [{ HTTP_PROXY: 'http://user:hunter2@proxy:3128/path' }, 'HTTP_PROXY'],
+    [{ HTTP_PROXY: 'http://user:hunter2%@proxy:3128' }, 'HTTP_PROXY'],
+    [{ HTTP_PROXY: 'http://%ff:hunter2@proxy:3128' }, 'HTTP_PROXY'],
     [{ HTTP_PROXY: 'http://proxy:3128', NO_PROXY: 'localhost;127.0.0.1' }, 'NO_PROXY'],
     [{ HTTP_PROXY: 'http://proxy:3128', NO_PROXY: 'localhost,<local>' }, 'NO_PROXY'],
     [{ HTTP_PROXY: 'http://proxy:3128', NO_PROXY: 'a '.repeat(257) }, 'NO_PROXY'],

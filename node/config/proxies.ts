@@ -48,7 +48,7 @@ export function readProxies(given: Env, peers: PeersToAsk, complain: Complain, w
     if (url === null) {
       (isNeeded ? complain : warn)(
         name,
-        'must be the URL of a proxy, http:// or https://, without a path' +
+        'must be the URL of a proxy, http:// or https://, without a path, with % written as %25' +
           (isNeeded ? '' : '; no peer is asked through it'),
       );
     }
@@ -92,7 +92,18 @@ function asciiOf(item: string): string {
 function proxyUrlOf(value: string): string | null {
   const url = URL.parse(value.includes('://') ? value : `http://${value}`);
   if (url === null || !/^https?:$/.test(url.protocol) || url.hostname === '') return null;
-  return url.pathname === '/' && url.search === '' && url.hash === '' ? url.href : null;
+  const isBare = url.pathname === '/' && url.search === '' && url.hash === '';
+  return isBare && isDecodable(`${url.username}:${url.password}`) ? url.href : null;
+}
+
+/** Node's agents throw on credentials that they cannot decode. */
+function isDecodable(text: string): boolean {
+  try {
+    decodeURIComponent(text);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Loopback peers are reached without a proxy, see lungs/http/proxies.ts. */
