@@ -11,7 +11,7 @@ import type { DialOutcome } from './dialer.ts';
 import { isHandshakeFailure, reasonOf } from './failures.ts';
 import { afterPatience } from '../pace.ts';
 import type { Strain } from '../pace.ts';
-import { ACCEPTED } from './stack.ts';
+import { ACCEPTED, UNGREETED } from './stack.ts';
 import type { Stack } from './types.ts';
 
 export interface DialModules {
@@ -49,6 +49,7 @@ export async function dialOnce(
   const startedAt = clock.monotonicMs();
   let answeredMs: number | null = null;
   let isTimeout = false;
+  let ungreeted: unknown = null;
   let cancel = afterPatience(clock, address.patienceMs, strain, () => {
     isTimeout = true;
     giveUp();
@@ -62,6 +63,7 @@ export async function dialOnce(
       onProgress: (event) => {
         const type: string = event.type;
         if (type === ACCEPTED) accepted();
+        if (type === UNGREETED && !abort.signal.aborted) ungreeted = event.detail;
         if (type !== ANSWERED) return;
         answeredMs = clock.monotonicMs() - startedAt;
         cancel();
@@ -73,7 +75,7 @@ export async function dialOnce(
       ? { kind: 'member', peer, answeredMs }
       : { kind: 'failed', reason: `${peer} is not an Ed25519 peer`, isTimeout };
   } catch (error) {
-    const reason = reasonOf(error);
+    const reason = ungreeted === null ? reasonOf(error) : whyUngreeted(ungreeted, error);
     if (/dial self/i.test(reason)) return { kind: 'self' };
     if (isHandshakeFailure(error)) onStranger(address.text, reason);
     return { kind: 'failed', reason, isTimeout };
@@ -82,4 +84,13 @@ export async function dialOnce(
     stop.removeEventListener('abort', giveUp);
     abandoned.removeEventListener('abort', giveUp);
   }
+}
+
+/**
+ * libp2p reports only that the connection is closed. A member with another key closes it without a greeting (ADR 72),
+ * but so does one that stops or has too many arrivals.
+ */
+function whyUngreeted(ungreeted: unknown, error: unknown): string {
+  if (isHandshakeFailure(ungreeted)) return reasonOf(ungreeted);
+  return `the connection closed before its greeting, so it may have another cluster key (${reasonOf(error)})`;
 }

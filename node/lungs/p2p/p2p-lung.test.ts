@@ -106,6 +106,30 @@ describe('membership', () => {
     expect([...a.all('link'), ...b.all('link')]).toEqual([]);
   });
 
+  it.each<[string, (socket: net.Socket) => void, RegExp]>([
+    [
+      'a wrong greeting with its nonce',
+      (socket) => socket.write(Buffer.alloc(80)),
+      /does not have the cluster key$/,
+    ],
+    [
+      'no greeting, as a member with another key does',
+      (socket) => {
+        socket.write(Buffer.alloc(24));
+        socket.on('data', () => socket.bytesRead > 24 && socket.resetAndDestroy());
+      },
+      /may have another cluster key/,
+    ],
+  ])('names the cluster key when the dialled side sends %s', async (_what, answer, reason) => {
+    const server = net.createServer((socket) => answer(socket.on('error', () => undefined).resume()));
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    cleanups.push(async () => void server.close());
+    const bootstrap = [`/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`];
+    const a = await started(1, { bootstrap, dialTimeoutsMs: [30_000], handshakeTimeoutMs: 30_000 });
+    await until('a was refused', () => a.all('refused').length > 0);
+    expect(a.all('refused')[0]?.reason).toMatch(reason);
+  });
+
   it('does not link to a peer of another topic', async () => {
     const a = await started(1, { gossipTimeoutMinMs: 200 });
     const b = await started(2, {

@@ -46,6 +46,8 @@ const WAITING_MAX = 1024;
 
 /** Progress event of a dial: the other machine has accepted the connection, and its process may answer. */
 export const ACCEPTED = 'aethel:accepted';
+/** Progress event of a dial: the greeting was wrong or did not come. Its detail is the error of `greeting`. */
+export const UNGREETED = 'aethel:ungreeted';
 
 export interface StackModules {
   readonly identity: Identity;
@@ -217,7 +219,7 @@ function watchedProtector(make: MakeProtector, arrivals: Arrivals): MakeProtecto
           await arrivals.enter(connection);
         } else {
           // The dialling side speaks first. If the answer is wrong, the aborted connection ends the dial.
-          greeted.catch(() => undefined);
+          greeted.catch((detail: unknown) => options?.onProgress?.(new CustomEvent(UNGREETED, { detail })));
         }
         return own;
       },
