@@ -32,6 +32,45 @@ describe('a place that changes hands while its last member is not wanted', () =>
   });
 });
 
+describe('a place that the book gives to a connected member, and that another member names', () => {
+  const onlyPeer = (peer: string): boolean => peer === PEER;
+
+  it('is dialled to see who is there', () => {
+    const addresses = disputed();
+    expect(addresses.takeDue(1, 8, onlyPeer)).toMatchObject([{ text: A }]);
+    addresses.proven(A, OTHER, 2, 1);
+    expect(addresses.list()).toMatchObject([{ text: A, peer: OTHER }]);
+  });
+
+  it('is not dialled while both are connected', () => {
+    expect(disputed().takeDue(1, 8, () => true)).toEqual([]);
+  });
+
+  it('is not dialled again after the connected member has answered there', () => {
+    const addresses = disputed();
+    addresses.takeDue(1, 8, onlyPeer);
+    addresses.proven(A, PEER, 2, 1);
+    expect(addresses.nextDueAt(onlyPeer)).toBeNull();
+  });
+
+  it('is dialled only three times if nobody answers', () => {
+    const addresses = disputed();
+    const dials = [1, 2, 3, 4].map((n) => {
+      const due = addresses.takeDue(n * 2_000, 8, onlyPeer);
+      addresses.failed(A, n * 2_000, true);
+      return due.length;
+    });
+    expect(dials).toEqual([1, 1, 1, 0]);
+  });
+
+  function disputed(): AddressBook {
+    const addresses = book();
+    addresses.add(`${A}/p2p/${PEER}`, 'found', 0);
+    addresses.add(`${A}/p2p/${OTHER}`, 'found', 1);
+    return addresses;
+  }
+});
+
 describe('an address', () => {
   it.each([
     ['/ip4/10.0.0.1/tcp/9000', '/ip4/10.0.0.1/tcp/9000', null],

@@ -63,6 +63,10 @@ interface Entry {
   isExplored: boolean;
   /** failed dials since a member answered there, or since it was added */
   failures: number;
+  /** the peer whose own announcement added it; null: it came another way */
+  announcer: NodeId | null;
+  /** another member that is said to be there, and how many dials may still check that */
+  rival: { readonly peer: NodeId; dials: number } | null;
 }
 
 const GROWTH = 1.5;
@@ -131,12 +135,13 @@ export class AddressBook {
     if (known !== undefined) {
       known.freshAt = now;
       if (known.origin === 'told') known.origin = origin;
-      // The address may have a new owner. No dial would reveal that while its previous owner is not wanted.
+      // The address may have a new owner. No dial would reveal that while the previous one is unwanted or connected.
       const said = parsed.peer ?? peer;
-      if (said === null || (known.peer !== null && this.#isWanted(known.peer))) return 'known';
+      if (said === null || said === known.peer) return 'known';
       // Dialling a multiaddr with another member's id would fail.
-      if (known.origin !== 'fixed' && said !== known.peer) known.text = parsed.place;
-      known.peer = said;
+      if (known.origin !== 'fixed') known.text = parsed.place;
+      if (known.peer === null || !this.#isWanted(known.peer)) known.peer = said;
+      else if (known.text === parsed.place) known.rival = { peer: said, dials: TOLD_DIALS_MAX };
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
@@ -156,8 +161,23 @@ export class AddressBook {
       dialing: false,
       isExplored: false,
       failures: 0,
+      announcer: null,
+      rival: null,
     });
     return 'new';
+  }
+
+  /** A peer says where it listens. That replaces what it said before, so it cannot fill the book by reconnecting. */
+  announced(peer: NodeId, places: readonly string[], now: number): void {
+    if (places.length === 0) return;
+    for (const [place, entry] of this.#entries) {
+      const isItsOwn = entry.announcer === peer && entry.peer === peer;
+      if (isItsOwn && !entry.dialing && !places.includes(place)) this.#entries.delete(place);
+    }
+    for (const place of places) {
+      const added = this.add(place, 'found', now, peer) === 'new' ? this.#entries.get(place) : undefined;
+      if (added !== undefined) added.announcer = peer;
+    }
   }
 
   /**
@@ -193,6 +213,7 @@ export class AddressBook {
       if (entry.peer !== null) busy.add(entry.peer);
       entry.dialing = true;
       entry.isExplored = false;
+      if (entry.rival !== null) entry.rival.dials -= 1;
       entry.dueAt = now + this.#jittered(pauseMs(entry.delayMs, strain));
       taken.push(entry);
     }
@@ -222,6 +243,7 @@ export class AddressBook {
     if (entry === undefined) return;
     if (answeredMs !== null) entry.enoughMs = this.#enoughFor(answeredMs * ANSWER_MARGIN);
     entry.peer = peer;
+    entry.rival = null;
     entry.dialing = false;
     entry.timeouts = 0;
     entry.failures = 0;
@@ -312,8 +334,11 @@ export class AddressBook {
     return [...this.#entries.values()].map(({ text, origin, peer }) => ({ text, origin, peer }));
   }
 
-  #needsDial({ dialing, peer, isExplored }: Entry, connected: (peer: NodeId) => boolean): boolean {
-    return !dialing && !(peer !== null && connected(peer)) && (isExplored || this.#isWanted(peer));
+  #needsDial({ dialing, peer, isExplored, rival }: Entry, connected: (peer: NodeId) => boolean): boolean {
+    if (dialing) return false;
+    if (rival !== null && rival.dials > 0 && this.#isWanted(rival.peer) && !connected(rival.peer))
+      return true;
+    return !(peer !== null && connected(peer)) && (isExplored || this.#isWanted(peer));
   }
 
   /**

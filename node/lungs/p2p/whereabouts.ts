@@ -87,7 +87,7 @@ export class Whereabouts {
         seenAt,
         this.#options.addressesPerPeerMax,
       );
-      for (const place of places) this.book.add(place, 'found', this.#modules.clock.monotonicMs(), peer);
+      this.book.announced(peer, places, this.#modules.clock.monotonicMs());
     });
   }
 

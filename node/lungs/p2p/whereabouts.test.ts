@@ -1,0 +1,57 @@
+/** What a peer can do to the address book by announcing where it listens. */
+import { identityFrom, silentLogger } from '../../../test/contract/lung-kit.ts';
+import { HandClock } from '../../../test/support/hand-clock.ts';
+import { CALM } from '../pace.ts';
+import { P2P_DEFAULTS } from './options.ts';
+import type { Stack } from './types.ts';
+import { Whereabouts } from './whereabouts.ts';
+
+const [LIAR, HONEST] = [identityFrom(2).id, identityFrom(3).id];
+const SEED = '/ip4/10.0.0.1/tcp/9000';
+const placeOf = (port: number): string => `/ip4/10.0.0.2/tcp/${port}`;
+
+it('keeps the places of others when a peer announces new places with each connection', () => {
+  const { whereabouts, announce } = world();
+  announce(HONEST, [placeOf(9000)]);
+  for (let n = 1; n <= 20; n += 1) announce(LIAR, [placeOf(n), placeOf(100 + n)]);
+  expect(whereabouts.addressesOf(HONEST)).toEqual([placeOf(9000)]);
+  expect(whereabouts.addressesOf(LIAR)).toEqual([placeOf(120), placeOf(20)]);
+});
+
+it('keeps configured and added places that a peer announces and then withdraws', () => {
+  const { whereabouts, announce } = world();
+  whereabouts.add(placeOf(1), 'found');
+  announce(LIAR, [SEED, placeOf(1)]);
+  announce(LIAR, [placeOf(2)]);
+  expect(whereabouts.book.list().map(({ text }) => text)).toEqual([SEED, placeOf(1), placeOf(2)]);
+});
+
+function world() {
+  const clock = new HandClock();
+  const whereabouts = new Whereabouts(
+    {
+      self: identityFrom(1).id,
+      clock,
+      logger: silentLogger,
+      rng: () => 1,
+      strain: () => CALM,
+      isWanted: () => true,
+    },
+    {
+      ...P2P_DEFAULTS,
+      listen: [],
+      topic: 'test',
+      clusterKey: new Uint8Array(32),
+      bootstrap: [SEED],
+      addressesMax: 16,
+    },
+  );
+  const stack = new EventTarget();
+  whereabouts.learnFrom(stack as unknown as Stack);
+  const announce = (peerId: string, listenAddrs: readonly string[]): void => {
+    clock.pass(1);
+    const detail = { peerId, listenAddrs, connection: { remoteAddr: placeOf(54_321) } };
+    stack.dispatchEvent(new CustomEvent('peer:identify', { detail }));
+  };
+  return { whereabouts, announce };
+}
