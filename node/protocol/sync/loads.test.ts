@@ -58,6 +58,17 @@ describe('the load of a message', () => {
     expect(loads.mayCarry(60_000)).toBe(true);
   });
 
+  it('does not blame the size of an ordinary record for cuts', () => {
+    const loads = new Loads();
+    const sent = { bytes: RECORD, records: 1 };
+    loads.passed(sent, 0, 0);
+    const told = [1_000, 2_000, 3_000, 4_000].map((now) => loads.failed(sent, 'cut', now));
+    expect({ told, mayCarry: loads.mayCarry(RECORD) }).toEqual({
+      told: [null, null, null, null],
+      mayCarry: true,
+    });
+  });
+
   it('asks for less on a slow line, never for less than any line carries, and for more with each page', () => {
     const loads = new Loads();
     for (let n = 0; n < 10; n += 1) loads.failed({ bytes: 0, records: 0 }, null, n);

@@ -8,6 +8,7 @@
  *   nearly full message passed     twice as much, unless a size is held
  *
  * A single record that does not get through is left out while the size is held, so that the others still do.
+ * A cut is never blamed on records that fit the smallest message: leaving those out would leave out nearly all.
  */
 import { HOLD_MAX_MS, HOLD_MIN_MS, LINE_MIN, LOAD_MIN, SINGLE_CUTS, SINGLE_CUTS_MS } from './knobs.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
@@ -85,6 +86,7 @@ export class Loads {
       this.#push = Math.min(this.#push, Math.max(least, Math.floor(sent.bytes / share)));
     if (isHeld) this.#hold(now);
     if (sent.records === 0 || doubt === null) return null;
+    if (doubt === 'cut' && sent.bytes <= LOAD_MIN) return null;
     const isRecord = sent.records === 1 && (doubt === 'refused' || this.#isCutAgain(now));
     if (isRecord) {
       this.#hold(now);
