@@ -11,7 +11,7 @@
  *   pauses           × 1     × 2     × 4     × 8    × 16     10 s at most
  *   timeouts        as configured, or eight times the lag, or twice the slowest answer; 15 s at most
  *   head start         0       2       4       8      15 s   20 s at most, for one node of each pair (p2p/pairs.ts)
- *   new places        16       1       0       0       0     once eight links are up (`strangersAtOnce`)
+ *   new places         1       1       0       0       0     once eight links are up (`strangersAtOnce`)
  */
 import type { Clock } from '../ports.ts';
 
