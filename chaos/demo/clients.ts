@@ -7,13 +7,12 @@ import { answerTimeoutMs } from './pace.ts';
 export class Clients {
   readonly #clients: ReadonlyMap<string, LatticeClient>;
 
-  constructor(cluster: Cluster) {
+  /** @param timeoutMs how long a request waits for its answer */
+  constructor(cluster: Cluster, timeoutMs = answerTimeoutMs(cluster.nodes.length)) {
     this.#clients = new Map(
       cluster.nodes.map((node) => [
         node.name,
-        new LatticeClient(() => node.url, cluster.apiToken, {
-          timeoutMs: answerTimeoutMs(cluster.nodes.length),
-        }),
+        new LatticeClient(() => node.url, cluster.apiToken, { timeoutMs }),
       ]),
     );
   }

@@ -4,6 +4,7 @@
  * of its root. Third parties can check these signatures with the nodes' public identities.
  */
 import type { RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
+import { faultsInForce } from '../../../dashboard/room/reduce.ts';
 import type { StateResponse } from '../../../node/http/schemas.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
@@ -12,7 +13,8 @@ import { until } from '../patience.ts';
 import type { Audit, Bank } from './bank.ts';
 import type { KeptEvidence } from './harm.ts';
 
-const AUDIT_BUDGET_MS = 5000;
+/** A fault may keep transfers from a node until it is healed, so the audit does not wait long then. */
+const AUDIT_BUDGET_MS = { underFaults: 5000, healed: 30_000 } as const;
 const AUDIT_EVERY_MS = 100;
 
 export interface EvidenceSources {
@@ -63,7 +65,7 @@ export async function gatherEvidence(sources: EvidenceSources): Promise<SessionE
           : null,
       ),
     ),
-    settledAudit(bank, up),
+    settledAudit(bank, up, AUDIT_BUDGET_MS[faultsInForce(view).length > 0 ? 'underFaults' : 'healed']),
   ]);
   return {
     schema: 'aethel-room-evidence/1',
@@ -95,14 +97,19 @@ export async function gatherEvidence(sources: EvidenceSources): Promise<SessionE
  * Writes that were acknowledged just now may not have arrived everywhere yet. So the audit is repeated until none is
  * missing, or until the time is up.
  */
-async function settledAudit(bank: Bank, nodes: readonly ClusterNode[]): Promise<Audit | null> {
+async function settledAudit(
+  bank: Bank,
+  nodes: readonly ClusterNode[],
+  budgetMs: number,
+): Promise<Audit | null> {
+  const count = bank.acknowledged;
   let last: Audit | null = null;
   await until(
     async () => {
-      last = await bank.audit(nodes).catch(() => null);
+      last = await bank.audit(nodes, count).catch(() => null);
       return last?.wrong === 0;
     },
-    { budgetMs: AUDIT_BUDGET_MS, everyMs: AUDIT_EVERY_MS },
+    { budgetMs, everyMs: AUDIT_EVERY_MS },
   );
   return last;
 }

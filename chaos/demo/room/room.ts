@@ -4,12 +4,14 @@
  */
 import { errorMessage } from '../../kernel/error-message.ts';
 import { say } from '../../kernel/messages/message.ts';
+import { poll } from '../../kernel/poll.ts';
 import type { Command } from '../../../dashboard/room/commands.ts';
 import type { ConflictView, RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
 import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
 import type { StatusSnapshot } from '../../../dashboard/view.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
+import type { FoundEntry } from '../../worlds/client.ts';
 import { Clients } from '../clients.ts';
 import { pause, until } from '../patience.ts';
 import { watchCluster } from '../watch.ts';
@@ -28,8 +30,9 @@ const LOOK_AFTER_MS = 1500;
 const LOOK_AT_FAULTS_MS = { processes: 2000, containers: 6000 } as const;
 /** Two simultaneous writes usually make a conflict, but not always. */
 const CONFLICT_TRIES = 20;
-const SPREAD_BUDGET_MS = 5000;
-const LOOK_EVERY_MS = 50;
+/** How long a command waits for a node. Unlike the bank's clients, it cannot turn to another one. */
+const COMMAND_BUDGET_MS = 30_000;
+const SPREADING = { budgetMs: COMMAND_BUDGET_MS, everyMs: 50 } as const;
 /** Events kept for the evidence of the session. */
 const FACTS_KEPT = 20_000;
 
@@ -40,6 +43,7 @@ export interface RoomOptions {
 export class Room {
   readonly #cluster: Cluster;
   readonly #clients: Clients;
+  readonly #patientClients: Clients;
   readonly #bank: Bank;
   readonly #harm: Harm;
   readonly #recoveries: Recoveries;
@@ -50,6 +54,7 @@ export class Room {
   #view: RoomView;
   #tour: { readonly ended: Promise<void>; readonly stop: AbortController } | null = null;
   #conflicts = 0;
+  #showings = 0;
 
   /** @param published gets every event after it has changed the view */
   constructor(cluster: Cluster, published: (event: RoomEvent) => void, options: RoomOptions = {}) {
@@ -58,6 +63,7 @@ export class Room {
     this.#pace = options.pace ?? PITCH_PACE;
     this.#view = emptyRoom(Date.now(), cluster.world);
     this.#clients = new Clients(cluster);
+    this.#patientClients = new Clients(cluster, COMMAND_BUDGET_MS);
     this.#bank = new Bank(cluster, this.apply);
     this.#recoveries = new Recoveries(cluster, this.#clients, this.apply);
     this.#harm = new Harm(cluster, {
@@ -101,6 +107,7 @@ export class Room {
     this.#tour?.stop.abort();
     await this.#tour?.ended;
     this.#clients.close();
+    this.#patientClients.close();
   }
 
   async execute(command: Command): Promise<void> {
@@ -139,7 +146,7 @@ export class Room {
   evidence(): Promise<unknown> {
     return gatherEvidence({
       cluster: this.#cluster,
-      clients: this.#clients,
+      clients: this.#patientClients,
       bank: this.#bank,
       view: this.#view,
       facts: this.#facts,
@@ -150,7 +157,7 @@ export class Room {
   async #write(name: string, key: string, value: string): Promise<void> {
     const node = this.#running().find((one) => one.name === name);
     if (node === undefined) throw new RoomRefusal(say('room.not-running', { node: name }));
-    const { outcome } = await this.#clients.to(node).put(key, value);
+    const { outcome } = await this.#patientClients.to(node).put(key, value);
     this.apply({ type: 'fact', at: Date.now(), fact: { type: 'written', node: name, key, outcome } });
   }
 
@@ -166,60 +173,59 @@ export class Room {
       this.#conflicts += 1;
       const key = `notice/${this.#conflicts}`;
       const writes = await Promise.all(
-        [first, last].map((node) => this.#clients.to(node).put(key, `as written on ${node.name}`)),
+        [first, last].map((node) => this.#patientClients.to(node).put(key, `as written on ${node.name}`)),
       );
       if (writes.some(({ outcome }) => outcome !== 'ok')) continue;
-      const took = await until(async () => (await this.#readConflict(key)) !== null, {
-        budgetMs: SPREAD_BUDGET_MS / CONFLICT_TRIES,
-        everyMs: LOOK_EVERY_MS,
-      });
-      if (took === null) continue;
-      await this.#showConflict(key, (conflict) => conflict.agreeing.length === this.#running().length);
-      return;
+      const race = await poll(() => this.#raceOf(key, [first, last]), SPREADING);
+      if (race === null) throw new RoomRefusal(say('room.no-spread', { first: first.name, last: last.name }));
+      if (race === 'conflict') return this.#showConflict(key, null);
     }
     throw new RoomRefusal(say('room.no-race'));
+  }
+
+  /** @returns null while each writer knows only its own write */
+  async #raceOf(key: string, writers: readonly ClusterNode[]): Promise<'conflict' | 'replaced' | null> {
+    const [one, other] = await Promise.all(writers.map((node) => this.#entryOn(node, key)));
+    if (one?.conflict === true || other?.conflict === true) return 'conflict';
+    return one?.version !== undefined && one.version === other?.version ? 'replaced' : null;
   }
 
   /** Settles the conflict: a write on a node that has both values replaces both. */
   async #settle(): Promise<void> {
     const { conflict } = this.#view;
-    const [node] = this.#running();
+    const running = this.#running();
+    const node = running.find(({ name }) => conflict?.agreeing.includes(name)) ?? running[0];
     if (conflict === null || conflict.settled || node === undefined)
       throw new RoomRefusal(say('room.no-conflict'));
-    const { outcome } = await this.#clients.to(node).put(conflict.key, `settled on ${node.name}`);
+    const { outcome } = await this.#patientClients.to(node).put(conflict.key, `settled on ${node.name}`);
     if (outcome !== 'ok') throw new RoomRefusal(say('room.unacknowledged', { node: node.name }));
-    await this.#showConflict(
-      conflict.key,
-      (shown) => shown.siblings.length === 0 && shown.agreeing.length === this.#running().length,
-    );
+    await this.#showConflict(conflict.key, node.name);
     this.apply({ type: 'fact', at: Date.now(), fact: { type: 'settled', key: conflict.key } });
   }
 
-  /** Shows what the nodes report about the key, until it is as expected. */
-  async #showConflict(key: string, isAsExpected: (conflict: ConflictView) => boolean): Promise<void> {
-    await until(
-      async () => {
-        const conflict = await this.#readConflict(key, true);
-        if (conflict === null) return false;
-        this.apply({ type: 'conflict', at: Date.now(), conflict });
-        return isAsExpected(conflict);
-      },
-      { budgetMs: SPREAD_BUDGET_MS, everyMs: LOOK_EVERY_MS },
-    );
+  /** Shows what the nodes report about the key, until all agree or a later command has something to show. */
+  async #showConflict(key: string, settledOn: string | null): Promise<void> {
+    this.#showings += 1;
+    const showing = this.#showings;
+    await until(async () => {
+      const conflict = await this.#readConflict(key, settledOn);
+      if (showing !== this.#showings) return true;
+      if (conflict === null) return false;
+      this.apply({ type: 'conflict', at: Date.now(), conflict });
+      return conflict.agreeing.length === this.#running().length;
+    }, SPREADING);
   }
 
-  /** @returns null while no node shows siblings; with `also`, an entry without siblings counts too */
-  async #readConflict(key: string, also = false): Promise<ConflictView | null> {
+  /** @returns the entry of the node that settled it, else of the first node with siblings; null while there is none */
+  async #readConflict(key: string, settledOn: string | null): Promise<ConflictView | null> {
     const shown = await Promise.all(
       this.#running().map(async (node) => {
-        const entry = await this.#clients
-          .to(node)
-          .get(key)
-          .catch(() => null);
+        const entry = await this.#entryOn(node, key);
         return entry === null ? null : { name: node.name, entry };
       }),
     );
-    const first = shown.find((one) => one !== null && (also || one.entry.conflict)) ?? null;
+    const first =
+      shown.find((one) => (settledOn === null ? one?.entry.conflict : one?.name === settledOn)) ?? null;
     if (first === null) return null;
     const text = (entry: typeof first.entry): string =>
       JSON.stringify([entry.version, entry.siblings.map(({ version }) => version)]);
@@ -230,8 +236,16 @@ export class Room {
       agreeing: shown.flatMap((one) =>
         one !== null && text(one.entry) === text(first.entry) ? [one.name] : [],
       ),
-      settled: also && first.entry.siblings.length === 0,
+      settled: first.entry.siblings.length === 0,
     };
+  }
+
+  /** @returns null if the node lacks the key or does not answer */
+  #entryOn(node: ClusterNode, key: string): Promise<FoundEntry | null> {
+    return this.#clients
+      .to(node)
+      .get(key)
+      .catch(() => null);
   }
 
   async #startTour(): Promise<void> {

@@ -170,9 +170,10 @@ export class Tour {
     const up = cluster.nodes.filter(({ state }) => state === 'running');
     if (up.length === 0) return { state: 'inconclusive', tookMs: null, detail: { type: 'no-nodes' } };
     const startedAt = performance.now();
+    const count = bank.acknowledged;
     let detail: StepDetail | null = null;
     const tookMs = await this.#patiently(async () => {
-      const audit = await bank.audit(up);
+      const audit = await bank.audit(up, count);
       detail = { type: 'audited', transfers: audit.acknowledged, nodes: up.length };
       return audit.wrong === 0 && audit.nodes.every(({ sum }) => sum === audit.issued);
     }, signal);

@@ -343,6 +343,7 @@ export const ENGLISH = {
   'room.two-nodes': 'Two running nodes are needed.',
   'room.apart': '{first} and {last} cannot reach each other. Heal the network first.',
   'room.no-race': 'The writes came one after the other each time; try again.',
+  'room.no-spread': 'The writes did not get from {first} to {last} in time; try again.',
   'room.no-conflict': 'There is no conflict to settle.',
   'room.unacknowledged': '{node} did not acknowledge the write.',
   'room.touring': 'The tour is under way.',

@@ -332,6 +332,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'room.two-nodes': 'São necessários dois nós em execução.',
   'room.apart': '{first} e {last} não conseguem se comunicar. Desfaça as falhas de rede primeiro.',
   'room.no-race': 'As escritas chegaram sempre uma depois da outra; tente de novo.',
+  'room.no-spread': 'As escritas não chegaram de {first} a {last} a tempo; tente de novo.',
   'room.no-conflict': 'Não há conflito a resolver.',
   'room.unacknowledged': '{node} não confirmou a escrita.',
   'room.touring': 'O roteiro já está em andamento.',
