@@ -44,7 +44,7 @@ export async function startDemo(
     end: async () => {
       if (child.exitCode === null) {
         child.kill('SIGINT');
-        await once(child, 'exit');
+        await once(child, 'close');
       }
       return output;
     },

@@ -8,8 +8,10 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, before, describe, it } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import axeCore from 'axe-core';
 import type { Browser, Locator, Page } from 'playwright-core';
+import { poll } from '../../chaos/kernel/poll.ts';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { startDemo } from './demo-process.ts';
 import type { DemoProcess } from './demo-process.ts';
@@ -61,9 +63,9 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByText('✓ verified').waitFor(BUDGET);
     await moreWrites(page, 40);
     await screenshot(page, 'p2p-cut');
-    assert.deepEqual(await modes(page), ['P2P', 'HTTP', 'P2P', 'P2P', 'P2P']);
+    await shows(() => modes(page), ['P2P', 'HTTP', 'P2P', 'P2P', 'P2P']);
+    await shows(() => groups(page), ['0', '0', '0', '0', '0']);
     assert.equal((await writes(page)).failed, before.failed, 'no client noticed');
-    assert.equal(await page.locator('.glyph[data-group="0"]').count(), 5, 'still one state');
     await page.getByRole('button', { name: 'Heal', exact: true }).click();
     await page.locator('[data-mode="P2P"]').nth(4).waitFor(BUDGET);
   });
@@ -81,7 +83,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.locator('.glyph[data-group="1"]').nth(1).waitFor(BUDGET);
     await moreWrites(page, 40);
     await screenshot(page, 'partition');
-    assert.deepEqual(await groups(page), ['0', '0', '1', '1', '0']);
+    await shows(() => groups(page), ['0', '0', '1', '1', '0']);
     await page.getByRole('button', { name: 'Heal all' }).click();
     await page.locator('.glyph[data-group="0"]').nth(4).waitFor(BUDGET);
   });
@@ -89,8 +91,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
   it('adds every account up to the same sum on every node', async () => {
     await page.getByRole('button', { name: 'Bank' }).click();
     const sum = page.locator('.bank-sum');
-    await sum.getByText('the same on every node').waitFor(BUDGET);
-    assert.match((await sum.textContent()) ?? '', /R\$\s?80,000,000\.00/);
+    await sum.filter({ hasText: /R\$\s?80,000,000\.00.*the same on every node/ }).waitFor(BUDGET);
     await screenshot(page, 'bank');
     await page.getByRole('button', { name: 'Lattice' }).click();
   });
@@ -122,10 +123,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.keyboard.press('Enter');
     assert.equal(await page.locator('.node-button').first().getAttribute('aria-pressed'), 'true');
     await page.keyboard.press('Tab');
-    assert.match(
-      (await page.evaluate(() => document.activeElement?.getAttribute('aria-label'))) ?? '',
-      /^node2; mode P2P; state A/,
-    );
+    await page.locator(':focus[aria-label^="node2; mode P2P; state A"]').waitFor(BUDGET);
     await page.getByRole('button', { name: 'Write …' }).press('Enter');
     await page.getByLabel('Value').fill('written by keyboard');
     await page.keyboard.press('Enter');
@@ -176,6 +174,17 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     }
   }
 
+  // On a busy machine, any page above may be in this state while axe looks.
+  it('has nothing that axe complains of while the lab is silent', async () => {
+    const other = await open('?lang=en&theme=dark', { width: 1280, height: 720 });
+    await glyphs(other).nth(4).waitFor(BUDGET);
+    // This closes the stream of events for good.
+    await other.evaluate(() => window.stop());
+    await other.locator('.room.is-stale').waitFor(BUDGET);
+    assert.deepEqual(await axe(other), []);
+    await other.close();
+  });
+
   it('fits a phone, without scrolling sideways', async () => {
     const phone = await open('?lang=pt&theme=light', { width: 390, height: 844 });
     // The width of every frame counts, the first ones too.
@@ -211,6 +220,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     reducedMotion: 'reduce' | 'no-preference' = 'no-preference',
   ): Promise<Page> {
     const opened = await browser.newPage({ viewport, reducedMotion });
+    opened.setDefaultTimeout(BUDGET.timeout);
     opened.on('console', (message) => {
       if (message.type() === 'error' || message.type() === 'warning') complaints.push(message.text());
     });
@@ -230,6 +240,19 @@ function glyph(page: Page, name: string): Locator {
 
 async function choose(page: Page, name: string): Promise<void> {
   await page.locator('.chips').getByRole('button', { name, exact: true }).click();
+}
+
+/** Waits for a picture. A busy machine may show another one for a moment, for example when heartbeats come late. */
+async function shows<T>(look: () => Promise<T>, wanted: T): Promise<void> {
+  let seen: T | undefined;
+  await poll(
+    async () => {
+      seen = await look();
+      return isDeepStrictEqual(seen, wanted) || null;
+    },
+    { everyMs: 50, budgetMs: BUDGET.timeout },
+  );
+  assert.deepEqual(seen, wanted);
 }
 
 async function modes(page: Page): Promise<readonly (string | null)[]> {
@@ -266,7 +289,10 @@ interface AxeResult {
 /** Evaluated rather than added as a script, which the page's policy forbids. */
 async function axe(page: Page): Promise<readonly string[]> {
   await page.evaluate(axeCore.source);
-  const result = (await page.evaluate('axe.run()')) as AxeResult;
+  // Half-way through a transition, a button has colours that nobody chose.
+  const result = (await page.evaluate(`
+    for (const one of document.getAnimations()) if (one instanceof CSSTransition) one.finish();
+    axe.run();`)) as AxeResult;
   return result.violations.flatMap(({ id, nodes }) =>
     nodes.map(({ html, failureSummary }) => `${id}: ${html.slice(0, 160)} ${failureSummary ?? ''}`),
   );
