@@ -1,6 +1,19 @@
-import { chmodSync, readdirSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { poll } from '../../chaos/kernel/poll.ts';
+import { SEED_BYTES } from '../../node/protocol/state/signature.ts';
+import { IDENTITY_FILE } from '../../node/storage/identity.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, occupy, until } from '../support/node-process.ts';
 import { talk } from '../support/talk.ts';
 
@@ -113,17 +126,34 @@ describe('a node process', () => {
   it('answers 503 while it loads its state, and serves without a gap from then on', async () => {
     const env = await working();
     const url = `http://127.0.0.1:${env['AETHEL_HTTP_PORT']}`;
-    node.start(env);
+    // The key is a pipe, so the node cannot finish loading before the test has looked.
+    const stateDir = join(node.directory, 'state');
+    const key = join(stateDir, IDENTITY_FILE);
+    mkdirSync(stateDir, { mode: 0o700 });
+    execFileSync('mkfifo', ['-m', '600', key]);
+    node.start({ ...env, AETHEL_STATE_DIR: stateDir });
     const seen: string[] = [];
     const look = async (): Promise<string> => {
-      const { status, body } = await talk(`${url}/api/lattice/p2p/status`);
-      return status === 503 ? String(body['type']) : String(status);
-    };
-    await until(async () => {
-      const what = await look().catch(() => 'no answer');
+      const what = await talk(`${url}/api/lattice/p2p/status`, 'GET', undefined, {}, BUDGET_MS).then(
+        ({ status, body }) => (status === 503 ? String(body['type']) : String(status)),
+        () => 'no answer',
+      );
       if (seen.at(-1) !== what) seen.push(what);
-      return what === '200' ? true : null;
-    }, [node]);
+      return what;
+    };
+    // Opening fails until the node reads.
+    const pipe = await until(
+      () => look().then(() => openSync(key, constants.O_WRONLY | constants.O_NONBLOCK)),
+      [node],
+    );
+    expect(await look()).toBe('urn:aethel:problem:starting');
+    // The node opens the key a second time, and must find a file then.
+    const seed = randomBytes(SEED_BYTES);
+    rmSync(key);
+    writeFileSync(key, seed, { mode: 0o600 });
+    writeFileSync(pipe, seed);
+    closeSync(pipe);
+    await until(async () => ((await look()) === '200' ? true : null), [node]);
     expect(seen.filter((what, at) => at > 0 || what !== 'no answer')).toEqual([
       'urn:aethel:problem:starting',
       '200',
