@@ -10,6 +10,8 @@ import { itInFull, volume } from '../support/volume.ts';
 const ROUNDS = volume(4, 20);
 /** Another one each day, and the same one all day: what failed can be run again. */
 const SEED = Math.floor(Date.now() / 86_400_000);
+/** A planted bug needs a store with acknowledged writes. The first reply may be a refusal. */
+const ONE_FULL_ROUND = { rounds: 1, repliesMin: 40, seed: SEED, progress: () => undefined };
 
 describe('a node that is killed', () => {
   it(
@@ -26,16 +28,19 @@ describe('a node that is killed', () => {
   );
 
   it('fails this test when it loses one acknowledged write', async () => {
-    const loseOne = async (storeDir: string): Promise<void> => {
+    const loseOne = async (storeDir: string, certain: readonly string[]): Promise<void> => {
       const storage = await LmdbStorage.open(storeDir);
       const { meta, records } = storage.load();
-      const [first] = records;
-      if (meta === null || first === undefined) throw new Error('an empty store after a round');
-      await storage.commit({ put: [], remove: [first.slot], meta });
+      const slots = new Map(
+        Array.from(records, ({ slot, bytes }) => [decodeRecord(canonicalOf(bytes)).key, slot]),
+      );
+      const lost = slots.get(certain[0] ?? '');
+      if (meta === null || lost === undefined) throw new Error('no acknowledged write after a round');
+      await storage.commit({ put: [], remove: [lost], meta });
       await storage.close();
     };
-    const report = await killRounds({ rounds: 2, seed: SEED, progress: () => undefined, whileDead: loseOne });
-    expect(report.violations.length).toBeGreaterThan(0);
+    const report = await killRounds({ ...ONE_FULL_ROUND, whileDead: loseOne });
+    expect(report.violations).toEqual([expect.stringMatching(/holds null, acknowledged was \d+/)]);
   }, 60_000);
 
   itInFull(
@@ -53,12 +58,7 @@ describe('a node that is killed', () => {
         await storage.commit({ put: [{ slot: first.slot, bytes: twin.bytes }], remove: [], meta });
         await storage.close();
       };
-      const report = await killRounds({
-        rounds: 1,
-        seed: SEED,
-        progress: () => undefined,
-        whileDead: useTwice,
-      });
+      const report = await killRounds({ ...ONE_FULL_ROUND, whileDead: useTwice });
       expect(report.violations.join('\n')).toMatch(/sequence \d+ is used twice/);
     },
     60_000,

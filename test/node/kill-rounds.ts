@@ -18,8 +18,14 @@ export interface KillOptions {
   readonly rounds: number;
   readonly seed: number;
   readonly progress: (line: string) => void;
-  /** called with the store's directory while the node is dead; for tests of this harness */
-  readonly whileDead?: (storeDir: string) => Promise<void>;
+  /** replies before a kill, at least; default 1 */
+  readonly repliesMin?: number;
+  /**
+   * Called while the node is dead; for tests of this harness.
+   *
+   * @param certain keys that must have a value: it was acknowledged, and no interrupted request touches it
+   */
+  readonly whileDead?: (storeDir: string, certain: readonly string[]) => Promise<void>;
 }
 
 export interface KillReport {
@@ -38,6 +44,8 @@ const WRITERS = 8;
 const KEYS = 12;
 const BATCH = 5;
 const READY_BUDGET_MS = 30_000;
+/** A writer that gives up stops. If a slow flush stopped all of them, nobody would kill the node. */
+const ANSWER_BUDGET_MS = 30_000;
 /** Violations told; one bug makes many. */
 const VIOLATIONS_MAX = 20;
 
@@ -105,7 +113,7 @@ class Run {
     let replies = 0;
     // Right after a reply, within the turn after one, or some time later, when requests are anywhere on their way.
     const how = Math.floor(this.#random() * 3);
-    const after = 1 + Math.floor(this.#random() * 80);
+    const after = (this.#options.repliesMin ?? 1) + Math.floor(this.#random() * 80);
     const delayMs = this.#random() * 12;
     let isDead = false;
     const kill = (): void => {
@@ -130,7 +138,8 @@ class Run {
 
     await this.#checkSequences(round);
     if (this.#options.whileDead !== undefined) {
-      await this.#options.whileDead(this.#storeDir);
+      const certain = this.#writers.flatMap((writer) => writer.certainKeys);
+      await this.#options.whileDead(this.#storeDir, certain);
       await this.#checkSequences(round);
     }
     await this.#start();
@@ -239,6 +248,10 @@ class Writer {
     this.#next = (number + 1) * 1_000_000_000;
   }
 
+  get certainKeys(): readonly string[] {
+    return this.keys.filter((key) => this.#hasContent(key) && this.open?.writes.has(key) !== true);
+  }
+
   async work(url: string, isOver: () => boolean, replied: () => void): Promise<void> {
     while (!isOver()) {
       const attempt = this.#attempt();
@@ -345,8 +358,8 @@ function single(key: string, content: Content, headers: Readonly<Record<string, 
     send: async (url) => {
       const { status, body } =
         content === null
-          ? await talk(keyUrl(url, key), 'DELETE')
-          : await talk(keyUrl(url, key), 'PUT', { value: content }, headers);
+          ? await talk(keyUrl(url, key), 'DELETE', undefined, {}, ANSWER_BUDGET_MS)
+          : await talk(keyUrl(url, key), 'PUT', { value: content }, headers, ANSWER_BUDGET_MS);
       if (isImpossible && status === 412) return 'refused';
       if (status !== 200 && status !== 201) throw new UnexpectedAnswer(key, status, body);
       return new Map([[key, String(body['version'])]]);
@@ -361,7 +374,13 @@ function batch(writes: ReadonlyMap<string, Content>): Attempt {
   return {
     writes,
     send: async (url) => {
-      const { status, body } = await talk(`${url}/api/lattice/state`, 'POST', { entries });
+      const { status, body } = await talk(
+        `${url}/api/lattice/state`,
+        'POST',
+        { entries },
+        {},
+        ANSWER_BUDGET_MS,
+      );
       if (status !== 200) throw new UnexpectedAnswer('a batch', status, body);
       const written = body['entries'] as readonly { readonly key: string; readonly version: string }[];
       return new Map(written.map(({ key, version }) => [key, version]));

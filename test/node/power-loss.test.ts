@@ -8,7 +8,6 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { rngOf } from '../../sim/rng.ts';
@@ -52,6 +51,7 @@ describe.each(WRITERS)('a store whose power goes, written by %s', (writtenBy) =>
     if (steps === null) return;
     const flushes = steps.filter(({ type }) => type === 'flush').length;
     const frames = steps.filter((step) => step.type === 'write' && step.file === 'journal');
+    expect(steps.filter(({ type }) => type === 'promised')).toHaveLength(PROMISES);
     expect(flushes).toBeGreaterThan(writtenBy === 'caller' ? 10 : 3);
     // The first batch goes to LMDB, with the mark of the journal.
     expect(frames.length).toBeGreaterThan(writtenBy === 'caller' ? -1 : PROMISES - 1);
@@ -79,21 +79,13 @@ async function record(directory: string, writtenBy: WrittenBy): Promise<readonly
   const store = join(directory, 'recorded');
   const calls = 'trace=openat,close,lseek,write,writev,pwrite64,pwritev,fdatasync,fsync,msync,ftruncate';
   const options = ['-ff', '-ttt', '-y', '-xx', '-s', '10000000', '-e', calls, '-o', join(directory, 'trace')];
-  const child = spawn(
-    'strace',
-    [...options, process.execPath, '--no-warnings', WRITER, store, writtenBy, VALUE_BYTES[writtenBy]],
-    {
-      stdio: ['ignore', 'pipe', 'ignore'],
-      detached: true,
-    },
-  );
-  let lines = 0;
-  for await (const _line of createInterface({ input: child.stdout })) {
-    lines += 1;
-    // strace and the writer are a process group of their own
-    if (lines === PROMISES && child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
-  }
-  if (child.exitCode === null && child.signalCode === null) await once(child, 'exit');
+  // The writer kills itself. A kill from here comes late on a busy machine, and the trace grows meanwhile.
+  const writer = [WRITER, store, writtenBy, VALUE_BYTES[writtenBy], String(PROMISES)];
+  const child = spawn('strace', [...options, process.execPath, '--no-warnings', ...writer], {
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  child.stdout.resume();
+  await once(child, 'close');
   const traced = readdirSync(directory)
     .filter((name) => name.startsWith('trace.'))
     .flatMap((name) => readFileSync(join(directory, name), 'latin1').split('\n'))
