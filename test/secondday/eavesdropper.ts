@@ -60,6 +60,12 @@ export async function eavesdrop({ checkout, replicas, writers, tally, signal }: 
     const heard = listener.recording.bytes;
     const control = `/api/lattice/state/${encodeURIComponent('asked in the open')}`;
     await listener.ask(host, PORTS.http, control);
+    // A tcpdump that is stopped drops the packets that it has not read yet.
+    await poll(async () => readableIn(listener.recording.bytes, [control])[0] ?? null, {
+      everyMs: 100,
+      budgetMs: BUDGET_MS,
+      signal,
+    });
     await listener.stop();
     const all = listener.recording.bytes;
 
