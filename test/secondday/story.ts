@@ -185,7 +185,7 @@ async function takeOver({ old, composeFile, takeOver: script, tally, signal }: S
   const before = await old.replicas(count, signal);
   const writer = new Writer(old.urls, 'majority');
   writer.start();
-  await freshWrites([writer], signal);
+  tally.claim('before the take-over: writes are acknowledged', await freshWrites([writer], signal));
   await writer.pause();
   const mounts = '{{range .Mounts}}{{if eq .Destination "/var/lib/aethel"}}{{.Name}}{{end}}{{end}}';
   const volumes = await linesOf(['inspect', '-f', mounts, ...(await old.containers())]);
