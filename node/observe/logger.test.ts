@@ -30,6 +30,13 @@ describe('pretty lines', () => {
 });
 
 describe('json lines', () => {
+  it('escape the control characters that JSON allows', async () => {
+    const text = 'a\u007f\u0085\u009b2J\u2028\u202e';
+    const [line = ''] = await logged('json', (log) => log.warn(text, { reason: text }));
+    expect(line).toMatch(/^[ -~]+$/);
+    expect(JSON.parse(line)).toMatchObject({ message: text, reason: text });
+  });
+
   it("are JSON with every field, and keep the line's own names apart", async () => {
     const [line] = await logged('json', (log) => {
       log.error('write failed', {

@@ -185,7 +185,7 @@ function jsonLine(at: Date, level: string, node: string, message: string, fields
   for (const [name, value] of Object.entries(facts)) {
     line[Object.hasOwn(line, name) ? `${name}_` : name] = plain(name, value, 0);
   }
-  return JSON.stringify(line);
+  return oneLine(JSON.stringify(line));
 }
 
 /**
