@@ -28,16 +28,19 @@ export interface TracesOptions {
   readonly name: string;
 }
 
-interface Span {
+interface SpanIds {
   readonly traceId: string;
   readonly spanId: string;
+}
+
+interface Span extends SpanIds {
   readonly parentSpanId?: string;
   readonly name: 'write' | 'store';
   readonly kind: number;
   readonly startTimeUnixNano: string;
   readonly endTimeUnixNano: string;
   readonly attributes: readonly Attribute[];
-  readonly links?: readonly { readonly traceId: string; readonly spanId: string }[];
+  readonly links?: readonly SpanIds[];
 }
 
 interface Attribute {
@@ -50,8 +53,12 @@ const INTERNAL = 1;
 const SERVER = 2;
 /** Spans that wait to be sent. More are dropped: a trace is not worth a node's memory. */
 const WAITING_MAX = 4_096;
+/** Links from the client's span to the records of a batch. A guess; it keeps the waiting spans to a few MB. */
+const LINKS_MAX = 16;
 const SEND_EVERY_MS = 1_000;
 const SEND_TIMEOUT_MS = 5_000;
+/** A receiver answers with a few bytes. */
+const ANSWER_BYTES_MAX = 65_536;
 const TELL_EVERY_MS = 60_000;
 /** version, trace, parent, flags: https://www.w3.org/TR/trace-context/ */
 const TRACEPARENT = /^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/;
@@ -81,20 +88,19 @@ export class Traces {
     const [, callersTrace, callersSpan, flags = '0'] = TRACEPARENT.exec(this.#callers.getStore() ?? '') ?? [];
     const isCalled =
       callersTrace !== undefined && callersSpan !== undefined && (parseInt(flags, 16) & 1) === 1;
-    const outcome = answer.ok ? 'ok' : answer.reason;
-    for (const { version } of answer.ok ? answer.written : []) {
-      const [traceId, spanId] = idsOf(version);
-      const span = {
-        name: 'write',
-        kind: SERVER,
-        ...this.#times(startedAt),
-        ...this.#about({ outcome }),
-      } as const;
-      if (this.#isTraced(version)) this.#add({ ...span, traceId, spanId });
-      if (!isCalled) continue;
-      const links = [{ traceId, spanId }];
-      this.#add({ ...span, traceId: callersTrace, spanId, parentSpanId: callersSpan, links });
-    }
+    const versions = answer.ok ? answer.written.map(({ version }) => version) : [];
+    const span = (ids: SpanIds): Span => ({
+      ...ids,
+      name: 'write',
+      kind: SERVER,
+      ...this.#times(startedAt),
+      ...this.#about({ outcome: 'ok' }),
+    });
+    for (const version of versions) if (this.#isTraced(version)) this.#add(span(idsOf(version)));
+    if (!isCalled) return;
+    const links = versions.slice(0, LINKS_MAX).map(idsOf);
+    if (links[0] !== undefined)
+      this.#add({ ...span(links[0]), traceId: callersTrace, parentSpanId: callersSpan, links });
   }
 
   /** Wraps a keeper so that it adds a `store` span for each traced record. */
@@ -110,7 +116,7 @@ export class Traces {
   }
 
   #stored(id: RecordId, author: NodeId, startedAt: number): void {
-    const [traceId, parentSpanId] = idsOf(id);
+    const { traceId, spanId: parentSpanId } = idsOf(id);
     const spanId = hash('sha256', `${id}${this.#options.self}`).slice(0, 16);
     const about = this.#about({ author });
     this.#add({
@@ -152,13 +158,20 @@ export class Traces {
   async #send(): Promise<void> {
     const spans = this.#waiting;
     this.#waiting = [];
+    // The timeout of axios does not end an answer that keeps arriving slowly.
+    const late = new AbortController();
+    const cancel = this.#modules.clock.after(SEND_TIMEOUT_MS, () => late.abort());
     try {
       // The receiver is assumed to be on the local network, so proxies are bypassed.
-      const options = { timeout: SEND_TIMEOUT_MS, proxy: false } as const;
+      const options = { signal: late.signal, proxy: false, maxContentLength: ANSWER_BYTES_MAX } as const;
       await axios.post(`${this.#options.url}/v1/traces`, this.#message(spans), options);
     } catch (error) {
-      this.#tell(spans.length, error);
+      this.#tell(
+        spans.length,
+        late.signal.aborted ? `no complete answer in ${SEND_TIMEOUT_MS} ms` : messageOf(error),
+      );
     }
+    cancel();
     if (this.#waiting.length > 0) this.#sendLater();
     else this.#isSending = false;
   }
@@ -175,11 +188,10 @@ export class Traces {
     return { resourceSpans: [{ resource: { attributes: attributesOf(about) }, scopeSpans }] };
   }
 
-  #tell(spans: number, error: unknown): void {
+  #tell(spans: number, reason: string): void {
     const { clock, logger } = this.#modules;
     if (clock.monotonicMs() - this.#toldAt < TELL_EVERY_MS) return;
     this.#toldAt = clock.monotonicMs();
-    const reason = messageOf(error);
     logger.warn('traces are lost, because sending them to the receiver failed', {
       url: this.#options.url,
       spans,
@@ -189,8 +201,8 @@ export class Traces {
 }
 
 /** @returns the ids of a record's trace and of the span `write` in it */
-function idsOf(record: string): [string, string] {
-  return [record.slice(0, 32), record.slice(32, 48)];
+function idsOf(record: string): SpanIds {
+  return { traceId: record.slice(0, 32), spanId: record.slice(32, 48) };
 }
 
 function nanosOf(ms: number): string {

@@ -1,0 +1,84 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import { HandClock } from '../../test/support/hand-clock.ts';
+import { eventually } from '../../test/support/http-client.ts';
+import { testIdentity } from '../../test/support/records.ts';
+import type { WriteAnswer } from '../ports.ts';
+import { Traces } from './traces.ts';
+
+const servers: Server[] = [];
+afterEach(() => {
+  for (const server of servers.splice(0)) server.close().closeAllConnections();
+});
+
+it.each([200, 500])('does not read the endless answer %i of a receiver', async (status) => {
+  const { traces, clock, asked } = await traced(1);
+  traces.answered(answerOf(1), 0);
+  clock.pass(1_000);
+  const [, response] = await asked;
+  // More than the buffers of both sockets hold.
+  const bytesMax = 64 * 2 ** 20;
+  const piece = Buffer.alloc(2 ** 20);
+  let sent = 0;
+  const pour = (): void => {
+    sent += piece.length;
+    if (sent < bytesMax) response.write(piece, (error) => void (error ?? pour()));
+    else response.end();
+  };
+  response.statusCode = status;
+  pour();
+  await once(response, 'close');
+  expect(sent).toBeLessThan(bytesMax);
+});
+
+it('gives up a receiver that answers one byte at a time', async () => {
+  const { traces, clock, asked, warnings } = await traced(1);
+  traces.answered(answerOf(1), 0);
+  clock.pass(1_000);
+  const [, response] = await asked;
+  const drip = setInterval(() => response.write(' '), 100);
+  response.once('close', () => clearInterval(drip)).flushHeaders();
+  clock.pass(5_000);
+  await eventually(() => warnings.length > 0);
+  expect(warnings).toMatchObject([{ reason: 'no complete answer in 5000 ms' }]);
+});
+
+it('warns when the receiver refuses the spans', async () => {
+  const { traces, clock, asked, warnings } = await traced(1);
+  traces.answered(answerOf(1), 0);
+  clock.pass(1_000);
+  (await asked)[1].writeHead(503).end();
+  await eventually(() => warnings.length > 0);
+  expect(warnings).toMatchObject([{ spans: 1, reason: expect.stringContaining('503') }]);
+});
+
+it("adds one span to the client's trace, however many records the request writes", async () => {
+  const { traces, clock, asked } = await traced(0);
+  traces.began({ headers: { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01` } } as never);
+  traces.answered(answerOf(3), 0);
+  clock.pass(1_000);
+  const spans = [{ traceId: 'a'.repeat(32), links: [{}, {}, {}] }];
+  expect(await json((await asked)[0])).toMatchObject({ resourceSpans: [{ scopeSpans: [{ spans }] }] });
+});
+
+async function traced(share: number) {
+  const server = createServer().listen(0, '127.0.0.1');
+  servers.push(server);
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const clock = new HandClock();
+  const warnings: unknown[] = [];
+  const warn = (_message: string, fields?: unknown): void => void warnings.push(fields);
+  const logger = { error: warn, warn, info: warn, debug: warn };
+  const traces = new Traces({ clock, logger }, { url, share, self: testIdentity(1).id, name: 'a' });
+  const asked = once(server, 'request') as Promise<[IncomingMessage, ServerResponse]>;
+  return { traces, clock, warnings, asked };
+}
+
+function answerOf(records: number): WriteAnswer {
+  const written = Array.from({ length: records }, (_, i) => ({ version: String(i).repeat(64) }));
+  return { ok: true, written } as unknown as WriteAnswer;
+}
