@@ -25,6 +25,7 @@ import { Traces } from './observe/traces.ts';
 import type { Keeper, LatticeApi, NodeStatus, OperatorAction } from './ports.ts';
 import type { LatticeEvent } from './protocol/events.ts';
 import type { NodeId } from './protocol/ids.ts';
+import { auditEndIn, auditEndKey } from './protocol/members/audit-end.ts';
 import { Api } from './runtime/api.ts';
 import { ChangeLog } from './runtime/change-log.ts';
 import { DiskReserve } from './runtime/disk-reserve.ts';
@@ -194,6 +195,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
   const audit = new AuditLog(join(config.stateDir, AUDIT_FILE), {
     identity,
     logger,
+    published: auditEndIn(core.state.live(auditEndKey(identity.id))[0]?.value),
     // If the node cannot write now, it publishes the end of the log with the next action.
     ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
     noted: (action) => metrics.observeAudit(action),

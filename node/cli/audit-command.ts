@@ -6,6 +6,7 @@ import { CommandError, EXIT } from '../errors.ts';
 import type { EntriesResponse } from '../http/schemas.ts';
 import { AUDIT_FILE, checkAuditLog } from '../observe/audit-log.ts';
 import type { Call, Command } from './command.ts';
+import { visible } from './entries.ts';
 import { statusOf } from './node-commands.ts';
 import { settingOf } from './settings.ts';
 
@@ -26,7 +27,7 @@ async function audit(call: Call): Promise<number> {
   const [given] = args;
   const status = given === undefined ? await statusOf(call.node()) : null;
   const file = given ?? fileOf(status?.slot ?? null);
-  const text = readFile(file);
+  const text = readFile(file, given === undefined);
   const { problems, last, lines, signers } = checkAuditLog(file);
   const remembered = status === null ? null : await endOf(call, status.peer_id);
   const found = [...problems];
@@ -35,7 +36,8 @@ async function audit(call: Call): Promise<number> {
   // The last line covers all others by their hashes.
   if (remembered !== null && lines > 0 && signers.at(-1) !== status?.peer_id)
     found.push('the last line is not signed by this node');
-  await write(text);
+  // Terminal escapes in a changed file could hide lines, or the verdict.
+  await write(text.split('\n').map(visible).join('\n'));
   const signed = lines === 0 ? '' : `, signed by ${signers.join(' and ')}`;
   if (!isJson) warn(found.length === 0 ? `${lines} lines, all genuine${signed}` : found.join('\n'));
   return found.length === 0 ? EXIT.ok : EXIT.no;
@@ -64,11 +66,12 @@ function fileOf(slot: number | null): string {
   return join(dir ?? '', AUDIT_FILE);
 }
 
-function readFile(file: string): string {
+/** @param mayBeAbsent a node has no log before the first action */
+function readFile(file: string, mayBeAbsent: boolean): string {
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return '';
+    if (mayBeAbsent && codeOf(error) === 'ENOENT') return '';
     throw new CommandError(`${file} cannot be read (${codeOf(error)})`, EXIT.store);
   }
 }

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { testIdentity } from '../../test/support/records.ts';
@@ -55,10 +55,76 @@ it('without its last line, has another end than members remember', async () => {
   expect([problems, last === ends[0], last === ends[1]]).toEqual([[], true, false]);
 });
 
+describe('after a restart and another action', () => {
+  it.each<[string, () => unknown, string]>([
+    ['the last line was removed', () => writeFileSync(file, `${linesIn(file)[0]}\n`), 'before line 2'],
+    ['the file was removed', () => rmSync(file), 'before line 1'],
+    ['a stranger added a line', () => forged(), 'before line 4'],
+  ])('still shows that %s', async (_what, change, problem) => {
+    await noted('p2p', 'http');
+    await change();
+    await noted('auto');
+    expect(checkAuditLog(file).problems).toEqual([expect.stringContaining(problem)]);
+  });
+
+  it('continues after lines whose hashes did not reach the members', async () => {
+    await noted('p2p', 'http');
+    ends.pop();
+    await noted('auto');
+    expect(checkAuditLog(file)).toMatchObject({ lines: 3, problems: [] });
+  });
+
+  it('has the new line apart from one that a power loss cut off', async () => {
+    await noted('p2p');
+    appendFileSync(file, '{"at":"20');
+    await noted('auto');
+    expect(checkAuditLog(file)).toMatchObject({
+      problems: ['line 2 was changed, or is not complete'],
+      last: ends.at(-1),
+    });
+  });
+
+  it('continues the previous file if the node stopped just after renaming it', async () => {
+    await noted('p2p');
+    renameSync(file, `${file}.1`);
+    await noted('auto');
+    expect(readFileSync(file, 'utf8')).toContain(`"previous":"${ends[0]}"`);
+  });
+});
+
+it.each<[string, (lines: readonly string[]) => readonly string[]]>([
+  ['its first line', (lines) => lines.slice(1)],
+  ['a line in the middle', (lines) => lines.toSpliced(1, 1)],
+])('finds that the previous file lacks %s', async (_what, change) => {
+  await noted('p2p', 'http', 'auto', 'p2p');
+  const lines = linesIn(file);
+  writeFileSync(`${file}.1`, `${change(lines.slice(0, 3)).join('\n')}\n`);
+  writeFileSync(file, `${lines[3]}\n`);
+  expect(checkAuditLog(file).problems).toEqual([expect.stringContaining('the previous file')]);
+});
+
+it('is complete after the second rotation, which removes the oldest lines', async () => {
+  const large = 'x'.repeat(16_777_216);
+  await noted(large, large, 'auto');
+  expect(checkAuditLog(file)).toMatchObject({ lines: 1, problems: [] });
+});
+
+function linesIn(path: string): readonly string[] {
+  return readFileSync(path, 'utf8').trimEnd().split('\n');
+}
+
+async function forged(): Promise<void> {
+  const modules = { identity: testIdentity(2), logger: console, published: null, ends: () => undefined };
+  const log = new AuditLog(file, modules);
+  log.note({ action: 'leave', by: 'anna', from: null, detail: {} });
+  await log.close();
+}
+
 async function noted(...modes: readonly string[]): Promise<void> {
   const log = new AuditLog(file, {
     identity: { id: identity.id, sign: (bytes) => identity.sign(bytes) },
     logger: { error: () => undefined },
+    published: ends.at(-1) ?? null,
     ends: (last) => ends.push(last),
   });
   for (const mode of modes) log.note({ action: 'switch', by: 'anna', from: '192.0.2.7', detail: { mode } });

@@ -1,7 +1,7 @@
 /** What an operator does with a real node is in its audit log, and the command finds out if somebody shortens it. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { AuditLog } from '../../node/observe/audit-log.ts';
+import { AuditLog, checkAuditLog } from '../../node/observe/audit-log.ts';
 import { testIdentity } from '../support/records.ts';
 import { runToken } from '../../node/token-command.ts';
 import { newDirectory } from '../support/directory.ts';
@@ -20,9 +20,10 @@ it(
     const [tokens, state] = [join(newDirectory(), 'api.tokens'), newDirectory()];
     const token = runToken(['add', 'anna', 'operate', 'read'], tokens);
     const env = { AETHEL_API_TOKENS_FILE: tokens, AETHEL_STATE_DIR: state, AETHEL_API_READS: 'open' };
-    const { url } = await startedNode(nodes, env);
+    const first = await startedNode(nodes, env);
+    let { url } = first;
+    const headers = { Authorization: `Bearer ${token}` };
     for (const mode of ['http', 'auto']) {
-      const headers = { Authorization: `Bearer ${token}` };
       expect(
         await talk(`${url}/api/lattice/sync/switch?mode=${mode}`, 'POST', undefined, headers),
       ).toMatchObject({
@@ -54,13 +55,25 @@ it(
     ]);
 
     const genuine = readFileSync(file, 'utf8');
-    const forger = new AuditLog(file, { identity: testIdentity(1), logger: console, ends: () => undefined });
+    const forger = new AuditLog(file, {
+      identity: testIdentity(1),
+      logger: console,
+      published: null,
+      ends: () => undefined,
+    });
     forger.note({ action: 'switch', by: 'anna', from: null, detail: { mode: 'p2p' } });
     await forger.close();
     expect(await audit()).toEqual([7, expect.stringContaining('the last line is not signed by this node')]);
 
     writeFileSync(file, `${genuine.split('\n')[0]}\n`);
     expect(await audit()).toEqual([7, expect.stringContaining('the last lines are missing')]);
+
+    // A restart and a new action must not make the shortened log look complete.
+    await first.node.close();
+    ({ url } = await startedNode(nodes, env));
+    await talk(`${url}/api/lattice/sync/switch?mode=auto`, 'POST', undefined, headers);
+    await until(async () => (checkAuditLog(file).lines === 2 ? true : null), nodes, BUDGET_MS);
+    expect(checkAuditLog(file).problems).toEqual(['lines are missing before line 2']);
   },
   3 * BUDGET_MS,
 );

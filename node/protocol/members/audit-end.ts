@@ -10,5 +10,14 @@ import type { WriteEntry } from '../state/write.ts';
 
 /** @param last 64 hex digits */
 export function auditEndEntry(self: NodeId, last: string): WriteEntry {
-  return { key: `${partOf(self)}audit`, value: JSON.stringify({ version: 1, last }) };
+  return { key: auditEndKey(self), value: JSON.stringify({ version: 1, last }) };
+}
+
+export function auditEndKey(self: NodeId): string {
+  return `${partOf(self)}audit`;
+}
+
+/** @returns the hash in such an entry; null: there is none */
+export function auditEndIn(value: string | null | undefined): string | null {
+  return /"last":"([0-9a-f]{64})"/.exec(value ?? '')?.[1] ?? null;
 }
