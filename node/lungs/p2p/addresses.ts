@@ -65,8 +65,8 @@ interface Entry {
   failures: number;
   /** the peer whose own announcement added it; null: it came another way */
   announcer: NodeId | null;
-  /** another member that is said to be there, and how many dials may still check that */
-  rival: { readonly peer: NodeId; dials: number } | null;
+  /** another member that is said to be there, how many dials may still check that, and whether it said so itself */
+  rival: { readonly peer: NodeId; dials: number; isAnnouncer: boolean } | null;
 }
 
 const GROWTH = 1.5;
@@ -141,7 +141,10 @@ export class AddressBook {
       // Dialling a multiaddr with another member's id would fail.
       if (known.origin !== 'fixed') known.text = parsed.place;
       if (known.peer === null || !this.#isWanted(known.peer)) known.peer = said;
-      else if (known.text === parsed.place) known.rival = { peer: said, dials: TOLD_DIALS_MAX };
+      else if (known.text === parsed.place) {
+        const isAnnouncer = said === peer || (known.rival?.peer === said && known.rival.isAnnouncer);
+        known.rival = { peer: said, dials: TOLD_DIALS_MAX, isAnnouncer };
+      }
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
@@ -167,12 +170,19 @@ export class AddressBook {
     return 'new';
   }
 
-  /** A peer says where it listens. That replaces what it said before, so it cannot fill the book by reconnecting. */
+  /**
+   * A peer says where it listens. That replaces what it said before, so it cannot fill the book by reconnecting. A
+   * withdrawn place goes to another peer that has announced it too.
+   */
   announced(peer: NodeId, places: readonly string[], now: number): void {
     if (places.length === 0) return;
     for (const [place, entry] of this.#entries) {
       const isItsOwn = entry.announcer === peer && entry.peer === peer;
-      if (isItsOwn && !entry.dialing && !places.includes(place)) this.#entries.delete(place);
+      if (!isItsOwn || entry.dialing || places.includes(place)) continue;
+      if (entry.rival?.isAnnouncer) {
+        entry.peer = entry.announcer = entry.rival.peer;
+        entry.rival = null;
+      } else this.#entries.delete(place);
     }
     for (const place of places) {
       const added = this.add(place, 'found', now, peer) === 'new' ? this.#entries.get(place) : undefined;

@@ -26,6 +26,34 @@ it('keeps configured and added places that a peer announces and then withdraws',
   expect(whereabouts.book.list().map(({ text }) => text)).toEqual([SEED, placeOf(1), placeOf(2)]);
 });
 
+it('keeps a place for the member that announced it second when the first one withdraws it', () => {
+  const { whereabouts, announce } = world();
+  announce(LIAR, [placeOf(1)]);
+  announce(HONEST, [placeOf(1)]);
+  announce(LIAR, [placeOf(2)]);
+  expect(whereabouts.addressesOf(HONEST)).toEqual([placeOf(1)]);
+  announce(HONEST, [placeOf(3)]);
+  expect(whereabouts.addressesOf(HONEST)).toEqual([placeOf(3)]);
+});
+
+it('has the places of two members that swap them', () => {
+  const { whereabouts, announce } = world();
+  const [one, other] = [HONEST, identityFrom(4).id];
+  announce(one, [placeOf(1)]);
+  announce(other, [placeOf(2)]);
+  announce(one, [placeOf(2)]);
+  announce(other, [placeOf(1)]);
+  expect([one, other].map((id) => whereabouts.addressesOf(id))).toEqual([[placeOf(2)], [placeOf(1)]]);
+});
+
+it('drops a withdrawn place although somebody told that another member is there', () => {
+  const { whereabouts, announce } = world();
+  announce(LIAR, [placeOf(1)]);
+  whereabouts.add(`${placeOf(1)}/p2p/${HONEST}`, 'told');
+  announce(LIAR, [placeOf(2)]);
+  expect(whereabouts.book.list().map(({ text }) => text)).toEqual([SEED, placeOf(2)]);
+});
+
 function world() {
   const clock = new HandClock();
   const whereabouts = new Whereabouts(
