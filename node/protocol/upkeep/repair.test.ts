@@ -27,6 +27,15 @@ describe('the repair of lost bytes', () => {
     ]);
   });
 
+  it('gets to the records behind those that no member has', () => {
+    const lost = Array.from({ length: 100 }, (_, n) => `${n}` as RecordId);
+    const { ask } = repairOf(lost, (want) => {
+      for (const id of want) if (Number(id) >= 40) lost.splice(lost.indexOf(id), 1);
+    });
+    for (let atMs = 0; atMs < 60_000; atMs += 500) ask(atMs);
+    expect(lost).toHaveLength(40);
+  });
+
   it('waits for an answer before it asks again', () => {
     const { asked, ask } = repairOf(['1'] as RecordId[]);
     ask(0, false);

@@ -23,6 +23,8 @@ export class Repair {
   readonly #asked = new Set<NodeId>();
   /** how many were lost when a member was asked */
   #lostBefore = 0;
+  /** the first lost record to ask for. Those before it were asked for in vain, and must not hold back the others */
+  #from = 0;
   #isAsking = false;
   #notBefore = 0;
 
@@ -35,6 +37,7 @@ export class Repair {
     const { step, bodies, exchanges, reach, ids } = this.#modules;
     if (this.#isAsking || step.now < this.#notBefore) return;
     const lost = bodies.lost();
+    if (this.#from >= lost.length) this.#from = 0;
     if (lost.length === 0) return this.#asked.clear();
     for (const id of ids()) {
       const lung = reach.lungFor(id);
@@ -42,9 +45,10 @@ export class Repair {
       this.#asked.add(id);
       this.#isAsking = true;
       this.#lostBefore = lost.length;
-      return exchanges.fetch(id, lung, lost.slice(0, REPAIR_WANTED_MAX));
+      return exchanges.fetch(id, lung, lost.slice(this.#from, this.#from + REPAIR_WANTED_MAX));
     }
     this.#asked.clear();
+    this.#from += REPAIR_WANTED_MAX;
     this.#notBefore = step.now + REPAIR_PAUSE_MS;
   }
 
