@@ -75,9 +75,9 @@ export class Refusals {
   /** There is room again, or nothing is missing any more. */
   forgetCrowdedOut(): void {
     if (!this.hasCrowdedOut) return;
+    const freed = this.#crowdedOut;
     this.#crowdedOut = new VersionVector();
-    for (const [id, { from }] of this.#refused) if (from === Infinity) this.#refused.delete(id);
-    this.#recount();
+    this.#forget((from) => from === Infinity, freed);
   }
 
   #note({ id, dot }: SignedRecord, short: ShortId, from: number): boolean {
@@ -93,19 +93,32 @@ export class Refusals {
   /** @returns whether something may be taken now that could not before */
   expire(wallMs: number): boolean {
     if (wallMs < this.#nextFrom) return false;
-    for (const [id, { from }] of this.#refused) if (wallMs >= from) this.#refused.delete(id);
-    this.#recount();
+    this.#forget((from) => wallMs >= from, new VersionVector());
     return true;
   }
 
-  #recount(): void {
-    this.#dots = this.#crowdedOut.clone();
-    this.#shorts.clear();
+  /**
+   * Removes what is over, and rebuilds nothing. A liar can make one record due in every tick, and building a vector of
+   * `REFUSED_MAX` scattered dots takes seconds.
+   *
+   * @param freed more dots to remove; the method adds to it
+   */
+  #forget(isOver: (from: number) => boolean, freed: VersionVector): void {
+    const over: Refused[] = [];
+    for (const [id, refused] of this.#refused)
+      if (isOver(refused.from) && this.#refused.delete(id)) over.push(refused);
+    // A vector grows fastest in ascending order.
+    for (const { record } of over.sort((a, b) => a.record.dot.sequence - b.record.dot.sequence))
+      freed.add(record.dot);
+    const freedShorts = new Set(over.map(({ short }) => short));
+    this.#dots = this.#dots.without(freed.without(this.#crowdedOut));
     this.#nextFrom = Infinity;
     for (const { record, short, from } of this.#refused.values()) {
-      this.#dots.add(record.dot);
-      this.#shorts.add(short);
+      // Two records may share a dot or a short id.
+      if (freed.has(record.dot)) this.#dots.add(record.dot);
+      freedShorts.delete(short);
       this.#nextFrom = Math.min(this.#nextFrom, from);
     }
+    for (const short of freedShorts) this.#shorts.delete(short);
   }
 }
