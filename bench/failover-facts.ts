@@ -1,6 +1,7 @@
 /**
  * Writes a new key at a fixed interval, rotating over the nodes, and records when each became readable on every
- * connected node. A node is read when it reports a new root, so a write costs about one read per node.
+ * connected node. A node is read when it reports a new root, so a write costs about one read per node. Nodes report
+ * roots only every 100 ms; `readClosely` gives finer times.
  */
 import http from 'node:http';
 import type { ClusterNode } from '../chaos/kernel/cluster.ts';
@@ -28,6 +29,7 @@ export interface FactsOptions {
 
 /** Fallback poll interval, in case a root change between two reads goes unnoticed. */
 const LOOK_AGAIN_MS = 50;
+const CLOSELY_MS = 2;
 const ANSWER_LIMIT_MS = 3_000;
 
 export class Facts {
@@ -59,7 +61,7 @@ export class Facts {
     watches.onChange(({ name }) => void this.#look(name));
     this.#timers = [
       setInterval(() => this.#writeNext(), options.everyMs),
-      setInterval(() => this.#lookEverywhere(), LOOK_AGAIN_MS),
+      setInterval(() => this.#lookEverywhere(LOOK_AGAIN_MS), LOOK_AGAIN_MS),
     ];
   }
 
@@ -82,6 +84,16 @@ export class Facts {
 
   pause(): void {
     this.#writers = [];
+  }
+
+  /**
+   * Repeats missed reads at short intervals. Not for use under a fault: it would load the node that is cut off.
+   *
+   * @returns a function that stops it
+   */
+  readClosely(): () => void {
+    const timer = setInterval(() => this.#lookEverywhere(0), CLOSELY_MS);
+    return () => clearInterval(timer);
   }
 
   /** Whether everything acknowledged is seen by all that must see it. */
@@ -126,8 +138,8 @@ export class Facts {
     });
   }
 
-  #lookEverywhere(): void {
-    const before = Date.now() - LOOK_AGAIN_MS;
+  #lookEverywhere(ageMs: number): void {
+    const before = Date.now() - ageMs;
     for (const [name, facts] of this.#unseen)
       if (facts[0] !== undefined && facts[0].ackedAt < before) void this.#look(name);
   }

@@ -189,7 +189,8 @@ async function measureReadable({ watches, facts, names, say }: Setting): Promise
     throw new Error('no steady state after the rounds');
   const count = facts.facts.length + STEADY_WRITES;
   facts.rotate(names, names);
-  await watches.until(() => facts.facts.length >= count, STEADY_LIMIT_MS);
+  const stopReading = facts.readClosely();
+  await watches.until(() => facts.facts.length >= count, STEADY_LIMIT_MS).finally(stopReading);
   facts.pause();
   if (!(await watches.until(() => facts.allSeen, STEADY_LIMIT_MS)))
     throw new Error('writes are not seen everywhere although nothing is wrong');
