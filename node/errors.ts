@@ -367,3 +367,10 @@ export class RefusedError extends CommandError {
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** The node sent records that are not genuine, or that do not have its signed root. Another try would not help. */
+export class DamagedBackupError extends CommandError {
+  constructor(cause: { readonly reason: string }) {
+    super(`the backup is damaged: ${cause.reason}`, EXIT.no, { cause });
+  }
+}

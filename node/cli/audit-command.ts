@@ -5,6 +5,8 @@ import { codeOf } from '../config/values.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import type { EntriesResponse } from '../http/schemas.ts';
 import { AUDIT_FILE, checkAuditLog } from '../observe/audit-log.ts';
+import type { NodeId } from '../protocol/ids.ts';
+import { auditEndKey } from '../protocol/members/audit-end.ts';
 import type { Call, Command } from './command.ts';
 import { visible } from './entries.ts';
 import { statusOf } from './node-commands.ts';
@@ -51,7 +53,7 @@ function isBehind(text: string, remembered: string): boolean {
 
 /** @returns the hash of the last line, as the node published it to the cluster; null: none was published */
 async function endOf({ node }: Call, peerId: string): Promise<string | null> {
-  const prefix = encodeURIComponent(`\0aethel/${peerId}/audit`);
+  const prefix = encodeURIComponent(auditEndKey(peerId as NodeId));
   const { text } = await node().ask(`/api/lattice/state?entries=1&reserved=1&prefix=${prefix}`);
   const [entry] = (JSON.parse(text) as EntriesResponse).entries;
   const value = entry?.value as { readonly last?: unknown } | undefined;

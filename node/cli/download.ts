@@ -4,9 +4,8 @@ import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BackupDraft } from '../backup/draft.ts';
-import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
+import { CommandError, DamagedBackupError, EXIT, messageOf, RefusedError } from '../errors.ts';
 import { BackupReader } from '../protocol/backup/format.ts';
-import type { CodecError } from '../protocol/codec.ts';
 import type { Call } from './command.ts';
 
 const BACKUP = '/api/lattice/backup';
@@ -15,13 +14,6 @@ const TRIES_MAX = 8;
 const PAUSE_MS = 1_000;
 const STATUS_BAD_REQUEST = 400;
 const STATUS_SERVER_ERROR = 500;
-
-/** The node sent records that are not genuine, or that do not have its signed root. Another try would not help. */
-class DamagedBackupError extends CommandError {
-  constructor(cause: CodecError) {
-    super(`the backup is damaged: ${cause.reason}`, EXIT.no, { cause });
-  }
-}
 
 /**
  * Does not verify the records. This command usually runs in the node's container: verifying would take the node's
