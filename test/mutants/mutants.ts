@@ -61,7 +61,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'leaves on disk what was replaced',
     seam: 'remove-from-disk',
-    code: () => 'this.#put.delete(slot);',
+    code: () => ';',
     seedsMax: 10,
     broken: ['P8'],
   },

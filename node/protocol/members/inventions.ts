@@ -27,8 +27,7 @@ export function admittersOf(admitted: Admitted, min: number): readonly Admitter[
   const throughHeard = soleSources(heard, admitted);
   const entrants = new Set([...heard].flatMap((id) => [...by(id)].filter((member) => unheard.has(member))));
   const throughEntrant = soleSources(entrants, admitted);
-  const entrantOf = (id: NodeId): NodeId | null =>
-    entrants.has(id) ? null : (throughEntrant.get(id) ?? null);
+  const entrantOf = (id: NodeId): NodeId | null => throughEntrant.get(id) ?? null;
   const entrantsNamed = counted([...unheard].map(entrantOf), min);
   const named = new Set<NodeId | null>(entrantsNamed.map(({ id }) => id));
   const others = [...unheard].filter((id) => !named.has(id) && !named.has(entrantOf(id)));

@@ -22,11 +22,12 @@ export class PendingChanges {
     this.#put.set(stored.slot, stored);
   }
 
-  /** A record that comes and goes between two calls of `take` is in neither list. */
+  /** A record that comes and goes between two calls of `take` is in neither list, unless it was a repair. */
   remove(slot: number): void {
-    if (this.#put.get(slot)?.isRepair) this.#put.delete(slot);
+    const pending = this.#put.get(slot);
+    this.#put.delete(slot);
     // seam: remove-from-disk
-    if (!this.#put.delete(slot)) this.#removed.add(slot);
+    if (pending === undefined || pending.isRepair) this.#removed.add(slot);
   }
 
   /** Notes a key's live records before its first change. */
