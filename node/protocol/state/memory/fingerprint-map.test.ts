@@ -43,6 +43,32 @@ describe('fingerprint map', () => {
     }
   });
 
+  it('keeps its size while one entry comes and goes, even right after it has grown or shrunk', () => {
+    const map = new FingerprintMap();
+    const prints = Array.from({ length: 40_000 }, (_, i) => (i * 2_654_435_761) % 2 ** 32);
+    const sizes = new Set<number>();
+    const wobble = (away: () => unknown, back: () => unknown): void => {
+      const { bytes } = map;
+      if (sizes.has(bytes)) return;
+      sizes.add(bytes);
+      away();
+      expect(map.bytes).toBe(bytes);
+      back();
+      expect(map.bytes).toBe(bytes);
+    };
+    for (const [number, print] of prints.entries()) {
+      const add = (): void => map.add(print, number);
+      add();
+      wobble(() => map.remove(print, number), add);
+    }
+    for (const [number, print] of prints.entries()) {
+      const remove = (): boolean => map.remove(print, number);
+      remove();
+      wobble(() => map.add(print, number), remove);
+    }
+    expect(sizes.size).toBeGreaterThan(20);
+  });
+
   it('shrinks when entries are removed', () => {
     const map = new FingerprintMap();
     const prints = Array.from({ length: 20_000 }, (_, i) => (i * 2_654_435_761) % 2 ** 32);

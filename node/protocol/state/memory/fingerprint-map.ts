@@ -1,7 +1,7 @@
 /**
- * A multimap from 32-bit fingerprints to small numbers, in 9 to 10 bytes per entry: an open-addressed table whose
- * entries are sorted by fingerprint. Each entry is as near as possible to where it would be if all were spread evenly.
- * So growing is one pass, and a search ends at the first greater fingerprint.
+ * A multimap from 32-bit fingerprints to small numbers. It grows to 9 to 10 bytes per entry, plus 32 KiB at most. It
+ * is an open-addressed table whose entries are sorted by fingerprint. Each entry is as near as possible to where it
+ * would be if all were spread evenly. So growing is one pass, and a search ends at the first greater fingerprint.
  *
  * Fingerprints must be spread evenly, even when an attacker chooses what is fingerprinted: see `Fingerprinter`. If they
  * are not, the table is slow but correct.
@@ -14,6 +14,10 @@ import { freeNow, shortLivedWords } from './short-lived.ts';
  */
 const LOAD_MAX = 0.9;
 const GROWTH = 1.125;
+/** A small table doubles, but by at most this many places: 32 KiB. Growth by an eighth moves each entry nine times. */
+const DOUBLING_HOMES_MAX = 4_096;
+/** A table shrinks when it is this many times as large as one that has just grown to hold its entries. */
+const SHRINK_AT = 1.75;
 const HOMES_MIN = 16;
 const TAIL_MIN = 16;
 const SPAN = 2 ** 32;
@@ -38,7 +42,7 @@ export class FingerprintMap {
 
   /** @param number 0 to 2^32-2 */
   add(fingerprint: number, number: number): void {
-    if (this.#size + 1 > this.#homes * LOAD_MAX) this.#rebuild(Math.ceil(this.#homes * GROWTH), TAIL_MIN);
+    if (this.#size + 1 > this.#homes * LOAD_MAX) this.#rebuild(grown(this.#homes), TAIL_MIN);
     let table = this.#table;
     if (table[table.length - 2] !== 0) {
       this.#rebuild(this.#homes, 2 * (table.length / 2 - this.#homes));
@@ -57,7 +61,7 @@ export class FingerprintMap {
   fill(list: FingerprintList): void {
     this.#size = list.size;
     this.#table = list.takeSorted();
-    this.#rebuild(Math.max(HOMES_MIN, Math.ceil(this.#size / LOAD_MAX)), TAIL_MIN);
+    this.#rebuild(homesFor(this.#size), TAIL_MIN);
   }
 
   /** @returns whether the pair was there */
@@ -74,9 +78,9 @@ export class FingerprintMap {
     table[end - 2] = 0;
     table[end - 1] = 0;
     this.#size -= 1;
-    if (this.#homes > HOMES_MIN && this.#size < (this.#homes * LOAD_MAX) / 2) {
-      this.#rebuild(Math.max(HOMES_MIN, Math.ceil((this.#size * GROWTH) / LOAD_MAX)), TAIL_MIN);
-    }
+    // A table that has just grown is far from shrinking, and the other way round.
+    const roomy = grown(homesFor(this.#size));
+    if (this.#homes > roomy * SHRINK_AT) this.#rebuild(roomy, TAIL_MIN);
     return true;
   }
 
@@ -116,29 +120,56 @@ export class FingerprintMap {
   }
 
   #homeOf(fingerprint: number): number {
-    return 2 * Math.floor((fingerprint / SPAN) * this.#homes);
+    return homeOf(fingerprint, this.#homes);
   }
 
   #rebuild(homes: number, tail: number): void {
     const old = this.#table;
-    let spill = 0;
     this.#homes = homes;
-    // Entries come in order, so each goes right after the previous one, or to its home slot if that comes later.
-    for (let from = 0; from < old.length; from += 2) {
-      if (old[from] !== 0) spill = Math.max(spill, this.#homeOf(old[from + 1] ?? 0)) + 2;
-    }
-    const table = new Uint32Array(Math.max(2 * (homes + tail), spill + 2 * tail));
-    let to = 0;
-    for (let from = 0; from < old.length; from += 2) {
-      if (old[from] === 0) continue;
-      to = Math.max(to, this.#homeOf(old[from + 1] ?? 0));
-      table[to] = old[from] ?? 0;
-      table[to + 1] = old[from + 1] ?? 0;
-      to += 2;
+    let table = new Uint32Array(2 * (homes + tail));
+    const end = spread(old, table, homes);
+    // `add` needs the last place to be empty.
+    if (end >= table.length) {
+      table = new Uint32Array(end + 2 * tail);
+      spread(old, table, homes);
     }
     this.#table = table;
     freeNow(old);
   }
+}
+
+function homeOf(fingerprint: number, homes: number): number {
+  return 2 * Math.floor((fingerprint / SPAN) * homes);
+}
+
+/**
+ * Copies sorted entries into an empty table. Each goes right after the previous one, or to its home if that is later.
+ *
+ * @returns where the last entry ends; entries beyond the table are left out
+ */
+function spread(entries: Uint32Array, table: Uint32Array, homes: number): number {
+  let to = 0;
+  for (let from = 0; from < entries.length; from += 2) {
+    const entry = entries[from] ?? 0;
+    if (entry === 0) continue;
+    const fingerprint = entries[from + 1] ?? 0;
+    to = Math.max(to, homeOf(fingerprint, homes));
+    if (to < table.length) {
+      table[to] = entry;
+      table[to + 1] = fingerprint;
+    }
+    to += 2;
+  }
+  return to;
+}
+
+/** The fewest places that hold so many entries. */
+function homesFor(size: number): number {
+  return Math.max(HOMES_MIN, Math.ceil(size / LOAD_MAX));
+}
+
+function grown(homes: number): number {
+  return Math.max(Math.ceil(homes * GROWTH), homes + Math.min(homes, DOUBLING_HOMES_MAX));
 }
 
 function isAt(table: Uint32Array, at: number, fingerprint: number): boolean {
@@ -189,9 +220,9 @@ export class FingerprintList {
 
   #grow(): void {
     const length = 2 * this.#pairs.length;
-    const grown = length > FEW_WORDS ? shortLivedWords(length) : new Uint32Array(length);
-    grown.set(this.#pairs);
+    const larger = length > FEW_WORDS ? shortLivedWords(length) : new Uint32Array(length);
+    larger.set(this.#pairs);
     freeNow(this.#pairs);
-    this.#pairs = grown;
+    this.#pairs = larger;
   }
 }
