@@ -43,7 +43,7 @@ describe('fingerprint map', () => {
     }
   });
 
-  it('keeps its size while one entry comes and goes, even right after it has grown or shrunk', () => {
+  it('is resized rarely, and never because one entry comes and goes', () => {
     const map = new FingerprintMap();
     const prints = Array.from({ length: 40_000 }, (_, i) => (i * 2_654_435_761) % 2 ** 32);
     const sizes = new Set<number>();
@@ -66,7 +66,9 @@ describe('fingerprint map', () => {
       remove();
       wobble(() => map.add(print, number), remove);
     }
+    // Each size costs a pass over all entries.
     expect(sizes.size).toBeGreaterThan(20);
+    expect(sizes.size).toBeLessThan(40);
   });
 
   it('shrinks when entries are removed', () => {
