@@ -51,6 +51,8 @@ describe('fingerprint map', () => {
       const { bytes } = map;
       if (sizes.has(bytes)) return;
       sizes.add(bytes);
+      // Each size costs a pass over all entries.
+      expect(sizes.size).toBeLessThan(40);
       away();
       expect(map.bytes).toBe(bytes);
       back();
@@ -66,9 +68,7 @@ describe('fingerprint map', () => {
       remove();
       wobble(() => map.add(print, number), remove);
     }
-    // Each size costs a pass over all entries.
     expect(sizes.size).toBeGreaterThan(20);
-    expect(sizes.size).toBeLessThan(40);
   });
 
   it('shrinks when entries are removed', () => {
