@@ -19,6 +19,7 @@ async function printed(file: string): Promise<string> {
   const call: Partial<Call> = {
     args: [file],
     write: async (part) => void (text += String(part)),
+    value: () => undefined,
     warn: () => undefined,
   };
   await AUDIT_COMMAND.run(call as Call);

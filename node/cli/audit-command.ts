@@ -4,7 +4,8 @@ import { readFileSync } from 'node:fs';
 import { codeOf } from '../config/values.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import type { EntriesResponse } from '../http/schemas.ts';
-import { AUDIT_FILE, checkAuditLog } from '../observe/audit-log.ts';
+import { checkAuditLog, describeProblem, type AuditProblem } from '../observe/audit-check.ts';
+import { AUDIT_FILE } from '../observe/audit-log.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { auditEndKey } from '../protocol/members/audit-end.ts';
 import type { Call, Command } from './command.ts';
@@ -16,11 +17,22 @@ export const AUDIT_COMMAND: Command = {
   name: 'audit',
   summary: 'print what operators did with a node, and check that nothing was changed',
   args: '[file]',
+  options: [
+    [
+      '--acknowledge <gap>',
+      'record in the log that you know of this gap; it is still reported, but exits with 0',
+    ],
+    ['--reason <text>', 'why the lines are missing; needed with --acknowledge'],
+  ],
   asksNode: true,
   help:
     'Without a file, it reads the log of the node here, and asks the cluster where that log ends. Exits with 7 if ' +
-    'lines were changed or are missing.',
-  examples: ['aethel audit', 'aethel audit copy-of-audit.jsonl'],
+    'lines were changed or are missing, and no operator has acknowledged that gap.',
+  examples: [
+    'aethel audit',
+    'aethel audit copy-of-audit.jsonl',
+    'aethel audit --acknowledge GAP --reason "new disk"',
+  ],
   run: audit,
 };
 
@@ -30,19 +42,47 @@ async function audit(call: Call): Promise<number> {
   const status = given === undefined ? await statusOf(call.node()) : null;
   const file = given ?? fileOf(status?.slot ?? null);
   const text = readFile(file, given === undefined);
-  const { problems, last, lines, signers } = checkAuditLog(file);
+  const { problems, acknowledged, last, lines, signers, gapUpTo } = checkAuditLog(file);
   const remembered = status === null ? null : await endOf(call, status.peer_id);
   const found = [...problems];
   if (remembered !== null && remembered !== last && !isBehind(text, remembered))
-    found.push('the last lines are missing: the cluster recorded a different last line');
+    found.push({
+      text: 'the last lines are missing: the cluster recorded a different last line',
+      gap: gapUpTo(remembered),
+    });
   // The last line covers all others by their hashes.
   if (remembered !== null && lines > 0 && signers.at(-1) !== status?.peer_id)
-    found.push('the last line is not signed by this node');
+    found.push({ text: 'the last line is not signed by this node', gap: null });
+  if (call.value('acknowledge') !== undefined) return acknowledge(call, found);
   // Terminal escapes in a changed file could hide lines, or the verdict.
   await write(text.split('\n').map(visible).join('\n'));
   const signed = lines === 0 ? '' : `, signed by ${signers.join(' and ')}`;
-  if (!isJson) warn(found.length === 0 ? `${lines} lines, all genuine${signed}` : found.join('\n'));
+  // The exit code does not show acknowledged gaps, so they are printed with `--json` too.
+  for (const gap of acknowledged) warn(visible(gap));
+  const verdict = acknowledged.length === 0 ? 'all genuine' : 'genuine apart from the acknowledged gaps';
+  if (!isJson)
+    warn(found.length === 0 ? `${lines} lines, ${verdict}${signed}` : found.map(describeProblem).join('\n'));
   return found.length === 0 ? EXIT.ok : EXIT.no;
+}
+
+/** The operator names the gap, so a gap that appeared after they looked is not acknowledged by accident. */
+async function acknowledge(
+  { args, value, node, say }: Call,
+  found: readonly AuditProblem[],
+): Promise<number> {
+  const [gap, reason] = [value('acknowledge'), value('reason')];
+  if (args.length > 0)
+    throw new CommandError('--acknowledge works on the log of a running node, not on a file');
+  if (reason === undefined) throw new CommandError('--acknowledge needs --reason TEXT');
+  const problem = found.find((one) => one.gap === gap);
+  if (problem === undefined)
+    throw new CommandError(
+      'the log has no such gap, or it is acknowledged already; `aethel audit` lists the gaps',
+    );
+  const body = JSON.stringify({ gap, reason });
+  const { text } = await node().ask('/api/lattice/audit/gaps', { method: 'POST', body });
+  say(`acknowledged: ${describeProblem(problem)}`, JSON.parse(text));
+  return EXIT.ok;
 }
 
 /** The last action may not have reached the cluster yet. */

@@ -281,6 +281,20 @@ export const CALLS: readonly Call[] = [
     problems: [...GUARDED, ...WITH_BODY],
   },
   {
+    method: 'post',
+    path: '/api/lattice/audit/gaps',
+    id: 'acknowledgeGap',
+    tag: 'Operators',
+    summary: 'Acknowledge a gap in the audit log',
+    description:
+      'For operators. It adds a line to the audit log of this node, and removes nothing. The node does not check ' +
+      'that the gap exists. The command `audit --acknowledge` checks that, and then makes this call.',
+    query: NoQuery,
+    body: schemas.GapRequest,
+    answers: { 200: schemas.GapResponse },
+    problems: [...GUARDED, ...WITH_BODY],
+  },
+  {
     method: 'get',
     path: '/api/lattice/events',
     id: 'followEvents',

@@ -8,9 +8,10 @@ import { parseQuery } from './query.ts';
 import type { MonitorRoutes } from './monitor-routes.ts';
 import { mounted, onlyMethods } from './route-context.ts';
 import type { RouteContext } from './route-context.ts';
-import { MembersRequest, NoQuery, SwitchQuery } from './schemas.ts';
+import { GapRequest, MembersRequest, NoQuery, SwitchQuery } from './schemas.ts';
 import type {
   CertifyResponse,
+  GapResponse,
   IdentityResponse,
   LeaveResponse,
   NodesResponse,
@@ -87,6 +88,19 @@ export function nodeRoutes(router: Router, context: RouteContext, hot: MonitorRo
       const reason = await api.leave();
       if (reason !== null) throw new HttpProblem('too-few-members', `The node stays. ${reason}`);
       audit(request, by, 'leave');
+      response.json({ success: true });
+    })
+    .all(onlyMethods('POST'));
+
+  router
+    .route('/api/lattice/audit/gaps')
+    .post(async (request, response: Response<GapResponse>) => {
+      const by = assertOperator(request);
+      parseQuery(request, NoQuery);
+      const { value } = await readJson(request, context.limits.bodyBytesMax);
+      const { success, data, error } = GapRequest.safeParse(value);
+      if (!success) throw new HttpProblem('bad-request', `Body: ${describeIssues(error.issues)}`);
+      audit(request, by, 'acknowledge', data);
       response.json({ success: true });
     })
     .all(onlyMethods('POST'));

@@ -29,6 +29,7 @@ const ROOT = new FakeLattice().root();
 const put = { value: 1 };
 const certificates = { certificates: ['AAAA'] };
 const restore = { merkle_root: ROOT, peer_id: '12D3KooWFakeNode', timestamp: 1, delete_others: false };
+const gap = { gap: '0'.repeat(32), reason: 'new disk' };
 const batch = { entries: [{ key: 'a', value: 1 }] };
 
 /** A token that allows nothing. */
@@ -141,6 +142,13 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     403: { more: { body: restore, headers: { Origin: 'https://evil.example' } } },
     413: { more: { body: BIG } },
     415: { more: { body: restore, headers: { 'Content-Type': 'text/plain' } } },
+  },
+  'post /api/lattice/audit/gaps': {
+    200: { more: { body: gap } },
+    401: { more: { body: gap }, options: { apiToken: 'secret' } },
+    403: { more: { body: gap, headers: { Origin: 'https://evil.example' } } },
+    413: { more: { body: BIG } },
+    415: { more: { body: gap, headers: { 'Content-Type': 'text/plain' } } },
   },
   'get /api/lattice/backup': {
     200: {},

@@ -2,7 +2,8 @@ import { appendFileSync, readFileSync, renameSync, rmSync, writeFileSync } from 
 import { join } from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import { AuditLog, checkAuditLog } from './audit-log.ts';
+import { checkAuditLog } from './audit-check.ts';
+import { AuditLog } from './audit-log.ts';
 
 const identity = testIdentity(1);
 let file: string;
@@ -16,7 +17,13 @@ it('is one chain over restarts, and members know where it ends', async () => {
   await noted('p2p', 'http');
   await noted('auto');
   const report = checkAuditLog(file);
-  expect(report).toEqual({ lines: 3, problems: [], last: ends.at(-1), signers: [identity.id] });
+  expect(report).toMatchObject({
+    lines: 3,
+    problems: [],
+    acknowledged: [],
+    last: ends.at(-1),
+    signers: [identity.id],
+  });
   expect(readFileSync(file, 'utf8')).toMatch(/"action":"switch","by":"anna","from":"192\.0\.2\.7"/);
 });
 
@@ -37,7 +44,7 @@ it.each<[string, (lines: readonly string[]) => readonly string[], readonly strin
 ])('finds %s', async (_what, change, problems) => {
   await noted('p2p', 'http', 'auto');
   writeFileSync(file, `${change(readFileSync(file, 'utf8').trimEnd().split('\n')).join('\n')}\n`);
-  expect(checkAuditLog(file).problems).toEqual(problems.map((one) => expect.stringContaining(one)));
+  expect(problemsFound()).toEqual(problems.map((one) => expect.stringContaining(one)));
 });
 
 it('may continue the previous file', async () => {
@@ -45,7 +52,7 @@ it('may continue the previous file', async () => {
   const [first, second] = readFileSync(file, 'utf8').split('\n');
   writeFileSync(`${file}.1`, `${first}\n`);
   writeFileSync(file, `${second}\n`);
-  expect(checkAuditLog(file).problems).toEqual([]);
+  expect(problemsFound()).toEqual([]);
 });
 
 it('without its last line, has another end than members remember', async () => {
@@ -64,7 +71,7 @@ describe('after a restart and another action', () => {
     await noted('p2p', 'http');
     await change();
     await noted('auto');
-    expect(checkAuditLog(file).problems).toEqual([expect.stringContaining(problem)]);
+    expect(problemsFound()).toEqual([expect.stringContaining(problem)]);
   });
 
   it('continues after lines whose hashes did not reach the members', async () => {
@@ -79,7 +86,7 @@ describe('after a restart and another action', () => {
     appendFileSync(file, '{"at":"20');
     await noted('auto');
     expect(checkAuditLog(file)).toMatchObject({
-      problems: ['line 2 was changed, or is not complete'],
+      problems: [{ text: 'line 2 was changed, or is not complete' }],
       last: ends.at(-1),
     });
   });
@@ -100,7 +107,7 @@ it.each<[string, (lines: readonly string[]) => readonly string[]]>([
   const lines = linesIn(file);
   writeFileSync(`${file}.1`, `${change(lines.slice(0, 3)).join('\n')}\n`);
   writeFileSync(file, `${lines[3]}\n`);
-  expect(checkAuditLog(file).problems).toEqual([expect.stringContaining('the previous file')]);
+  expect(problemsFound()).toEqual([expect.stringContaining('the previous file')]);
 });
 
 it('is complete after the second rotation, which removes the oldest lines', async () => {
@@ -108,6 +115,95 @@ it('is complete after the second rotation, which removes the oldest lines', asyn
   await noted(large, large, 'auto');
   expect(checkAuditLog(file)).toMatchObject({ lines: 1, problems: [] });
 });
+
+describe('an acknowledged gap', () => {
+  /** Leaves lines 1, 2, 4 and 5, and the acknowledgement. */
+  beforeEach(async () => {
+    await noted('1', '2', '3', '4', '5');
+    rewrite((lines) => lines.toSpliced(2, 1));
+    await acknowledged();
+  });
+
+  it('is still reported after more actions and a rotation, but is no problem', async () => {
+    renameSync(file, `${file}.1`);
+    await noted('6');
+    expect(checkAuditLog(file)).toMatchObject({
+      problems: [],
+      acknowledged: [expect.stringMatching(/before line 3 of the previous file .* by "anna" .*"new disk"/)],
+    });
+  });
+
+  it.each<[string, (lines: readonly string[]) => readonly string[], string]>([
+    ['the line before it', (lines) => lines.toSpliced(1, 1), 'before line 2'],
+    ['the line after it', (lines) => lines.toSpliced(2, 1), 'before line 3'],
+    ['an earlier line', (lines) => lines.slice(1), 'before line 1'],
+    ['a later line', (lines) => lines.toSpliced(3, 1), 'before line 4'],
+    ['the acknowledgement', (lines) => lines.slice(0, -1), 'before line 3'],
+  ])('does not cover the removal of %s', (_what, change, problem) => {
+    rewrite(change);
+    expect(problemsFound()).toEqual([expect.stringContaining(problem)]);
+  });
+
+  it('is open again if a stranger signed the acknowledgement', async () => {
+    rewrite((lines) => lines.slice(0, -1));
+    ends.pop();
+    await acknowledged(testIdentity(2));
+    ends.pop();
+    await noted('6');
+    expect(checkAuditLog(file).acknowledged).toEqual([]);
+  });
+
+  it('does not cover another text in a line that was cut off', async () => {
+    appendFileSync(file, '{"at":"20');
+    await acknowledged();
+    expect(problemsFound()).toEqual([]);
+    rewrite((lines) => lines.with(5, '{"action":"leave","by":"bob"}'));
+    expect(problemsFound()).toEqual(['line 6 was changed, or is not complete']);
+  });
+
+  it('before the first line does not hide a gap in the previous file', async () => {
+    await noted('6', '7');
+    const lines = linesIn(file);
+    writeFileSync(`${file}.1`, `${lines.slice(0, 5).join('\n')}\n`);
+    writeFileSync(file, `${lines[6]}\n`);
+    await acknowledged();
+    expect(problemsFound()).toEqual([]);
+    writeFileSync(`${file}.1`, `${lines.slice(1, 5).join('\n')}\n`);
+    expect(problemsFound()).toEqual(['lines are missing before line 1 of the previous file']);
+  });
+});
+
+it('offers no acknowledgement for a gap behind forged lines', async () => {
+  await noted('p2p', 'http');
+  rewrite((lines) => lines.slice(0, 1));
+  await forged();
+  await noted('auto');
+  expect(checkAuditLog(file).problems).toEqual([
+    { text: expect.stringContaining('another node'), gap: null },
+  ]);
+});
+
+function problemsFound(): readonly string[] {
+  return checkAuditLog(file).problems.map(({ text }) => text);
+}
+
+function rewrite(change: (lines: readonly string[]) => readonly string[]): void {
+  writeFileSync(file, `${change(linesIn(file)).join('\n')}\n`);
+}
+
+/** Acknowledges the first open gap. */
+async function acknowledged(signer = identity): Promise<void> {
+  const detail = { gap: checkAuditLog(file).problems[0]?.gap, reason: 'new disk' };
+  const published = ends.at(-1) ?? null;
+  const log = new AuditLog(file, {
+    identity: signer,
+    logger: console,
+    published,
+    ends: (last) => ends.push(last),
+  });
+  log.note({ action: 'acknowledge', by: 'anna', from: null, detail });
+  await log.close();
+}
 
 function linesIn(path: string): readonly string[] {
   return readFileSync(path, 'utf8').trimEnd().split('\n');

@@ -5,7 +5,8 @@
  *      "node":"12D3KooW…","previous":"<SHA-256 of the line before, hex>","signature":"<base64>"}
  *
  * The node signs everything before `,"signature"`. Each line has the hash of the previous one, and members keep the
- * hash of the last one, so no line can be changed or removed unnoticed. Requests do not wait for the write.
+ * hash of the last one, so no line can be changed or removed unnoticed (audit-check.ts). Requests do not wait for the
+ * write.
  */
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, statSync } from 'node:fs';
@@ -28,11 +29,10 @@ export interface AuditLogModules {
 }
 
 /** A guess: some ten thousand actions. The previous file is kept as well. */
-const BYTES_MAX = 16_777_216;
+export const BYTES_MAX = 16_777_216;
 const DOMAIN = 'aethel/audit/v1\n';
-const NOTHING = '0'.repeat(64);
+export const NOTHING = '0'.repeat(64);
 const LINE = /^(\{.*),"signature":"([A-Za-z0-9+/]{86}==)"\}$/s;
-const PREVIOUS = /"previous":"([0-9a-f]{64})","signature":"[^"]*"\}$/;
 const NEWLINE = 0x0a;
 
 export class AuditLog {
@@ -95,8 +95,7 @@ function endOf(file: string, { published, identity }: AuditLogModules): string {
   const lines = [...linesOf(`${file}.1`), ...current];
   if (published === null) return hashOf(lines.at(-1));
   const at = lines.findLastIndex((line) => hashOf(line) === published);
-  const own =
-    at === -1 ? undefined : lines.slice(at).findLast((line) => signerOf(line)?.node === identity.id);
+  const own = at === -1 ? undefined : lines.slice(at).findLast((line) => entryOf(line)?.node === identity.id);
   return own === undefined ? published : hashOf(own);
 }
 
@@ -114,58 +113,18 @@ async function appendLine(file: string, line: string): Promise<void> {
   }
 }
 
-export interface AuditReport {
-  readonly lines: number;
-  /** what is wrong, with the number of the line */
-  readonly problems: readonly string[];
-  /** hash of the last line; null: there is none */
-  readonly last: string | null;
-  /** the nodes that signed the lines, in that order. There are several if the node lost its identity */
-  readonly signers: readonly string[];
-}
-
-/**
- * Checks a file offline: the signature of each line, and that none is missing before it. The first line may continue
- * the previous file, `<file>.1`. Anybody can sign a log with a key of their own, so the caller must look at `signers`.
- */
-export function checkAuditLog(file: string): AuditReport {
-  const lines = linesOf(file);
-  const problems: string[] = [];
-  const signers: string[] = [];
-  let genuine = NOTHING;
-  for (const [i, line] of lines.entries()) {
-    const found = signerOf(line);
-    if (found === null) {
-      problems.push(`line ${i + 1} was changed, or is not complete`);
-      continue;
-    }
-    const { node, previous } = found;
-    if (i === 0) problems.push(...problemsBefore(previous, file));
-    // A line that was cut off is reported above. The next one may continue the line before it.
-    else if (previous !== genuine && previous !== hashOf(lines[i - 1]))
-      problems.push(`lines are missing before line ${i + 1}`);
-    genuine = hashOf(line);
-    if (node !== signers.at(-1)) signers.push(node);
-  }
-  const last = lines.length === 0 ? null : hashOf(lines.at(-1));
-  return { lines: lines.length, problems, last, signers };
-}
-
-/** Checks what precedes a first line with this `previous`. Its signature covers `<file>.1` through the hashes. */
-function problemsBefore(previous: string, file: string): readonly string[] {
-  if (previous === NOTHING) return [];
-  const lines = linesOf(`${file}.1`);
-  if (previous !== hashOf(lines.at(-1))) return ['lines are missing before line 1'];
-  // Only a full file is renamed. A smaller one that continues an even older file has lost its first lines.
-  const isFull = lines.reduce((bytes, line) => bytes + Buffer.byteLength(line) + 1, 0) > BYTES_MAX;
-  const gap = lines.findLastIndex(
-    (line, i) => !(i === 0 && isFull) && PREVIOUS.exec(line)?.[1] !== hashOf(lines[i - 1]),
-  );
-  return gap === -1 ? [] : [`lines were changed or are missing before line ${gap + 1} of the previous file`];
+/** A line whose signature is right. Anybody may have signed it, so the other fields may hold anything. */
+export interface Entry {
+  readonly node: string;
+  readonly previous: string;
+  readonly at?: unknown;
+  readonly action?: unknown;
+  readonly by?: unknown;
+  readonly detail?: { readonly gap?: unknown; readonly reason?: unknown } | null;
 }
 
 /** @returns null when the signature is not that of the node it names */
-function signerOf(line: string): { readonly node: string; readonly previous: string } | null {
+export function entryOf(line: string): Entry | null {
   const [, signed = '', signature = ''] = LINE.exec(line) ?? [];
   if (signed === '') return null;
   let entry: { readonly node?: unknown; readonly previous?: unknown };
@@ -181,10 +140,10 @@ function signerOf(line: string): { readonly node: string; readonly previous: str
     Buffer.from(DOMAIN + signed),
     publicKeyOf(node),
   );
-  return isGenuine ? { node, previous } : null;
+  return isGenuine ? { ...entry, node, previous } : null;
 }
 
-function linesOf(file: string): readonly string[] {
+export function linesOf(file: string): readonly string[] {
   return existsSync(file)
     ? readFileSync(file, 'utf8')
         .split('\n')
@@ -192,6 +151,6 @@ function linesOf(file: string): readonly string[] {
     : [];
 }
 
-function hashOf(line: string | undefined): string {
+export function hashOf(line: string | undefined): string {
   return line === undefined ? NOTHING : hash('sha256', line);
 }

@@ -1,7 +1,8 @@
 /** What an operator does with a real node is in its audit log, and the command finds out if somebody shortens it. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { AuditLog, checkAuditLog } from '../../node/observe/audit-log.ts';
+import { checkAuditLog } from '../../node/observe/audit-check.ts';
+import { AuditLog } from '../../node/observe/audit-log.ts';
 import { testIdentity } from '../support/records.ts';
 import { runToken } from '../../node/token-command.ts';
 import { newDirectory } from '../support/directory.ts';
@@ -36,9 +37,12 @@ it(
     const file = join(state, 'audit.jsonl');
     const command = new NodeProcess();
     nodes.push(command);
-    const audit = async (): Promise<readonly [unknown, string]> => {
+    const audit = async (...args: string[]): Promise<readonly [unknown, string]> => {
       command.output = '';
-      command.start({ ...env, AETHEL_HTTP_PORT: new URL(url).port, AETHEL_API_TOKEN: token }, ['audit']);
+      command.start({ ...env, AETHEL_HTTP_PORT: new URL(url).port, AETHEL_API_TOKEN: token }, [
+        'audit',
+        ...args,
+      ]);
       return [await command.ended(BUDGET_MS), command.output];
     };
     const [code, output] = await until(
@@ -73,7 +77,29 @@ it(
     ({ url } = await startedNode(nodes, env));
     await talk(`${url}/api/lattice/sync/switch?mode=auto`, 'POST', undefined, headers);
     await until(async () => (checkAuditLog(file).lines === 2 ? true : null), nodes, BUDGET_MS);
-    expect(checkAuditLog(file).problems).toEqual(['lines are missing before line 2']);
+    const [failed, complaint] = await audit();
+    expect([failed, complaint]).toEqual([7, expect.stringContaining('lines are missing before line 2')]);
+
+    const acknowledge = async (report: string, lines: number): Promise<void> => {
+      const [, gap = 'none'] = /\(gap ([0-9a-f]{32})\)/.exec(report) ?? [];
+      expect(await audit('--acknowledge', gap, '--reason', 'new disk')).toEqual([0, expect.any(String)]);
+      await until(async () => (checkAuditLog(file).lines === lines ? true : null), nodes, BUDGET_MS);
+    };
+    await acknowledge(complaint, 3);
+    const acknowledged = /lines are missing before line 2 .*acknowledged by "anna" .*"new disk"/;
+    expect(await audit()).toEqual([0, expect.stringMatching(acknowledged)]);
+    expect(await audit('--json')).toEqual([0, expect.stringMatching(acknowledged)]);
+    expect(await audit('--acknowledge', '0'.repeat(32), '--reason', 'in advance')).toEqual([
+      2,
+      expect.stringContaining('no such gap'),
+    ]);
+
+    // The file is lost while the node runs. The earlier acknowledgement does not cover that.
+    rmSync(file);
+    const [lost, report] = await audit();
+    expect([lost, report]).toEqual([7, expect.stringContaining('the last lines are missing')]);
+    await acknowledge(report, 1);
+    expect(await audit()).toEqual([0, expect.stringMatching(/missing before line 1 .*acknowledged by/)]);
   },
   3 * BUDGET_MS,
 );

@@ -192,6 +192,9 @@ export const CertifyResponse = z.object({
 });
 export type CertifyResponse = z.infer<typeof CertifyResponse>;
 
+export const GapResponse = z.object({ success: z.literal(true) });
+export type GapResponse = z.infer<typeof GapResponse>;
+
 export const LeaveResponse = z.object({ success: z.literal(true) });
 export type LeaveResponse = z.infer<typeof LeaveResponse>;
 

@@ -84,6 +84,14 @@ export const RestoreRequest = z.strictObject({
 });
 export type RestoreRequest = z.infer<typeof RestoreRequest>;
 
+export const GapRequest = z.strictObject({
+  gap: z
+    .string()
+    .regex(/^[0-9a-f]{32}$/, 'must be 32 hex digits')
+    .describe('The id that `aethel audit` prints.'),
+  reason: z.string().min(1).max(500).describe('Why the lines are missing or changed.'),
+});
+
 export const NoQuery = z.strictObject({});
 
 const flag = z.enum(['0', '1'], 'must be 0 or 1');
