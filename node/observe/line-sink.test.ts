@@ -94,6 +94,23 @@ describe('a target that is opened again', () => {
     expect(target.text).toBe('line 2\n');
   });
 
+  it('is tried until it opens, and the old file gets the lines meanwhile', () => {
+    const { sink, target, clock, troubles } = newSink();
+    target.openFailure = 'EMFILE';
+    sink.reopen();
+    for (const line of ['a\n', 'b\n', 'c\n']) {
+      sink.add(line);
+      clock.pass(1_000);
+    }
+    expect([target.text, target.opened, troubles]).toEqual(['a\nb\nc\n', 0, ['failed EMFILE']]);
+    target.openFailure = null;
+    sink.add('d\n');
+    expect(target.opened).toBe(1);
+    clock.pass(1_000);
+    sink.add('e\n');
+    expect(target.opened).toBe(1);
+  });
+
   it('is opened only when no write is running', () => {
     const { sink, target } = newSink({ isPrompt: false });
     sink.add('line\n');

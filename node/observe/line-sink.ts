@@ -64,7 +64,9 @@ export class LineSink {
   /** the last write ended within a line whose rest is lost */
   #isCut = false;
   #isWriting = false;
-  #isReopening = false;
+  /** monotonic ms from which the target is due to be opened again; null: it need not be */
+  #reopenAt: number | null = null;
+  #isReopenFailureTold = false;
   #isClosed = false;
   #trouble: Trouble | null = null;
   #isTroubleTold = false;
@@ -97,7 +99,8 @@ export class LineSink {
 
   /** Before the next write, opens the target again, such as a new file at the same path. */
   reopen(): void {
-    this.#isReopening = true;
+    this.#reopenAt = -Infinity;
+    this.#isReopenFailureTold = false;
     this.#retryNow();
   }
 
@@ -131,7 +134,7 @@ export class LineSink {
   #pump(): void {
     while (!this.#isWriting && !this.#isClosed) {
       try {
-        if (this.#isReopening) this.#reopen();
+        if (this.#reopenAt !== null && this.#modules.clock.monotonicMs() >= this.#reopenAt) this.#reopen();
         if (!this.#isBusy()) break;
         this.#fill();
         const rest = this.#chunk.subarray(this.#offset);
@@ -203,10 +206,21 @@ export class LineSink {
     this.#cancelRetry = null;
   }
 
-  /** A line that was partly written to the old file is written completely to the new one. */
+  /**
+   * A line that was partly written to the old file is written completely to the new one. If the new one does not open,
+   * the old one gets the lines, and a later write tries again.
+   */
   #reopen(): void {
-    this.#isReopening = false;
-    this.#modules.target.open();
+    const { target, clock, trouble } = this.#modules;
+    try {
+      target.open();
+    } catch (error) {
+      this.#reopenAt = clock.monotonicMs() + RETRY_MS;
+      if (this.#isReopenFailureTold) return;
+      this.#isReopenFailureTold = true;
+      return trouble(reasonOf(codeOf(error)), codeOf(error));
+    }
+    this.#reopenAt = null;
     this.#isCut = false;
     if (this.#offset > 0) this.#offset = this.#chunk.lastIndexOf('\n', this.#offset - 1) + 1;
   }

@@ -10,6 +10,8 @@ export class FakeTarget implements LineTarget {
   tries = 0;
   /** code of the system error with which every write fails; null: none */
   failure: string | null = null;
+  /** the same for `open` */
+  openFailure: string | null = null;
   /** bytes that it accepts before it reports EAGAIN */
   room = Number.POSITIVE_INFINITY;
   #pending: (() => void) | null = null;
@@ -21,6 +23,7 @@ export class FakeTarget implements LineTarget {
 
   /** Ends a partial line of the previous file, so that it does not count as complete. */
   open(): void {
+    if (this.openFailure !== null) throw Object.assign(new Error('open'), { code: this.openFailure });
     this.opened += 1;
     this.text = this.text.slice(0, this.text.lastIndexOf('\n') + 1);
   }
