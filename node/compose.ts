@@ -28,7 +28,6 @@ import type { NodeId } from './protocol/ids.ts';
 import { auditEndIn, auditEndKey } from './protocol/members/audit-end.ts';
 import { Api } from './runtime/api.ts';
 import { ChangeLog } from './runtime/change-log.ts';
-import { DiskReserve } from './runtime/disk-reserve.ts';
 import { Driver, DRIVER_DEFAULTS } from './runtime/driver.ts';
 import { Healing } from './runtime/healing.ts';
 import { Intake } from './runtime/intake.ts';
@@ -82,7 +81,7 @@ export async function composeNode(config: Config, outside: Outside): Promise<Com
 /** Parts that need each other receive functions. These run only after all parts exist. */
 function connect(state: OpenState, outside: Outside): ComposedNode {
   const { logger, server, tokens, end } = outside;
-  const { config, identity, storage, stateWatch, core, faults, loss } = state;
+  const { config, identity, storage, stateWatch, core, reserve, faults, loss } = state;
   const metrics = new NodeMetrics({
     status: () => api.status(),
     notReady: () => api.notReady(),
@@ -158,11 +157,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     proxies: () => http.proxiesInUse(),
   });
 
-  const reserve = new DiskReserve({
-    space: () => storage.space(),
-    hasKey: (key) => core.state.live(key).length > 0,
-    clock,
-  });
+  reserve.follow(() => driver.settled());
   const api = new Api({
     driver,
     reserve,

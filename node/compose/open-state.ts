@@ -11,6 +11,7 @@ import { scopedKeysOf } from '../config/scope.ts';
 import type { Identity, Keeper, Logger, Storage, StoreFault } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import type { Loss } from '../protocol/state/loss.ts';
+import { DiskReserve } from '../runtime/disk-reserve.ts';
 import { replicaNumber } from '../runtime/replica-number.ts';
 import { describeFault, describeLoss, restore, type Restored } from '../runtime/restore.ts';
 import { IDENTITY_FILE, loadOrCreateIdentity } from '../storage/identity.ts';
@@ -28,7 +29,8 @@ export interface OpenState {
   /** the slot of a shared volume; null: the node has a directory of its own */
   readonly slot: number | null;
   readonly identity: Identity;
-  readonly storage: Storage & Keeper & Pick<LmdbStorage, 'space'>;
+  readonly storage: Storage & Keeper;
+  readonly reserve: DiskReserve;
   readonly stateWatch: StateWatch;
   readonly core: Core;
   /** what the store lost; empty and null when nothing is lost or the operator gave it up */
@@ -53,9 +55,14 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
     logger.error('the store was damaged', { tag: 'STARTUP', detail: repair });
   try {
     mark({ stateDir, storage, logger });
+    const reserve: DiskReserve = new DiskReserve({
+      space: () => storage.space(),
+      hasKey: (key) => restored.core.state.live(key).length > 0,
+      clock: systemClock,
+    });
     const modules = {
       storage,
-      newCore: () => newCore(config, identity, storage),
+      newCore: () => newCore(config, identity, storage, reserve),
       clock: systemClock,
       turn: letAnswer,
     };
@@ -66,7 +73,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       logger.error('the store lost a record', { tag: 'STARTUP', ...describeFault(fault) });
     const files = [resolve(stateDir, IDENTITY_FILE), storage.file];
     const stateWatch = new StateWatch({ clock: systemClock, logger }, files);
-    return { config, slot, identity, storage, stateWatch, core: restored.core, faults, loss };
+    return { config, slot, identity, storage, reserve, stateWatch, core: restored.core, faults, loss };
   } catch (error) {
     await storage.close();
     throw error;
@@ -140,7 +147,7 @@ async function giveUp({ faults, believed }: Restored, { stateDir, storage, logge
   removeAcceptance(stateDir);
 }
 
-function newCore(config: Config, identity: Identity, bodies: Storage): Core {
+function newCore(config: Config, identity: Identity, bodies: Storage, disk: DiskReserve): Core {
   // seam: new-core
   return new Core(
     {
@@ -148,6 +155,7 @@ function newCore(config: Config, identity: Identity, bodies: Storage): Core {
       sign: (bytes) => identity.sign(bytes),
       rng: Math.random,
       bodies,
+      disk,
       sketchSalt: sketchSaltOf(scopedKeysOf(config).own),
     },
     coreOptionsOf(config),

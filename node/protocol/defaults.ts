@@ -6,6 +6,7 @@ import { POLICY_DEFAULTS, type Policy } from './policy.ts';
 import { AHEAD_MAX_MS } from './state/knobs.ts';
 import type { BodyReader } from './state/memory/bodies.ts';
 import type { AtHand } from './state/memory/packed-records.ts';
+import type { DiskRoom } from './state/quotas.ts';
 import { SKETCH_DEFAULTS, type SketchOptions } from './state/sketch/sketch.ts';
 
 export interface CoreModules {
@@ -19,6 +20,8 @@ export interface CoreModules {
   readonly atHand?: AtHand;
   /** Reads the bytes of large records from the store. Default none: all records are held in memory. */
   readonly bodies?: BodyReader;
+  /** Says whether members' records fit on the disk. Default none: they all do. */
+  readonly disk?: DiskRoom;
 }
 
 export interface CoreOptions {

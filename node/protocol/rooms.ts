@@ -71,7 +71,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
   const bodies = new Bodies(modules.bodies ?? null);
   const replica = new Replica(
     { ...modules, bodies },
-    { aheadMaxMs, sketch, bytesMax, storeBytesMax, hotKeysMax },
+    { aheadMaxMs, sketch, bytesMax, storeBytesMax, hotKeysMax, disk: modules.disk ?? null },
   );
   const refusals = new Refusals(aheadMaxMs);
   const twin = new Twin(step, self);

@@ -220,7 +220,7 @@ export class Api implements LatticeApi {
   }
 
   notReady(): readonly string[] {
-    const { driver, core, surroundings, healing, leaving } = this.#modules;
+    const { driver, core, surroundings, healing, leaving, reserve } = this.#modules;
     const reasons: string[] = [];
     if (healing.reason !== null) reasons.push(`healing: ${healing.reason}`);
     const failure = surroundings.storeFailure() ?? driver.failure;
@@ -229,9 +229,10 @@ export class Api implements LatticeApi {
     const room = core.room();
     if (room.isShort) {
       const { bytes, bytesMax, where } = fullest(room);
-      reasons.push(
-        `state: full at ${bytes} of ${bytesMax} bytes${where}, other members have records that are missing here`,
-      );
+      const why = reserve.isShort
+        ? 'state: the disk is nearly full'
+        : `state: full at ${bytes} of ${bytesMax} bytes${where}`;
+      reasons.push(`${why}, other members have records that are missing here`);
     }
     if (leaving.isUnderWay) reasons.push('members: this node is leaving the cluster');
     else if (!core.members().isMember)

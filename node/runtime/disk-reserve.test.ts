@@ -1,4 +1,7 @@
+import { setImmediate } from 'node:timers/promises';
+import { testIdentity } from '../../test/support/records.ts';
 import type { WriteEntry } from '../protocol/border.ts';
+import { auditEndKey } from '../protocol/members/audit-end.ts';
 import { DiskReserve } from './disk-reserve.ts';
 
 const MIB = 1_048_576;
@@ -31,9 +34,62 @@ it('counts writes until they are answered', async () => {
   expect([await first, await second, await accepts(reserve, PUT)]).toEqual([true, false, true]);
 });
 
-function reserveOf({ room, used, live }: { room: number; used: number; live: number }): DiskReserve {
+describe('members’ records', () => {
+  const large = { key: 'k', value: '1', bytes: new Uint8Array(600_000) };
+  const small = { key: 'k', value: '1', bytes: new Uint8Array(200) };
+
+  it('count until they are durable', async () => {
+    const reserve = reserveOf({ room: 32, used: 100, live: 100 });
+    const durable = Promise.withResolvers<boolean>();
+    reserve.follow(() => durable.promise);
+    expect(reserve.take(large)).toBe(true);
+    await setImmediate();
+    expect([reserve.take(large), await accepts(reserve, PUT)]).toEqual([false, false]);
+    durable.resolve(true);
+    await setImmediate();
+    expect(reserve.take(large)).toBe(true);
+  });
+
+  it('may use the reserve under reserved keys', () => {
+    const reserve = reserveOf({ room: 5, used: 100, live: 100 });
+    const reserved = { ...small, key: auditEndKey(testIdentity(1).id) };
+    expect([reserve.take(small), reserve.take(reserved)]).toEqual([false, true]);
+  });
+
+  it('are requested again when a sixteenth of the store fits, not when one record does', () => {
+    const disk = { room: 31, used: 100, live: 100 };
+    const reserve = reserveOf(disk);
+    reserve.take(large);
+    const roomy = [31, 36, 38].map((room) => {
+      disk.room = room;
+      return reserve.isRoomy();
+    });
+    expect(roomy).toEqual([false, false, true]);
+  });
+
+  it.each([
+    ['small', small, true],
+    ['large', large, false],
+  ])(
+    'that are %s are requested again for scattered free pages only if they fit in one',
+    (_, record, isRoomy) => {
+      const disk = { room: 8, used: 100, live: 100 };
+      const reserve = reserveOf(disk);
+      expect(reserve.take(record)).toBe(false);
+      disk.live = 50;
+      expect(reserve.isRoomy()).toBe(isRoomy);
+    },
+  );
+});
+
+function reserveOf(disk: { room: number; used: number; live: number }): DiskReserve {
   return new DiskReserve({
-    space: () => ({ roomBytes: room * MIB, usedBytes: used * MIB, liveBytes: live * MIB, leafBytes: 0 }),
+    space: () => ({
+      roomBytes: disk.room * MIB,
+      usedBytes: disk.used * MIB,
+      liveBytes: disk.live * MIB,
+      leafBytes: 0,
+    }),
     hasKey: () => true,
     clock: { monotonicMs: () => 0 },
   });

@@ -1,6 +1,7 @@
 /**
- * Refuses clients' writes shortly before the store fills its disk, so that deletes still have space. A commit that
- * finds no space is retried until it succeeds, and it blocks all later writes, deletes included (committer.ts).
+ * Refuses clients' writes and members' records shortly before the store fills its disk, so that deletes still have
+ * space. A commit that finds no space is retried until it succeeds, and it blocks all later writes, deletes included
+ * (committer.ts).
  *
  * LMDB's file never shrinks, and every commit needs space behind its last page (storage/preallocation.ts). Deletes
  * only free pages inside the file. So the reserve shrinks with the pages in use, and later writes reuse the free pages.
@@ -8,6 +9,12 @@
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, DiskSpace } from '../ports.ts';
 import type { WriteEntry } from '../protocol/border.ts';
+import { ROOMY_SHARE } from '../protocol/state/knobs.ts';
+import type { DiskRoom } from '../protocol/state/quotas.ts';
+import { isReserved } from '../protocol/state/reserved.ts';
+
+/** A member's record also has its encoded bytes, which include its context. */
+type Entry = WriteEntry & { readonly bytes?: Uint8Array };
 
 export interface DiskReserveModules {
   /** null: unknown */
@@ -36,20 +43,27 @@ const GUARDED_BYTES_MIN = 4 * MIB;
 const COMMIT_BYTES = MIB / 4;
 /** Any commit may rewrite LMDB's lists of free pages: 8 bytes for each page of the file. */
 const LISTS_SHARE = 8 / 4_096;
-/** Other programs and members' records also take space, so a measurement is used for this long at most. */
+/** Other programs and members' deletes also take space, so a measurement is used for this long at most. */
 const MEASUREMENT_MS_MAX = 100;
 const PAGE_BYTES = 4_096;
 /** What a stored record takes beside its key and value, in a leaf that is half full. A guess. */
 const RECORD_BYTES = 1_024;
+/** Refused records are requested again when `ROOMY_SHARE` of the store fits, or this much. A guess. */
+const ROOMY_BYTES_MAX = 64 * MIB;
 
-export class DiskReserve {
+export class DiskReserve implements DiskRoom {
   readonly #modules: DiskReserveModules;
   #space: DiskSpace | null = null;
   #measuredAtMs = -Infinity;
-  /** what the unanswered writes may take */
+  /** what the unanswered writes, and members' records that are not durable yet, may take */
   #pendingBytes = 0;
   /** what the writes that `#space` does not include may take */
   #takenBytes = 0;
+  /** what the members' records of the current step may take */
+  #stepBytes = 0;
+  #settled: () => unknown = () => true;
+  /** the smallest kind of members' records that was refused and not requested again; see `spareBytesOf` */
+  #refused: 'small' | 'large' | null = null;
 
   constructor(modules: DiskReserveModules) {
     this.#modules = modules;
@@ -57,7 +71,7 @@ export class DiskReserve {
 
   /** Calls `write` if the entries fit. Otherwise it rejects with the code DISK_RESERVE, and nothing is written. */
   guard<T>(entries: readonly WriteEntry[], write: () => Promise<T>): Promise<T> {
-    const bytes = this.#admit(entries);
+    const bytes = this.#admit(entries, false);
     if (bytes === null)
       return Promise.reject(
         new StorageFailedError({ code: 'DISK_RESERVE', detail: 'the disk is nearly full' }),
@@ -72,14 +86,55 @@ export class DiskReserve {
     return answer;
   }
 
+  /** The driver is made after the core, which needs this reserve. @param settled see `Driver.settled` */
+  follow(settled: () => boolean | Promise<boolean>): void {
+    this.#settled = settled;
+  }
+
+  /** Reserved keys may use the reserve as deletes do, so that a full node still learns who is a member. */
+  take(record: Entry): boolean {
+    const bytes = this.#admit([record], isReserved(record.key));
+    if (bytes === null) {
+      if (this.#refused !== 'small') this.#refused = fitsInPage(record) ? 'small' : 'large';
+      return false;
+    }
+    if (this.#stepBytes === 0 && bytes > 0) queueMicrotask(() => void this.#releaseStep());
+    this.#stepBytes += bytes;
+    this.#pendingBytes += bytes;
+    this.#takenBytes += bytes;
+    return true;
+  }
+
+  isRoomy(): boolean {
+    if (this.isShort) return false;
+    this.#refused = null;
+    return true;
+  }
+
+  /** Whether members' records were refused, and there is no room for them yet. */
+  get isShort(): boolean {
+    const space = this.#refused === null ? null : this.#modules.space();
+    if (space === null || space.liveBytes + this.#pendingBytes + MIB < GUARDED_BYTES_MIN) return false;
+    const roomyBytes = Math.max(MIB, Math.min(space.liveBytes * ROOMY_SHARE, ROOMY_BYTES_MAX));
+    return spareBytesOf(space, this.#refused === 'small') - this.#pendingBytes < roomyBytes;
+  }
+
   warnings(): readonly string[] {
     const space = this.#modules.space();
     if (space === null || space.liveBytes < GUARDED_BYTES_MIN || spareBytesOf(space) >= MIB) return [];
     return ['the disk is nearly full, and writes may get 507. Delete keys, or enlarge the disk'];
   }
 
+  /** Runs after the step, when the committer has its records. */
+  async #releaseStep(): Promise<void> {
+    const bytes = this.#stepBytes;
+    this.#stepBytes = 0;
+    await this.#settled();
+    this.#pendingBytes -= bytes;
+  }
+
   /** @returns how many bytes the entries may take; null: they do not fit */
-  #admit(entries: readonly WriteEntry[]): number | null {
+  #admit(entries: readonly Entry[], mayUseReserve: boolean): number | null {
     const { clock, hasKey } = this.#modules;
     if (clock.monotonicMs() - this.#measuredAtMs > MEASUREMENT_MS_MAX) this.#measure();
     if (this.#space === null) return 0;
@@ -91,10 +146,8 @@ export class DiskReserve {
     const bytes = bytesOf(entries, hasKey);
     const wantedBytes = this.#takenBytes + bytes;
     if (space.liveBytes + wantedBytes < GUARDED_BYTES_MIN) return bytes;
-    if (entries.some(({ value }) => value !== null)) {
-      const isSmall = entries.every(({ key, value }) => sizeOf(key, value) + RECORD_BYTES <= PAGE_BYTES);
-      return wantedBytes <= spareBytesOf(space, isSmall) ? bytes : null;
-    }
+    if (!mayUseReserve && entries.some(({ value }) => value !== null))
+      return wantedBytes <= spareBytesOf(space, entries.every(fitsInPage)) ? bytes : null;
     // A commit also copies the branches above the leaves; they are at most a sixteenth of the file.
     const branchBytes = Math.min(2 * wantedBytes, space.usedBytes / 16);
     // Earlier deletes that are still in the journal may take half of the room.
@@ -128,15 +181,19 @@ function usableBytesOf({ roomBytes, usedBytes }: DiskSpace): number {
 }
 
 /** Leaves split in half, and large values take whole pages. Replacing a record copies its leaf and a neighbour. */
-function bytesOf(entries: readonly WriteEntry[], hasKey: (key: string) => boolean): number {
+function bytesOf(entries: readonly Entry[], hasKey: (key: string) => boolean): number {
   let bytes = 0;
-  for (const { key, value } of entries) {
-    const size = sizeOf(key, value);
-    bytes += RECORD_BYTES + size + Math.min(size, PAGE_BYTES) + (hasKey(key) ? 2 * PAGE_BYTES : 0);
+  for (const entry of entries) {
+    const size = sizeOf(entry);
+    bytes += RECORD_BYTES + size + Math.min(size, PAGE_BYTES) + (hasKey(entry.key) ? 2 * PAGE_BYTES : 0);
   }
   return bytes;
 }
 
-function sizeOf(key: string, value: string | null): number {
-  return key.length + (value === null ? 0 : Buffer.byteLength(value));
+function fitsInPage(entry: Entry): boolean {
+  return sizeOf(entry) + RECORD_BYTES <= PAGE_BYTES;
+}
+
+function sizeOf({ key, value, bytes }: Entry): number {
+  return bytes?.length ?? key.length + (value === null ? 0 : Buffer.byteLength(value));
 }

@@ -143,6 +143,49 @@ describe('a node whose disk is full', () => {
       );
     }
   }, 120_000);
+
+  it('refuses members’ records at the reserve, takes their deletes, and then fetches the rest', async () => {
+    const [small, large] = [new NodeProcess(), new NodeProcess()];
+    nodes.push(small, large);
+    const disk = join(small.directory, 'disk');
+    mkdirSync(disk);
+    if (!mount(disk, '24m')) {
+      process.stdout.write('SKIPPED: a full disk: mounting a tmpfs is not permitted here\n');
+      return;
+    }
+    mounts.push(disk);
+    const [smallPort, largePort] = [await freePort(), await freePort()];
+    const [smallUrl, largeUrl] = [`http://127.0.0.1:${smallPort}`, `http://127.0.0.1:${largePort}`];
+    const reasons = async (url: string): Promise<string> =>
+      String((await talk(`${url}/ready`)).body['reasons']);
+    large.start(environment(largePort, {}));
+    await until(async () => ((await reasons(largeUrl)) === '' ? true : null), nodes);
+    const keys = Array.from({ length: 1_000 }, (_, n) => `key-${n}`);
+    for (const key of keys)
+      expect((await talk(keyUrl(largeUrl, key), 'PUT', { value: BIG })).status).toBe(201);
+
+    small.start(
+      environment(smallPort, { AETHEL_STATE_DIR: join(disk, 'state'), AETHEL_LATTICE_NODES: largeUrl }),
+    );
+    const complaint = await until(
+      async () => /(state|store): .*/.exec(await reasons(smallUrl))?.[0] ?? null,
+      nodes,
+    );
+    expect(complaint).toMatch(
+      'state: the disk is nearly full, other members have records that are missing here',
+    );
+    const [taken = ''] = (await entries(smallUrl)).keys();
+    expect((await talk(keyUrl(smallUrl, taken), 'DELETE')).status).toBe(200);
+
+    const missing = keys.slice(-50);
+    expect((await talk(keyUrl(smallUrl, 'key-999'))).status).toBe(404);
+    for (const key of keys.slice(0, -50))
+      if (key !== taken) expect((await talk(keyUrl(largeUrl, key), 'DELETE')).status).toBe(200);
+    const isLevel = async (): Promise<boolean> =>
+      (await reasons(smallUrl)) === '' && String([...(await entries(smallUrl)).keys()]) === String(missing);
+    await until(async () => ((await isLevel()) ? true : null), nodes, 60_000);
+    expect(small.output).not.toContain('ENOSPC');
+  }, 180_000);
 });
 
 /** Each key as it was last acknowledged, alone and in the listing; of what was refused nothing. */

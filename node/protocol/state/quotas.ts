@@ -5,7 +5,17 @@ import { Room, type LiveOf } from './room.ts';
 import type { SignedRecord } from './record.ts';
 import type { Use } from './write.ts';
 
+/** The free space of the store's disk. The caller checks clients' writes against it, and the core members' records. */
+export interface DiskRoom {
+  /** Sets space aside for a member's record that is no delete. @returns false: it does not fit */
+  take(record: SignedRecord): boolean;
+  /** Whether refused records may be requested again. After `true`, they are. */
+  isRoomy(): boolean;
+}
+
 export interface QuotaOptions {
+  /** Default none: the disk has room for everything. */
+  readonly disk?: DiskRoom | null;
   /** Bytes that the records may take in memory. Default no limit. */
   readonly bytesMax?: number;
   /** Bytes that they may take in the store. Default no limit. */
@@ -20,13 +30,15 @@ export interface Full extends Use {
 export class Quotas {
   readonly #memory: Room;
   readonly #store: Room;
+  readonly #disk: DiskRoom | null;
   readonly #records: LiveRecords['records'];
   readonly #deadlines: LiveRecords['deadlines'];
 
   constructor(
     { records, deadlines }: LiveRecords,
-    { bytesMax = Infinity, storeBytesMax = Infinity }: QuotaOptions,
+    { bytesMax = Infinity, storeBytesMax = Infinity, disk = null }: QuotaOptions,
   ) {
+    this.#disk = disk;
     this.#records = records;
     this.#deadlines = deadlines;
     this.#memory = new Room(bytesMax, (record) => records.costOf(record));
@@ -52,12 +64,17 @@ export class Quotas {
   mayMerge(record: SignedRecord, liveOf: LiveOf): boolean {
     return (
       this.#memory.mayMerge(this.memory.bytes, record, liveOf) &&
-      this.#store.mayMerge(this.store.bytes, record, liveOf)
+      this.#store.mayMerge(this.store.bytes, record, liveOf) &&
+      (record.value === null || (this.#disk?.take(record) ?? true))
     );
   }
 
   /** Whether records that were refused may be requested again. */
   isRoomy(): boolean {
-    return this.#memory.isRoomy(this.memory.bytes) && this.#store.isRoomy(this.store.bytes);
+    return (
+      this.#memory.isRoomy(this.memory.bytes) &&
+      this.#store.isRoomy(this.store.bytes) &&
+      (this.#disk?.isRoomy() ?? true)
+    );
   }
 }
