@@ -49,7 +49,12 @@ function repairOf(lost: RecordId[], answer: (want: readonly RecordId[]) => void 
   const asked: { readonly peer: NodeId; readonly atMs: number; readonly want: number }[] = [];
   const repair = new Repair({
     step,
-    bodies: { lost: () => lost },
+    bodies: {
+      lost: (from = 0, count = Infinity) => lost.slice(from, from + count),
+      get lostCount() {
+        return lost.length;
+      },
+    },
     exchanges: {
       fetch: (peer, _lung, want) => {
         asked.push({ peer, atMs: step.now, want: want.length });

@@ -10,7 +10,7 @@ import { REPAIR_PAUSE_MS, REPAIR_WANTED_MAX } from './knobs.ts';
 
 export interface RepairModules {
   readonly step: Step;
-  readonly bodies: Pick<Bodies, 'lost'>;
+  readonly bodies: Pick<Bodies, 'lost' | 'lostCount'>;
   /** `answered` is called when the member has answered, or will not. */
   readonly exchanges: { fetch(peer: NodeId, lung: LungName, want: readonly RecordId[]): void };
   readonly reach: { lungFor(id: NodeId): LungName | null };
@@ -36,16 +36,16 @@ export class Repair {
   ask(): void {
     const { step, bodies, exchanges, reach, ids } = this.#modules;
     if (this.#isAsking || step.now < this.#notBefore) return;
-    const lost = bodies.lost();
-    if (this.#from >= lost.length) this.#from = 0;
-    if (lost.length === 0) return this.#asked.clear();
+    const { lostCount } = bodies;
+    if (this.#from >= lostCount) this.#from = 0;
+    if (lostCount === 0) return this.#asked.clear();
     for (const id of ids()) {
       const lung = reach.lungFor(id);
       if (lung === null || this.#asked.has(id)) continue;
       this.#asked.add(id);
       this.#isAsking = true;
-      this.#lostBefore = lost.length;
-      return exchanges.fetch(id, lung, lost.slice(this.#from, this.#from + REPAIR_WANTED_MAX));
+      this.#lostBefore = lostCount;
+      return exchanges.fetch(id, lung, bodies.lost(this.#from, REPAIR_WANTED_MAX));
     }
     this.#asked.clear();
     this.#from += REPAIR_WANTED_MAX;
@@ -55,6 +55,6 @@ export class Repair {
   /** The member has answered, or will not. Records that it sent are merged already. */
   answered(): void {
     this.#isAsking = false;
-    if (this.#modules.bodies.lost().length < this.#lostBefore) this.#asked.clear();
+    if (this.#modules.bodies.lostCount < this.#lostBefore) this.#asked.clear();
   }
 }

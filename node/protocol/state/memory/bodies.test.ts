@@ -125,6 +125,18 @@ describe('a record store with the bodies of large records elsewhere', () => {
     expect([bodies.heal(record), bodies.lost()]).toEqual([7, []]);
     expect(store.live('k')).toEqual([record]);
   });
+
+  it('offers every record that was found lost for repair, without a second read', () => {
+    const bodies = new Bodies(new LazyDisk(), OPTIONS);
+    const records = Array.from({ length: 300 }, (_, at) =>
+      recordOf({ key: `k${at}`, at: at + 1, size: 500, seen: [] }),
+    );
+    for (const [slot, { id }] of records.entries()) bodies.read(slot, id);
+    bodies.remove(0);
+    expect([bodies.lostCount, bodies.lost(280, 2)]).toEqual([299, [records[281]?.id, records[282]?.id]]);
+    expect(records.filter((record, slot) => bodies.heal(record) === slot)).toHaveLength(299);
+    expect(bodies.lost()).toEqual([]);
+  });
 });
 
 /** A disk that has what was put only after `flush`. */

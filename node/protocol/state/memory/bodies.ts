@@ -38,8 +38,11 @@ const BODIES_DEFAULTS: BodiesOptions = { packedBytesMax: 1_024, youngBytesMax: 2
 const TOMBSTONE = 1;
 /** Eviction stops after finding this many records that the store does not have yet. */
 const MISSES_MAX = 4;
-/** The most lost records remembered. Others are found again when they are read. */
-const LOST_MAX = 256;
+/**
+ * The most lost records remembered: half of what a `Map` can hold. Others are found again when they are read. Each
+ * takes some 150 bytes (measured), which is less than its head and indexes take.
+ */
+const LOST_MAX = 2 ** 23;
 
 export class Bodies {
   readonly #reader: BodyReader | null;
@@ -49,6 +52,8 @@ export class Bodies {
   #youngBytes = 0;
   /** by slot; found by reading, and no more than `LOST_MAX` */
   readonly #lost = new Map<number, RecordId>();
+  /** the same by id, because every known record that a member sends is looked up here */
+  readonly #lostSlots = new Map<RecordId, number>();
 
   /** @param reader null: all records are held in memory */
   constructor(reader: BodyReader | null, options: BodiesOptions = BODIES_DEFAULTS) {
@@ -97,7 +102,7 @@ export class Bodies {
   }
 
   remove(slot: number): void {
-    this.#lost.delete(slot);
+    this.#forgetLost(slot);
     const young = this.#young.get(slot);
     if (young === undefined) return;
     this.#young.delete(slot);
@@ -109,7 +114,10 @@ export class Bodies {
     const young = this.#young.get(slot);
     if (young !== undefined) return young.bytes;
     const bytes = this.#copied(slot, id);
-    if (bytes === null && this.#lost.size < LOST_MAX) this.#lost.set(slot, id);
+    if (bytes === null && this.#lost.size < LOST_MAX) {
+      this.#lost.set(slot, id);
+      this.#lostSlots.set(id, slot);
+    }
     return bytes;
   }
 
@@ -122,20 +130,36 @@ export class Bodies {
     return () => young ?? this.#copied(slot, id);
   }
 
-  /** Records whose bytes were found to be lost, as far as they are remembered. */
-  lost(): readonly RecordId[] {
-    return [...this.#lost.values()];
+  get lostCount(): number {
+    return this.#lost.size;
+  }
+
+  /** Records whose bytes were found to be lost, in that order. @param from how many to skip */
+  lost(from = 0, count = Infinity): readonly RecordId[] {
+    const ids: RecordId[] = [];
+    let at = 0;
+    for (const id of this.#lost.values()) {
+      if (ids.length >= count) break;
+      if (at >= from) ids.push(id);
+      at += 1;
+    }
+    return ids;
   }
 
   /** Restores the bytes of a lost record. @returns its slot, where they must be stored again; null: it is not lost */
   heal(record: Pick<SignedRecord, 'id' | 'bytes'>): number | null {
-    for (const [slot, id] of this.#lost) {
-      if (id !== record.id) continue;
-      this.#lost.delete(slot);
-      this.add(slot, record);
-      return slot;
-    }
-    return null;
+    const slot = this.#lostSlots.get(record.id);
+    if (slot === undefined) return null;
+    this.#forgetLost(slot);
+    this.add(slot, record);
+    return slot;
+  }
+
+  #forgetLost(slot: number): void {
+    const id = this.#lost.get(slot);
+    if (id === undefined) return;
+    this.#lost.delete(slot);
+    this.#lostSlots.delete(id);
   }
 
   #copied(slot: number, id: RecordId): Uint8Array | null {
