@@ -50,7 +50,7 @@ function repairOf(lost: RecordId[], answer: (want: readonly RecordId[]) => void 
   const repair = new Repair({
     step,
     bodies: {
-      lost: (from = 0, count = Infinity) => lost.slice(from, from + count),
+      lost: (from: number, count: number) => lost.slice(from, from + count),
       get lostCount() {
         return lost.length;
       },
