@@ -23,8 +23,8 @@ export function stateBytesMaxOf(limitBytes: number): number {
 }
 
 /**
- * How many keys have their records cached: 8,192, which take up to 20 MB, with 512 MiB of memory or more; fewer with
- * less. A power of two.
+ * How many keys have their records cached: 8,192, which take up to 45 MiB (ADR 31), with 512 MiB of memory or more;
+ * fewer with less. A power of two.
  */
 export function hotKeysMaxOf(limitBytes: number): number {
   const places = 2 ** Math.floor(Math.log2(Math.max(1, limitBytes / HOT_KEY_SHARE_BYTES)));

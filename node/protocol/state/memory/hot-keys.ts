@@ -9,7 +9,7 @@
  */
 import type { SignedRecord } from '../record.ts';
 
-/** Takes up to 20 MB with small records. A guess at how many keys are hot at a time. */
+/** Takes 9 MiB with small records, and up to 45 (ADR 31). A guess at how many keys are hot at a time. */
 export const HOT_KEYS_MAX = 8_192;
 const WAYS = 4;
 
