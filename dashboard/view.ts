@@ -4,7 +4,7 @@
  * The terminal table, the page and the server behind it share this function, so they cannot disagree. Times are the
  * observer's wall clock in ms since the epoch, given with every event.
  */
-import type { Cause, DatedEvent, LinkState, SyncMode } from '../node/protocol/events.ts';
+import type { Cause, DatedEvent, LatticeEvent, LinkState, SyncMode } from '../node/protocol/events.ts';
 
 /** The part of `GET /api/lattice/p2p/status` that a view shows; the full reply is assignable to it. */
 export interface StatusSnapshot {
@@ -102,7 +102,15 @@ export interface ClusterView {
 
 export type ViewEvent = { readonly at: number } & (
   | { readonly type: 'node'; readonly node: string; readonly url: string }
-  | { readonly type: 'status'; readonly node: string; readonly status: StatusSnapshot }
+  | {
+      readonly type: 'status';
+      readonly node: string;
+      readonly status: StatusSnapshot;
+      /** events that arrived while the status was requested, oldest first. The status may be older than they are */
+      readonly meanwhile?: readonly LatticeEvent[];
+      /** the status begins a stream of events. The stream may be that of a new process, whose numbers start again */
+      readonly beginsStream?: boolean;
+    }
   | { readonly type: 'lattice'; readonly node: string; readonly dated: DatedEvent }
   | { readonly type: 'reach'; readonly node: string; readonly reach: 'up' | 'down' }
   | { readonly type: 'write'; readonly node: string; readonly outcome: 'acknowledged' | 'failed' }
@@ -139,7 +147,8 @@ export function reduce(view: ClusterView, event: ViewEvent): ClusterView {
         ...node,
         reach: 'up',
         zone: event.status.zone ?? null,
-        said: saidBy(event.status),
+        said: (event.meanwhile ?? []).reduce(changedBy, saidBy(event.status)),
+        lastEventId: event.beginsStream === true ? null : node.lastEventId,
         roots: withRoot(node.roots, { root: event.status.merkle_root, at: event.at }),
       }));
     case 'lattice':
@@ -205,10 +214,32 @@ function saidBy(status: StatusSnapshot): NodeSaid {
     forcedMode: status.forced_mode,
     root: status.merkle_root,
     size: status.state_size,
-    aliveP2p: status.peers.filter((peer) => peer.p2p.state === 'alive').length,
-    aliveHttp: status.peers.filter((peer) => peer.http.state === 'alive').length,
-    links: status.peers.map((peer) => ({ peerId: peer.peer_id, p2p: peer.p2p.state, http: peer.http.state })),
+    ...linked(
+      status.peers.map((peer) => ({ peerId: peer.peer_id, p2p: peer.p2p.state, http: peer.http.state })),
+    ),
   };
+}
+
+function linked(links: readonly LinkView[]): Pick<NodeSaid, 'links' | 'aliveP2p' | 'aliveHttp'> {
+  return {
+    aliveP2p: links.filter(({ p2p }) => p2p === 'alive').length,
+    aliveHttp: links.filter(({ http }) => http === 'alive').length,
+    links,
+  };
+}
+
+/** Applies a change of the mode or of a link. Both must follow events, or the picture would contradict itself. */
+function changedBy(last: NodeSaid, event: LatticeEvent): NodeSaid {
+  if (event.type === 'mode') return { ...last, mode: event.to };
+  if (event.type === 'forced') return { ...last, forcedMode: event.mode };
+  if (event.type !== 'peer') return last;
+  const links: readonly LinkView[] = last.links.some(({ peerId }) => peerId === event.peer)
+    ? last.links
+    : [...last.links, { peerId: event.peer, p2p: 'unknown', http: 'unknown' }];
+  const changed = links.map((link) =>
+    link.peerId === event.peer ? { ...link, [event.lung]: event.to } : link,
+  );
+  return { ...last, ...linked(changed) };
 }
 
 function withRoot(roots: readonly DatedRoot[], next: DatedRoot): readonly DatedRoot[] {
@@ -235,10 +266,11 @@ function heardFrom(node: NodeView, dated: DatedEvent): NodeView {
   switch (event.type) {
     case 'mode': {
       const lastSwitch = { from: event.from, to: event.to, reason: event.reason, at: dated.at };
-      return said({ ...heard, lastSwitch }, (last) => ({ ...last, mode: event.to }));
+      return said({ ...heard, lastSwitch }, (last) => changedBy(last, event));
     }
     case 'forced':
-      return said(heard, (last) => ({ ...last, forcedMode: event.mode }));
+    case 'peer':
+      return said(heard, (last) => changedBy(last, event));
     case 'root':
       return said(
         {
@@ -249,7 +281,6 @@ function heardFrom(node: NodeView, dated: DatedEvent): NodeView {
         (last) => ({ ...last, root: event.root, size: event.size }),
       );
     case 'lung':
-    case 'peer':
     case 'divergence':
     case 'rung':
     case 'hedged':

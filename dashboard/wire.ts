@@ -12,6 +12,7 @@ import {
 } from '../node/http/schemas.ts';
 import type { DatedEvent, LatticeEvent } from '../node/protocol/events.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
+import type { StatusSnapshot } from './view.ts';
 
 /** @param text JSON of one server-sent event @returns null for an unknown or invalid event */
 export function parseDatedEvent(text: string): DatedEvent | null {
@@ -19,6 +20,11 @@ export function parseDatedEvent(text: string): DatedEvent | null {
   if (!envelope.success) return null;
   const event = LatticeEventSchema.safeParse(envelope.data.event);
   return event.success ? { id: envelope.data.id, at: envelope.data.at, event: event.data } : null;
+}
+
+/** @param text JSON of the `snapshot` that begins a stream @returns null if it is invalid */
+export function parseSnapshot(text: string): StatusSnapshot | null {
+  return SnapshotSchema.safeParse(parseJson(text)).data ?? null;
 }
 
 function parseJson(text: string): unknown {
@@ -33,6 +39,18 @@ const nodeId = z.string().transform((text) => text as NodeId);
 const digest = z.string().transform((text) => text as Digest);
 const count = z.number().int().nonnegative();
 const RungSchema = z.enum(['equal', 'delta', 'snapshot', 'sketch', 'descent']);
+
+const LinkSchema = z.object({ state: LinkStateSchema });
+const SnapshotSchema: z.ZodType<StatusSnapshot> = z.object({
+  peer_id: z.string(),
+  zone: z.string().optional(),
+  sync_mode: SyncModeSchema,
+  forced_mode: ForcedModeSchema,
+  merkle_root: z.string(),
+  state_size: count,
+  peers: z.array(z.object({ peer_id: z.string(), p2p: LinkSchema, http: LinkSchema })),
+  members: z.object({ active_view: z.array(z.string()).optional() }).optional(),
+});
 
 const LatticeEventSchema: z.ZodType<LatticeEvent> = z.discriminatedUnion('type', [
   z.object({

@@ -79,11 +79,13 @@ export class Room {
   readonly apply = (event: RoomEvent): void => {
     const slim = event.type === 'status' ? { ...event, status: slimStatus(event.status) } : event;
     if (slim.type === 'status') {
-      const text = JSON.stringify(slim.status);
+      const text = JSON.stringify([slim.status, slim.meanwhile, slim.beginsStream]);
       const isUp = this.#view.cluster.nodes.find(({ name }) => name === slim.node)?.said !== null;
       if (isUp && this.#lastStatus.get(slim.node) === text) return;
       this.#lastStatus.set(slim.node, text);
     }
+    // An event changes the view, so the next status is news even if it equals the last one.
+    if (slim.type === 'lattice') this.#lastStatus.delete(slim.node);
     if (slim.type === 'reach' && slim.reach === 'up') this.#bank.forget(slim.node);
     this.#view = reduceRoom(this.#view, slim);
     if (FACTUAL.has(slim.type)) {
