@@ -48,6 +48,27 @@ describe('npm run chaos', () => {
     LIMIT_MS,
   );
 
+  it(
+    'ends verify and countersign as inconclusive if a gate has passed with runs that ended early',
+    async () => {
+      // The simulator cannot play some scenarios of the whole gate. A packer could hide a failed run among them.
+      const whole = await chaos('--cluster', 'simulated', '--seed', '3', '--results', 'whole');
+      expect(whole).toMatchObject({ code: 0, output: expect.stringContaining('UNSUPPORTED') });
+      const packed = await chaos('pack', 'whole/latest', '--out', 'whole.tar.gz');
+      const trust = ['--trust', /[0-9a-f]{64}/.exec(packed.output)?.[0] ?? ''];
+      const inconclusive = {
+        code: 2,
+        errors: '',
+        output: expect.stringMatching(/^NOT JUDGED: .*disk-full/m),
+      };
+      expect(await chaos('verify', 'whole.tar.gz', ...trust)).toMatchObject(inconclusive);
+      const signed = await chaos('countersign', 'whole.tar.gz', ...trust, '--key', 'tester.pem');
+      expect(signed).toMatchObject(inconclusive);
+      expect(signed.output).toContain('is now also signed by');
+    },
+    2 * LIMIT_MS,
+  );
+
   (hasOpenssl() ? it : it.skip)(
     'stamps a pack, and tells whose time it shows; a tester countersigns it',
     async () => {

@@ -9,12 +9,14 @@ import { oneLine } from '../reports/text.ts';
 import { findRun, readResults, readRunOrGate } from '../runner/run-directory.ts';
 import { attest, envelopeFileOf } from './attestation.ts';
 import { describeImages } from './images.ts';
+import { hasEndedEarly } from './judge-again.ts';
 import { loadKey } from './key.ts';
 import { PackRefusedError } from './open.ts';
-import { renderStamp, renderVerified } from './text.ts';
+import { linesOfEarly, renderStamp, renderVerified } from './text.ts';
 import { checkStamp, requestStamp, STAMP_BYTES_MAX, stampFileOf, TimeStampError } from './time-stamp.ts';
 import type { TimeStamp } from './time-stamp.ts';
 import { verifyPack } from './verify.ts';
+import type { Verified } from './verify.ts';
 import { writePack } from './write.ts';
 
 /** Signs what the directory holds, and judges nothing. */
@@ -51,7 +53,7 @@ export function performVerify({ pack, trust, tsaCertificate }: VerifyCommand): P
     const unchecked = existsSync(stampFileOf(pack)) ? 'unchecked' : 'none';
     const stamp = authority === null ? unchecked : readStamp(stampFileOf(pack), verified.sha256, authority);
     process.stdout.write(renderVerified(verified, trust, stamp));
-    return trust === null ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
+    return trust === null ? EXIT_CODES.inconclusive : exitCodeOf(verified);
   });
 }
 
@@ -63,9 +65,15 @@ export function performCountersign({ pack, trust, key: keyFile }: CountersignCom
     if (key.isNew) console.log(`created a new key: ${keyFile}`);
     attest(pack, verified, verified.attestation, key);
     const { verdict } = verified.manifest;
+    for (const line of linesOfEarly(verified.runs)) console.log(line);
     console.log(`${envelopeFileOf(pack)}: the verdict ${verdict} is now also signed by\n${key.fingerprint}`);
-    return EXIT_CODES.pass;
+    return exitCodeOf(verified);
   });
+}
+
+/** A run that ended early may be a failed run that the packer has cut. A script must not take that for a pass. */
+function exitCodeOf({ runs }: Verified): number {
+  return runs.some(({ results }) => hasEndedEarly(results)) ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
 }
 
 function readPackable(directory: string) {

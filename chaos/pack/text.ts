@@ -32,7 +32,7 @@ export function renderVerified(
     `signed by ${named(fingerprint)}`,
     ...(attestation?.signers ?? []).map((key) => `in-toto statement signed by ${named(key)}`),
   ];
-  const early = runs.map(({ results }) => results).filter(hasEndedEarly);
+  const early = runs.filter(({ results }) => hasEndedEarly(results));
   const but = early.length === 0 ? '' : `, but ${early.length} of ${runs.length} runs could not be judged`;
   const lines = [
     ...about.map(oneLine),
@@ -52,7 +52,7 @@ export function renderVerified(
       : [
           `PARTIAL: ${missing.length} of the gate's ${GATE.length} scenarios are missing: ${missing.join(', ')}`,
         ]),
-    ...linesOfEarly(early, runs.length),
+    ...linesOfEarly(runs),
     `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before${but}`,
     ...(isTrusted
       ? []
@@ -68,11 +68,13 @@ export function renderStamp({ time, by }: TimeStamp): string {
   return `packed by ${time.toISOString()} at the latest (time: RFC 3161 stamp of ${by})`;
 }
 
-function linesOfEarly(early: readonly Results[], total: number): readonly string[] {
+/** Names the runs that ended early; empty if there are none. */
+export function linesOfEarly(runs: Verified['runs']): readonly string[] {
+  const early = runs.map(({ results }) => results).filter(hasEndedEarly);
   if (early.length === 0) return [];
   const names = oneLine(early.map(({ scenario }) => scenario).join(', '));
   return [
-    `NOT JUDGED: ${early.length} of ${total} runs ended early, according to the packer: ${names}`,
+    `NOT JUDGED: ${early.length} of ${runs.length} runs ended early, according to the packer: ${names}`,
     'A failed run whose history was cut would look the same. Repeat these runs yourself.',
   ];
 }
