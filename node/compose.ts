@@ -166,6 +166,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     healing,
     leaving: new Leaving({ driver, core, clock, end }),
     changes,
+    storage,
     clock,
     surroundings: {
       name: config.nodeName,

@@ -231,6 +231,7 @@ const PROBLEMS = {
   unauthorized: [401, 'Unauthorized'],
   forbidden: [403, 'Forbidden'],
   'not-found': [404, 'Not found'],
+  'not-in-log': [404, 'Not in the log'],
   'unknown-route': [404, 'No such route'],
   'method-not-allowed': [405, 'Method not allowed'],
   'request-timeout': [408, 'Request timeout'],

@@ -6,10 +6,12 @@ import type { Held } from './protocol/backup/format.ts';
 import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/border.ts';
 import type { DatedEvent, LinkState, LungName, SyncMode } from './protocol/events.ts';
 import type { Digest, NodeId } from './protocol/ids.ts';
-import type { ZoneReport } from './protocol/read-view.ts';
+import type { MembersReport } from './protocol/read-view.ts';
 import type { MemberVerdict } from './protocol/members/certificate.ts';
 import type { LogEnd } from './protocol/state/author-log.ts';
+import type { CommitLog } from './protocol/state/commit-log.ts';
 import type { KeyRange, Walk } from './protocol/state/key-range.ts';
+import type { LogEntry } from './protocol/state/log-page.ts';
 import type { SignedRecord, VerifiedRecord } from './protocol/state/record.ts';
 import type { Use } from './protocol/state/write.ts';
 import type { SizeDoubt } from './protocol/sync/loads.ts';
@@ -155,6 +157,8 @@ export interface StoreBatch {
   readonly put: readonly { readonly slot: number; readonly bytes: Uint8Array }[];
   readonly remove: readonly number[];
   readonly meta: BatchMeta;
+  /** what this node signed, for its log of commits; absent: nothing */
+  readonly commits?: readonly LogEntry[];
 }
 
 export interface BatchMeta extends StoreMeta {
@@ -213,11 +217,9 @@ export interface Storage {
 }
 
 /** A batch of records as the core has them. */
-export interface KeptBatch {
+export interface KeptBatch extends Omit<StoreBatch, 'put'> {
   /** by slot */
   readonly put: ReadonlyMap<number, SignedRecord>;
-  readonly remove: readonly number[];
-  readonly meta: BatchMeta;
 }
 
 /** How far a store is from filling its disk. */
@@ -299,31 +301,6 @@ export interface PeerStatus {
   readonly root: Digest | null;
 }
 
-/** The members that count for `w=`. */
-interface MembersStatus {
-  /** members on the list, this node included; null: nobody is admitted, everybody counts */
-  readonly admitted: number | null;
-  /** this node is on the list */
-  readonly isMember: boolean;
-  /** this node included */
-  readonly counted: number;
-  /** what `w=majority` needs */
-  readonly majority: number;
-  /** the zones of the members that count, sorted by name */
-  readonly zones: readonly ZoneReport[];
-  /** the members that a node of a large lattice keeps contact with; null or absent: all */
-  readonly activeView?: readonly NodeId[] | null;
-  /**
-   * known members that are silent now, longest first. Times in ms since the epoch; `heardAtMs` null: unknown;
-   * `countsUntilMs` null: does not count
-   */
-  readonly absent: readonly {
-    readonly id: NodeId;
-    readonly heardAtMs: number | null;
-    readonly countsUntilMs: number | null;
-  }[];
-}
-
 export interface NodeStatus {
   readonly name: string;
   /** the slot of a shared volume that holds the state; null: the node has a state directory of its own */
@@ -357,7 +334,8 @@ export interface NodeStatus {
   /** approximate space that the records take, and its limit; Infinity: no limit */
   readonly room: { readonly memory: Use; readonly store: Use };
   readonly peers: readonly PeerStatus[];
-  readonly members: MembersStatus;
+  /** the members that count for `w=` */
+  readonly members: Omit<MembersReport, 'reachable' | 'suspects'>;
   /** what an operator should look at although the node serves */
   readonly warnings: readonly string[];
 }
@@ -447,6 +425,8 @@ export interface LatticeApi {
   read(key: string): ReadEntry | null | Promise<ReadEntry | null>;
   /** A proof of inclusion or non-inclusion in the state at the time of the call. */
   proof(key: string): Promise<ProofDocument>;
+  /** The durable log of this node's own commits, valid in this turn of the event loop; null: it has none. */
+  commitLog(): CommitLog | null;
   state(): Promise<StateSummary>;
   /** As `state`, but waits up to `waitMs` while the root is still `root`. */
   stateUnlike(root: string, waitMs: number, signal: AbortSignal): Promise<StateSummary>;

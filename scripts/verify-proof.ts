@@ -10,7 +10,8 @@ import { expiryOf, isExpiry, withoutExpiry } from '../node/protocol/state/expiry
 import { contenders } from '../node/protocol/state/key-view.ts';
 import { verifyDocument } from '../node/protocol/state/proof-document.ts';
 import { judgeAcknowledgements } from './acknowledgements.ts';
-import { judgeStories } from './stories.ts';
+import { judgeCheckpoints } from './checkpoints.ts';
+import { judgeStories, type StoriesVerdict } from './stories.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import type { DocumentVerdict } from '../node/protocol/state/proof-document.ts';
 
@@ -26,6 +27,10 @@ only the document in its field "proof" is judged. "-" or nothing reads standard 
 FILE may also hold a signed note, or the API's answer to GET /api/lattice/state?note=1.
 With several notes, it says whether two of them prove that their node contradicted
 itself. You can mix notes with evidence in hex from the event "equivocation".
+
+FILEs may also hold answers to GET /api/lattice/log of one node. Each must prove that
+it continues the next smaller one (from=). With proof documents among them, an answer
+must also prove that the log has each winning record (sequence=).
 
 FILE may also hold the API's answer to a write with signatures=1. It then lists the
 nodes that signed that they have the write on disk.
@@ -69,12 +74,18 @@ async function main(args: readonly string[]): Promise<number> {
     // Otherwise a genuine part would make a file valid whose other part is forged.
     if (kinds.some((ofOne) => ofOne.length > 1))
       return tellInvalid('A file must hold only one of a proof, a note and acknowledgements.');
+    if (kinds.flat().includes('checkpoint')) {
+      if (author !== null) throw new UsageError('--author cannot be used with checkpoints');
+      const others = jsons.filter((_, i) => kinds[i]?.[0] !== 'checkpoint').map(documentIn);
+      const answers = jsons.filter((_, i) => kinds[i]?.[0] === 'checkpoint');
+      return tellStories(judgeCheckpoints(answers, others, peerId));
+    }
     const notes = texts.flatMap((text, i) => noteIn(text, jsons[i]) ?? []);
     const isWrite = kinds[0]?.[0] === 'acks';
     if (author !== null && (notes.length > 0 || isWrite)) throw new UsageError('--author needs a proof');
     if (notes.length > 0 || texts.length > 1) {
       if (notes.length < texts.length) throw new UsageError('several files must all be notes or records');
-      return tellStories(notes, peerId);
+      return tellStories(judgeStories(notes, peerId));
     }
     if (isWrite) return tellHolders(json, peerId);
     const verdict = judge(json, peerId, author);
@@ -109,7 +120,10 @@ function jsonIn(text: string): unknown {
 function kindsIn(json: unknown): readonly string[] {
   if (typeof json !== 'object' || json === null) return [];
   const isWrite = 'acks' in json || 'acknowledgements' in json;
-  return [...['proof', 'path', 'note'].filter((field) => field in json), ...(isWrite ? ['acks'] : [])];
+  return [
+    ...['proof', 'path', 'note', 'checkpoint'].filter((field) => field in json),
+    ...(isWrite ? ['acks'] : []),
+  ];
 }
 
 function tellInvalid(reason: string): number {
@@ -126,8 +140,7 @@ function tellHolders(json: unknown, peerId: NodeId | null): number {
   return EXIT_VALID;
 }
 
-function tellStories(notes: readonly string[], peerId: NodeId | null): number {
-  const verdict = judgeStories(notes, peerId);
+function tellStories(verdict: StoriesVerdict): number {
   if (!verdict.ok) return tellInvalid(verdict.reason);
   console.log(verdict.lines.join('\n'));
   return verdict.hasContradiction ? EXIT_CONTRADICTION : EXIT_VALID;
@@ -211,7 +224,12 @@ function describe(verdict: ValidDocument, isExpected: boolean): string {
     `valid: ${facts[state]}`,
     ...(winner === null
       ? []
-      : [`author: ${winner.dot.author}`, `written: ${dateOf(winner.stamp.wallMs)}`, `version: ${winner.id}`]),
+      : [
+          `author: ${winner.dot.author}`,
+          `written: ${dateOf(winner.stamp.wallMs)}`,
+          `version: ${winner.id}`,
+          `sequence: ${winner.dot.sequence}`,
+        ]),
     ...(expiresAt === null ? [] : [`expires: ${dateOf(expiresAt)}`]),
     siblings.length === 0 ? 'conflict: no' : `conflict: yes, ${siblings.map(siblingLine).join('; ')}`,
     `root: ${signed.root}`,

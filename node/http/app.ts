@@ -15,6 +15,7 @@ import { isOpen } from './calls.ts';
 import { docRoutes } from './doc-routes.ts';
 import { backupRoutes } from './backup-route.ts';
 import { keyRoutes } from './key-routes.ts';
+import { logRoutes } from './log-routes.ts';
 import { monitorRoutes } from './monitor-routes.ts';
 import { nodeRoutes } from './node-routes.ts';
 import { REPLAYS_DEFAULTS, type ReplaysOptions } from './idempotency.ts';
@@ -154,6 +155,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
   const router = newRouter();
   nodeRoutes(router, context, hot);
   stateRoutes(router, context, hot);
+  logRoutes(router, context);
   eventRoutes(router, context);
   watchRoutes(router, context);
   docRoutes(router);

@@ -296,6 +296,20 @@ export const CALLS: readonly Call[] = [
   },
   {
     method: 'get',
+    path: '/api/lattice/log',
+    id: 'getLog',
+    tag: 'Node',
+    summary: 'Get a signed checkpoint of the node’s own commits, with proofs',
+    description:
+      'Each node keeps the commits that it signed as an append-only log (RFC 6962). Keep a checkpoint, and ask later ' +
+      'with `from`: the answer proves that the node has not changed or dropped any earlier commit. ' +
+      '`scripts/verify-proof.ts` checks that offline. The node has proofs for its last 262,144 commits.',
+    query: schemas.LogQuery,
+    answers: { 200: schemas.LogResponse },
+    problems: ['not-in-log', 'internal'],
+  },
+  {
+    method: 'get',
     path: '/api/lattice/events',
     id: 'followEvents',
     tag: 'Node',

@@ -36,6 +36,10 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'The key has no value. If writes lost against a delete, `siblings` has them.',
     'A chave não tem valor. Se escritas perderam para uma exclusão, elas estão em `siblings`.',
   ],
+  'not-in-log': [
+    'The node’s log of commits does not have this size or sequence, or no longer keeps it. `detail` says which.',
+    'O log de commits do nó não tem esse tamanho ou essa sequência, ou já não os guarda. `detail` diz qual.',
+  ],
   'unknown-route': [
     'The API has no such path. `/docs` has all of them.',
     'A API não tem esse caminho. `/docs` mostra todos.',

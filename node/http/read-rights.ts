@@ -13,6 +13,7 @@ const WATCH = '/api/lattice/watch';
 const ABOUT_THE_NODE: ReadonlySet<string> = new Set([
   '/metrics',
   '/ready',
+  '/api/lattice/log',
   '/api/lattice/nodes',
   '/api/lattice/p2p/identity',
   '/api/lattice/p2p/status',

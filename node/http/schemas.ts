@@ -5,6 +5,7 @@
  * Requests are strict, and answers may grow: readers ignore fields they don't know.
  */
 export * from './schemas/fields.ts';
+export * from './schemas/log.ts';
 export * from './schemas/node.ts';
 export * from './schemas/requests.ts';
 export * from './schemas/state.ts';

@@ -157,6 +157,7 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     ...INTERNAL,
     503: { given: (lattice) => (lattice.broken = new NodeHealingError('healing')) },
   },
+  'get /api/lattice/log': { 200: { given: present }, 404: {}, ...DOORS, ...INTERNAL },
   'get /api/lattice/events': { 200: {}, 503: { options: { streamsMax: 0 } }, ...DOORS, ...INTERNAL },
   'get /api/lattice/watch': {
     200: {},

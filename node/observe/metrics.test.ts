@@ -167,6 +167,7 @@ it('counts writes by outcome, and passes them on unchanged', async () => {
 
 const silent = (countsUntilMs: number | null): NodeStatus['members']['absent'][number] => ({
   id: peer,
+  silentMs: 1,
   heardAtMs: 1,
   countsUntilMs,
 });
@@ -197,6 +198,7 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
     })),
     members: {
       admitted: null,
+      activeView: null,
       isMember: true,
       counted: 2,
       majority: 2,

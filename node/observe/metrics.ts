@@ -383,6 +383,7 @@ export function meteredApi(
     },
     read: (key) => api.read(key),
     proof: (key) => api.proof(key),
+    commitLog: () => api.commitLog(),
     state: () => api.state(),
     stateUnlike: (root, waitMs, signal) => api.stateUnlike(root, waitMs, signal),
     entries: (...given) => api.entries(...given),

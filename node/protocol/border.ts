@@ -11,6 +11,7 @@ import type { Digest, NodeId, RecordId } from './ids.ts';
 import type { MemberVerdict } from './members/certificate.ts';
 import type { Rest } from './members/rest.ts';
 import type { FormerRecord } from './state/former-record.ts';
+import type { LogEntry } from './state/log-page.ts';
 import type { Loss } from './state/loss.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { VersionVector } from './state/version-vector.ts';
@@ -240,6 +241,8 @@ export type Effect =
       readonly remove: readonly number[];
       /** each key that gained or lost a record, with its live records before this step */
       readonly before: ReadonlyMap<string, readonly FormerRecord[]>;
+      /** what this node signed in this step */
+      readonly commits: readonly LogEntry[];
       /** last sequence this node used, and the greatest stamp it has seen: durable before use */
       readonly sequence: number;
       readonly wallMs: number;

@@ -34,6 +34,7 @@ import type { DatedEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LinkHealth } from '../protocol/contact/detector.ts';
 import type { PeerReport, ReadView } from '../protocol/read-view.ts';
+import type { CommitLog } from '../protocol/state/commit-log.ts';
 import type { Use } from '../protocol/state/write.ts';
 import { proofDocument, signRoot, type ProofDocument } from '../protocol/state/proof-document.ts';
 
@@ -64,6 +65,7 @@ export interface ApiModules {
   readonly healing: Healing;
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
+  readonly storage: Pick<LatticeApi, 'commitLog'>;
   readonly clock: Pick<Clock, 'after'>;
 }
 
@@ -112,6 +114,10 @@ export class Api implements LatticeApi {
     );
     if (!(await driver.settled()) && driver.failure !== null) throw driver.failure;
     return document;
+  }
+
+  commitLog(): CommitLog | null {
+    return this.#modules.storage.commitLog();
   }
 
   async state(): Promise<StateSummary> {

@@ -1,7 +1,7 @@
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { CommitGroup } from './commit-group.ts';
 
-const step = { type: 'persist', before: new Map(), sequence: 1, wallMs: 1, counter: 0 } as const;
+const step = { type: 'persist', before: new Map(), commits: [], sequence: 1, wallMs: 1, counter: 0 } as const;
 
 it('names a record that it does not store, because members must not get it before the commit', () => {
   const record = testRecord({ author: testIdentity(1) });

@@ -4,6 +4,7 @@ import type { Effect } from '../protocol/border.ts';
 import type { RecordId } from '../protocol/ids.ts';
 import type { FormerRecord } from '../protocol/state/former-record.ts';
 import type { KnowledgePiece } from '../protocol/state/knowledge-log.ts';
+import type { LogEntry } from '../protocol/state/log-page.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 
 type Persist = Extract<Effect, { readonly type: 'persist' }>;
@@ -22,6 +23,7 @@ export class CommitGroup {
   /** records that were put and then removed again. Their signatures are not durable either */
   readonly #dropped: RecordId[] = [];
   readonly #before = new Map<string, readonly FormerRecord[]>();
+  readonly #commits: LogEntry[] = [];
   #meta: Omit<StoreMeta, 'knowledge'> = { sequence: 0, wallMs: 0, counter: 0 };
   /** in the order of the steps */
   held: HeldEffect[] = [];
@@ -34,8 +36,9 @@ export class CommitGroup {
   }
 
   /** Adds what one step changed. */
-  add({ put, remove, before, sequence, wallMs, counter }: Persist): void {
+  add({ put, remove, before, commits, sequence, wallMs, counter }: Persist): void {
     this.#meta = { sequence, wallMs, counter };
+    this.#commits.push(...commits);
     for (const { slot, record, isRepair } of put) {
       this.#put.set(slot, record);
       if (isRepair) this.#repaired.add(slot);
@@ -51,7 +54,8 @@ export class CommitGroup {
   }
 
   batch(knowledge: KnowledgePiece): KeptBatch {
-    return { put: this.#put, remove: [...this.#remove], meta: { ...this.#meta, ...knowledge } };
+    const meta = { ...this.#meta, ...knowledge };
+    return { put: this.#put, remove: [...this.#remove], meta, commits: this.#commits };
   }
 
   /** The live records of a key before this group; undefined when the group does not change the key. */

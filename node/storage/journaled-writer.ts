@@ -154,11 +154,13 @@ class PendingSize implements CommitSize {
   readonly appended: number[] = [];
   readonly scattered: number[] = [];
   metaBytes = 0;
+  logEntries = 0;
   #slotMax = -1;
 
   /** @param slotMax LMDB has no greater slot. @returns an undo function, valid until the next `add` */
-  add({ put, remove, meta }: StoreBatch, slotMax: number): () => void {
-    const before = [this.appended.length, this.scattered.length] as const;
+  add({ put, remove, meta, commits = [] }: StoreBatch, slotMax: number): () => void {
+    const before = [this.appended.length, this.scattered.length, this.logEntries] as const;
+    this.logEntries += commits.length;
     this.#slotMax = Math.max(this.#slotMax, slotMax);
     for (const { slot, bytes } of put) {
       (slot > this.#slotMax ? this.appended : this.scattered).push(bytes.length + SEAL_BYTES);
@@ -168,7 +170,7 @@ class PendingSize implements CommitSize {
     const knowledgeBytes = (meta.follows ?? 0) + (meta.knowledge?.length ?? 0);
     this.metaBytes = Math.max(this.metaBytes, META_BYTES_MAX + knowledgeBytes);
     return () => {
-      [this.appended.length, this.scattered.length] = before;
+      [this.appended.length, this.scattered.length, this.logEntries] = before;
     };
   }
 }

@@ -33,6 +33,14 @@ export const STORAGE_KNOBS = {
   journalQuietMs: 250,
 
   /**
+   * Full pages of the log of own commits that are kept, 64 commits and 4 KiB each (ADR 73). Default 4096: 262,144
+   * commits in 16 MiB. Changing it makes the pages of existing stores unreadable, except the newest.
+   */
+  logPages: 4_096,
+  /** After this many commits, memory drops those that LMDB has. Default 256; each takes some 150 bytes. */
+  logUnsettledEntries: 256,
+
+  /**
    * LMDB's file grows by this much at once (preallocation.ts). Default 1 MiB: some 90 commits of 32 records, little for
    * a small store.
    */

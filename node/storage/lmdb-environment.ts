@@ -19,6 +19,9 @@ export const FORMAT_KEY = -2;
 export const OWNER_KEY = -3;
 /** the mark of the journal's frames that LMDB lacks; absent when it lacks none */
 export const JOURNAL_KEY = -4;
+/** the newest page of the log of own commits, and the first key of the ring of older ones (stored-log.ts) */
+export const LOG_KEY = -5;
+export const LOG_RING_KEY = -(2 ** 30);
 
 /**
  * Returns each value without copying it, valid until the next one is read. By default lmdb copies every value: a

@@ -16,6 +16,7 @@
 import { join, resolve as resolvePath } from 'node:path';
 import type { DiskSpace, KeptBatch, Keeper, Storage, StoreBatch, StoreFault } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
+import type { CommitLog } from '../protocol/state/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
 import {
@@ -34,6 +35,7 @@ import { spaceOf } from './lmdb-space.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
 import { takeOwnership, type OwnerCell } from './ownership.ts';
 import { contentOf, sealOf, unseal } from './seal.ts';
+import { LogReader } from './stored-log.ts';
 import { difference, faultOfTally, missingBy, RunningTally, TALLY_LOST, TALLY_ZERO } from './tally.ts';
 import { isKept } from './writing-message.ts';
 import { WritingInPlace } from './writing-in-place.ts';
@@ -91,6 +93,7 @@ export class LmdbStorage implements Storage, Keeper {
   readonly #writer: LmdbWriter;
   readonly #inPlace: WritingInPlace;
   readonly #thread: WritingThread | null;
+  readonly #log: LogReader;
   #waiting: Waiting[] = [];
   /** how many jobs at the front of `#waiting` came back from a thread that died */
   #revived = 0;
@@ -121,6 +124,7 @@ export class LmdbStorage implements Storage, Keeper {
     this.repairs = repairs;
     this.#self = modules?.self ?? null;
     this.#writer = opened.writer;
+    this.#log = new LogReader(opened.db);
     this.#inPlace = new WritingInPlace(opened.writer, opened.dir);
     this.#thread = modules === null ? null : new WritingThread(modules, { dir: opened.dir });
   }
@@ -173,6 +177,12 @@ export class LmdbStorage implements Storage, Keeper {
   read(slot: number): Uint8Array | null {
     const sealed = this.#closing === null ? this.#db.get(slot) : undefined;
     return sealed === undefined ? null : unseal(slot, sealed);
+  }
+
+  /** The durable log of this node's own commits, valid in this turn of the event loop; null: it has none. */
+  commitLog(): CommitLog | null {
+    this.#assertOpen();
+    return this.#log.read();
   }
 
   /** See `spaceOf`. What is only in the journal is not counted. */
@@ -238,7 +248,11 @@ export class LmdbStorage implements Storage, Keeper {
   #enqueue(job: Job): Promise<void> {
     if (this.#closing !== null) return Promise.reject(closed());
     return new Promise((resolve, reject) => {
-      this.#take({ job, resolve, reject });
+      const kept = (): void => {
+        this.#log.add(job?.commits ?? []);
+        resolve();
+      };
+      this.#take({ job, resolve: kept, reject });
     });
   }
 

@@ -20,6 +20,7 @@ import { OpenFile } from './open-file.ts';
 import { Preallocation, commitBytesMax, type CommitSize } from './preallocation.ts';
 import { seal, sealOf, writtenSealOf } from './seal.ts';
 import { metaAfter, type Described } from './store-meta.ts';
+import { logChanges } from './stored-log.ts';
 import { difference, TALLY_ZERO, withoutRecord, withRecord, type Tally } from './tally.ts';
 
 /** What a load found missing. It stays in the tally until `mend`. */
@@ -89,11 +90,17 @@ export class LmdbWriter {
     const slotMax = this.#slotMax;
     const plan = this.#plan(batches, described, missing);
     const meta = plan.described === null ? null : sealedMeta(plan.described);
-    const others = new Map<number, Buffer | null>();
+    const commits = batches.flatMap((batch) => batch?.commits ?? []);
+    const others = new Map<number, Buffer | null>(logChanges(this.#db, commits));
     if (meta !== null) others.set(META_KEY, meta);
     if (journal !== undefined) others.set(JOURNAL_KEY, journal);
+    const size = {
+      ...sizesOf(plan.slots, slotMax),
+      metaBytes: meta?.length ?? 0,
+      logEntries: commits.length,
+    };
     try {
-      this.#usedBytesMax += await this.#makeRoom(sizeOf(plan.slots, slotMax, meta?.length ?? 0));
+      this.#usedBytesMax += await this.#makeRoom(size);
       await this.#commit(plan.slots, others);
       this.assertLinked();
     } catch (error) {
@@ -226,11 +233,14 @@ function without(slots: ReadonlySet<number>, slot: number): ReadonlySet<number> 
   return left;
 }
 
-function sizeOf(slots: ReadonlyMap<number, Buffer | null>, slotMax: number, metaBytes: number): CommitSize {
+function sizesOf(
+  slots: ReadonlyMap<number, Buffer | null>,
+  slotMax: number,
+): Pick<CommitSize, 'appended' | 'scattered'> {
   const appended: number[] = [];
   const scattered: number[] = [];
   for (const [slot, value] of slots) (slot > slotMax ? appended : scattered).push(value?.length ?? 0);
-  return { appended, scattered, metaBytes };
+  return { appended, scattered };
 }
 
 /** After a fatal error LMDB refuses even an empty transaction. Its own writer thread would hang instead. */

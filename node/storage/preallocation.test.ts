@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { open, type RootDatabase } from 'lmdb';
 import { Preallocation, commitBytesMax } from './preallocation.ts';
+import { logChanges } from './stored-log.ts';
+import { testEntries } from '../../test/support/commit-log.ts';
 import { useDirectory } from '../../test/support/directory.ts';
 import { volume } from '../../test/support/volume.ts';
 
@@ -73,6 +75,7 @@ describe('preallocated space', () => {
       replaced: fc.array(fc.tuple(fc.nat(), size), { maxLength: 60 }),
       removed: fc.array(fc.nat(), { maxLength: 400 }),
       metaBytes: fc.oneof(fc.nat(300), fc.nat(20_000)),
+      logEntries: fc.oneof(fc.nat(3), fc.nat(4_000)),
     });
     let taken = 0;
     await fc.assert(
@@ -84,7 +87,8 @@ describe('preallocated space', () => {
           eventTurnBatching: false,
         });
         let slots = 0;
-        for (const { appended, replaced, removed, metaBytes } of steps) {
+        let logged = 0;
+        for (const { appended, replaced, removed, metaBytes, logEntries } of steps) {
           const puts = new Map<number, number>();
           const gone = new Set<number>();
           if (slots > 0) {
@@ -93,12 +97,15 @@ describe('preallocated space', () => {
           }
           const before = statsOf(store);
           const room = commitBytesMax(
-            { appended, scattered: [...puts.values(), ...[...gone].map(() => 0)], metaBytes },
+            { appended, scattered: [...puts.values(), ...[...gone].map(() => 0)], metaBytes, logEntries },
             { usedBytes: (before.lastPageNumber + 1) * before.pageSize, pageBytes: before.pageSize },
           );
           const first = slots;
           slots += appended.length;
+          const log = logChanges(store, testEntries(logEntries, logged));
+          logged += logEntries;
           await store.batch(() => {
+            for (const [key, page] of log) void store.put(key, page);
             for (const [i, bytes] of appended.entries()) void store.put(first + i, Buffer.alloc(bytes, i));
             for (const [slot, bytes] of puts) void store.put(slot, Buffer.alloc(bytes, slot));
             for (const slot of gone) void store.remove(slot);

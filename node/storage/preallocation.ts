@@ -12,6 +12,7 @@
  * commit.
  */
 import { open, type FileHandle } from 'node:fs/promises';
+import { PAGE_ENTRIES } from '../protocol/state/log-page.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
 const { preallocatedBytes: GROWTH_BYTES, preallocatedBytesMin: LEFT_BYTES_MIN } = STORAGE_KNOBS;
@@ -75,6 +76,8 @@ export interface CommitSize {
   readonly scattered: readonly number[];
   /** bytes of the store's description */
   readonly metaBytes: number;
+  /** entries that are appended to the log of own commits */
+  readonly logEntries: number;
 }
 
 /**
@@ -85,7 +88,7 @@ export interface CommitSize {
  * @see lmdb dependencies/lmdb/libraries/liblmdb/mdb.c, mdb_page_touch, mdb_page_split, mdb_rebalance, mdb_freelist_save
  */
 export function commitBytesMax(
-  { appended, scattered, metaBytes }: CommitSize,
+  { appended, scattered, metaBytes, logEntries }: CommitSize,
   { usedBytes, pageBytes }: { readonly usedBytes: number; readonly pageBytes: number },
 ): number {
   const usedPages = Math.ceil(usedBytes / pageBytes);
@@ -102,11 +105,14 @@ export function commitBytesMax(
   const branches =
     Math.ceil(leaves / 16) + Math.min(3 * scattered.length, Math.ceil(usedPages / 16)) + DEPTH_MAX;
   const meta = Math.ceil((metaBytes + NODE_BYTES) / pageBytes) + 2;
-  const lists = Math.ceil((8 * (usedPages + leaves + branches)) / pageBytes) + 2 * DEPTH_MAX;
-  return (leaves + branches + meta + lists) * pageBytes;
+  const log = logEntries === 0 ? 0 : (Math.ceil(logEntries / PAGE_ENTRIES) + 1) * PAGES_PER_LOG_PAGE;
+  const lists = Math.ceil((8 * (usedPages + leaves + branches + log)) / pageBytes) + 2 * DEPTH_MAX;
+  return (leaves + branches + meta + log + lists) * pageBytes;
 }
 
 /** header, key and offset of an entry, with the header of a page of its own; rounded up */
 const NODE_BYTES = 48;
+/** a page of the log: two pages for its bytes, a leaf and its neighbour, and three branches */
+const PAGES_PER_LOG_PAGE = 7;
 /** a deeper tree would exceed any disk */
 const DEPTH_MAX = 8;

@@ -9,10 +9,12 @@
  *     values × (slot, u32 length, bytes as they are stored)
  *     removes × slot
  *     knowledge
+ *     u32 commits, commits × (f64 first, u32 leaves, 32 hash); frames of earlier versions end before this
  *
  * The answer is u32 0; or u32 1, u32 length and the failure as JSON text.
  */
 import type { BatchMeta, KeptBatch, StoreBatch } from '../ports.ts';
+import { HASH_BYTES } from '../protocol/state/commit-tree.ts';
 import { keptFormOf } from '../protocol/state/kept-record.ts';
 import { StorageFailedError } from '../errors.ts';
 
@@ -20,6 +22,7 @@ const BATCH = 1;
 const FAILED = 1;
 const HEAD_BYTES = 8 * 4 + 3 * 8;
 const ENTRY_HEAD_BYTES = 8 + 4;
+const COMMIT_BYTES = 8 + 4 + HASH_BYTES;
 const ANSWER_HEAD_BYTES = 2 * 4;
 /** Even when escaped and wrapped in JSON, this much text fits into the smallest message. */
 const DETAIL_CHARS_MAX = 300;
@@ -36,10 +39,10 @@ export function writeBatch(
   epoch: number,
   memoryOf: (bytes: number) => ArrayBuffer,
 ): ArrayBuffer {
-  const { remove, meta } = batch;
+  const { remove, meta, commits = [] } = batch;
   const { records, values } = entriesOf(batch);
   const knowledge = meta.knowledge ?? NO_BYTES;
-  let bytes = HEAD_BYTES + 8 * remove.length + knowledge.length;
+  let bytes = HEAD_BYTES + 8 * remove.length + knowledge.length + 4 + commits.length * COMMIT_BYTES;
   for (const entry of [...records, ...values]) bytes += ENTRY_HEAD_BYTES + entry.bytes.length;
   const message = new Writer(memoryOf(bytes));
   for (const number of [BATCH, epoch, 0, meta.follows ?? 0]) message.u32(number);
@@ -49,6 +52,12 @@ export function writeBatch(
   for (const { slot, bytes: content } of [...records, ...values]) message.entry(slot, content);
   for (const slot of remove) message.f64(slot);
   message.bytes(knowledge);
+  message.u32(commits.length);
+  for (const { first, leaves, hash } of commits) {
+    message.f64(first);
+    message.u32(leaves);
+    message.bytes(hash);
+  }
   return message.memory;
 }
 
@@ -89,7 +98,12 @@ export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readon
   const remove = times(removes, () => message.f64());
   const knowledge = knowledgeBytes === 0 ? null : Buffer.from(message.bytes(knowledgeBytes - 1));
   const meta: BatchMeta = { sequence, wallMs, counter, knowledge, ...(follows > 0 && { follows }) };
-  return { epoch: epoch ?? 0, batch: { put, remove, meta } };
+  const commits = times(message.isAtEnd ? 0 : message.u32(), () => ({
+    first: message.f64(),
+    leaves: message.u32(),
+    hash: new Uint8Array(message.bytes(HASH_BYTES)),
+  }));
+  return { epoch: epoch ?? 0, batch: { put, remove, meta, commits } };
 }
 
 type Numbers = [number, number, number];
@@ -164,6 +178,10 @@ class Reader {
 
   constructor(memory: ArrayBuffer) {
     this.#bytes = Buffer.from(memory);
+  }
+
+  get isAtEnd(): boolean {
+    return this.#at === this.#bytes.length;
   }
 
   u32(): number {

@@ -1,9 +1,10 @@
 /** Signed notes of a real node: what they say is true, and an honest node never contradicts itself. */
 import { startProcessCluster, type ProcessSite } from '../../chaos/worlds/processes/cluster.ts';
 import { LatticeClient } from '../../chaos/worlds/client.ts';
-import { StateResponse } from '../../node/http/schemas.ts';
+import { LogResponse, StateResponse } from '../../node/http/schemas.ts';
 import { doContradict, storyOfNote } from '../../node/protocol/state/contradiction.ts';
 import { readStateNote, type StateNote } from '../../node/protocol/state/state-note.ts';
+import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
 
 let cluster: ProcessSite;
 
@@ -36,6 +37,29 @@ it('a node signs its root and the end of its log, over a restart too', async () 
   expect(new Set(sequences).size).toBe(3);
   const stories = notes.flatMap((note) => storyOfNote(note) ?? []);
   expect(stories.some((one) => stories.some((other) => doContradict(one, other)))).toBe(false);
+}, 120_000);
+
+it('a node proves after a kill that its log goes on, and has a write', async () => {
+  const [node] = cluster.nodes;
+  if (node === undefined) throw new Error('one node');
+  const client = new LatticeClient(() => node.url, null, { timeoutMs: 5_000 });
+  const get = async (path: string) => (await fetch(`${node.url}/api/lattice/${path}`)).json();
+  for (let i = 0; i < 70; i += 1) expect(await client.put('logged', i)).toMatchObject({ outcome: 'ok' });
+  const old = LogResponse.parse(await get('log'));
+  await node.kill();
+  await node.start();
+  expect(await get('log')).toEqual(old);
+  expect(await client.put('logged', 'last')).toMatchObject({ outcome: 'ok' });
+  client.close();
+  const sequence = (await noteOf(node.url)).log?.sequence;
+  const { proof } = (await get('state/logged?proof=1')) as { proof: unknown };
+  const now = await get(`log?from=${old.size}&sequence=${sequence}`);
+  expect(now).toMatchObject({ size: old.size + 1, inclusion: { index: old.size } });
+  expect(judgeCheckpoints([old, now], [proof], null)).toMatchObject({ ok: true, hasContradiction: false });
+  expect(judgeCheckpoints([old], [proof], null).ok).toBe(false);
+  expect(await get(`log?size=${old.size}`)).toEqual(old);
+  for (const query of [`size=${old.size + 2}`, `from=${old.size + 2}`, 'sequence=1'])
+    expect(await get(`log?${query}`)).toMatchObject({ status: 404, size: old.size + 1, size_min: 1 });
 }, 120_000);
 
 async function noteOf(url: string): Promise<StateNote> {

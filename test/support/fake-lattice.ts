@@ -24,8 +24,10 @@ import type {
 import type { DatedEvent, LatticeEvent } from '../../node/protocol/events.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import { isWithin } from '../../node/protocol/state/key-range.ts';
+import { logOf, testEntries } from './commit-log.ts';
+import { testIdentity } from './records.ts';
 
-const PEER_ID = '12D3KooWFakeNode' as NodeId;
+const PEER_ID = testIdentity(1).id;
 
 export class FakeLattice implements LatticeApi {
   readonly values = new Map<string, ReadEntry>();
@@ -114,6 +116,12 @@ export class FakeLattice implements LatticeApi {
       records: [],
       path: { version: 1, siblings: [], entries: ids.map((id) => ({ path: id, ids: [id] })) },
     };
+  }
+
+  /** One commit for each write, whose hash says nothing about the write. */
+  commitLog(): ReturnType<LatticeApi['commitLog']> {
+    this.#assertWhole();
+    return this.#sequence === 0 ? null : logOf(testEntries(this.#sequence));
   }
 
   async state(): ReturnType<LatticeApi['state']> {
@@ -218,11 +226,12 @@ export class FakeLattice implements LatticeApi {
       ],
       members: {
         admitted: 4,
+        activeView: null,
         isMember: true,
         counted: 3,
         majority: 2,
         zones: [],
-        absent: [{ id: '12D3KooWAway' as NodeId, heardAtMs: 1, countsUntilMs: 2 }],
+        absent: [{ id: '12D3KooWAway' as NodeId, silentMs: 1, heardAtMs: 1, countsUntilMs: 2 }],
       },
       warnings: this.told,
     };

@@ -251,19 +251,62 @@ def public_key_of(peer_id):
 # ── signed notes ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
 
-def read_note(note):
-    """Returns the node, and the last sequence and hash of its log; None when the note does not tell them."""
+def open_note(note):
+    """Returns the node that signed it, and its lines."""
     text, signature_line = note.rsplit('\n\n', 1)
     text += '\n'
-    name, peer_id = text.split('\n')[0], text.split('\n')[0].rsplit('/', 1)[1]
+    name, peer_id = text.split('\n')[0], text.split('\n')[0].split('/')[3]
     key = public_key_of(peer_id)
     dash, signed_by, signature = signature_line.rstrip('\n').split(' ')
     signature = base64.b64decode(signature)
     key_hash = sha256(name.encode() + b'\n\1' + key).digest()[:4]
     require((dash, signed_by, signature[:4]) == ('\u2014', name, key_hash), 'another key')
     verify(key, signature[4:], text.encode())
-    log = [line.split(' ')[1:] for line in text.split('\n') if line.startswith('log ')]
+    return peer_id, text.split('\n')
+
+
+def read_note(note):
+    """Returns the node, and the last sequence and hash of its log; None when the note does not tell them."""
+    peer_id, lines = open_note(note)
+    log = [line.split(' ')[1:] for line in lines if line.startswith('log ')]
     return peer_id, (int(log[0][0]), base64.b64decode(log[0][1])) if log else None
+
+
+def read_checkpoint(note):
+    """Returns the name, size and root of a log."""
+    _, (origin, size, root, _) = open_note(note)
+    return origin, int(size), base64.b64decode(root)
+
+
+def climb(node, last, start, proof):
+    """The walk of RFC 9162, 2.1.3.2 and 2.1.4.2. Returns the root over the left siblings, and that over all."""
+    left = whole = start
+    for sibling in proof:
+        require(last > 0, 'a proof that is too long')
+        if node & 1 or node == last:
+            left, whole = node_hash(sibling, left), node_hash(sibling, whole)
+            while node and not node & 1:
+                node, last = node >> 1, last >> 1
+        else:
+            whole = node_hash(whole, sibling)
+        node, last = node >> 1, last >> 1
+    require(last == 0, 'a proof that is too short')
+    return left, whole
+
+
+def verify_inclusion(leaf, index, proof, checkpoint):
+    _, size, root = read_checkpoint(checkpoint)
+    require(index < size and climb(index, size - 1, leaf, proof)[1] == root, 'a commit that the log does not have')
+
+
+def verify_consistency(older, newer, proof):
+    (origin, old_size, old_root), (new_origin, size, root) = read_checkpoint(older), read_checkpoint(newer)
+    require(origin == new_origin and old_size < size and proof, 'no earlier checkpoint of this log')
+    start, *rest = proof if old_size & (old_size - 1) else [old_root, *proof]
+    node, last = old_size - 1, size - 1
+    while node & 1:
+        node, last = node >> 1, last >> 1
+    require(climb(node, last, start, rest) == (old_root, root), 'a log that was rewritten')
 
 
 # ── the vectors ──────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -315,6 +358,18 @@ def check_notes():
     expect_refusal(lambda: read_note(forged), 'a forged note')
 
 
+def check_logs():
+    log = vectors('log-v1.json')
+    hashes = lambda texts: [base64.b64decode(text) for text in texts]
+    leaves, newest = [sha256(b'\0' + bytes.fromhex(one)).digest() for one in log['statements']], log['checkpoints'][-1]
+    for index, proof in enumerate(map(hashes, log['inclusions'])):
+        verify_inclusion(leaves[index], index, proof, newest)
+        expect_refusal(lambda: verify_inclusion(leaves[index - 1], index, proof, newest), 'another commit')
+    for older, proof in zip(log['checkpoints'], map(hashes, log['consistencies'])):
+        verify_consistency(older, newest, proof)
+        expect_refusal(lambda: verify_consistency(older, newest, [leaves[0], *proof[1:]]), 'a forged proof')
+
+
 def check_proofs():
     for vector in vectors('proof-v1.json')['valid']:
         require(verify_proof(vector['document']) == vector['value'], 'another value')
@@ -335,6 +390,7 @@ if __name__ == '__main__':
         'acknowledgements': check_acknowledgements,
         'proofs': check_proofs,
         'notes': check_notes,
+        'logs': check_logs,
     }
     for what, check in checks.items():
         try:

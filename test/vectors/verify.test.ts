@@ -9,5 +9,5 @@ if (!hasPython) console.log('skipped: the verifier in Python needs python3 with 
 (hasPython ? it : it.skip)('a verifier in Python agrees with all vectors', () => {
   const { status, stdout, stderr } = spawnSync('python3', [VERIFIER], { encoding: 'utf8' });
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-  expect(stdout.trim().split('\n')).toHaveLength(5);
+  expect(stdout.trim().split('\n')).toHaveLength(6);
 });

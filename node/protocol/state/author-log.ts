@@ -2,6 +2,7 @@
 import { publicKeyOf, type NodeId } from '../ids.ts';
 import { HASH_BYTES, LEAVES_MAX, PartialTree } from './commit-tree.ts';
 import { hashOfStatement, sealBytes, statementOf, writeSealHead } from './commit.ts';
+import type { LogEntry } from './log-page.ts';
 import type { DraftRecord } from './record.ts';
 
 /** The last commit of a log: its last sequence and its hash, 32 bytes. */
@@ -16,6 +17,7 @@ export class AuthorLog {
   #head: Uint8Array = new Uint8Array(HASH_BYTES);
   /** of the last commit; 0: none since the start */
   #last = 0;
+  readonly #untaken: LogEntry[] = [];
 
   /** @param sign Ed25519 of `self` */
   constructor(self: NodeId, sign: (bytes: Uint8Array) => Uint8Array) {
@@ -36,6 +38,11 @@ export class AuthorLog {
   /** Restores the head from the store. */
   load(head: Uint8Array): void {
     this.#head = head;
+  }
+
+  /** The commits since the last call, for the store. */
+  take(): readonly LogEntry[] {
+    return this.#untaken.splice(0);
   }
 
   /**
@@ -72,6 +79,7 @@ export class AuthorLog {
     }
     this.#head = hashOfStatement(statement);
     this.#last = first.dot.sequence + leaves - 1;
+    this.#untaken.push({ first: first.dot.sequence, leaves, hash: this.#head });
   }
 }
 

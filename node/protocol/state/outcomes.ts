@@ -1,4 +1,5 @@
 /** What a replica answers: to a write, to another node's record, and to the store. */
+import type { LogEntry } from './log-page.ts';
 import type { RecordChanges } from './pending-changes.ts';
 import type { Full } from './quotas.ts';
 import type { SignedRecord } from './record.ts';
@@ -18,6 +19,8 @@ export type MergeOutcome = 'fresh' | 'known' | 'covered' | 'ahead' | 'full' | 'c
 
 /** What must become durable together. */
 export interface Changes extends RecordChanges {
+  /** what this node signed */
+  readonly commits: readonly LogEntry[];
   /** last sequence used by this node */
   readonly sequence: number;
   /** the clock: greatest stamp seen */

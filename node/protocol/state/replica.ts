@@ -411,7 +411,7 @@ export class Replica {
     if (!this.#live.hasChanged && sequence === this.#sequenceTaken && !isDue) return null;
     this.#sequenceTaken = sequence;
     const { wallMs, counter } = this.#clock;
-    return { ...this.#live.takeChanges(), sequence, wallMs, counter };
+    return { ...this.#live.takeChanges(), commits: this.#log.take(), sequence, wallMs, counter };
   }
 
   /** The incidents found since the last call. */

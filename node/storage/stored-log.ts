@@ -1,0 +1,73 @@
+/**
+ * The log of the node's own commits in LMDB (ADR 73). The newest page has a key of its own. Older ones lie in a ring of
+ * keys, where a new page replaces the oldest. They are written in the same transaction as the commits' records.
+ */
+import { CommitLog } from '../protocol/state/commit-log.ts';
+import {
+  appended,
+  decodePage,
+  encodePage,
+  newerThan,
+  type LogEntry,
+  type LogPage,
+} from '../protocol/state/log-page.ts';
+import { STORAGE_KNOBS } from './knobs.ts';
+import { LOG_KEY, LOG_RING_KEY, type Database } from './lmdb-environment.ts';
+import { seal, unseal } from './seal.ts';
+
+const { logPages, logUnsettledEntries } = STORAGE_KNOBS;
+
+/** The values by key that append these entries to the log. */
+export function logChanges(db: Database, entries: readonly LogEntry[]): ReadonlyMap<number, Buffer> {
+  const pages = entries.length === 0 ? [] : appended(readPage(db, LOG_KEY), entries);
+  return new Map(
+    pages.map((page, i) => {
+      const key = i === pages.length - 1 ? LOG_KEY : ringKey(page.number);
+      return [key, seal(key, encodePage(page))];
+    }),
+  );
+}
+
+/** Reads the log: what LMDB has, and the durable entries that are still in the journal. */
+export class LogReader {
+  readonly #db: Database;
+  /** durable entries that LMDB may lack */
+  #unsettled: LogEntry[] = [];
+  #trimAt: number = logUnsettledEntries;
+
+  constructor(db: Database) {
+    this.#db = db;
+  }
+
+  /** To be called when these entries have become durable. */
+  add(entries: readonly LogEntry[]): void {
+    // Copies, because each hash would keep a whole pool of Node's buffers alive.
+    for (const entry of entries) this.#unsettled.push({ ...entry, hash: new Uint8Array(entry.hash) });
+    if (this.#unsettled.length < this.#trimAt) return;
+    this.#unsettled = [...newerThan(readPage(this.#db, LOG_KEY), this.#unsettled)];
+    this.#trimAt = this.#unsettled.length + logUnsettledEntries;
+  }
+
+  /** The log as it is durable now, valid in this turn of the event loop; null: it has no commit. */
+  read(): CommitLog | null {
+    const recent = appended(readPage(this.#db, LOG_KEY), this.#unsettled);
+    const newest = recent.at(-1);
+    if (newest === undefined) return null;
+    const at = (number: number): LogPage | null => {
+      const page = recent.find((one) => one.number === number) ?? readPage(this.#db, ringKey(number));
+      return page?.name === newest.name && page.number === number ? page : null;
+    };
+    return new CommitLog({ newest, oldest: Math.max(0, newest.number - logPages), at });
+  }
+}
+
+/** @returns null when there is none, or it is damaged */
+function readPage(db: Database, key: number): LogPage | null {
+  const sealed = db.get(key);
+  const bytes = sealed === undefined ? null : unseal(key, sealed);
+  return bytes === null ? null : decodePage(Buffer.from(bytes));
+}
+
+function ringKey(page: number): number {
+  return LOG_RING_KEY + (page % logPages);
+}
