@@ -1,5 +1,6 @@
-import { writeCheckpoint } from '../node/protocol/state/checkpoint.ts';
+import { originOf, writeCheckpoint } from '../node/protocol/state/checkpoint.ts';
 import type { CommitLog } from '../node/protocol/state/commit-log.ts';
+import { verifierKey } from '../node/protocol/state/signed-note.ts';
 import { base64 } from '../node/protocol/state/strict-json.ts';
 import { logOf, testEntries } from '../test/support/commit-log.ts';
 import { testIdentity } from '../test/support/records.ts';
@@ -11,8 +12,8 @@ const honest = logOf(testEntries(9));
 const rewritten = logOf(testEntries(10).toSpliced(2, 1));
 const old = answer(honest, 5);
 
-it('accepts a log that goes on, in any order of the files', () => {
-  expect(judgeCheckpoints([answer(honest, 9, 5), old], [], ada.id)).toMatchObject({
+it('accepts a log that goes on', () => {
+  expect(judgeCheckpoints([old, answer(honest, 9, 5)], [], ada.id)).toMatchObject({
     hasContradiction: false,
     lines: expect.arrayContaining(['consistent: the 9 commits begin with the 5 from before']),
   });
@@ -24,6 +25,8 @@ it('finds two roots for one size', () => {
 
 it.each([
   ['a rewritten log', answer(rewritten, 9, 5), 'no valid proof'],
+  ['a log that shrank', answer(honest, 4), 'shrank'],
+  ['another verifier key', { ...old, verifier_key: 'x' }, 'differ from its checkpoint'],
   ['a missing proof', answer(honest, 9), 'no valid proof'],
   ['a log with another name', answer(logOf(testEntries(5, 1)), 5), 'different logs'],
   ['a changed size', { ...old, checkpoint: old.checkpoint.replace('\n5\n', '\n6\n') }, 'not signed'],
@@ -40,6 +43,7 @@ it('refuses another signer than the expected one', () => {
 
 function answer(log: CommitLog, size: number, from?: number) {
   const checkpoint = writeCheckpoint({ name: log.name, size, root: log.root(size) as Uint8Array }, ada);
+  const key = verifierKey(originOf(ada.id, log.name), ada.id);
   const consistency = from && { from, proof: log.consistency(from, size)?.map(base64) };
-  return { success: true, peer_id: ada.id, checkpoint, verifier_key: '', size, size_min: 1, consistency };
+  return { success: true, peer_id: ada.id, checkpoint, verifier_key: key, size, size_min: 1, consistency };
 }

@@ -8,6 +8,7 @@ import { hashOfStatement } from '../node/protocol/state/commit.ts';
 import { isConsistent, isIncluded } from '../node/protocol/state/log-proofs.ts';
 import { verifyDocument } from '../node/protocol/state/proof-document.ts';
 import { signedOf } from '../node/protocol/state/record.ts';
+import { verifierKey } from '../node/protocol/state/signed-note.ts';
 import { base64, base64Of } from '../node/protocol/state/strict-json.ts';
 import type { StoriesVerdict } from './stories.ts';
 
@@ -15,9 +16,9 @@ import type { StoriesVerdict } from './stories.ts';
 type Answer = Checkpoint & Pick<LogResponse, 'consistency' | 'inclusion'>;
 
 /**
- * @param jsons one or more answers, in any order
+ * @param jsons one or more answers, the oldest first
  * @param documents proof documents, whose winning records the log must have
- * @param signer who must have signed the checkpoints; null: anybody
+ * @param signer who must have signed the checkpoints and documents; null: anybody
  */
 export function judgeCheckpoints(
   jsons: readonly unknown[],
@@ -25,7 +26,7 @@ export function judgeCheckpoints(
   signer: NodeId | null,
 ): StoriesVerdict {
   try {
-    const answers = jsons.map((json) => answerOf(json, signer)).sort((a, b) => a.size - b.size);
+    const answers = jsons.map((json) => answerOf(json, signer));
     const origins = new Set(answers.map(({ peerId, name }) => originOf(peerId, name)));
     if (origins.size > 1) throw new CodecError(`these are different logs: ${[...origins].join(', ')}`);
     const lines = answers.map(
@@ -38,7 +39,10 @@ export function judgeCheckpoints(
       lines.push(`contradiction: ${fork.peerId} signed two roots for its first ${fork.size} commits`);
       return { ok: true, lines, hasContradiction: true };
     }
-    lines.push(...continuations(answers), ...documents.map((document) => inclusion(answers, document)));
+    lines.push(
+      ...continuations(answers),
+      ...documents.map((document) => inclusion(answers, document, signer)),
+    );
     return { ok: true, lines, hasContradiction: false };
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
@@ -52,14 +56,18 @@ function answerOf(json: unknown, signer: NodeId | null): Answer {
   const answer = { ...parsed.data, ...readCheckpoint(parsed.data.checkpoint) };
   if (signer !== null && answer.peerId !== signer)
     throw new CodecError(`it is signed by ${answer.peerId}, not by ${signer}`);
+  const key = verifierKey(originOf(answer.peerId, answer.name), answer.peerId);
+  if (answer.peer_id !== answer.peerId || answer.verifier_key !== key || parsed.data.size !== answer.size)
+    throw new CodecError('the fields of an answer differ from its checkpoint');
   return answer;
 }
 
-/** @param answers by size, with one root for each size. @throws CodecError unless each continues the one before */
+/** @param answers with one root for each size. @throws CodecError unless each continues the one before */
 function continuations(answers: readonly Answer[]): readonly string[] {
   return answers.flatMap((older, i) => {
     const size = answers[i + 1]?.size ?? older.size;
     if (size === older.size) return [];
+    if (size < older.size) throw new CodecError(`it shrank from ${older.size} to ${size} commits`);
     const isProven = answers.some(
       (newer) => newer.size === size && isConsistent(older, newer, hashesOf(newer.consistency?.proof ?? [])),
     );
@@ -69,8 +77,8 @@ function continuations(answers: readonly Answer[]): readonly string[] {
 }
 
 /** @throws CodecError unless an answer proves the commit of the document's winning record */
-function inclusion(answers: readonly Answer[], document: unknown): string {
-  const verdict = verifyDocument(document, null);
+function inclusion(answers: readonly Answer[], document: unknown, signer: NodeId | null): string {
+  const verdict = verifyDocument(document, signer);
   if (!verdict.ok || verdict.winner === null) throw new CodecError('a file is no valid proof of a record');
   const { id, dot } = verdict.winner;
   const leaf = hashOfStatement(signedOf(verdict.winner).message);

@@ -28,9 +28,9 @@ FILE may also hold a signed note, or the API's answer to GET /api/lattice/state?
 With several notes, it says whether two of them prove that their node contradicted
 itself. You can mix notes with evidence in hex from the event "equivocation".
 
-FILEs may also hold answers to GET /api/lattice/log of one node. Each must prove that
-it continues the next smaller one (from=). With proof documents among them, an answer
-must also prove that the log has each winning record (sequence=).
+FILEs may also hold answers to GET /api/lattice/log of one node, the oldest first.
+Each must prove that it continues the one before (from=). With proof documents among
+them, an answer must also prove that the log has each winning record (sequence=).
 
 FILE may also hold the API's answer to a write with signatures=1. It then lists the
 nodes that signed that they have the write on disk.

@@ -42,12 +42,12 @@ import { WritingInPlace } from './writing-in-place.ts';
 import { WritingThread, type WritingThreadModules } from './writing-thread.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
-const FORMAT = 'aethel-store/8';
+const FORMAT = 'aethel-store/9';
 /**
- * A store in one of these formats is upgraded when it is opened. Version 7 had no addenda in its knowledge, 6 kept a
- * longer version vector, 5 no collected tombstones, 4 had no commits; those before had no journal.
+ * A store in one of these formats is upgraded when it is opened. Version 8 had no log of commits, 7 no addenda in its
+ * knowledge, 6 a longer version vector, 5 no collected tombstones, 4 no commits; those before had no journal.
  */
-const FORMATS_BEFORE = [2, 3, 4, 5, 6, 7].map((version) => `aethel-store/${version}`);
+const FORMATS_BEFORE = [2, 3, 4, 5, 6, 7, 8].map((version) => `aethel-store/${version}`);
 
 /**
  * The first entries of a store that has lost everything. Sequence and clock are those of a new node, which must not

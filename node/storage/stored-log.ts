@@ -44,7 +44,11 @@ export class LogReader {
     // Copies, because each hash would keep a whole pool of Node's buffers alive.
     for (const entry of entries) this.#unsettled.push({ ...entry, hash: new Uint8Array(entry.hash) });
     if (this.#unsettled.length < this.#trimAt) return;
-    this.#unsettled = [...newerThan(readPage(this.#db, LOG_KEY), this.#unsettled)];
+    try {
+      this.#unsettled = [...newerThan(readPage(this.#db, LOG_KEY), this.#unsettled)];
+    } catch {
+      // The entries are durable, so their commit must not fail. The next write reports a broken LMDB.
+    }
     this.#trimAt = this.#unsettled.length + logUnsettledEntries;
   }
 
