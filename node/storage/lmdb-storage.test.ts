@@ -106,7 +106,7 @@ describe('LmdbStorage', () => {
     const opened = LmdbStorage.open(dir);
     await expect(opened).rejects.toMatchObject({
       constructor: StorageFormatError,
-      message: expect.stringMatching(/aethel-store\/99.*aethel-store\/8/),
+      message: expect.stringMatching(/aethel-store\/99.*aethel-store\/9/),
     });
   });
 
