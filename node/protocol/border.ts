@@ -10,7 +10,7 @@ import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
 import type { Digest, NodeId, RecordId } from './ids.ts';
 import type { MemberVerdict } from './members/certificate.ts';
 import type { Rest } from './members/rest.ts';
-import type { FormerRecord } from './state/former-record.ts';
+import type { Before } from './state/pending-changes.ts';
 import type { LogEntry } from './state/log-page.ts';
 import type { Loss } from './state/loss.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './state/record.ts';
@@ -239,8 +239,8 @@ export type Effect =
       readonly type: 'persist';
       readonly put: readonly StoredRecord[];
       readonly remove: readonly number[];
-      /** each key that gained or lost a record, with its live records before this step */
-      readonly before: ReadonlyMap<string, readonly FormerRecord[]>;
+      /** one entry for each change of a key; the first of a key has its live records before this step */
+      readonly before: readonly Before[];
       /** what this node signed in this step */
       readonly commits: readonly LogEntry[];
       /** last sequence this node used, and the greatest stamp it has seen: durable before use */

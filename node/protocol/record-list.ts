@@ -137,8 +137,8 @@ function readGroup(
   const id = nodeIdOf(author);
   const first = reader.varint();
   // Copies: a record may be kept for longer than the message.
-  const previous = Uint8Array.from(reader.bytes(HASH_BYTES));
-  const signature = Uint8Array.from(reader.bytes(SIGNATURE_BYTES));
+  const previous = reader.bytes(HASH_BYTES).slice();
+  const signature = reader.bytes(SIGNATURE_BYTES).slice();
   const members = reader.varint() + 1;
   if (members > membersMax) throw new CodecError(`group of ${members} records, at most ${membersMax}`);
   checkPlace(leaves, 0, first);
@@ -179,6 +179,8 @@ function follows({ record: before, seal: last }: Member, record: SignedRecord, s
 }
 
 function isOneGroup(last: SignedRecord, next: SignedRecord): boolean {
+  // Most groups are whole commits, and the next one has another signature. Reading two seals takes longer.
+  if (last.signed !== undefined && last.signed.signature[0] !== next.signed?.signature[0]) return false;
   const [seal, after] = [sealOf(last), sealOf(next)];
   return seal !== null && after !== null && follows({ record: last, seal }, next, after);
 }

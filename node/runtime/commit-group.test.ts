@@ -1,7 +1,8 @@
 import { testIdentity, testRecord } from '../../test/support/records.ts';
+import type { Before } from '../protocol/state/pending-changes.ts';
 import { CommitGroup } from './commit-group.ts';
 
-const step = { type: 'persist', before: new Map(), commits: [], sequence: 1, wallMs: 1, counter: 0 } as const;
+const step = { type: 'persist', before: [], commits: [], sequence: 1, wallMs: 1, counter: 0 } as const;
 
 it('names a record that it does not store, because members must not get it before the commit', () => {
   const record = testRecord({ author: testIdentity(1) });
@@ -18,4 +19,19 @@ it('removes a repaired record from the store, which has its damaged bytes', () =
   group.add({ ...step, put: [], remove: [1] });
   const { put, remove } = group.batch({ knowledge: new Uint8Array() });
   expect([put.size, remove]).toEqual([0, [1]]);
+});
+
+it('knows a key as it was before its first change, whenever it is asked', () => {
+  const first = [testRecord({ author: testIdentity(1) })];
+  const second = [testRecord({ author: testIdentity(2) })];
+  const group = new CommitGroup();
+  const change = (...before: Before[]): void => group.add({ ...step, put: [], remove: [], before });
+  change(['a', []], ['a', first]);
+  expect(group.before('a')).toEqual([]);
+  change(['a', second], ['b', first]);
+  change(['b', second]);
+  expect([...group.changedKeys()].map((key) => [key, group.before(key)])).toEqual([
+    ['a', []],
+    ['b', first],
+  ]);
 });

@@ -22,7 +22,10 @@ export class CommitGroup {
   readonly #repaired = new Set<number>();
   /** records that were put and then removed again. Their signatures are not durable either */
   readonly #dropped: RecordId[] = [];
+  /** Only watchers and the readers of a failing store need this map, so it is filled when they ask. */
   readonly #before = new Map<string, readonly FormerRecord[]>();
+  /** of the steps that are not in that map yet */
+  readonly #unread: Persist['before'][] = [];
   readonly #commits: LogEntry[] = [];
   #meta: Omit<StoreMeta, 'knowledge'> = { sequence: 0, wallMs: 0, counter: 0 };
   /** in the order of the steps */
@@ -43,7 +46,7 @@ export class CommitGroup {
       this.#put.set(slot, record);
       if (isRepair) this.#repaired.add(slot);
     }
-    for (const [key, live] of before) if (!this.#before.has(key)) this.#before.set(key, live);
+    this.#unread.push(before);
     // A record that comes and goes within one group is never stored.
     for (const slot of remove) {
       const dropped = this.#put.get(slot);
@@ -60,15 +63,21 @@ export class CommitGroup {
 
   /** The live records of a key before this group; undefined when the group does not change the key. */
   before(key: string): readonly FormerRecord[] | undefined {
-    return this.#before.get(key);
+    return this.#byKey().get(key);
   }
 
   changedKeys(): Iterable<string> {
-    return this.#before.keys();
+    return this.#byKey().keys();
   }
 
   *recordIds(): Generator<RecordId, void, undefined> {
     for (const { id } of this.#put.values()) yield id;
     yield* this.#dropped;
+  }
+
+  #byKey(): ReadonlyMap<string, readonly FormerRecord[]> {
+    for (const step of this.#unread.splice(0))
+      for (const [key, live] of step) if (!this.#before.has(key)) this.#before.set(key, live);
+    return this.#before;
   }
 }

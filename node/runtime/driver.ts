@@ -120,7 +120,8 @@ export class Driver {
       if (effect.type === 'persist') changes = effect;
       this.#perform(effect);
     }
-    if (changes !== null) for (const listener of this.#changeListeners) listener(changes.before.keys());
+    if (changes !== null)
+      for (const listener of this.#changeListeners) listener(changes.before.map(([key]) => key));
   }
 
   /** Resolves when the records are durable here. */

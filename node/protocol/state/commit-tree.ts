@@ -27,7 +27,7 @@ nodeInput[0] = 1;
 /** @returns how many hashes lead from this leaf to the root */
 export function pathLength(leaves: number, index: number): number {
   let length = 0;
-  for (let [width, node] = [leaves, index]; width > 1; width = Math.ceil(width / 2), node >>= 1)
+  for (let width = leaves, node = index; width > 1; width = (width + 1) >> 1, node >>= 1)
     if ((node ^ 1) < width) length += 1;
   return length;
 }
@@ -135,18 +135,17 @@ export class PartialTree {
       for (let left = 0; left < width; left += 2) this.#joinPair(from, width, left, lacking);
       from += width;
     }
-    return Uint8Array.from(nodes.subarray(from * HASH_BYTES, (from + 1) * HASH_BYTES));
+    return new Uint8Array(hashAt(from));
   }
 
   /** Writes the path of a leaf that was added, after `join`. @returns where it ends */
   writePath(index: number, target: Uint8Array, at: number): number {
     let to = at;
     let from = 0;
-    for (let [width, node] = [this.#leaves, index]; width > 1; width = Math.ceil(width / 2), node >>= 1) {
+    for (let width = this.#leaves, node = index; width > 1; width = (width + 1) >> 1, node >>= 1) {
       const sibling = node ^ 1;
       if (sibling < width) {
-        const start = (from + sibling) * HASH_BYTES;
-        copyDigest(nodes, start, target, to);
+        target.set(hashAt(from + sibling), to);
         to += HASH_BYTES;
       }
       from += width;
@@ -155,17 +154,20 @@ export class PartialTree {
   }
 
   #joinPair(from: number, width: number, left: number, lacking: () => Uint8Array): void {
-    const [one, other, up] = [from + left, from + left + 1, from + width + left / 2];
+    const one = from + left;
+    const other = one + 1;
+    const up = from + width + (left >> 1);
     const hasOther = left + 1 < width;
     if (known[one] === 0 && (!hasOther || known[other] === 0)) return;
     known[up] = 1;
     if (!hasOther) {
-      nodes.copy(nodes, up * HASH_BYTES, one * HASH_BYTES, other * HASH_BYTES);
+      nodes.set(hashAt(one), up * HASH_BYTES);
       return;
     }
     if (known[one] === 0) nodes.set(lacking(), one * HASH_BYTES);
     if (known[other] === 0) nodes.set(lacking(), other * HASH_BYTES);
-    nodes.copy(nodeInput, 1, one * HASH_BYTES, (other + 1) * HASH_BYTES);
+    nodeInput.set(hashAt(one), 1);
+    nodeInput.set(hashAt(other), 1 + HASH_BYTES);
     writeDigest(sha256(nodeInput), nodes, up * HASH_BYTES);
   }
 }
@@ -177,6 +179,15 @@ function nothingLacks(): never {
 const nodes = Buffer.alloc(NODES_MAX * HASH_BYTES);
 /** 1 for each node that follows from the leaves */
 const known = new Uint8Array(NODES_MAX);
+
+const views: Uint8Array[] = [];
+
+/** The hash of a node. The views are kept: `set` of one is faster than a loop, and than `Buffer.copy`. */
+function hashAt(node: number): Uint8Array {
+  for (let next = views.length; next <= node; next += 1)
+    views.push(new Uint8Array(nodes.buffer, nodes.byteOffset + next * HASH_BYTES, HASH_BYTES));
+  return views[node] as Uint8Array;
+}
 
 function writeLeaf(id: RecordId, target: Buffer, at: number): void {
   leafInput.write(id, 1, 'hex');

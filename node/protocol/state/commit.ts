@@ -75,9 +75,8 @@ export function writeSealHead(
  */
 export function readSeal(bytes: Uint8Array, sequence: number): Seal {
   if (bytes.length < SEAL_HEAD_BYTES) throw new CodecError(`seal of ${bytes.length} bytes`);
-  const [high = 0, low = 0, indexHigh = 0, indexLow = 0] = bytes;
-  const leaves = high * 256 + low;
-  const index = indexHigh * 256 + indexLow;
+  const leaves = (bytes[0] ?? 0) * 256 + (bytes[1] ?? 0);
+  const index = (bytes[2] ?? 0) * 256 + (bytes[3] ?? 0);
   checkPlace(leaves, index, sequence);
   if (bytes.length !== sealBytes(leaves, index)) throw new CodecError(`seal of ${bytes.length} bytes`);
   return {

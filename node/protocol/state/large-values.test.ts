@@ -17,7 +17,7 @@ describe('a replica with large values', () => {
     write(KEYS, LARGE);
     commit();
     write(KEYS, null);
-    const before = [...(replica.takeChanges()?.before.values() ?? [])].flat();
+    const before = (replica.takeChanges()?.before ?? []).flatMap(([, live]) => live);
     expect(before.map(({ value, bytes }) => (value?.length ?? 0) + bytes.length)).toEqual(KEYS.map(() => 0));
   });
 

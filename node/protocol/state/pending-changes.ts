@@ -2,17 +2,20 @@
 import type { FormerRecord } from './former-record.ts';
 import type { StoredRecord } from './write.ts';
 
+/** A key that changes, and its live records until then, greatest first. */
+export type Before = readonly [key: string, live: readonly FormerRecord[]];
+
 export interface RecordChanges {
   readonly put: readonly StoredRecord[];
   readonly remove: readonly number[];
-  /** each key that gained or lost a record, with its previous live records, greatest first */
-  readonly before: ReadonlyMap<string, readonly FormerRecord[]>;
+  /** one entry for each change of a key, oldest first. Not a map, because few commits are ever asked for a key */
+  readonly before: readonly Before[];
 }
 
 export class PendingChanges {
   #put = new Map<number, StoredRecord>();
   #removed = new Set<number>();
-  #before = new Map<string, readonly FormerRecord[]>();
+  #before: Before[] = [];
 
   get isEmpty(): boolean {
     return this.#put.size === 0 && this.#removed.size === 0;
@@ -30,9 +33,9 @@ export class PendingChanges {
     if (pending === undefined || pending.isRepair) this.#removed.add(slot);
   }
 
-  /** Notes a key's live records before its first change. */
+  /** Notes a key's live records before a change. */
   noteBefore(key: string, live: readonly FormerRecord[]): void {
-    if (!this.#before.has(key)) this.#before.set(key, live);
+    this.#before.push([key, live]);
   }
 
   take(): RecordChanges {
@@ -45,12 +48,12 @@ export class PendingChanges {
     // generation keeps all later ones alive.
     this.#put = new Map();
     if (this.#removed.size > 0) this.#removed = new Set();
-    if (this.#before.size > 0) this.#before = new Map();
+    this.#before = [];
     return changes;
   }
 
   /** All that was noted is durable already. */
   forgetBefore(): void {
-    this.#before = new Map();
+    this.#before = [];
   }
 }

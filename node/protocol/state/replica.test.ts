@@ -256,12 +256,15 @@ describe('replica', () => {
 
   it('reports no record to the store that came and went between two calls', () => {
     const replica = replicaOf(ada);
-    replica.write([{ key: 'k', value: '1' }], null, 10);
+    const [first] = recordsOf(replica.write([{ key: 'k', value: '1' }], null, 10));
     const [last] = recordsOf(replica.write([{ key: 'k', value: '2' }], null, 10));
     expect(replica.takeChanges()).toEqual({
       put: [{ slot: 2, record: last }],
       remove: [],
-      before: new Map([['k', []]]),
+      before: [
+        ['k', []],
+        ['k', [first]],
+      ],
       commits: [{ first: 1, leaves: 2, hash: storyOfRecord(last as VerifiedRecord).commit }],
       sequence: 2,
       wallMs: 10,
@@ -271,7 +274,7 @@ describe('replica', () => {
     expect(replica.takeChanges()).toEqual({
       put: [{ slot: 3, record: next }],
       remove: [2],
-      before: new Map([['k', [last]]]),
+      before: [['k', [last]]],
       commits: [{ first: 3, leaves: 1, hash: storyOfRecord(next as VerifiedRecord).commit }],
       sequence: 3,
       wallMs: 11,
@@ -293,7 +296,7 @@ describe('replica', () => {
     );
     expect(replica.live('conflict')).toHaveLength(2);
     replica.write([{ key: 'other', value: '1' }], null, 10);
-    expect([...(replica.takeChanges()?.before.keys() ?? [])]).toEqual(['other']);
+    expect(replica.takeChanges()?.before.map(([key]) => key)).toEqual(['other']);
   });
 
   it('removes replaced records from the store when it loads', () => {

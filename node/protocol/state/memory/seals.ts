@@ -58,7 +58,7 @@ export class Seals {
     let pathAt = from + SEAL_HEAD_BYTES;
     let place = 0;
     for (
-      let [width, node] = [leaves, index];
+      let width = leaves, node = index;
       width > 1;
       place += width >> 1, width = (width + 1) >> 1, node >>= 1
     ) {
