@@ -67,6 +67,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       turn: letAnswer,
     };
     const restored = await restore(modules, { stateDir, isAlone: !maySalvage });
+    storage.endLogAfterLoss();
     if (acceptsLoss) await giveUp(restored, { stateDir, storage, logger });
     const { faults, loss } = acceptsLoss ? NOTHING_LOST : restored;
     for (const fault of faults)

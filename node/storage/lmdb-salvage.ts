@@ -4,6 +4,8 @@
  *
  * The tally among the copied entries (tally.ts) still counts the lost records, so every start reports the loss until it
  * is mended. If the tally is lost too, nothing is copied: the store starts empty and reports that it lost everything.
+ *
+ * The log of commits ends with the damaged file, because its last entries may be among what was lost (ADR 73).
  */
 import {
   closeSync,
@@ -22,6 +24,7 @@ import { StorageCorruptError } from '../errors.ts';
 import { LmdbFile, type FileEntry, type PageFault } from './lmdb-file.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
 import { JOURNAL_NAME } from './journal.ts';
+import { LOG_KEY } from './lmdb-environment.ts';
 import { takeAlone } from './ownership.ts';
 
 /** In a store's directory; LMDB gives the name. */
@@ -98,9 +101,15 @@ function look(
     if (missing.size > 0) missing.delete(Number(bufferToKeyValue(key)));
   }
   if (missing.size === 0 || faults.told().length === 0)
-    return { faults: faults.told(), left: file.entries(() => undefined, isKey), close };
+    return { faults: faults.told(), left: withoutLog(file.entries(() => undefined, isKey)), close };
   const told = ['the description of the records is lost', ...faults.told()];
   return { faults: told, left: entriesOf(vital), close };
+}
+
+/** Without its newest page there is no log. The next one overwrites the older pages. */
+function* withoutLog(entries: Iterable<FileEntry>): Iterable<FileEntry> {
+  const newestPage = Buffer.from(keyValueToBuffer(LOG_KEY));
+  for (const entry of entries) if (!entry.key.equals(newestPage)) yield entry;
 }
 
 /** Whether there are files which prove that this directory once had a durable store. */

@@ -35,7 +35,7 @@ import { spaceOf } from './lmdb-space.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
 import { takeOwnership, type OwnerCell } from './ownership.ts';
 import { contentOf, sealOf, unseal } from './seal.ts';
-import { LogReader } from './stored-log.ts';
+import { StoredLog } from './stored-log.ts';
 import { difference, faultOfTally, missingBy, RunningTally, TALLY_LOST, TALLY_ZERO } from './tally.ts';
 import { isKept } from './writing-message.ts';
 import { WritingInPlace } from './writing-in-place.ts';
@@ -93,7 +93,7 @@ export class LmdbStorage implements Storage, Keeper {
   readonly #writer: LmdbWriter;
   readonly #inPlace: WritingInPlace;
   readonly #thread: WritingThread | null;
-  readonly #log: LogReader;
+  readonly #log: StoredLog;
   #waiting: Waiting[] = [];
   /** how many jobs at the front of `#waiting` came back from a thread that died */
   #revived = 0;
@@ -104,6 +104,8 @@ export class LmdbStorage implements Storage, Keeper {
   #isThreads = false;
   /** the thread wrote and may have left batches in the journal */
   #mustRecover = false;
+  /** the file or the journal was salvaged, or a load found other records than were written last */
+  #mayLackCommits: boolean;
   #closing: Promise<void> | null = null;
   /** What was wrong with the file and what was done about it before it was opened, as sentences. */
   readonly repairs: readonly string[];
@@ -122,9 +124,10 @@ export class LmdbStorage implements Storage, Keeper {
     this.#db = opened.db;
     this.#release = opened.release;
     this.repairs = repairs;
+    this.#mayLackCommits = repairs.length > 0;
     this.#self = modules?.self ?? null;
     this.#writer = opened.writer;
-    this.#log = new LogReader(opened.db);
+    this.#log = new StoredLog(opened.db, modules?.logger ?? null);
     this.#inPlace = new WritingInPlace(opened.writer, opened.dir);
     this.#thread = modules === null ? null : new WritingThread(modules, { dir: opened.dir });
   }
@@ -185,6 +188,14 @@ export class LmdbStorage implements Storage, Keeper {
     return this.#log.read();
   }
 
+  /**
+   * Ends the log if the store may have lost commits. Otherwise the node could sign a second root for a size. To be
+   * called after `load`, and before the first commit or `mend`.
+   */
+  endLogAfterLoss(): void {
+    if (this.#mayLackCommits) this.#log.end();
+  }
+
   /** See `spaceOf`. What is only in the journal is not counted. */
   space(): DiskSpace | null {
     return this.#closing === null ? spaceOf(this.#db, this.file) : null;
@@ -241,6 +252,7 @@ export class LmdbStorage implements Storage, Keeper {
     this.#writer.loss = { damaged: bad, tally: difference(claimed, found) };
     const fault = faultOfTally(claimed, found, bad.size);
     if (fault === null) return;
+    this.#mayLackCommits = true;
     const records = missingBy(claimed, found, bad.size);
     damaged({ slot: null, records, detail: [fault, ...this.repairs].join('; '), bytes: null });
   }

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { logOf, testEntries } from '../../test/support/commit-log.ts';
+import { damageValue } from '../../test/support/damage-value.ts';
 import { useDirectory } from '../../test/support/directory.ts';
 import { openStore, WRITERS } from '../../test/support/open-store.ts';
 import { itInFull } from '../../test/support/volume.ts';
@@ -11,6 +12,7 @@ import { LOG_KEY, openDatabase } from './lmdb-environment.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
 import { decodeBatch, encodeBatch } from './writing-message.ts';
 
+const PAGE = 4_096;
 const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
 const batch = (commits: readonly LogEntry[]): StoreBatch => ({ put: [], remove: [], meta, commits });
 const proofIn = (log: CommitLog | null, from: number) => [
@@ -69,7 +71,43 @@ describe('the stored log of commits', () => {
     await again.close();
   });
 
+  it('is left out of a salvaged file, so that a crash during the start cannot keep its name', async () => {
+    const storage = await withRecords();
+    damageValue(storage.file, 'record 50 ', (bytes, at) => void bytes.fill(0, at - (at % PAGE), at));
+    await (await LmdbStorage.open(dir, { salvage: true })).close();
+    const again = await LmdbStorage.open(dir);
+    expect(again.commitLog()).toBeNull();
+    await again.close();
+  });
+
+  it('ends when records are missing from a file whose pages are whole', async () => {
+    await withRecords();
+    const db = openDatabase(dir);
+    await db.remove(50);
+    await db.close();
+    const again = await LmdbStorage.open(dir);
+    expect([...again.load(() => undefined).records]).toHaveLength(99);
+    again.endLogAfterLoss();
+    expect(again.commitLog()).toBeNull();
+    const later = testEntries(100, 200);
+    await again.commit(batch(later));
+    expect(proofIn(again.commitLog(), 3)).toEqual(proofIn(logOf(later), 3));
+    await again.close();
+  });
+
   it('reads a frame of the version before, which ends with the knowledge', () => {
     expect(decodeBatch(encodeBatch(batch([])).subarray(0, -4))).toEqual(batch([]));
   });
+
+  /** A closed store with 100 records and 200 commits. */
+  async function withRecords(): Promise<LmdbStorage> {
+    const storage = await LmdbStorage.open(dir);
+    const put = Array.from({ length: 100 }, (_, slot) => ({
+      slot,
+      bytes: Buffer.from(`record ${slot} `.padEnd(400)),
+    }));
+    await storage.commit({ ...batch(testEntries(200)), put });
+    await storage.close();
+    return storage;
+  }
 });

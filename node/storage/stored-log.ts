@@ -2,6 +2,7 @@
  * The log of the node's own commits in LMDB (ADR 73). The newest page has a key of its own. Older ones lie in a ring of
  * keys, where a new page replaces the oldest. They are written in the same transaction as the commits' records.
  */
+import type { Logger } from '../ports.ts';
 import { CommitLog } from '../protocol/state/commit-log.ts';
 import {
   appended,
@@ -28,15 +29,26 @@ export function logChanges(db: Database, entries: readonly LogEntry[]): Readonly
   );
 }
 
-/** Reads the log: what LMDB has, and the durable entries that are still in the journal. */
-export class LogReader {
+/** The log as LMDB has it, with the durable entries that are still in the journal. */
+export class StoredLog {
   readonly #db: Database;
+  readonly #logger: Logger | null;
   /** durable entries that LMDB may lack */
   #unsettled: LogEntry[] = [];
   #trimAt: number = logUnsettledEntries;
 
-  constructor(db: Database) {
+  constructor(db: Database, logger: Logger | null) {
     this.#db = db;
+    this.#logger = logger;
+  }
+
+  /** Ends the log durably: the next commit begins one with a new name. To be called before the first commit. */
+  end(): void {
+    this.#db.transactionSync(() => this.#db.removeSync(LOG_KEY));
+    this.#logger?.warn('the log of commits ends here; the next commit begins one with a new name', {
+      tag: 'STARTUP',
+      reason: 'the store may have lost commits',
+    });
   }
 
   /** To be called when these entries have become durable. */

@@ -1,0 +1,72 @@
+/** A real node's log of commits after damage: an honest node does not contradict itself, and says what happened. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { LogResponse } from '../../node/http/schemas.ts';
+import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
+import { damageValue } from '../support/damage-value.ts';
+import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
+import { keyUrl, talk } from '../support/talk.ts';
+
+const BUDGET_MS = 20_000;
+const ENDED = /the log of commits ends here/g;
+
+describe('the log of commits of a lone node', () => {
+  const nodes: NodeProcess[] = [];
+  afterEach(async () => {
+    await Promise.all(nodes.splice(0).map((node) => node.close()));
+  });
+
+  it('gets a new name when the journal is lost, and keeps that name', async () => {
+    const { node, stateDir, file, write, log, restart } = await loneNode(nodes);
+    await write('a');
+    let withoutLastCommit = Buffer.alloc(0);
+    await restart('SIGKILL', () => void (withoutLastCommit = readFileSync(file)));
+    await write('b');
+    const old = await log();
+    await restart('SIGKILL', () => {
+      writeFileSync(file, withoutLastCommit);
+      rmSync(join(stateDir, 'store', 'journal'));
+      writeFileSync(join(stateDir, 'accept-loss'), '');
+    });
+    await write('c');
+    const next = await log();
+    expect(judgeCheckpoints([old, next], [], null)).toEqual({
+      ok: false,
+      reason: expect.stringContaining('different logs'),
+    });
+    await restart('SIGKILL');
+    expect(await log()).toEqual(next);
+    expect(node.output.match(ENDED)).toHaveLength(1);
+  }, 120_000);
+
+  it('goes on when only the bytes of a record are damaged', async () => {
+    const { node, stateDir, file, write, log, restart } = await loneNode(nodes);
+    await write('a');
+    const old = await log();
+    await restart('SIGTERM', () => {
+      damageValue(file, 'the value of a', (bytes, at) => void bytes.fill(0, at, at + 1));
+      writeFileSync(join(stateDir, 'accept-loss'), '');
+    });
+    await write('b');
+    const verdict = judgeCheckpoints([old, await log(`?from=${old.size}`)], [], null);
+    expect(verdict).toMatchObject({ ok: true, hasContradiction: false });
+    expect(node.output).toContain('given up');
+    expect(node.output).not.toMatch(ENDED);
+  }, 120_000);
+});
+
+async function loneNode(nodes: NodeProcess[]) {
+  const { node, env, stateDir, url } = await startedNode(nodes);
+  const write = async (key: string): Promise<void> => {
+    expect((await talk(keyUrl(url, key), 'PUT', { value: `the value of ${key}` })).status).toBe(201);
+  };
+  const log = async (query = '') => LogResponse.parse((await talk(`${url}/api/lattice/log${query}`)).body);
+  const restart = async (signal: 'SIGKILL' | 'SIGTERM', meanwhile?: () => void): Promise<void> => {
+    node.kill(signal);
+    await node.ended(BUDGET_MS);
+    meanwhile?.();
+    node.start(env);
+    await until(async () => ((await talk(`${url}/ready`)).status === 200 ? true : null), nodes);
+  };
+  return { node, url, stateDir, file: join(stateDir, 'store', 'data.mdb'), write, log, restart };
+}
