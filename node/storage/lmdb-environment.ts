@@ -8,6 +8,7 @@ import { open, type RootDatabase } from 'lmdb';
 import { StorageCorruptError } from '../errors.ts';
 import { flushDirectory } from '../flush-directory.ts';
 import { failureOfSync } from './lmdb-failure.ts';
+import { STORAGE_KNOBS } from './knobs.ts';
 import { seal, unseal } from './seal.ts';
 import { decodeDescribed, encodeDescribed, type Described } from './store-meta.ts';
 
@@ -22,6 +23,10 @@ export const JOURNAL_KEY = -4;
 /** the newest page of the log of own commits, and the first key of the ring of older ones (stored-log.ts) */
 export const LOG_KEY = -5;
 export const LOG_RING_KEY = -(2 ** 30);
+
+export function isLogRingKey(key: number): boolean {
+  return key >= LOG_RING_KEY && key < LOG_RING_KEY + STORAGE_KNOBS.logPages;
+}
 
 /**
  * Returns each value without copying it, valid until the next one is read. By default lmdb copies every value: a

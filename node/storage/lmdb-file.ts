@@ -40,6 +40,8 @@ export interface PageFault {
   readonly page: number;
   readonly detail: string;
   readonly between: readonly [Buffer | null, Buffer | null];
+  /** The overflow pages of one value, if their header is what is damaged. Then `between` has its key twice. */
+  readonly overflow?: { readonly first: number; readonly pages: number };
 }
 
 /** The form of a tree's keys, and their order. */
@@ -127,14 +129,23 @@ export class LmdbFile {
     this.#reached = new Uint8Array(Math.ceil(this.#bytes / pageSize));
     let found = 0;
     let isWhole = true;
+    const overflows: NonNullable<PageFault['overflow']>[] = [];
     const noted = (one: PageFault): void => {
-      isWhole = false;
+      // A damaged overflow header leaves the tree whole, so the other checks still apply.
+      if (one.overflow === undefined) isWhole = false;
+      else overflows.push(one.overflow);
       fault(one);
     };
     const rule = { isKey, isBefore: (one: Buffer, other: Buffer) => Buffer.compare(one, other) < 0 };
     for (const entry of this.#walk(main, noted, rule)) {
       found += 1;
       yield entry;
+    }
+    found += overflows.length;
+    // Claimed last, so that a wrong reference cannot take a sound page from its owner.
+    for (const { first, pages } of overflows) {
+      const shared = this.#reachAll(first, pages);
+      if (shared !== null) noted({ page: shared, detail: 'is in use twice', between: [null, null] });
     }
     if (isWhole && found !== main.entries) {
       noted({
@@ -191,9 +202,9 @@ export class LmdbFile {
           if (!isKey) continue;
         }
         const value = this.#valueOf(page, node);
-        if (typeof value === 'string') {
+        if (typeof value !== 'function') {
           const copy = Buffer.from(key);
-          fault({ page: number, detail: value, between: [copy, copy] });
+          fault({ page: number, ...value, between: [copy, copy] });
           continue;
         }
         around.previous = key;
@@ -235,8 +246,8 @@ export class LmdbFile {
     }
   }
 
-  /** @returns a sentence when the value lies outside the file or on pages of something else */
-  #valueOf(page: Buffer, node: number): (() => Buffer) | string {
+  /** @returns what is wrong when the value lies outside the file or on pages of something else */
+  #valueOf(page: Buffer, node: number): (() => Buffer) | Pick<PageFault, 'detail' | 'overflow'> {
     const size = page.readUInt16LE(node) + page.readUInt16LE(node + 2) * 65_536;
     const from = node + NODE_BYTES + page.readUInt16LE(node + 6);
     if ((page.readUInt16LE(node + 4) & BIG_DATA) === 0) {
@@ -247,16 +258,15 @@ export class LmdbFile {
     const head = Buffer.alloc(HEADER);
     const at = first * this.#head.pageSize;
     if (at + HEADER + size > this.#bytes || first + pages - 1 > this.#head.lastPage)
-      return 'refers to a value beyond the end of the file';
+      return { detail: 'refers to a value beyond the end of the file' };
     readSync(this.#descriptor, head, 0, HEADER, at);
     const isOwn =
       Number(head.readBigUInt64LE(0)) === first &&
       (head.readUInt16LE(18) & OVERFLOW) !== 0 &&
       head.readUInt32LE(20) === pages;
-    if (!isOwn) return `refers to page ${first}, which is damaged`;
-    for (let i = 0; i < pages; i += 1) {
-      if (!this.#reach(first + i)) return `refers to page ${first + i}, which is in use twice`;
-    }
+    if (!isOwn) return { detail: `refers to page ${first}, which is damaged`, overflow: { first, pages } };
+    const shared = this.#reachAll(first, pages);
+    if (shared !== null) return { detail: `refers to page ${shared}, which is in use twice` };
     return () => {
       const value = Buffer.alloc(size);
       readSync(this.#descriptor, value, 0, size, at + HEADER);
@@ -288,6 +298,12 @@ export class LmdbFile {
     const index = number - this.#windowFirst;
     if (this.#windowFirst < 0 || index < 0 || index >= this.#windowPages) return null;
     return this.#window.subarray(index * this.#head.pageSize, (index + 1) * this.#head.pageSize);
+  }
+
+  /** @returns the first of these pages that was reached before; null: none was */
+  #reachAll(first: number, pages: number): number | null {
+    for (let page = first; page < first + pages; page += 1) if (!this.#reach(page)) return page;
+    return null;
   }
 
   #reach(number: number): boolean {

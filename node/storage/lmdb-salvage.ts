@@ -5,7 +5,8 @@
  * The tally among the copied entries (tally.ts) still counts the lost records, so every start reports the loss until it
  * is mended. If the tally is lost too, nothing is copied: the store starts empty and reports that it lost everything.
  *
- * The log of commits ends with the damaged file, because its last entries may be among what was lost (ADR 73).
+ * The log of commits ends with the damaged file, because its last entries may be among what was lost (ADR 73). If only
+ * pages of that log are lost, the file is replaced without permission, and the log goes on if it has its newest page.
  */
 import {
   closeSync,
@@ -24,7 +25,7 @@ import { StorageCorruptError } from '../errors.ts';
 import { LmdbFile, type FileEntry, type PageFault } from './lmdb-file.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
 import { JOURNAL_NAME } from './journal.ts';
-import { LOG_KEY } from './lmdb-environment.ts';
+import { isLogRingKey, LOG_KEY } from './lmdb-environment.ts';
 import { takeAlone } from './ownership.ts';
 
 /** In a store's directory; LMDB gives the name. */
@@ -44,7 +45,7 @@ const { bufferToKeyValue, keyValueToBuffer } = lmdb as unknown as {
 };
 
 export interface ExamineOptions {
-  /** Whether a damaged file may be replaced by what can be saved. */
+  /** Whether a file that may have lost records may be replaced by what can be saved. */
   readonly maySalvage: boolean;
   /** Whether a store was created here once: then a missing or empty file is damage. */
   readonly isExpected: boolean;
@@ -52,46 +53,61 @@ export interface ExamineOptions {
   readonly vital: ReadonlyMap<number, Buffer>;
 }
 
+export interface Examined {
+  /** what was found and done, as sentences; none when the file is whole or does not exist */
+  readonly repairs: readonly string[];
+  /** whether the log of commits ended with the damaged file */
+  readonly hasLogEnded: boolean;
+}
+
 /**
- * @returns what was found and done, as sentences; none when the file is whole or does not exist
  * @throws StorageCorruptError when the file is damaged and may not be replaced; StorageLockedError when another process
  *   uses it
  */
 export async function examine(
   dir: string,
   { maySalvage, isExpected, vital }: ExamineOptions,
-): Promise<readonly string[]> {
+): Promise<Examined> {
   const glance = look(dir, { isExpected, vital });
   glance.close();
-  if (glance.faults.length === 0) return [];
+  if (glance.faults.length === 0) return WHOLE;
   if (!existsSync(dir)) {
     if (!maySalvage) throw corrupt(dir, glance.faults);
     mkdirSync(dir, { recursive: true, mode: 0o700 });
   }
   const release = await takeAlone(dir);
   // Checked again now that we own it: the first check may have seen a file that was being created.
-  const { faults, left, close } = look(dir, { isExpected, vital });
+  const { faults, extent, left, close } = look(dir, { isExpected, vital });
+  const hasLogEnded = extent !== 'older-log-pages';
   try {
-    if (faults.length === 0) return [];
-    if (!maySalvage) throw corrupt(dir, faults);
-    await replace(dir, left);
+    if (faults.length === 0) return WHOLE;
+    if (!maySalvage && extent === 'anything') throw corrupt(dir, faults);
+    await replace(dir, hasLogEnded ? withoutLog(left) : left);
   } finally {
     close();
     await release();
   }
-  return [
-    ...faults,
-    `the readable records were saved; the damaged file, if any, is ${join(dir, DAMAGED_NAME)}`,
-  ];
+  const done = `the readable records were saved; the damaged file, if any, is ${join(dir, DAMAGED_NAME)}`;
+  return { repairs: [...faults, done], hasLogEnded };
 }
+
+const WHOLE: Examined = { repairs: [], hasLogEnded: false };
+
+/** What a damaged file may have lost. */
+type Extent = 'older-log-pages' | 'log-pages' | 'anything';
 
 /** What is wrong with the file, and the first entries of its replacement. */
 function look(
   dir: string,
   { isExpected, vital }: Pick<ExamineOptions, 'isExpected' | 'vital'>,
-): { readonly faults: readonly string[]; readonly left: Iterable<FileEntry>; readonly close: () => void } {
+): {
+  readonly faults: readonly string[];
+  readonly extent: Extent;
+  readonly left: Iterable<FileEntry>;
+  readonly close: () => void;
+} {
   const file = LmdbFile.open(join(dir, FILE_NAME));
-  const nothing = { left: entriesOf(vital), close: () => undefined };
+  const nothing = { extent: 'anything', left: entriesOf(vital), close: () => undefined } as const;
   if (file === null) return { faults: isExpected || hasTraces(dir) ? absence(dir) : [], ...nothing };
   if (typeof file === 'string') return { faults: [file], ...nothing };
   const close = (): void => file.close();
@@ -101,9 +117,13 @@ function look(
     if (missing.size > 0) missing.delete(Number(bufferToKeyValue(key)));
   }
   if (missing.size === 0 || faults.told().length === 0)
-    return { faults: faults.told(), left: withoutLog(file.entries(() => undefined, isKey)), close };
-  const told = ['the description of the records is lost', ...faults.told()];
-  return { faults: told, left: entriesOf(vital), close };
+    return {
+      faults: faults.told(),
+      extent: faults.extent,
+      left: file.entries(() => undefined, isKey),
+      close,
+    };
+  return { ...nothing, faults: ['the description of the records is lost', ...faults.told()], close };
 }
 
 /** Without its newest page there is no log. The next one overwrites the older pages. */
@@ -175,8 +195,16 @@ async function replace(dir: string, entries: Iterable<FileEntry>): Promise<void>
 class Faults {
   readonly #told: { pages: number[]; detail: string; between: PageFault['between'] }[] = [];
   #untold = 0;
+  #extent: Extent = 'older-log-pages';
 
-  note({ page, detail, between }: PageFault): void {
+  get extent(): Extent {
+    return this.#extent;
+  }
+
+  note({ page, detail, between, overflow }: PageFault): void {
+    const key = overflow === undefined || between[0] === null ? null : Number(bufferToKeyValue(between[0]));
+    if (key === LOG_KEY && this.#extent !== 'anything') this.#extent = 'log-pages';
+    else if (key === null || !isLogRingKey(key)) this.#extent = 'anything';
     const last = this.#told.at(-1);
     if (last !== undefined && last.detail === detail && isSame(last.between[0], between[0])) {
       last.pages.push(page);
@@ -199,7 +227,7 @@ function slots([before, after]: PageFault['between']): string {
   const from = before === null ? null : Number(bufferToKeyValue(before));
   const to = after === null || after.length === 0 ? null : Number(bufferToKeyValue(after));
   if (from === null && to === null) return 'unknown slots';
-  if (from === to) return `slot ${from}`;
+  if (from === to) return from === LOG_KEY || isLogRingKey(from ?? 0) ? 'log of commits' : `slot ${from}`;
   if (from === null) return `slots below ${to}`;
   return to === null ? `slots above ${from}` : `slots above ${from} and below ${to}`;
 }

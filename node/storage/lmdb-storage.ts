@@ -63,7 +63,8 @@ const VITAL: ReadonlyMap<number, Buffer> = new Map([
 
 export interface LmdbStorageOptions {
   /**
-   * Whether a damaged file may be replaced by what can be saved. Default false: the file stays, and opening it fails.
+   * Whether a file that may have lost records may be replaced by what can be saved. Default false: the file stays, and
+   * opening it fails.
    */
   readonly salvage: boolean;
   /** Whether a store was created here once, so that a missing one is a loss. Default false. */
@@ -104,7 +105,7 @@ export class LmdbStorage implements Storage, Keeper {
   #isThreads = false;
   /** the thread wrote and may have left batches in the journal */
   #mustRecover = false;
-  /** the file or the journal was salvaged, or a load found other records than were written last */
+  /** a salvage ended the log, the journal was damaged, or a load found other records than were written last */
   #mayLackCommits: boolean;
   #closing: Promise<void> | null = null;
   /** What was wrong with the file and what was done about it before it was opened, as sentences. */
@@ -115,19 +116,20 @@ export class LmdbStorage implements Storage, Keeper {
       readonly dir: string;
       readonly db: Database;
       readonly writer: LmdbWriter;
+      readonly log: StoredLog;
       readonly release: () => Promise<void>;
     },
-    repairs: readonly string[],
+    { repairs, mayLackCommits }: { readonly repairs: readonly string[]; readonly mayLackCommits: boolean },
     modules: LmdbStorageModules | null,
   ) {
     this.#dir = opened.dir;
     this.#db = opened.db;
     this.#release = opened.release;
     this.repairs = repairs;
-    this.#mayLackCommits = repairs.length > 0;
+    this.#mayLackCommits = mayLackCommits;
     this.#self = modules?.self ?? null;
     this.#writer = opened.writer;
-    this.#log = new StoredLog(opened.db, modules?.logger ?? null);
+    this.#log = opened.log;
     this.#inPlace = new WritingInPlace(opened.writer, opened.dir);
     this.#thread = modules === null ? null : new WritingThread(modules, { dir: opened.dir });
   }
@@ -145,18 +147,21 @@ export class LmdbStorage implements Storage, Keeper {
   ): Promise<LmdbStorage> {
     const path = resolvePath(dir);
     const { salvage: maySalvage, isExpected = false } = options;
-    const repairs = await examine(path, { maySalvage, isExpected, vital: VITAL });
+    const { repairs, hasLogEnded } = await examine(path, { maySalvage, isExpected, vital: VITAL });
     const db = openDatabase(path);
     try {
       const release = await takeOwnership(path, ownerCell(db));
       try {
         checkFormat(db, path);
+        // Before the journal is recovered, because that replaces a damaged newest page.
+        const log = new StoredLog(db, modules?.logger ?? null);
         const writer = new LmdbWriter(db, path);
         const lost = await recover(db, path, { writer, maySalvage }).catch(async (error: unknown) => {
           await writer.close();
           throw error instanceof StorageCorruptError ? error : await failureOf(error, path);
         });
-        return new LmdbStorage({ dir: path, db, writer, release }, [...repairs, ...lost], modules);
+        const damage = { repairs: [...repairs, ...lost], mayLackCommits: hasLogEnded || lost.length > 0 };
+        return new LmdbStorage({ dir: path, db, writer, log, release }, damage, modules);
       } catch (error) {
         await release();
         throw error;

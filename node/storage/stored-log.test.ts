@@ -1,10 +1,13 @@
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { logOf, testEntries } from '../../test/support/commit-log.ts';
+import { damageLogPage } from '../../test/support/damage-log.ts';
 import { damageValue } from '../../test/support/damage-value.ts';
 import { useDirectory } from '../../test/support/directory.ts';
 import { openStore, WRITERS } from '../../test/support/open-store.ts';
+import { testIdentity } from '../../test/support/records.ts';
 import { itInFull } from '../../test/support/volume.ts';
-import type { StoreBatch } from '../ports.ts';
+import type { LogFields, StoreBatch } from '../ports.ts';
 import type { CommitLog } from '../protocol/state/commit-log.ts';
 import type { LogEntry } from '../protocol/state/log-page.ts';
 import { base64 } from '../protocol/state/strict-json.ts';
@@ -13,6 +16,8 @@ import { LmdbStorage } from './lmdb-storage.ts';
 import { decodeBatch, encodeBatch } from './writing-message.ts';
 
 const PAGE = 4_096;
+const DAMAGED = 'a page of the log of commits is damaged';
+const ENDED = 'the log of commits ends here; the next commit begins one with a new name';
 const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
 const batch = (commits: readonly LogEntry[]): StoreBatch => ({ put: [], remove: [], meta, commits });
 const proofIn = (log: CommitLog | null, from: number) => [
@@ -89,25 +94,109 @@ describe('the stored log of commits', () => {
     expect([...again.load(() => undefined).records]).toHaveLength(99);
     again.endLogAfterLoss();
     expect(again.commitLog()).toBeNull();
-    const later = testEntries(100, 200);
+    const later = testEntries(100, 250);
     await again.commit(batch(later));
     expect(proofIn(again.commitLog(), 3)).toEqual(proofIn(logOf(later), 3));
     await again.close();
+  });
+
+  it('reports an older page with a wrong checksum once', async () => {
+    damageLogPage((await withRecords()).file, { name: 10, number: 1 }, 'content');
+    const { storage, lines } = await watched();
+    for (const size of [70, 71, 3]) storage.commitLog()?.root(size);
+    expect(lines).toEqual([{ message: DAMAGED, log: 10, page: 1 }]);
+    await storage.close();
+  });
+
+  it('reports a newest page with a wrong checksum at the start, before a commit replaces it', async () => {
+    damageLogPage((await withRecords()).file, { name: 10, number: 3 }, 'content');
+    const { storage, lines } = await watched();
+    expect(lines).toMatchObject([{ message: ENDED }]);
+    expect(storage.commitLog()).toBeNull();
+    await storage.commit(batch(testEntries(300, 250)));
+    expect([storage.commitLog()?.size, lines.length]).toEqual([300, 1]);
+    await storage.close();
+  });
+
+  it('reports a newest page that was damaged and replaced while the store was open', async () => {
+    await withRecords();
+    const { storage, lines } = await watched();
+    const db = openDatabase(dir);
+    await db.put(LOG_KEY, Buffer.alloc(100, 1));
+    await db.close();
+    await storage.commit(batch(testEntries(1, 250)));
+    expect([storage.commitLog()?.size, storage.commitLog()?.size]).toEqual([1, 1]);
+    expect(lines).toMatchObject([{ message: ENDED }]);
+    await storage.close();
+  });
+
+  it.each([
+    ['an older page', 1, 250, []],
+    ['the newest page', 3, undefined, [{ message: ENDED }]],
+  ])('opens with all records when LMDB’s header of %s is damaged', async (_page, number, size, said) => {
+    damageLogPage((await withRecords()).file, { name: 10, number }, 'header');
+    const { storage, lines } = await watched();
+    expect([...storage.load().records]).toHaveLength(100);
+    storage.endLogAfterLoss();
+    expect([storage.commitLog()?.size, lines]).toMatchObject([size, said]);
+    await storage.close();
+    const again = await LmdbStorage.open(dir);
+    expect(again.repairs).toEqual([]);
+    await again.close();
+  });
+
+  it('does not excuse other damage beside a damaged header', async () => {
+    const { file } = await withRecords();
+    damageLogPage(file, { name: 10, number: 1 }, 'header');
+    damageValue(file, 'record 50 ', (bytes, at) => void bytes.fill(0, at - (at % PAGE), at));
+    await expect(LmdbStorage.open(dir)).rejects.toMatchObject({ code: 'CORRUPT' });
+  });
+
+  it('does not excuse a key that refers to a page of something else, as a stale leaf does', async () => {
+    const { file } = await withRecords();
+    const bytes = readFileSync(file);
+    const leaf = Math.floor(bytes.indexOf('record 50 ') / PAGE);
+    const [reference = -1] = referencesToLogPages(bytes);
+    bytes.writeBigUInt64LE(BigInt(leaf), reference);
+    writeFileSync(file, bytes);
+    await expect(LmdbStorage.open(dir)).rejects.toThrow('is in use twice');
   });
 
   it('reads a frame of the version before, which ends with the knowledge', () => {
     expect(decodeBatch(encodeBatch(batch([])).subarray(0, -4))).toEqual(batch([]));
   });
 
-  /** A closed store with 100 records and 200 commits. */
+  /** A closed store with 100 records, and a log named 10 whose page 3 is nearly full. */
   async function withRecords(): Promise<LmdbStorage> {
     const storage = await LmdbStorage.open(dir);
     const put = Array.from({ length: 100 }, (_, slot) => ({
       slot,
       bytes: Buffer.from(`record ${slot} `.padEnd(400)),
     }));
-    await storage.commit({ ...batch(testEntries(200)), put });
+    await storage.commit({ ...batch(testEntries(250)), put });
     await storage.close();
     return storage;
   }
+
+  /** Opens the store as a lone node does, and collects its warnings and errors. */
+  async function watched() {
+    const lines: LogFields[] = [];
+    const note = (message: string, fields?: LogFields): void => void lines.push({ message, ...fields });
+    const logger = { error: note, warn: note, info() {}, debug() {} };
+    const storage = await LmdbStorage.open(dir, { salvage: false }, { self: testIdentity(1).id, logger });
+    return { storage, lines };
+  }
 });
+
+/** Where leaves hold the numbers of overflow pages, which only the log has here. See lmdb-file.ts for the layout. */
+function referencesToLogPages(bytes: Buffer): readonly number[] {
+  const references: number[] = [];
+  for (let page = 0; page < bytes.length; page += PAGE) {
+    if (bytes.readUInt16LE(page + 18) !== 2) continue;
+    for (let i = 0; i < bytes.readUInt16LE(page + 20); i += 2) {
+      const node = page + 24 + bytes.readUInt16LE(page + 24 + i);
+      if (bytes.readUInt16LE(node + 4) === 1) references.push(node + 8 + bytes.readUInt16LE(node + 6));
+    }
+  }
+  return references;
+}

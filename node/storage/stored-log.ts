@@ -29,26 +29,29 @@ export function logChanges(db: Database, entries: readonly LogEntry[]): Readonly
   );
 }
 
-/** The log as LMDB has it, with the durable entries that are still in the journal. */
+/** The log as LMDB has it, with the durable entries that are still in the journal. Reports each damaged page once. */
 export class StoredLog {
   readonly #db: Database;
   readonly #logger: Logger | null;
   /** durable entries that LMDB may lack */
   #unsettled: LogEntry[] = [];
   #trimAt: number = logUnsettledEntries;
+  /** the name of the newest page in LMDB when it was last read; null: there was none */
+  #name: number | 'damaged' | null = null;
+  /** older pages that were reported, as name/number */
+  readonly #reported = new Set<string>();
 
   constructor(db: Database, logger: Logger | null) {
     this.#db = db;
     this.#logger = logger;
+    this.#newest();
   }
 
   /** Ends the log durably: the next commit begins one with a new name. To be called before the first commit. */
   end(): void {
     this.#db.transactionSync(() => this.#db.removeSync(LOG_KEY));
-    this.#logger?.warn('the log of commits ends here; the next commit begins one with a new name', {
-      tag: 'STARTUP',
-      reason: 'the store may have lost commits',
-    });
+    this.#name = null;
+    this.#reportEnd('the store may have lost commits');
   }
 
   /** To be called when these entries have become durable. */
@@ -57,7 +60,7 @@ export class StoredLog {
     for (const entry of entries) this.#unsettled.push({ ...entry, hash: new Uint8Array(entry.hash) });
     if (this.#unsettled.length < this.#trimAt) return;
     try {
-      this.#unsettled = [...newerThan(readPage(this.#db, LOG_KEY), this.#unsettled)];
+      this.#unsettled = [...newerThan(this.#newest(), this.#unsettled)];
     } catch {
       // The entries are durable, so their commit must not fail. The next write reports a broken LMDB.
     }
@@ -66,14 +69,38 @@ export class StoredLog {
 
   /** The log as it is durable now, valid in this turn of the event loop; null: it has no commit. */
   read(): CommitLog | null {
-    const recent = appended(readPage(this.#db, LOG_KEY), this.#unsettled);
+    const recent = appended(this.#newest(), this.#unsettled);
     const newest = recent.at(-1);
     if (newest === undefined) return null;
     const at = (number: number): LogPage | null => {
       const page = recent.find((one) => one.number === number) ?? readPage(this.#db, ringKey(number));
-      return page?.name === newest.name && page.number === number ? page : null;
+      if (page?.name === newest.name && page.number === number) return page;
+      this.#reportPage(newest.name, number);
+      return null;
     };
     return new CommitLog({ newest, oldest: Math.max(0, newest.number - logPages), at });
+  }
+
+  /** The writer, maybe in another thread, replaces a damaged page silently. Then only the new name shows the damage. */
+  #newest(): LogPage | null {
+    const page = readPage(this.#db, LOG_KEY);
+    const name = page?.name ?? (this.#db.doesExist(LOG_KEY) ? 'damaged' : null);
+    const hasEnded = typeof this.#name === 'number' || name === 'damaged';
+    if (name !== this.#name && hasEnded) this.#reportEnd('its newest page is damaged');
+    this.#name = name;
+    return page;
+  }
+
+  #reportEnd(reason: string): void {
+    this.#logger?.error('the log of commits ends here; the next commit begins one with a new name', {
+      reason,
+    });
+  }
+
+  #reportPage(log: number, page: number): void {
+    if (this.#reported.has(`${log}/${page}`)) return;
+    this.#reported.add(`${log}/${page}`);
+    this.#logger?.error('a page of the log of commits is damaged', { log, page });
   }
 }
 

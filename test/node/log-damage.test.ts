@@ -2,7 +2,9 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LogResponse } from '../../node/http/schemas.ts';
+import { readCheckpoint } from '../../node/protocol/state/checkpoint.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
+import { damageLogPage } from '../support/damage-log.ts';
 import { damageValue } from '../support/damage-value.ts';
 import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
@@ -53,6 +55,23 @@ describe('the log of commits of a lone node', () => {
     expect(node.output).toContain('given up');
     expect(node.output).not.toMatch(ENDED);
   }, 120_000);
+
+  it.each(['content', 'header'] as const)(
+    'goes on when the %s of an older page is damaged, which the node reports',
+    async (part) => {
+      const { node, url, file, write, log, restart } = await loneNode(nodes);
+      for (let n = 0; n < 70; n += 1) await write(`key-${n}`);
+      const old = await log();
+      const { name } = readCheckpoint(old.checkpoint);
+      await restart('SIGTERM', () => damageLogPage(file, { name, number: 0 }, part));
+      expect(await log()).toEqual(old);
+      expect((await talk(`${url}/api/lattice/log?from=3`)).status).toBe(404);
+      await until(async () => /a page of the log of commits is damaged/.exec(node.output), nodes);
+      for (let n = 0; n < 70; n += 1) expect((await talk(keyUrl(url, `key-${n}`))).status).toBe(200);
+      expect(node.output).not.toMatch(ENDED);
+    },
+    120_000,
+  );
 });
 
 async function loneNode(nodes: NodeProcess[]) {
