@@ -8,9 +8,8 @@ import { HttpProblem } from '../errors.ts';
 import type { Logger } from '../ports.ts';
 import type { Held } from '../protocol/backup/format.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { readJson } from './body.ts';
+import { readBody } from './body.ts';
 import { PATIENCE_BEATS } from './event-streams.ts';
-import { describeIssues } from './problems.ts';
 import { parseQuery } from './query.ts';
 import { onlyMethods } from './route-context.ts';
 import type { RouteContext } from './route-context.ts';
@@ -50,12 +49,10 @@ export function backupRoutes(
     .post(async (request, response: Response<RestoreResponse>) => {
       const by = assertOperator(request);
       parseQuery(request, NoQuery);
-      const { value } = await readJson(request, limits.bodyBytesMax);
-      const body = RestoreRequest.safeParse(value);
-      if (!body.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(body.error.issues)}`);
-      audit(request, by, 'restore', body.data);
+      const body = await readBody(request, RestoreRequest, limits.bodyBytesMax);
+      audit(request, by, 'restore', body);
       logger.warn('an operator is restoring the cluster from a backup', {
-        ...body.data,
+        ...body,
         from: request.socket.remoteAddress,
       });
       response.json({ success: true });

@@ -3,11 +3,29 @@
  * are refused before any of the body is read.
  */
 import type { IncomingMessage } from 'node:http';
+import type { z } from 'zod';
 import { parseJsonExactly, type ExactJson } from './json.ts';
 import { HttpProblem } from '../errors.ts';
+import { describeIssues } from './problems.ts';
 
 /** No two `*` can match the same spaces, which would make backtracking take quadratic time. */
 const JSON_TYPE = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
+
+/** Reads a body that must fit the schema. Rejects with HttpProblem. */
+export async function readBody<S extends z.ZodType>(
+  request: IncomingMessage,
+  schema: S,
+  bytesMax: number,
+): Promise<z.infer<S>> {
+  return parseBody(await readJson(request, bytesMax), schema);
+}
+
+/** For routes that also need the exact text of the body. @throws HttpProblem */
+export function parseBody<S extends z.ZodType>({ value }: ExactJson, schema: S): z.infer<S> {
+  const body = schema.safeParse(value);
+  if (!body.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(body.error.issues)}`);
+  return body.data;
+}
 
 /** @throws HttpProblem, or rejects with it */
 export function readJson(request: IncomingMessage, bytesMax: number): Promise<ExactJson> {

@@ -15,7 +15,7 @@ import {
   type Prepared,
 } from './answer.ts';
 import { assertCovered } from './auth.ts';
-import { readJson } from './body.ts';
+import { parseBody, readJson } from './body.ts';
 import { etag, ifMatch, ifNoneMatch, includes, preconditionOf, weakTagsNote } from './etags.ts';
 import { Replays } from './idempotency.ts';
 import type { ExactJson } from './json.ts';
@@ -70,9 +70,8 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       assertNoDots(key);
       const precondition = preconditionOf(request);
       const json = await readJson(request, limits.bodyBytesMax);
-      const body = PutRequest.safeParse(json.value);
-      if (!body.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(body.error.issues)}`);
-      await writeOne(request, response, entryOf(key, json, body.data), precondition, acks);
+      const body = parseBody(json, PutRequest);
+      await writeOne(request, response, entryOf(key, json, body), precondition, acks);
     },
 
     async remove(request, response, key) {
@@ -154,10 +153,9 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
   }
 
   function readBatch(json: ExactJson): readonly WriteEntry[] {
-    const batch = BatchRequest.safeParse(json.value);
-    if (!batch.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(batch.error.issues)}`);
+    const batch = parseBody(json, BatchRequest);
     const keys = new Set<string>();
-    return batch.data.entries.map((entry) => {
+    return batch.entries.map((entry) => {
       const { key } = entry;
       assertKey(key);
       if (keys.has(key))

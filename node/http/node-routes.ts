@@ -2,8 +2,7 @@
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../errors.ts';
 import { isNodeId, type NodeId } from '../protocol/ids.ts';
-import { readJson } from './body.ts';
-import { describeIssues } from './problems.ts';
+import { readBody } from './body.ts';
 import { parseQuery } from './query.ts';
 import type { MonitorRoutes } from './monitor-routes.ts';
 import { mounted, onlyMethods } from './route-context.ts';
@@ -68,9 +67,7 @@ export function nodeRoutes(router: Router, context: RouteContext, hot: MonitorRo
     .post(async (request, response: Response<CertifyResponse>) => {
       const by = assertOperator(request);
       parseQuery(request, NoQuery);
-      const { value } = await readJson(request, context.limits.bodyBytesMax);
-      const { success, data, error } = MembersRequest.safeParse(value);
-      if (!success) throw new HttpProblem('bad-request', `Body: ${describeIssues(error.issues)}`);
+      const data = await readBody(request, MembersRequest, context.limits.bodyBytesMax);
       const outcome = await ('word' in data
         ? api.judge({ word: data.word, about: data.members.map(peerId) })
         : api.certify(data.certificates.map((text) => Buffer.from(text, 'base64'))));
@@ -97,9 +94,7 @@ export function nodeRoutes(router: Router, context: RouteContext, hot: MonitorRo
     .post(async (request, response: Response<GapResponse>) => {
       const by = assertOperator(request);
       parseQuery(request, NoQuery);
-      const { value } = await readJson(request, context.limits.bodyBytesMax);
-      const { success, data, error } = GapRequest.safeParse(value);
-      if (!success) throw new HttpProblem('bad-request', `Body: ${describeIssues(error.issues)}`);
+      const data = await readBody(request, GapRequest, context.limits.bodyBytesMax);
       audit(request, by, 'acknowledge', data);
       response.json({ success: true });
     })
