@@ -165,8 +165,9 @@ export class LiveRecords {
 
   /** Stores the bytes of a live record again if they were lost. */
   heal(record: SignedRecord): void {
-    const slot = this.#bodies.heal(record);
-    if (slot !== null) this.#changes.put({ slot, record, isRepair: true });
+    // Every known record that a member sends comes here, so the usual case must not cost a lookup.
+    const slot = this.#bodies.lostCount === 0 ? null : this.#store.slotOf(record.id);
+    if (slot !== null && this.#bodies.heal(slot, record)) this.#changes.put({ slot, record, isRepair: true });
   }
 
   remove(record: SignedRecord): void {

@@ -119,10 +119,10 @@ describe('a record store with the bodies of large records elsewhere', () => {
     toEnd(store.loaded());
     disk.remove(7);
     disk.flush();
-    expect([bodies.heal(record), bodies.lost()]).toEqual([null, []]);
+    expect([bodies.heal(7, record), bodies.lost()]).toEqual([false, []]);
     expect(store.live('k')[0]?.value).toBe('');
     expect(bodies.lost()).toEqual([record.id]);
-    expect([bodies.heal(record), bodies.lost()]).toEqual([7, []]);
+    expect([bodies.heal(7, record), bodies.lost()]).toEqual([true, []]);
     expect(store.live('k')).toEqual([record]);
   });
 
@@ -134,7 +134,7 @@ describe('a record store with the bodies of large records elsewhere', () => {
     for (const [slot, { id }] of records.entries()) bodies.read(slot, id);
     bodies.remove(0);
     expect([bodies.lostCount, bodies.lost(280, 2)]).toEqual([299, [records[281]?.id, records[282]?.id]]);
-    expect(records.filter((record, slot) => bodies.heal(record) === slot)).toHaveLength(299);
+    expect(records.filter((record, slot) => bodies.heal(slot, record))).toHaveLength(299);
     expect(bodies.lost()).toEqual([]);
   });
 });

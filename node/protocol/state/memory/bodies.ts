@@ -40,7 +40,7 @@ const TOMBSTONE = 1;
 const MISSES_MAX = 4;
 /**
  * The most lost records remembered: half of what a `Map` can hold. Others are found again when they are read. Each
- * takes some 150 bytes (measured), which is less than its head and indexes take.
+ * takes at most 150 bytes, which is less than its head and indexes take.
  */
 const LOST_MAX = 2 ** 23;
 
@@ -52,8 +52,6 @@ export class Bodies {
   #youngBytes = 0;
   /** by slot; found by reading, and no more than `LOST_MAX` */
   readonly #lost = new Map<number, RecordId>();
-  /** the same by id, because every known record that a member sends is looked up here */
-  readonly #lostSlots = new Map<RecordId, number>();
 
   /** @param reader null: all records are held in memory */
   constructor(reader: BodyReader | null, options: BodiesOptions = BODIES_DEFAULTS) {
@@ -102,7 +100,7 @@ export class Bodies {
   }
 
   remove(slot: number): void {
-    this.#forgetLost(slot);
+    this.#lost.delete(slot);
     const young = this.#young.get(slot);
     if (young === undefined) return;
     this.#young.delete(slot);
@@ -114,10 +112,7 @@ export class Bodies {
     const young = this.#young.get(slot);
     if (young !== undefined) return young.bytes;
     const bytes = this.#copied(slot, id);
-    if (bytes === null && this.#lost.size < LOST_MAX) {
-      this.#lost.set(slot, id);
-      this.#lostSlots.set(id, slot);
-    }
+    if (bytes === null && this.#lost.size < LOST_MAX) this.#lost.set(slot, id);
     return bytes;
   }
 
@@ -146,20 +141,12 @@ export class Bodies {
     return ids;
   }
 
-  /** Restores the bytes of a lost record. @returns its slot, where they must be stored again; null: it is not lost */
-  heal(record: Pick<SignedRecord, 'id' | 'bytes'>): number | null {
-    const slot = this.#lostSlots.get(record.id);
-    if (slot === undefined) return null;
-    this.#forgetLost(slot);
-    this.add(slot, record);
-    return slot;
-  }
-
-  #forgetLost(slot: number): void {
-    const id = this.#lost.get(slot);
-    if (id === undefined) return;
+  /** Restores the bytes of a lost record. @returns whether it was lost; then it must be stored again */
+  heal(slot: number, record: Pick<SignedRecord, 'id' | 'bytes'>): boolean {
+    if (this.#lost.get(slot) !== record.id) return false;
     this.#lost.delete(slot);
-    this.#lostSlots.delete(id);
+    this.add(slot, record);
+    return true;
   }
 
   #copied(slot: number, id: RecordId): Uint8Array | null {
