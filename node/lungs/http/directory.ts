@@ -136,7 +136,8 @@ export class Directory {
     if (ownSince !== undefined && now - ownSince < this.#knobs.addressForgetMs) return;
     this.#own.delete(url);
     if (this.#sites.has(url)) return;
-    if (this.#sites.size >= this.#knobs.sitesMax) {
+    // Members can fill the directory, and that must not keep a configured URL out.
+    if (origin !== 'configured' && this.#sites.size >= this.#knobs.sitesMax) {
       if (origin === 'told') return;
       logger.warn('address ignored: too many addresses', { tag: TAG, url });
       return;

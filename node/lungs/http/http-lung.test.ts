@@ -202,6 +202,21 @@ describe('HttpLung', () => {
     await eventually(() => lung.urlOf(PEER) === url);
   });
 
+  it('tries that configured address again although members have filled the directory meanwhile', async () => {
+    const own = await world.server({ self: SELF });
+    const [member, liar] = [await world.server(), await world.server({ self: OTHER })];
+    let target = own.url;
+    const url = await world.proxy(
+      () => target,
+      (answer) => answer,
+    );
+    const { lung } = await world.lung({ urls: [url], addressForgetMs: 200, sitesMax: 1 });
+    await eventually(() => lung.urls().length === 0);
+    lung.addAddress(liar.url);
+    target = member.url;
+    await eventually(() => lung.urlOf(PEER) === url);
+  });
+
   it('keeps one URL for a member that has two', async () => {
     const server = await world.server();
     const second = await world.proxy(server.url, (answer) => answer);

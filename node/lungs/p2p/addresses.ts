@@ -4,6 +4,9 @@
  *
  * An address does not identify a member. An unknown node, a member with a new identity or this node itself may answer
  * there. So each successful dial reports who answered, and the node's own addresses are dropped for good.
+ *
+ * Members also claim who is at an address, and may lie. So a configured address is dialled as if nobody had claimed it,
+ * until a member answers there. An address that was added without a member's id gets a few such dials each time.
  */
 import { isNodeId } from '../../protocol/ids.ts';
 import type { NodeId } from '../../protocol/ids.ts';
@@ -21,7 +24,7 @@ export interface Address {
   /** multiaddr as dialled; ends in `/p2p/…` only when it was added that way */
   readonly text: string;
   readonly origin: AddressOrigin;
-  /** the member that last answered there */
+  /** the member that last answered there, or that is claimed to be there */
   readonly peer: NodeId | null;
 }
 
@@ -44,6 +47,12 @@ interface Entry {
   text: string;
   origin: AddressOrigin;
   peer: NodeId | null;
+  /** the member that last answered there, or whose id is configured. Claims do not change it */
+  proven: NodeId | null;
+  /** dials left that ignore claims; infinite for a configured address */
+  checks: number;
+  /** when it was first claimed; null: never */
+  claimedAt: number | null;
   delayMs: number;
   dueAt: number;
   /** dials in a row that timed out */
@@ -79,6 +88,11 @@ const TOLD_DIALS_MAX = 3;
 const OWN_KEPT_MAX = 1024;
 /** Longest handshake on a busy machine after a heal. If the member cannot dial, its link is delayed by this long. */
 const YIELD_MS = 600;
+/**
+ * A claim delays the dial that checks it by this long, once. Most claims are true, and a second handshake would compete
+ * with the first ones of a starting cluster. A guess: longer than the time in which the gate may replace a new link.
+ */
+const CLAIM_TRUSTED_MS = 3_000;
 const PLACE = /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
 
 /** @returns the place and the id of a multiaddr that can be dialled; null for any other text */
@@ -131,15 +145,21 @@ export class AddressBook {
     const parsed = parseAddress(text);
     if (parsed === null) return 'malformed';
     if (parsed.peer === this.#own || this.#ownPlaces.has(parsed.place)) return 'own';
+    const said = parsed.peer ?? peer;
     const known = this.#entries.get(parsed.place);
     if (known !== undefined) {
       known.freshAt = now;
       if (known.origin === 'told') known.origin = origin;
-      // The address may have a new owner. No dial would reveal that while the previous one is unwanted or connected.
-      const said = parsed.peer ?? peer;
-      if (said === null || said === known.peer) return 'known';
+      if (said !== null && said === known.peer) return 'known';
+      if (said === null && known.proven !== null) return 'known';
       // Dialling a multiaddr with another member's id would fail.
       if (known.origin !== 'fixed') known.text = parsed.place;
+      if (said === null) {
+        known.checks = Math.max(known.checks, TOLD_DIALS_MAX);
+        return 'known';
+      }
+      // The address may have a new owner. No dial would reveal that while the previous one is unwanted or connected.
+      known.claimedAt ??= now;
       if (known.peer === null || !this.#isWanted(known.peer)) known.peer = said;
       else if (known.text === parsed.place) {
         const isAnnouncer = said === peer || (known.rival?.peer === said && known.rival.isAnnouncer);
@@ -149,10 +169,14 @@ export class AddressBook {
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
     if (isFull && (origin === 'told' || !this.#evict())) return 'full';
+    const isFixed = origin === 'fixed';
     this.#entries.set(parsed.place, {
       text,
       origin,
-      peer: parsed.peer ?? peer,
+      peer: said,
+      proven: isFixed ? said : null,
+      checks: isFixed ? Infinity : said === null ? TOLD_DIALS_MAX : 0,
+      claimedAt: isFixed || said === null ? null : now,
       delayMs: this.#options.redialMinMs,
       dueAt: now,
       timeouts: 0,
@@ -207,21 +231,24 @@ export class AddressBook {
     let strangers = 0;
     for (const entry of this.#entries.values()) {
       if (!entry.dialing) continue;
-      if (entry.peer !== null) busy.add(entry.peer);
+      const owner = ownerOf(entry);
+      if (owner !== null) busy.add(owner);
       if (entry.enoughMs === null) strangers += 1;
     }
     const due = [...this.#entries.values()]
-      .filter((entry) => this.#needsDial(entry, connected) && this.#dueAt(entry, strain) <= now)
+      .filter((entry) => (this.#nextDialAt(entry, connected, strain) ?? Infinity) <= now)
       .sort((a, b) => a.dueAt - b.dueAt || a.lot - b.lot);
     const taken: Entry[] = [];
     for (const entry of due) {
       if (taken.length >= max) break;
-      if (entry.peer !== null && busy.has(entry.peer)) continue;
+      const owner = ownerOf(entry);
+      if (owner !== null && busy.has(owner)) continue;
       const isStranger = entry.enoughMs === null;
       if (isStranger && strangers >= strangersMax) continue;
       if (isStranger) strangers += 1;
-      if (entry.peer !== null) busy.add(entry.peer);
+      if (owner !== null) busy.add(owner);
       entry.dialing = true;
+      entry.checks = Math.max(0, entry.checks - 1);
       entry.isExplored = false;
       if (entry.rival !== null) entry.rival.dials -= 1;
       entry.dueAt = now + this.#jittered(pauseMs(entry.delayMs, strain));
@@ -237,9 +264,8 @@ export class AddressBook {
   nextDueAt(connected: (peer: NodeId) => boolean, strain: Strain = CALM): number | null {
     let next: number | null = null;
     for (const entry of this.#entries.values()) {
-      if (!this.#needsDial(entry, connected)) continue;
-      const dueAt = this.#dueAt(entry, strain);
-      if (next === null || dueAt < next) next = dueAt;
+      const dueAt = this.#nextDialAt(entry, connected, strain);
+      if (dueAt !== null && (next === null || dueAt < next)) next = dueAt;
     }
     return next;
   }
@@ -252,7 +278,7 @@ export class AddressBook {
     const entry = this.#entryOf(text);
     if (entry === undefined) return;
     if (answeredMs !== null) entry.enoughMs = this.#enoughFor(answeredMs * ANSWER_MARGIN);
-    entry.peer = peer;
+    entry.peer = entry.proven = peer;
     entry.rival = null;
     entry.dialing = false;
     entry.timeouts = 0;
@@ -302,7 +328,7 @@ export class AddressBook {
   hurry(peer: NodeId | null, now: number, strain: Strain = CALM): void {
     for (const entry of this.#entries.values()) {
       if (peer !== null && entry.peer !== peer) continue;
-      if (peer !== null) entry.wantedAt = now;
+      if (peer !== null && ownerOf(entry) === peer) entry.wantedAt = now;
       entry.delayMs = this.#options.redialMinMs;
       entry.dueAt = Math.min(entry.dueAt, now + this.#jittered(pauseMs(entry.delayMs, strain)) / 2);
     }
@@ -314,7 +340,7 @@ export class AddressBook {
    */
   yieldTo(peer: NodeId, now: number): void {
     for (const [place, entry] of this.#entries)
-      if (entry.peer === peer && this.#goesSecond(place)) entry.yieldsUntil = now + YIELD_MS;
+      if (ownerOf(entry) === peer && this.#goesSecond(place)) entry.yieldsUntil = now + YIELD_MS;
   }
 
   forget(now: number, connected: (peer: NodeId) => boolean): void {
@@ -333,9 +359,10 @@ export class AddressBook {
    * Allows one dial of an address that is configured, or where nobody has answered: the one that failed least often.
    */
   explore(connected: (peer: NodeId) => boolean): void {
-    const unknown = [...this.#entries.values()].filter(
-      ({ peer, origin, dialing }) => !dialing && (peer === null || (origin === 'fixed' && !connected(peer))),
-    );
+    const unknown = [...this.#entries.values()].filter((entry) => {
+      const owner = ownerOf(entry);
+      return !entry.dialing && (owner === null || (entry.origin === 'fixed' && !connected(owner)));
+    });
     const [first] = unknown.toSorted((a, b) => a.failures - b.failures || a.lot - b.lot);
     if (first !== undefined) first.isExplored = true;
   }
@@ -344,11 +371,22 @@ export class AddressBook {
     return [...this.#entries.values()].map(({ text, origin, peer }) => ({ text, origin, peer }));
   }
 
-  #needsDial({ dialing, peer, isExplored, rival }: Entry, connected: (peer: NodeId) => boolean): boolean {
-    if (dialing) return false;
-    if (rival !== null && rival.dials > 0 && this.#isWanted(rival.peer) && !connected(rival.peer))
-      return true;
-    return !(peer !== null && connected(peer)) && (isExplored || this.#isWanted(peer));
+  /** The members of which an address is known for sure: they answered there, or it is configured with their id. */
+  placed(): ReadonlySet<NodeId> {
+    return new Set([...this.#entries.values()].flatMap(({ proven }) => proven ?? []));
+  }
+
+  /** @returns null when it needs no dial */
+  #nextDialAt(entry: Entry, connected: (peer: NodeId) => boolean, strain: Strain): number | null {
+    const { dialing, peer, proven, checks, claimedAt, isExplored, rival } = entry;
+    if (dialing) return null;
+    const isMissed = (one: NodeId | null): boolean =>
+      !(one !== null && connected(one)) && (isExplored || this.#isWanted(one));
+    const isDisputed =
+      rival !== null && rival.dials > 0 && this.#isWanted(rival.peer) && !connected(rival.peer);
+    if (isDisputed || isMissed(peer)) return this.#dueAt(entry, strain);
+    if (checks === 0 || claimedAt === null || !isMissed(proven)) return null;
+    return Math.max(this.#dueAt(entry, strain), claimedAt + CLAIM_TRUSTED_MS);
   }
 
   /**
@@ -395,4 +433,9 @@ export class AddressBook {
     }
     return oldest !== null && this.#entries.delete(oldest);
   }
+}
+
+/** The member whose other dials and whose head start this address waits for. */
+function ownerOf({ peer, proven, checks }: Entry): NodeId | null {
+  return checks > 0 ? proven : peer;
 }

@@ -58,6 +58,8 @@ interface Pulse {
   sequence: number;
   /** the newest beacon that came while the stream was opening */
   waiting: Beacon | null;
+  /** the newest beacon for this peer */
+  last: Beacon | null;
   in: Stream | null;
   heard: { readonly sentMs: number; readonly atMs: number } | null;
 }
@@ -88,10 +90,21 @@ export class Beats {
     const connection = this.#modules.connectionTo(peer);
     if (connection === null) return false;
     const pulse = this.#pulseOf(peer);
+    pulse.last = beacon;
     if (pulse.out !== null && pulse.out.status === 'open') return this.#send(pulse, pulse.out, beacon);
     pulse.waiting = beacon;
     if (!pulse.opening) void this.#open(peer, pulse, connection);
     return false;
+  }
+
+  /**
+   * Sends the last beat again, without its old time. Call it before a dial that may reach a connected peer: if the link
+   * has been quiet, the peer's gate would take the dial as a sign that this node has lost the link.
+   */
+  repeat(peer: NodeId | null): void {
+    if (peer === null) return;
+    const last = this.#pulses.get(peer)?.last ?? null;
+    if (last !== null) this.beat(peer, { ...last, wallMs: null, vector: null });
   }
 
   /** The last connection of this peer has closed, and its streams with it. */
@@ -183,7 +196,15 @@ export class Beats {
   #pulseOf(peer: NodeId): Pulse {
     const known = this.#pulses.get(peer);
     if (known !== undefined) return known;
-    const pulse: Pulse = { out: null, opening: false, sequence: 0, waiting: null, in: null, heard: null };
+    const pulse: Pulse = {
+      out: null,
+      opening: false,
+      sequence: 0,
+      waiting: null,
+      last: null,
+      in: null,
+      heard: null,
+    };
     this.#pulses.set(peer, pulse);
     return pulse;
   }

@@ -135,8 +135,7 @@ export class P2pLung implements Lung {
         own: modules.identity.id,
         clock: modules.clock,
         lastHeardMs: (peer) => this.#hearing.lastHeardMs(peer),
-        onOccupied: (address, peer) =>
-          this.#whereabouts.book.proven(address, peer, modules.clock.monotonicMs(), null),
+        onOccupied: (address, peer) => this.#whereabouts.occupied(address, peer),
         onKnock: (raw) => this.#arrivals.knock(raw, hostOf(raw.remoteAddr.toString())),
         onArrived: (raw) => this.#arrivals.leave(raw),
         onStranger: (address, reason) => this.#strangers.seen(address, reason),
@@ -347,7 +346,10 @@ export class P2pLung implements Lung {
       {
         clock,
         book: this.#whereabouts.book,
-        dial: (...call) => dialOnce(dialling, this.#options, ...call),
+        dial: (address, ...rest) => {
+          beats.repeat(address.peer);
+          return dialOnce(dialling, this.#options, address, ...rest);
+        },
         onAnswered: (answeredMs) => this.#answers.saw(answeredMs, clock.monotonicMs()),
         connected: (peer) => links.isConnected(peer),
         becoming: () => links.becoming + this.#arrivals.underWay,

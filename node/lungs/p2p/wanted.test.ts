@@ -50,6 +50,14 @@ describe('a P2P lung with a bounded view', () => {
     expect(dialled()).toEqual([idOf(4)]);
   });
 
+  it('dials a configured seed although somebody claims to know where all members of the view are', () => {
+    const { clock, book, dialled } = lung({});
+    book.add(`${placeOf(4)}/p2p/${idOf(4)}`, 'fixed', 0);
+    for (const n of VIEW) book.add(`${placeOf(10 + n)}/p2p/${idOf(n)}`, 'found', 0);
+    clock.pass(2_500);
+    expect(dialled()).toContain(idOf(4));
+  });
+
   it('keeps surplus connections and tries one unknown address at a time while wanted links are missing', () => {
     const { clock, book, closed, dialled } = lung({ 1: 'outbound', 4: 'outbound' });
     for (const n of [6, 7]) book.add(placeOf(n), 'fixed', 0);

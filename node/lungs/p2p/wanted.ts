@@ -23,7 +23,7 @@ export interface WantedModules {
 export interface WantedParts {
   readonly stack: Pick<Stack, 'getConnections'>;
   readonly links: Pick<Links, 'abort' | 'isUp' | 'isConnected'>;
-  readonly book: Pick<AddressBook, 'explore' | 'list'>;
+  readonly book: Pick<AddressBook, 'explore' | 'placed'>;
   readonly dialer: Pick<Dialer, 'wake'>;
 }
 
@@ -93,7 +93,7 @@ export class Wanted {
 
   /** Dials an unidentified address or a seed, in case HTTP has not supplied the address of a wanted member. */
   #explore({ links, book, dialer }: WantedParts, view: readonly NodeId[]): void {
-    const placed = new Set(book.list().map(({ peer }) => peer));
+    const placed = book.placed();
     if (view.every((peer) => placed.has(peer) || links.isConnected(peer))) return;
     book.explore((peer) => links.isConnected(peer));
     dialer.wake();

@@ -54,13 +54,27 @@ it('drops a withdrawn place although somebody told that another member is there'
   expect(whereabouts.book.list().map(({ text }) => text)).toEqual([SEED, placeOf(2)]);
 });
 
+it('does not count a dial that reached a connected member as silence of a configured address', () => {
+  const { whereabouts, clock, warnings } = world();
+  const seed = { text: SEED, origin: 'fixed', peer: HONEST } as const;
+  whereabouts.occupied(SEED, HONEST);
+  whereabouts.dialFailed(seed, 'denied');
+  clock.pass(60_000);
+  whereabouts.dialFailed(seed, 'refused');
+  expect(warnings).toEqual([]);
+  clock.pass(15_000);
+  whereabouts.dialFailed(seed, 'refused');
+  expect(warnings).toEqual(['no answer from a configured address']);
+});
+
 function world() {
+  const warnings: string[] = [];
   const clock = new HandClock();
   const whereabouts = new Whereabouts(
     {
       self: identityFrom(1).id,
       clock,
-      logger: silentLogger,
+      logger: { ...silentLogger, warn: (message) => void warnings.push(message) },
       rng: () => 1,
       strain: () => CALM,
       isWanted: () => true,
@@ -81,5 +95,5 @@ function world() {
     const detail = { peerId, listenAddrs, connection: { remoteAddr: placeOf(54_321) } };
     stack.dispatchEvent(new CustomEvent('peer:identify', { detail }));
   };
-  return { whereabouts, announce };
+  return { whereabouts, announce, clock, warnings };
 }

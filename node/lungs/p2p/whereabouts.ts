@@ -41,6 +41,8 @@ export class Whereabouts {
   readonly #modules: WhereaboutsModules;
   readonly #options: P2pOptions;
   readonly #dead: DeadAddresses;
+  /** configured addresses whose running dial has reached a connected member */
+  readonly #occupied = new Set<string>();
   #askOwn: () => readonly string[] = () => [];
   #own: Own = NOT_ASKED;
 
@@ -106,9 +108,16 @@ export class Whereabouts {
     this.#dead.answered(text);
   }
 
+  /** A dial reached a member that is already connected. The gate refuses the connection, so that dial will fail. */
+  occupied(address: string, peer: NodeId): void {
+    this.book.proven(address, peer, this.#modules.clock.monotonicMs(), null);
+    if (this.#options.bootstrap.includes(address)) this.#occupied.add(address);
+  }
+
   dialFailed({ text: address, origin }: Address, reason: string): void {
     this.#modules.logger.debug('dial failed', { tag: TAG, address, reason });
-    if (origin === 'fixed') this.#dead.failed(address, reason);
+    if (this.#occupied.delete(address)) this.#dead.answered(address);
+    else if (origin === 'fixed') this.#dead.failed(address, reason);
   }
 
   #ownNow(): Own {

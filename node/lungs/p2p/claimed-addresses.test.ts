@@ -1,0 +1,169 @@
+/** A claim that a member is at an address proves nothing, so it must not keep a node from dialling there. */
+import {
+  beaconOf,
+  until,
+  identityFrom,
+  linked,
+  realClock,
+  Recorded,
+  silentLogger,
+  timersEnded,
+} from '../../../test/contract/lung-kit.ts';
+import { freePort } from '../../../test/support/node-process.ts';
+import type { Logger } from '../../ports.ts';
+import type { NodeId } from '../../protocol/ids.ts';
+import { AddressBook } from './addresses.ts';
+import { P2P_DEFAULTS } from './options.ts';
+import { P2pLung } from './p2p-lung.ts';
+
+const [OWN, LIAR, HONEST] = [identityFrom(1).id, identityFrom(2).id, identityFrom(3).id];
+const PLACE = '/ip4/10.0.0.1/tcp/9000';
+const onlyLiar = (peer: NodeId | null): boolean => peer === LIAR;
+
+const CLAIMS: readonly [string, (book: AddressBook, now: number) => void][] = [
+  ['announces', (book, now) => book.announced(LIAR, [PLACE], now)],
+  ['introduces', (book, now) => book.add(`${PLACE}/p2p/${LIAR}`, 'found', now)],
+  ['tells', (book, now) => book.add(`${PLACE}/p2p/${LIAR}`, 'told', now)],
+];
+
+describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, claim) => {
+  it('is dialled for ever if it is configured, however often the claim is repeated', () => {
+    const book = newBook();
+    book.add(PLACE, 'fixed', 0);
+    const dials = failedDials(book, 60_000, (now) => {
+      claim(book, now);
+      book.yieldTo(LIAR, now);
+    });
+    expect(dials.length).toBeGreaterThan(50);
+    expect(book.nextDueAt(onlyLiar)).not.toBeNull();
+  });
+
+  it.each(['found', 'told'] as const)('is dialled three times, without an id, if it is %s too', (origin) => {
+    const [claimedFirst, claimedLast] = [newBook(), newBook()];
+    claim(claimedFirst, 0);
+    for (const book of [claimedFirst, claimedLast]) book.add(PLACE, origin, 0);
+    claim(claimedLast, 0);
+    for (const book of [claimedFirst, claimedLast])
+      expect(failedDials(book, 60_000)).toEqual([PLACE, PLACE, PLACE]);
+  });
+
+  it('is dialled as long as DNS lists it', () => {
+    const book = newBook();
+    claim(book, 0);
+    expect(failedDials(book, 60_000, (now) => book.add(PLACE, 'found', now)).length).toBeGreaterThan(50);
+  });
+
+  it('is not dialled if nobody else names it', () => {
+    const book = newBook();
+    claim(book, 0);
+    expect(failedDials(book, 60_000)).toEqual([]);
+  });
+
+  it('is not dialled during the first seconds of the link, nor after the claim has proven true', () => {
+    const book = newBook();
+    book.add(PLACE, 'fixed', 0);
+    claim(book, 0);
+    expect(book.nextDueAt(onlyLiar)).toBe(3_000);
+    book.proven(PLACE, LIAR, 3_000, 1);
+    expect(book.nextDueAt(onlyLiar)).toBeNull();
+  });
+
+  it.each([null, HONEST])('is explored as a seed of a large lattice; last answer there: %s', (answered) => {
+    const book = newBook(onlyLiar);
+    book.add(PLACE, 'fixed', 0);
+    if (answered !== null) book.proven(PLACE, answered, 0, 1);
+    claim(book, 0);
+    book.explore(onlyLiar);
+    expect(failedDials(book, 60_000)).toEqual([PLACE]);
+  });
+
+  it('does not wait for the dials of other addresses of the liar if it is configured', () => {
+    const book = newBook();
+    book.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR);
+    book.takeDue(0, 8, () => false);
+    book.add(PLACE, 'fixed', 0);
+    claim(book, 0);
+    expect(book.takeDue(1, 8, () => false)).toMatchObject([{ text: PLACE }]);
+  });
+});
+
+describe('a real lung', () => {
+  const lungs: P2pLung[] = [];
+  afterEach(() => Promise.all(lungs.splice(0).map((lung) => lung.stop())));
+  afterAll(timersEnded);
+
+  it('links with a seed that starts after a connected member has claimed its address', async () => {
+    const seed = await freePlace();
+    const liar = await started(2, []);
+    const node = await started(1, [seed, ...liar.lung.listenMultiaddrs()]);
+    await linked(node, liar);
+    node.lung.addAddress(`${seed}/p2p/${LIAR}`, true);
+    await linked(node, await started(3, [], seed));
+  }, 30_000);
+
+  it('checks a true claim without harm to a quiet link', async () => {
+    const seed = await freePlace();
+    const member = await started(3, [], seed);
+    const failed: unknown[] = [];
+    const node = await started(1, [], undefined, (_message, fields) => failed.push(fields?.['address']));
+    member.lung.addAddress(node.lung.listenMultiaddrs()[0] ?? '');
+    await linked(node, member);
+    await until('announced', () => node.lung.addressesOf(HONEST).includes(seed));
+    node.lung.addAddress(seed);
+    // Members that are no neighbours send heartbeats seconds apart, so these are the last ones before the check.
+    node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
+    member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
+    await until('checked', () => failed.includes(seed) || node.all('link').length > 1);
+    const heard = node.all('heard').length;
+    await until('the link still carries', () => {
+      member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
+      return node.all('heard').length > heard;
+    });
+    expect([node, member].map((one) => one.all('link').length)).toEqual([1, 1]);
+    expect([...node.all('refused'), ...member.all('refused')]).toEqual([]);
+  }, 30_000);
+
+  async function started(
+    n: number,
+    bootstrap: readonly string[],
+    listen = '/ip4/127.0.0.1/tcp/0',
+    debug: Logger['debug'] = () => undefined,
+  ) {
+    const identity = identityFrom(n);
+    const lung = new P2pLung(
+      { identity, logger: { ...silentLogger, debug }, clock: realClock, rng: Math.random },
+      { listen: [listen], topic: 'test', clusterKey: new Uint8Array(32).fill(1), bootstrap },
+    );
+    lungs.push(lung);
+    const member = Object.assign(new Recorded(lung, identity.id), { lung });
+    await member.start();
+    return member;
+  }
+});
+
+function newBook(isWanted: (peer: NodeId | null) => boolean = () => true): AddressBook {
+  return new AddressBook(
+    OWN,
+    () => 1,
+    P2P_DEFAULTS,
+    () => true,
+    isWanted,
+  );
+}
+
+/** @returns what is dialled while only the liar is connected and nobody answers */
+function failedDials(book: AddressBook, untilMs: number, meanwhile?: (now: number) => void): string[] {
+  const dials: string[] = [];
+  for (let now = 0; now < untilMs; now += 100) {
+    meanwhile?.(now);
+    for (const { text } of book.takeDue(now, 8, onlyLiar)) {
+      dials.push(text);
+      book.failed(text, now, false);
+    }
+  }
+  return dials;
+}
+
+async function freePlace(): Promise<string> {
+  return `/ip4/127.0.0.1/tcp/${await freePort()}`;
+}
