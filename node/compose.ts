@@ -241,8 +241,11 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     peerId: identity.id,
     start: () => lifecycle.start(),
     stop: async () => {
+      // First, so that members still learn where the log ends.
       await audit.close();
       await lifecycle.stop();
+      // Requests are answered until the server has closed, and may have added lines.
+      await audit.close();
     },
     audit: (action) => audit.note(action),
     changeKeys: lungs.changeKeys,

@@ -47,6 +47,16 @@ it.each<[string, (lines: readonly string[]) => readonly string[], readonly strin
   expect(problemsFound()).toEqual(problems.map((one) => expect.stringContaining(one)));
 });
 
+it('closes only after a line that is noted while it closes', async () => {
+  const log = new AuditLog(file, { identity, logger: console, published: null, ends: () => undefined });
+  const action = { action: 'reload', by: 'the settings', from: null, detail: {} } as const;
+  log.note(action);
+  const closed = log.close();
+  log.note(action);
+  await closed;
+  expect(checkAuditLog(file).lines).toBe(2);
+});
+
 it('may continue the previous file', async () => {
   await noted('p2p', 'http');
   const [first, second] = readFileSync(file, 'utf8').split('\n');
