@@ -69,6 +69,7 @@ export const PATIENT = [
   'test/node/signals.test.ts',
   'test/node/slots.test.ts',
   'test/node/snapshot.test.ts',
+  'test/node/squid.test.ts',
   'test/node/startup.test.ts',
   'test/node/state-bound.test.ts',
   'test/node/state-directories.test.ts',
