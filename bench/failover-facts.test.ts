@@ -2,20 +2,21 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { jest } from '@jest/globals';
 import type { ClusterNode } from '../chaos/kernel/cluster.ts';
 import { Facts, unseenMs } from './failover-facts.ts';
 import type { Watches } from './failover-watch.ts';
 
+/** ES modules have no global `jest`. */
+const timers = (import.meta as ImportMeta & { readonly jest: typeof jest }).jest;
 const ends: (() => void)[] = [];
 beforeEach(() => {
-  jest.useFakeTimers({
+  timers.useFakeTimers({
     doNotFake: ['nextTick', 'setImmediate', 'setTimeout', 'clearTimeout', 'queueMicrotask'],
   });
 });
 afterEach(() => {
   for (const end of ends.splice(0)) end();
-  jest.useRealTimers();
+  timers.useRealTimers();
 });
 
 describe('a write that becomes readable just after a missed read', () => {
@@ -65,7 +66,7 @@ async function world() {
     await once(looks, 'look');
     const before = requests;
     for (let ms = 0; ms < 1_000; ms += 1) {
-      jest.advanceTimersByTime(1);
+      timers.advanceTimersByTime(1);
       if (requests > before) break;
     }
     await once(looks, 'look');
