@@ -146,6 +146,32 @@ describe('tombstones', () => {
     expect(graves.forget()).toEqual([1]);
   });
 
+  it('of one key are forgotten beyond a limit, on disk too, and what they deleted stays away', () => {
+    const [replica, other] = [replicaOf(ada), replicaOf(testIdentity(4))];
+    const value = testRecord({ author: eve, key: 'k', stamp: at(10) });
+    const gone = { key: 'k', value: null };
+    const deletion = testRecord({ author: eve, ...gone, sequence: 2, context: [value.dot], stamp: at(20) });
+    const lies = Array.from({ length: 600 }, (_, n) =>
+      testRecord({ author: bob, ...gone, sequence: n + 1, stamp: at(100 + n) }),
+    );
+    const stored = new Set<number>();
+    for (const record of [value, deletion, ...lies]) {
+      replica.merge(record, 5_000);
+      replica.collect(replica.lastSlot, Infinity, 1);
+      const changes = replica.takeChanges();
+      for (const { slot } of changes?.put ?? []) stored.add(slot);
+      for (const slot of changes?.remove ?? []) stored.delete(slot);
+    }
+    expect([replica.evidence.known('k').length, stored.size]).toEqual([256, 256]);
+    expect(replica.merge(value, 5_000)).toBe('covered');
+
+    // A member that was away still has the forgotten tombstone. It collects it, and the roots agree.
+    other.merge(deletion, 5_000);
+    expect(replica.merge(deletion, 5_000)).toBe('covered');
+    other.evidence.concede(deletion.id);
+    expect(other.root()).toBe(replica.root());
+  });
+
   it('that conflict with a value are not read again until their key changes', () => {
     const tombstones = new Tombstones();
     tombstones.add(1, testRecord({ author: bob, value: null }));

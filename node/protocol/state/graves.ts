@@ -4,10 +4,17 @@
  * offers one, the tombstone becomes live again and reaches that member. So no node has to trust another's claim that a
  * value was deleted (ADR 36).
  *
- * The oldest are forgotten when there are too many. After that, only the version vector shows those deletes.
+ * The oldest are forgotten when there are too many, in all or of one key. After that, only the version vector shows
+ * those deletes.
  */
 import type { RecordId } from '../ids.ts';
-import { FORGOTTEN_SHARE, GRAVE_BYTES_MEAN_MAX, GRAVES_HOT_KEYS, GRAVES_MAX } from './knobs.ts';
+import {
+  FORGOTTEN_SHARE,
+  GRAVE_BYTES_MEAN_MAX,
+  GRAVES_HOT_KEYS,
+  GRAVES_MAX,
+  KEY_GRAVES_MAX,
+} from './knobs.ts';
 import { Bodies } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
 import { RecordStore } from './memory/record-store.ts';
@@ -55,6 +62,17 @@ export class Graves {
   /** @returns its slot, or null when it is not here */
   remove(id: RecordId): number | null {
     return this.#store?.remove(id) ?? null;
+  }
+
+  /** Forgets the least of this key if it has too many. @returns their slots */
+  forgetOf(key: string): readonly number[] {
+    const slots: number[] = [];
+    for (const { id, stamp } of this.of(key).slice(KEY_GRAVES_MAX)) {
+      const slot = this.remove(id);
+      if (slot !== null) slots.push(slot);
+      this.forgottenMs = Math.max(this.forgottenMs, stamp.wallMs);
+    }
+    return slots;
   }
 
   /** Forgets the oldest if there are too many. @returns their slots */

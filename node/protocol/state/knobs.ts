@@ -23,6 +23,11 @@ export const GRAVES_MAX = 65_536;
  * the longest key takes 750 bytes, but a liar's may take 11,000.
  */
 export const GRAVE_BYTES_MEAN_MAX = 768;
+/**
+ * Collected tombstones of one key. A write replaces them, so honest members leave about one each. A guess. The time of
+ * that write grows with the square of this number: 4,000 took 2.4 s.
+ */
+export const KEY_GRAVES_MAX = 256;
 /** Keys of collected tombstones that are cached. A guess: they are rarely read. */
 export const GRAVES_HOT_KEYS = 4;
 /** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in each commit. */

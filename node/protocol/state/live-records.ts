@@ -183,6 +183,7 @@ export class LiveRecords {
     this.#lastSlot += 1;
     this.graves.add(this.#lastSlot, tombstone);
     this.#changes.put({ slot: this.#lastSlot, record: buried(tombstone) });
+    for (const slot of this.graves.forgetOf(tombstone.key)) this.#changes.remove(slot);
     for (const slot of this.graves.forget()) this.#changes.remove(slot);
   }
 
