@@ -2,99 +2,21 @@
 import { parseArgs } from 'node:util';
 import { errorMessage } from './kernel/error-message.ts';
 import type { AdversariesOptions } from './adversaries/command.ts';
+import type {
+  CanariesCommand,
+  CountersignCommand,
+  GateCommand,
+  PackCommand,
+  ReplayCommand,
+  RunCommand,
+  ShrinkCommand,
+  TargetCommand,
+  VerifyCommand,
+} from './command-options.ts';
 import type { LabWorld } from './kernel/cluster.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { PROGRAM } from './kernel/program.ts';
 import { KEY_FILE } from './pack/key.ts';
-
-export interface RunCommand {
-  readonly command: 'run';
-  readonly scenario: string;
-  readonly world: LabWorld;
-  readonly nodes: number;
-  readonly rounds: number;
-  /** null: as long as the scenario needs */
-  readonly durationMs: number | null;
-  readonly seed: number;
-  readonly results: string;
-  /** print what would be done, and do nothing */
-  readonly plan: boolean;
-}
-
-export interface GateCommand {
-  readonly command: 'gate';
-  readonly world: LabWorld;
-  readonly nodes: number;
-  readonly seed: number;
-  readonly results: string;
-  readonly plan: boolean;
-  readonly quick: boolean;
-}
-
-export interface ReplayCommand {
-  readonly command: 'replay';
-  readonly run: string;
-  /** the file of the target; null for the run of a scenario */
-  readonly target: string | null;
-  readonly results: string;
-  readonly plan: boolean;
-}
-
-export interface ShrinkCommand {
-  readonly command: 'shrink';
-  readonly run: string;
-  /** the file of the target; null for the run of a scenario */
-  readonly target: string | null;
-  readonly results: string;
-  /** maximum number of runs */
-  readonly runs: number;
-}
-
-export interface CanariesCommand {
-  readonly command: 'canaries';
-  /** part of a canary's name; null: all */
-  readonly only: string | null;
-  readonly nodes: number;
-  readonly seed: number;
-  readonly results: string;
-}
-
-export interface PackCommand {
-  readonly command: 'pack';
-  readonly run: string;
-  readonly results: string;
-  readonly key: string;
-  /** null: beside the run's directory */
-  readonly out: string | null;
-  /** the time stamp authority; null: none */
-  readonly tsa: { readonly url: string; readonly certificate: string } | null;
-}
-
-export interface VerifyCommand {
-  readonly command: 'verify';
-  readonly pack: string;
-  readonly trust: string | null;
-  readonly tsaCertificate: string | null;
-}
-
-export interface CountersignCommand {
-  readonly command: 'countersign';
-  readonly pack: string;
-  readonly trust: string;
-  readonly key: string;
-}
-
-/** `gate`, `run` or `canaries` with `--target`. */
-interface TargetCommand {
-  readonly command: 'target-gate' | 'target-run' | 'target-canaries';
-  readonly target: string;
-  /** its name in the target's gate, or its file; null: none was named */
-  readonly experiment: string | null;
-  /** null: as the target says */
-  readonly nodes: number | null;
-  readonly seed: number;
-  readonly results: string;
-}
 
 export type Command =
   | RunCommand
@@ -159,6 +81,7 @@ const OPTIONS = {
     type: 'string',
     says: 'FILE: the certificate of the time stamp authority, or of its issuer; demands a stamp',
   },
+  'whole-gate': { type: 'boolean', says: 'exit with 2 unless the pack has every scenario of the gate' },
   force: { type: 'boolean', says: 'also remove resources of running runs' },
 } as const;
 
@@ -257,7 +180,7 @@ const COMMANDS = {
     takes: '<pack>',
     argumentsMin: 1,
     argumentsMax: 1,
-    options: ['trust', 'tsa-cert'],
+    options: ['trust', 'tsa-cert', 'whole-gate'],
   },
   countersign: {
     says: 'verify a pack, and add your signature to its in-toto statement',
@@ -403,7 +326,13 @@ export function parseCommand(
       return { command, run: first, results, key: values.key ?? KEY_FILE, out: values.out ?? null, tsa };
     }
     case 'verify':
-      return { command, pack: first, trust, tsaCertificate: values['tsa-cert'] ?? null };
+      return {
+        command,
+        pack: first,
+        trust,
+        tsaCertificate: values['tsa-cert'] ?? null,
+        needsWholeGate: values['whole-gate'] === true,
+      };
     case 'countersign':
       if (trust === null)
         throw new UsageError('countersign needs --trust: anybody can pack a history that fits its verdict');

@@ -6,15 +6,14 @@ import { CANARIES } from './canaries/canaries.ts';
 import { hunt } from './canaries/hunt.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { renderHunt, renderOutcome } from './canaries/text.ts';
-import { usageOf } from './cli.ts';
+import { usageOf, type Command } from './cli.ts';
 import type {
   CanariesCommand,
-  Command,
   GateCommand,
   ReplayCommand,
   RunCommand,
   ShrinkCommand,
-} from './cli.ts';
+} from './command-options.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
 import { renderComparison } from './reports/compare.ts';

@@ -38,6 +38,10 @@ describe('npm run chaos', () => {
       expect(packed.code).toBe(0);
       const [fingerprint = ''] = /[0-9a-f]{64}/.exec(packed.output) ?? [];
       expect(await chaos('verify', 'gate.tar.gz', '--trust', fingerprint)).toMatchObject({ code: 0 });
+      expect(await chaos('verify', 'gate.tar.gz', '--trust', fingerprint, '--whole-gate')).toMatchObject({
+        code: 2,
+        output: expect.stringMatching(/^NOT THE WHOLE GATE/m),
+      });
       const unknown = await chaos('verify', 'gate.tar.gz');
       expect(unknown).toMatchObject({ code: 2, errors: '' });
       expect(unknown.output).toContain('NOT VERIFIED: signed by an unknown key');
@@ -61,7 +65,9 @@ describe('npm run chaos', () => {
         errors: '',
         output: expect.stringMatching(/^NOT JUDGED: .*disk-full/m),
       };
-      expect(await chaos('verify', 'whole.tar.gz', ...trust)).toMatchObject(inconclusive);
+      const verified = await chaos('verify', 'whole.tar.gz', ...trust, '--whole-gate');
+      expect(verified).toMatchObject(inconclusive);
+      expect(verified.output).not.toContain('NOT THE WHOLE GATE');
       const signed = await chaos('countersign', 'whole.tar.gz', ...trust, '--key', 'tester.pem');
       expect(signed).toMatchObject(inconclusive);
       expect(signed.output).toContain('is now also signed by');

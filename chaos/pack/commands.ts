@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../sim/usage-error.ts';
-import type { CountersignCommand, PackCommand, VerifyCommand } from '../cli.ts';
+import type { CountersignCommand, PackCommand, VerifyCommand } from '../command-options.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
 import { oneLine } from '../reports/text.ts';
 import { findRun, readResults, readRunOrGate } from '../runner/run-directory.ts';
@@ -46,14 +46,17 @@ export async function performPack(command: PackCommand, signal: AbortSignal): Pr
   }
 }
 
-export function performVerify({ pack, trust, tsaCertificate }: VerifyCommand): Promise<number> {
+export function performVerify(command: VerifyCommand): Promise<number> {
+  const { pack, trust, tsaCertificate, needsWholeGate } = command;
   return unlessRefused(pack, async () => {
     const authority = tsaCertificate === null ? null : readAuthority(tsaCertificate);
     const verified = await verifyPack(pack, trust);
     const unchecked = existsSync(stampFileOf(pack)) ? 'unchecked' : 'none';
     const stamp = authority === null ? unchecked : readStamp(stampFileOf(pack), verified.sha256, authority);
     process.stdout.write(renderVerified(verified, trust, stamp));
-    return trust === null ? EXIT_CODES.inconclusive : exitCodeOf(verified);
+    const isTooLittle = needsWholeGate && !verified.isWholeGate;
+    if (isTooLittle) console.log('NOT THE WHOLE GATE: the packer may have left out runs that failed.');
+    return trust === null || isTooLittle ? EXIT_CODES.inconclusive : exitCodeOf(verified);
   });
 }
 

@@ -380,6 +380,10 @@ describe('the pack of a gate', () => {
     expect(await textOf(files)).not.toMatch(/PARTIAL|NOT JUDGED|not be judged/);
   });
 
+  it('cannot be replaced by one run that passed', async () => {
+    expect(await verifyPack(await packed(files), null)).toMatchObject({ missing: [], isWholeGate: false });
+  });
+
   it('leads nowhere else', async () => {
     const outside = `../${path.basename(place)}/made`;
     const gate = gateOf({ directory: outside });

@@ -31,9 +31,13 @@ export interface Verified extends Contents {
   readonly runs: readonly Judged[];
   /** the scenarios that our gate lacks, as a quick one does; empty for a single run and for a target */
   readonly missing: readonly string[];
+  /** false also for a single run and for a target */
+  readonly isWholeGate: boolean;
   /** null: the archive has no envelope file */
   readonly attestation: Attestation | null;
 }
+
+type Judgements = Pick<Verified, 'runs' | 'missing' | 'isWholeGate'>;
 
 /** @param trusted this key must have packed it, or have signed its statement; null: any. Throws PackRefusedError. */
 export async function verifyPack(file: string, trusted: string | null): Promise<Verified> {
@@ -49,7 +53,7 @@ export async function verifyPack(file: string, trusted: string | null): Promise<
   return verified;
 }
 
-async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest' | 'runs' | 'missing'>> {
+async function unpackAndJudge(sealed: Sealed): Promise<Judgements & Pick<Verified, 'manifest'>> {
   const scratch = makeScratchDirectory('pack');
   const directory = path.join(scratch, 'pack');
   try {
@@ -62,11 +66,11 @@ async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest'
           `(packed ${manifest.packedAt} from ${manifest.commit ?? 'no commit'})`,
       );
     // Files from outside may make a reader or a checker throw anything. That is a refusal, not a crash.
-    const { runs, missing } = await judgeAll(directory, manifest).catch((error: unknown) => {
+    const judged = await judgeAll(directory, manifest).catch((error: unknown) => {
       throw error instanceof PackRefusedError ? error : refusal(errorMessage(error));
     });
-    const differing = runs.find(({ differences }) => differences.length > 0);
-    if (differing === undefined) return { manifest, runs, missing };
+    const differing = judged.runs.find(({ differences }) => differences.length > 0);
+    if (differing === undefined) return { manifest, ...judged };
     const { results, differences } = differing;
     throw refusal(`judged again, ${results.scenario} has another result: ${differences.join('; ')}`);
   } finally {
@@ -74,12 +78,12 @@ async function unpackAndJudge(sealed: Sealed): Promise<Pick<Verified, 'manifest'
   }
 }
 
-async function judgeAll(directory: string, manifest: Manifest): Promise<Pick<Verified, 'runs' | 'missing'>> {
+async function judgeAll(directory: string, manifest: Manifest): Promise<Judgements> {
   const below = readdirSync(directory, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
   return existsSync(path.join(directory, FILES.history))
-    ? { runs: [await judgeOne(directory, manifest, below)], missing: [] }
+    ? { runs: [await judgeOne(directory, manifest, below)], missing: [], isWholeGate: false }
     : judgeGate(directory, manifest, below);
 }
 
@@ -101,7 +105,7 @@ async function judgeGate(
   directory: string,
   manifest: Manifest,
   below: readonly string[],
-): Promise<Pick<Verified, 'runs' | 'missing'>> {
+): Promise<Judgements> {
   const gate = readGate(directory);
   if (gate.gateId !== manifest.run)
     throw new PackRefusedError(`its manifest names another gate, ${manifest.run}`);
@@ -136,11 +140,12 @@ async function judgeGate(
   if (gate.verdict !== worst || manifest.verdict !== worst)
     throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
   // A target may list one experiment several times, and only its own file says which ones make up its gate.
-  if (gate.target !== undefined) return { runs: judgements, missing: [] };
+  if (gate.target !== undefined) return { runs: judgements, missing: [], isWholeGate: false };
   const played = runs.map(({ scenario }) => scenario);
   checkOnce(played);
   const all = GATE.map(({ scenario }) => scenario.name);
-  return { runs: judgements, missing: all.filter((name) => !played.includes(name)) };
+  const lacking = all.filter((name) => !played.includes(name));
+  return { runs: judgements, missing: lacking, isWholeGate: lacking.length === 0 };
 }
 
 function checkOnce(names: readonly string[]): void {

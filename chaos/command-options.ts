@@ -1,0 +1,93 @@
+/** What the larger commands of the lab are given, once cli.ts has checked the command line. */
+import type { LabWorld } from './kernel/cluster.ts';
+
+export interface RunCommand {
+  readonly command: 'run';
+  readonly scenario: string;
+  readonly world: LabWorld;
+  readonly nodes: number;
+  readonly rounds: number;
+  /** null: as long as the scenario needs */
+  readonly durationMs: number | null;
+  readonly seed: number;
+  readonly results: string;
+  /** print what would be done, and do nothing */
+  readonly plan: boolean;
+}
+
+export interface GateCommand {
+  readonly command: 'gate';
+  readonly world: LabWorld;
+  readonly nodes: number;
+  readonly seed: number;
+  readonly results: string;
+  readonly plan: boolean;
+  readonly quick: boolean;
+}
+
+export interface ReplayCommand {
+  readonly command: 'replay';
+  readonly run: string;
+  /** the file of the target; null for the run of a scenario */
+  readonly target: string | null;
+  readonly results: string;
+  readonly plan: boolean;
+}
+
+export interface ShrinkCommand {
+  readonly command: 'shrink';
+  readonly run: string;
+  /** the file of the target; null for the run of a scenario */
+  readonly target: string | null;
+  readonly results: string;
+  /** maximum number of runs */
+  readonly runs: number;
+}
+
+export interface CanariesCommand {
+  readonly command: 'canaries';
+  /** part of a canary's name; null: all */
+  readonly only: string | null;
+  readonly nodes: number;
+  readonly seed: number;
+  readonly results: string;
+}
+
+export interface PackCommand {
+  readonly command: 'pack';
+  readonly run: string;
+  readonly results: string;
+  readonly key: string;
+  /** null: beside the run's directory */
+  readonly out: string | null;
+  /** the time stamp authority; null: none */
+  readonly tsa: { readonly url: string; readonly certificate: string } | null;
+}
+
+export interface VerifyCommand {
+  readonly command: 'verify';
+  readonly pack: string;
+  readonly trust: string | null;
+  readonly tsaCertificate: string | null;
+  /** only a pack with all scenarios of our gate passes */
+  readonly needsWholeGate: boolean;
+}
+
+export interface CountersignCommand {
+  readonly command: 'countersign';
+  readonly pack: string;
+  readonly trust: string;
+  readonly key: string;
+}
+
+/** `gate`, `run` or `canaries` with `--target`. */
+export interface TargetCommand {
+  readonly command: 'target-gate' | 'target-run' | 'target-canaries';
+  readonly target: string;
+  /** its name in the target's gate, or its file; null: none was named */
+  readonly experiment: string | null;
+  /** null: as the target says */
+  readonly nodes: number | null;
+  readonly seed: number;
+  readonly results: string;
+}
