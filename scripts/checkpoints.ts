@@ -79,7 +79,8 @@ function continuations(answers: readonly Answer[]): readonly string[] {
 /** @throws CodecError unless an answer proves the commit of the document's winning record */
 function inclusion(answers: readonly Answer[], document: unknown, signer: NodeId | null): string {
   const verdict = verifyDocument(document, signer);
-  if (!verdict.ok || verdict.winner === null) throw new CodecError('a file is no valid proof of a record');
+  if (!verdict.ok || verdict.winner === null)
+    throw new CodecError('a file is neither a checkpoint nor a valid proof of a record');
   const { id, dot } = verdict.winner;
   const leaf = hashOfStatement(signedOf(verdict.winner).message);
   for (const answer of answers) {
