@@ -379,6 +379,24 @@ describe('files that others can reach', () => {
   });
 });
 
+describe('a limit for the state', () => {
+  it.each([
+    // MiB: the state's limit, the memory
+    [256, 512, []],
+    [257, 512, ['AETHEL_STATE_BYTES_MAX']],
+    [16, 128, []],
+    [17, 128, ['AETHEL_STATE_BYTES_MAX']],
+    // No machine has that much, whatever the setting says.
+    [2 ** 24, 2 ** 25, ['AETHEL_STATE_BYTES_MAX']],
+  ])('of %d MiB in %d MiB of memory gets the warnings %j', (state, memory, names) => {
+    const { problems, warnings } = inspect({
+      AETHEL_STATE_BYTES_MAX: String(state * 2 ** 20),
+      AETHEL_MEMORY_MAX: String(memory * 2 ** 20),
+    });
+    expect([problems, warnings.map(({ name }) => name)]).toEqual([[], names]);
+  });
+});
+
 describe('a second cluster key', () => {
   it('is accepted beside the first, with the same number of bytes', () => {
     const { acceptedKey } = load({ AETHEL_CLUSTER_KEY_ACCEPTED: OTHER_CLUSTER_KEY });

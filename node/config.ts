@@ -7,6 +7,7 @@ import { hostname } from 'node:os';
 import { z } from 'zod';
 import { readEnvFile, type EnvFileFinding } from './config/env-file.ts';
 import {
+  complainOfLargeState,
   complainOfNames,
   complainOfNoToken,
   complainOfQuotes,
@@ -173,6 +174,7 @@ export function inspectConfig(env: Env, files: Files): Inspection {
   for (const issue of variables.error?.issues ?? []) complain(String(issue.path[0]), issue.message);
   complainOfSlowHeartbeat(given, complain);
   complainOfTwoGrounds(given, complain);
+  if (variables.success) complainOfLargeState(variables.data, warn);
   const peers = {
     latticeNodes: Variables.shape.AETHEL_LATTICE_NODES.safeParse(given['AETHEL_LATTICE_NODES']).data ?? [],
     isDiscovering: given['AETHEL_DISCOVERY_DNS'] !== undefined,

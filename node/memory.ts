@@ -22,6 +22,11 @@ export function stateBytesMaxOf(limitBytes: number): number {
   return Math.max(BYTES_MIN, Math.floor((limitBytes - NODE_BYTES) * RECORDS_SHARE));
 }
 
+/** The most that records can take beside the rest of a node. A greater limit is reached after the memory's. */
+export function stateBytesThatFit(limitBytes: number): number {
+  return Math.max(BYTES_MIN, limitBytes - NODE_BYTES);
+}
+
 /**
  * How many keys have their records cached: 8,192, which take up to 45 MiB (ADR 31), with 512 MiB of memory or more;
  * fewer with less. A power of two.
@@ -31,8 +36,12 @@ export function hotKeysMaxOf(limitBytes: number): number {
   return Math.min(HOT_KEYS_MAX, Math.max(HOT_KEYS_MIN, places));
 }
 
-/** The container's limit (cgroup v1 and v2), or the machine's memory without one; bytes. */
-export function memoryLimitBytes(): number {
+/**
+ * The container's limit (cgroup v1 and v2), or the machine's memory without one; bytes.
+ *
+ * @param budgetBytes `AETHEL_MEMORY_MAX`, which counts if it is less
+ */
+export function memoryLimitBytes(budgetBytes: number | null = null): number {
   const constrained = process.constrainedMemory();
-  return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
+  return Math.min(budgetBytes ?? Infinity, constrained > 0 ? constrained : Infinity, totalmem());
 }

@@ -26,7 +26,7 @@ export function coreOptionsOf(settings: Settings): CoreOptions {
   const { heartbeatIntervalMs, suspicionMs, httpPollIntervalMs, memberAbsenceMs, membersMax, operator } =
     settings;
   const { stateBytesMax, storeBytesMax, memoryMax } = settings;
-  const memoryBytes = Math.min(memoryMax ?? Infinity, memoryLimitBytes());
+  const memoryBytes = memoryLimitBytes(memoryMax);
   const { restBeatMs, suspectMs, restingSuspectMs, httpWarmMs } = deriveTimings(settings);
   return {
     ...CORE_DEFAULTS,

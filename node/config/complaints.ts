@@ -2,6 +2,7 @@
  * Mistakes that concern more than one value: misspelt names, quotes or other settings that became part of a value, and
  * contradicting settings.
  */
+import { memoryLimitBytes, stateBytesMaxOf, stateBytesThatFit } from '../memory.ts';
 import { nearest } from './nearest.ts';
 import { normalized, swallowed } from './env-file.ts';
 import { PROXY_VARIABLES } from './proxies.ts';
@@ -83,4 +84,15 @@ export function complainOfTwoGrounds(given: Env, complain: Complain): void {
   const { AETHEL_STATE_DIR: dir, AETHEL_STATE_SLOTS: slots } = given;
   if (dir === undefined || slots === undefined || dir.trim() === slots.trim()) return;
   complain('AETHEL_STATE_SLOTS', 'is set, but AETHEL_STATE_DIR names another directory; choose one');
+}
+
+/** With such a limit, the system ends the node before any write gets 507. */
+export function complainOfLargeState(variables: ReturnType<typeof Variables.parse>, warn: Complain): void {
+  const memoryBytes = memoryLimitBytes(variables.AETHEL_MEMORY_MAX);
+  if ((variables.AETHEL_STATE_BYTES_MAX ?? 0) <= stateBytesThatFit(memoryBytes)) return;
+  warn(
+    'AETHEL_STATE_BYTES_MAX',
+    `does not fit into the ${memoryBytes} bytes of memory that this node has, so it may run out of memory ` +
+      `before it refuses writes. The default here is ${stateBytesMaxOf(memoryBytes)}`,
+  );
 }
