@@ -241,8 +241,8 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     peerId: identity.id,
     start: () => lifecycle.start(),
     stop: async () => {
-      // First, so that members still learn where the log ends.
-      await audit.close();
+      // First, so that members still learn where the log ends. Later actions must not delay the stop.
+      await audit.flush();
       await lifecycle.stop();
       // Requests are answered until the server has closed, and may have added lines.
       await audit.close();

@@ -68,6 +68,11 @@ export class AuditLog {
     this.#writing = this.#writing.then(() => this.#append(line));
   }
 
+  /** Resolves when everything noted so far is in the file. */
+  flush(): Promise<void> {
+    return this.#writing;
+  }
+
   /** Resolves when everything noted is in the file, also what is noted meanwhile. */
   async close(): Promise<void> {
     const writing = this.#writing;
