@@ -98,8 +98,8 @@ export class Beats {
   }
 
   /**
-   * Sends the last beat again, without its old time. Call it before a dial that may reach a connected peer: if the link
-   * has been quiet, the peer's gate would take the dial as a sign that this node has lost the link.
+   * Sends the last beat again, without its old time. Call it before a handshake with a peer that may be connected: if
+   * the link has been quiet, the peer's gate would take the dial as a sign that this node has lost the link.
    */
   repeat(peer: NodeId | null): void {
     if (peer === null) return;

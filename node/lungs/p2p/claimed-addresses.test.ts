@@ -1,4 +1,7 @@
 /** A claim that a member is at an address proves nothing, so it must not keep a node from dialling there. */
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo, type Server } from 'node:net';
+import { pipeline } from 'node:stream';
 import {
   beaconOf,
   until,
@@ -89,7 +92,9 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
 
 describe('a real lung', () => {
   const lungs: P2pLung[] = [];
+  const servers: Server[] = [];
   afterEach(() => Promise.all(lungs.splice(0).map((lung) => lung.stop())));
+  afterEach(() => servers.splice(0).forEach((server) => server.close()));
   afterAll(timersEnded);
 
   it('links with a seed that starts after a connected member has claimed its address', async () => {
@@ -101,27 +106,64 @@ describe('a real lung', () => {
     await linked(node, await started(3, [], seed));
   }, 30_000);
 
-  it('checks a true claim without harm to a quiet link', async () => {
-    const seed = await freePlace();
-    const member = await started(3, [], seed);
-    const failed: unknown[] = [];
-    const node = await started(1, [], undefined, (_message, fields) => failed.push(fields?.['address']));
-    member.lung.addAddress(node.lung.listenMultiaddrs()[0] ?? '');
-    await linked(node, member);
-    await until('announced', () => node.lung.addressesOf(HONEST).includes(seed));
-    node.lung.addAddress(seed);
-    // Members that are no neighbours send heartbeats seconds apart, so these are the last ones before the check.
-    node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
-    member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
-    await until('checked', () => failed.includes(seed) || node.all('link').length > 1);
-    const heard = node.all('heard').length;
-    await until('the link still carries', () => {
+  it.each([0, 1_300])(
+    'checks a true claim without harm to a quiet link; answer after %d ms',
+    async (ms) => {
+      const listen = await freePlace();
+      const member = await started(3, [], listen);
+      const seed = ms === 0 ? listen : await slowWayTo(listen, ms);
+      const failed: unknown[] = [];
+      const node = await started(1, [], undefined, (_message, fields) => failed.push(fields?.['address']));
+      member.lung.addAddress(node.lung.listenMultiaddrs()[0] ?? '');
+      await linked(node, member);
+      if (seed !== listen) node.lung.addAddress(`${seed}/p2p/${HONEST}`, true);
+      await until('announced', () => node.lung.addressesOf(HONEST).some((one) => one.startsWith(seed)));
+      node.lung.addAddress(seed);
+      // Members that are no neighbours send heartbeats seconds apart, so these are the last ones before the check.
+      node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
       member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
-      return node.all('heard').length > heard;
-    });
-    expect([node, member].map((one) => one.all('link').length)).toEqual([1, 1]);
-    expect([...node.all('refused'), ...member.all('refused')]).toEqual([]);
+      await until('checked', () => failed.includes(seed) || node.all('link').length > 1);
+      const heard = node.all('heard').length;
+      await until('the link still carries', () => {
+        member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
+        return node.all('heard').length > heard;
+      });
+      expect([node, member].map((one) => one.all('link').length)).toEqual([1, 1]);
+      expect([...node.all('refused'), ...member.all('refused')]).toEqual([]);
+    },
+    30_000,
+  );
+
+  it('sends no heartbeats for checks that nobody answers', async () => {
+    const seed = await freePlace();
+    const member = await started(3, []);
+    const failed: unknown[] = [];
+    const node = await started(1, [seed, ...member.lung.listenMultiaddrs()], undefined, (_message, fields) =>
+      failed.push(fields?.['address']),
+    );
+    await linked(node, member);
+    const beats = (): number => member.all('heard').filter(({ beacon }) => beacon !== null).length;
+    node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
+    await until('heard', () => beats() === 1);
+    // As behind a firewall: the member is said to be at an address that this node cannot reach.
+    node.lung.addAddress(`${seed}/p2p/${HONEST}`, true);
+    failed.length = 0;
+    await until('checked', () => failed.filter((address) => address === seed).length >= 3);
+    expect(beats()).toBe(1);
   }, 30_000);
+
+  /** @returns another place of the same member, where it answers this much later */
+  async function slowWayTo(place: string, lateMs: number): Promise<string> {
+    const server = createServer((near) => {
+      near.on('error', () => undefined);
+      realClock.after(lateMs, () => {
+        pipeline(near, connect(Number(place.split('/').at(-1)), '127.0.0.1'), near, () => undefined);
+      });
+    });
+    servers.push(server);
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    return `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`;
+  }
 
   async function started(
     n: number,
@@ -132,7 +174,13 @@ describe('a real lung', () => {
     const identity = identityFrom(n);
     const lung = new P2pLung(
       { identity, logger: { ...silentLogger, debug }, clock: realClock, rng: Math.random },
-      { listen: [listen], topic: 'test', clusterKey: new Uint8Array(32).fill(1), bootstrap },
+      {
+        listen: [listen],
+        topic: 'test',
+        clusterKey: new Uint8Array(32).fill(1),
+        bootstrap,
+        dialTimeoutsMs: [2_000],
+      },
     );
     lungs.push(lung);
     const member = Object.assign(new Recorded(lung, identity.id), { lung });
@@ -151,12 +199,17 @@ function newBook(isWanted: (peer: NodeId | null) => boolean = () => true): Addre
   );
 }
 
-/** @returns what is dialled while only the liar is connected and nobody answers */
-function failedDials(book: AddressBook, untilMs: number, meanwhile?: (now: number) => void): string[] {
+/** @returns what is dialled while nobody answers */
+function failedDials(
+  book: AddressBook,
+  untilMs: number,
+  meanwhile?: (now: number) => void,
+  connected: (peer: NodeId) => boolean = onlyLiar,
+): string[] {
   const dials: string[] = [];
   for (let now = 0; now < untilMs; now += 100) {
     meanwhile?.(now);
-    for (const { text } of book.takeDue(now, 8, onlyLiar)) {
+    for (const { text } of book.takeDue(now, 8, connected)) {
       dials.push(text);
       book.failed(text, now, false);
     }

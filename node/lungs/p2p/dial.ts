@@ -19,6 +19,8 @@ export interface DialModules {
   readonly clock: Clock;
   /** aborts the dial */
   readonly stop: AbortSignal;
+  /** the other process has answered, and the handshake begins */
+  readonly onHandshake: (address: DueAddress) => void;
   /** the other side failed to prove that it is a member, or rejected our proof */
   readonly onStranger: (address: string, reason: string) => void;
   readonly strain: () => Strain;
@@ -43,7 +45,7 @@ export async function dialOnce(
   accepted: () => void,
   abandoned: AbortSignal,
 ): Promise<DialOutcome> {
-  const { stack, clock, stop, onStranger, strain } = modules;
+  const { stack, clock, stop, onHandshake, onStranger, strain } = modules;
   const abort = new AbortController();
   const giveUp = (): void => abort.abort(new Error('dial timed out'));
   const startedAt = clock.monotonicMs();
@@ -68,6 +70,7 @@ export async function dialOnce(
         answeredMs = clock.monotonicMs() - startedAt;
         cancel();
         cancel = afterPatience(clock, options.handshakeTimeoutMs, strain, giveUp);
+        onHandshake(address);
       },
     });
     const peer = connection.remotePeer.toString();

@@ -339,6 +339,7 @@ export class P2pLung implements Lung {
       stack,
       clock,
       stop: this.#stop.signal,
+      onHandshake: ({ peer }) => beats.repeat(peer),
       onStranger: (address, reason) => this.#strangers.seen(address, reason),
       strain: () => this.#strain(),
     };
@@ -346,10 +347,7 @@ export class P2pLung implements Lung {
       {
         clock,
         book: this.#whereabouts.book,
-        dial: (address, ...rest) => {
-          beats.repeat(address.peer);
-          return dialOnce(dialling, this.#options, address, ...rest);
-        },
+        dial: (...dial) => dialOnce(dialling, this.#options, ...dial),
         onAnswered: (answeredMs) => this.#answers.saw(answeredMs, clock.monotonicMs()),
         connected: (peer) => links.isConnected(peer),
         becoming: () => links.becoming + this.#arrivals.underWay,
