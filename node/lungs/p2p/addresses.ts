@@ -74,8 +74,18 @@ interface Entry {
   failures: number;
   /** the peer whose own announcement added it; null: it came another way */
   announcer: NodeId | null;
-  /** another member that is said to be there, how many dials may still check that, and whether it said so itself */
-  rival: { readonly peer: NodeId; dials: number; isAnnouncer: boolean } | null;
+  rival: Rival | null;
+}
+
+/** Another member that is said to be at an address. */
+interface Rival {
+  readonly peer: NodeId;
+  /** dials that may still check that */
+  dials: number;
+  /** whether it said so itself */
+  readonly isAnnouncer: boolean;
+  /** whether further members are said to be there. Their ids are not kept, so the dials are made in any case */
+  readonly hasOthers: boolean;
 }
 
 const GROWTH = 1.5;
@@ -161,10 +171,7 @@ export class AddressBook {
       // The address may have a new owner. No dial would reveal that while the previous one is unwanted or connected.
       known.claimedAt ??= now;
       if (known.peer === null || !this.#isWanted(known.peer)) known.peer = said;
-      else if (known.text === parsed.place) {
-        const isAnnouncer = said === peer || (known.rival?.peer === said && known.rival.isAnnouncer);
-        known.rival = { peer: said, dials: TOLD_DIALS_MAX, isAnnouncer };
-      }
+      else if (known.text === parsed.place) known.rival = nextRival(known.rival, said, said === peer);
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
@@ -383,7 +390,9 @@ export class AddressBook {
     const isMissed = (one: NodeId | null): boolean =>
       !(one !== null && connected(one)) && (isExplored || this.#isWanted(one));
     const isDisputed =
-      rival !== null && rival.dials > 0 && this.#isWanted(rival.peer) && !connected(rival.peer);
+      rival !== null &&
+      rival.dials > 0 &&
+      (rival.hasOthers || (this.#isWanted(rival.peer) && !connected(rival.peer)));
     if (isDisputed || isMissed(peer)) return this.#dueAt(entry, strain);
     if (checks === 0 || claimedAt === null || !isMissed(proven)) return null;
     return Math.max(this.#dueAt(entry, strain), claimedAt + CLAIM_TRUSTED_MS);
@@ -433,6 +442,15 @@ export class AddressBook {
     }
     return oldest !== null && this.#entries.delete(oldest);
   }
+}
+
+/** A new claim cancels no dial that an earlier one is owed, and hearsay does not replace an announcement. */
+function nextRival(last: Rival | null, peer: NodeId, isAnnouncer: boolean): Rival {
+  const dials = TOLD_DIALS_MAX;
+  if (last === null) return { peer, dials, isAnnouncer, hasOthers: false };
+  const isKept = last.isAnnouncer && !isAnnouncer;
+  const hasOthers = last.peer === peer ? last.hasOthers && last.dials > 0 : isKept || last.dials > 0;
+  return isKept ? { ...last, dials, hasOthers } : { peer, dials, isAnnouncer, hasOthers };
 }
 
 /** The member whose other dials and whose head start this address waits for. */

@@ -90,6 +90,34 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
   });
 });
 
+describe('a place that a liar holds and an honest member announces', () => {
+  const OTHER = identityFrom(4).id;
+  const connected = (peer: NodeId): boolean => peer === LIAR || peer === OTHER;
+
+  it.each([
+    ['a connected member', OTHER],
+    ['a member outside the view', identityFrom(5).id],
+  ])('is dialled three times although the liar tells that %s is there', (_who, said) => {
+    const book = disputed();
+    for (const now of [1, 2]) book.add(`${PLACE}/p2p/${said}`, 'told', now);
+    expect(failedDials(book, 60_000, undefined, connected)).toEqual([PLACE, PLACE, PLACE]);
+  });
+
+  it('goes to the honest member when the liar tells of another one and withdraws it', () => {
+    const book = disputed();
+    book.add(`${PLACE}/p2p/${OTHER}`, 'told', 1);
+    book.announced(LIAR, ['/ip4/10.0.0.2/tcp/9000'], 2);
+    expect(book.list()).toContainEqual({ text: PLACE, origin: 'found', peer: HONEST });
+  });
+
+  function disputed(): AddressBook {
+    const book = newBook((peer) => peer !== null && [LIAR, HONEST, OTHER].includes(peer));
+    book.announced(LIAR, [PLACE], 0);
+    book.announced(HONEST, [PLACE], 0);
+    return book;
+  }
+});
+
 describe('a real lung', () => {
   const lungs: P2pLung[] = [];
   const servers: Server[] = [];
