@@ -55,6 +55,19 @@ describe('introductions', () => {
     expect(timers).toEqual([]);
   });
 
+  it('take a limited number of new addresses from one member in ten minutes', async () => {
+    const answer = (n: number): string[] => Array.from({ length: 16 }, (_, i) => `/ip4/10.0.${n}.${i}/tcp/1`);
+    let now = 0;
+    const answers = [0, 1, 2, 0, 3, 4].map(answer);
+    const { introductions, introduced } = make(answers, { monotonicMs: () => now });
+    for (const peer of [PEER, PEER, PEER, PEER, 'other' as NodeId]) introductions.met(peer);
+    await turn();
+    now = 600_000;
+    introductions.met(PEER);
+    await turn();
+    expect(introduced).toEqual([0, 1, 0, 3, 4].flatMap(answer));
+  });
+
   it('are delayed while this node is strained, and skipped if they are unnecessary by then', async () => {
     let isKnown = false;
     const { introductions, introduced, timers } = make([['/ip4/10.0.0.2/tcp/9000']], {
@@ -76,13 +89,13 @@ interface Timer {
 
 function make(
   answers: (readonly string[] | null)[],
-  { firstMs = 0, putOffMs = 0, isKnown = (): boolean => false } = {},
+  { firstMs = 0, putOffMs = 0, isKnown = (): boolean => false, monotonicMs = (): number => 0 } = {},
 ) {
   const introduced: string[] = [];
   const timers: Timer[] = [];
   const clock: Clock = {
     wallMs: () => 0,
-    monotonicMs: () => 0,
+    monotonicMs,
     after: (ms, run) => {
       const timer = { ms, run };
       timers.push(timer);

@@ -2,6 +2,8 @@
  * Learns a member's address for the other lung: a member met over HTTP is asked for its P2P addresses, and the other
  * way round. So one kind of address is enough to use both lungs. A member that does not listen yet is asked again for a
  * while.
+ *
+ * A member is asked at each new link and may lie, so only a limited number of its addresses are passed on.
  */
 import type { Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -37,10 +39,21 @@ export const INTRODUCTIONS_DEFAULTS: IntroductionsOptions = { firstMs: 0, retryM
  */
 export const INTRODUCTIONS_TO_HTTP: IntroductionsOptions = { firstMs: 1_000, retryMinMs: 1_000, triesMax: 3 };
 
+/**
+ * Different addresses taken from one member within `WINDOW_MS`: two full answers. A guess; a liar with many more pushes
+ * the addresses of others out of a lung.
+ */
+const ADDRESSES_PER_MEMBER_MAX = 32;
+/** After this time the lungs forget an address where nobody answers (`addressForgetMs`). */
+const WINDOW_MS = 600_000;
+
 export class Introductions {
   readonly #modules: IntroductionsModules;
   readonly #options: IntroductionsOptions;
   readonly #waiting = new Map<NodeId, () => void>();
+  /** the addresses that each member has introduced since `#takenSince`, monotonic ms */
+  readonly #taken = new Map<NodeId, Set<string>>();
+  #takenSince = -Infinity;
   #isStopped = false;
 
   constructor(modules: IntroductionsModules, options: IntroductionsOptions) {
@@ -68,11 +81,23 @@ export class Introductions {
     const addresses = await this.#modules.addressesOf(peer);
     if (this.#isStopped) return;
     if (addresses !== null && addresses.length > 0) {
-      for (const address of addresses) this.#modules.introduce(address);
+      for (const address of addresses) if (this.#mayTake(peer, address)) this.#modules.introduce(address);
       return;
     }
     if (tries >= this.#options.triesMax) return;
     this.#askLater(peer, tries + 1, this.#options.retryMinMs * 2 ** (tries - 1));
+  }
+
+  #mayTake(peer: NodeId, address: string): boolean {
+    const now = this.#modules.clock.monotonicMs();
+    if (now - this.#takenSince >= WINDOW_MS) {
+      this.#taken.clear();
+      this.#takenSince = now;
+    }
+    const taken = this.#taken.get(peer) ?? new Set();
+    this.#taken.set(peer, taken);
+    if (taken.size < ADDRESSES_PER_MEMBER_MAX) taken.add(address);
+    return taken.has(address);
   }
 
   #askLater(peer: NodeId, tries: number, afterMs: number): void {
