@@ -8,10 +8,7 @@
  *   4 HTTP port taken    130 stopped by a second signal
  */
 import { handleSignals } from './signals.ts';
-import './late-compilers.ts';
 import './quick-ticks.ts';
-import './small-heap.ts';
-import './young-objects.ts';
 import { enableCompileCache } from 'node:module';
 import { afterAwakeMs } from './awake-timer.ts';
 import { connectionsFor, shortOfDescriptors } from './descriptors.ts';
@@ -20,6 +17,7 @@ import type { Config } from './config.ts';
 import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
 import { inTurn, loadCompose } from './load.ts';
 import { changesKeys, planReload, withSecretsOf } from './reload.ts';
+import { setV8Flags } from './v8-flags.ts';
 
 enableCompileCache();
 
@@ -74,6 +72,7 @@ async function runNode(): Promise<void> {
   }
 
   const { composeNode } = await loadCompose();
+  setV8Flags();
   let node: Awaited<ReturnType<typeof composeNode>>;
   try {
     node = await composeNode(config, {
