@@ -120,8 +120,9 @@ export class Driver {
       if (effect.type === 'persist') changes = effect;
       this.#perform(effect);
     }
-    if (changes !== null)
-      for (const listener of this.#changeListeners) listener(changes.before.map(([key]) => key));
+    if (changes === null || this.#changeListeners.size === 0) return;
+    const keys = changes.before.map(([key]) => key);
+    for (const listener of this.#changeListeners) listener(keys);
   }
 
   /** Resolves when the records are durable here. */
