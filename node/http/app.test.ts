@@ -1,5 +1,6 @@
 import { connect } from 'node:net';
 import type { z } from 'zod';
+import { useClosables } from '../../test/support/closables.ts';
 import { NodeStoppingError, StorageFailedError } from '../errors.ts';
 import { createApp } from './app.ts';
 import type { AppOptions } from './app.ts';
@@ -26,10 +27,7 @@ import {
 } from './schemas.ts';
 import { HttpServer } from './server.ts';
 
-const servers: HttpServer[] = [];
-afterEach(async () => {
-  await Promise.all(servers.splice(0).map((server) => server.close()));
-});
+const servers = useClosables<HttpServer>();
 
 describe("the node's own status", () => {
   it('answers every read in the shape of the contract', async () => {

@@ -2,6 +2,7 @@ import { connect } from 'node:net';
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import express from 'express';
+import { useClosables } from '../../test/support/closables.ts';
 import { readerCheck, writerCheck } from './auth.ts';
 import type { ReaderOptions, WriterOptions } from './auth.ts';
 import { call } from '../../test/support/http-client.ts';
@@ -11,10 +12,7 @@ import { HttpServer } from './server.ts';
 import type { Tokens } from './tokens.ts';
 
 const NAMED = { Host: 'Lattice.Bank.Example.:443' };
-const servers: HttpServer[] = [];
-afterEach(async () => {
-  await Promise.all(servers.splice(0).map((server) => server.close()));
-});
+const servers = useClosables<HttpServer>();
 
 describe('a node with a token', () => {
   it.each([

@@ -2,6 +2,7 @@
  * The answers to writes tell a writer whether the stored write is its own, what it replaced, and which node checked the
  * condition.
  */
+import { useClosables } from '../../test/support/closables.ts';
 import { createApp, type AppOptions } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually, type Answer, type CallOptions } from '../../test/support/http-client.ts';
@@ -19,10 +20,7 @@ const KEY = '/api/lattice/state/k';
 const BATCH = '/api/lattice/state';
 const put = (value: unknown, headers = {}): CallOptions => ({ body: { value }, headers });
 
-const servers: HttpServer[] = [];
-afterEach(async () => {
-  await Promise.all(servers.splice(0).map((server) => server.close()));
-});
+const servers = useClosables<HttpServer>();
 
 describe('a write whose answer was lost', () => {
   it('is answered 412 with the author and time of the current version', async () => {

@@ -1,14 +1,12 @@
 import { connect } from 'node:net';
 import { once } from 'node:events';
+import { useClosables } from '../../test/support/closables.ts';
 import { createApp } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { eventually } from '../../test/support/http-client.ts';
 import { HttpServer } from './server.ts';
 
-const servers: HttpServer[] = [];
-afterEach(async () => {
-  await Promise.all(servers.splice(0).map((server) => server.close()));
-});
+const servers = useClosables<HttpServer>();
 
 const PUT =
   'PUT /api/lattice/state/k HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n' +

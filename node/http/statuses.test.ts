@@ -1,4 +1,5 @@
 import { connect } from 'node:net';
+import { useClosables } from '../../test/support/closables.ts';
 import { NodeHealingError, StorageFailedError } from '../errors.ts';
 import { createApp } from './app.ts';
 import type { AppOptions } from './app.ts';
@@ -179,10 +180,7 @@ const always = [400, 408, 417, 431];
 /** Also answered while the node starts. */
 const EARLY: readonly string[] = ['get /health', 'get /ready'];
 
-const servers: HttpServer[] = [];
-afterEach(async () => {
-  await Promise.all(servers.splice(0).map((server) => server.close()));
-});
+const servers = useClosables<HttpServer>();
 
 describe.each(CALLS.map((one) => [`${one.method} ${one.path}`, one] as const))('%s', (name, one) => {
   it('documents exactly the statuses that it can answer with', () => {

@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
+import { useClosables } from '../../test/support/closables.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
 import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../test/support/throw-away-ca.ts';
@@ -15,14 +16,11 @@ const STATUS = '/api/lattice/p2p/status';
 
 (hasOpenssl() ? describe : describe.skip)('a node with a certificate', () => {
   let ca: ThrowAwayCa;
-  const servers: HttpServer[] = [];
+  const servers = useClosables<HttpServer>();
   beforeAll(() => {
     ca = throwAwayCa(['IP:127.0.0.1']);
   });
   afterAll(() => ca.end());
-  afterEach(async () => {
-    await Promise.all(servers.splice(0).map((server) => server.close()));
-  });
 
   it('answers over TLS 1.3, and to clients on this machine without it, on one port', async () => {
     const { port } = await start();

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { checkAuditLog } from '../../node/observe/audit-check.ts';
+import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { talk } from '../support/talk.ts';
@@ -25,10 +26,7 @@ files.open = async (path, ...rest) => {
 require('node:module').syncBuiltinESMExports();
 `;
 
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map(async (node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it(
   'writes the line of a request that ends after SIGTERM',

@@ -3,6 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkAuditLog } from '../../node/observe/audit-check.ts';
 import { AuditLog } from '../../node/observe/audit-log.ts';
+import { useClosables } from '../support/closables.ts';
 import { testIdentity } from '../support/records.ts';
 import { runToken } from '../../node/token-command.ts';
 import { newDirectory } from '../support/directory.ts';
@@ -10,10 +11,7 @@ import { NodeProcess, startedNode, until } from '../support/node-process.ts';
 import { talk } from '../support/talk.ts';
 
 const BUDGET_MS = 60_000;
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map(async (node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it(
   'names the token of who switched the lung',

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startedNode, type NodeProcess } from '../support/node-process.ts';
 
@@ -22,10 +23,7 @@ for await (const change of lattice.watch({ prefix: 'a' })) {
 }
 `;
 
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map(async (node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it(
   'works where only its tarball is',

@@ -1,14 +1,12 @@
 /** A node with closed reads, and its members, which have no token and still keep in sync over HTTP. */
 import { randomBytes } from 'node:crypto';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
 const BUDGET_MS = 60_000;
 const TOKEN = randomBytes(32).toString('hex');
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map(async (node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it(
   'shows nothing without the token, and keeps in sync over HTTP (S10)',

@@ -4,6 +4,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
+import { useClosables } from '../support/closables.ts';
 import { CLUSTER_KEY as OLD, OTHER_CLUSTER_KEY as NEW } from '../support/cluster-keys.ts';
 import { newDirectory } from '../support/directory.ts';
 import { NodeProcess, until } from '../support/node-process.ts';
@@ -17,11 +18,7 @@ interface Place {
   readonly p2p: number;
 }
 
-const nodes: NodeProcess[] = [];
-
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it.each(['AETHEL_P2P_TOPIC', 'AETHEL_CLUSTER_NAME'])(
   'keeps two clusters with one key apart on both lungs, by %s (B11)',

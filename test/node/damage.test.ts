@@ -4,6 +4,7 @@
 import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { StateResponse } from '../../node/http/schemas.ts';
+import { useClosables } from '../support/closables.ts';
 import { damageValue } from '../support/damage-value.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../support/node-process.ts';
 import { keyUrl, talk, type Answer } from '../support/talk.ts';
@@ -35,10 +36,7 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
 ];
 
 describe.each(volume(DAMAGES.slice(0, 1), DAMAGES))('a store: %s', (_what, damage, named) => {
-  const nodes: NodeProcess[] = [];
-  afterEach(async () => {
-    await Promise.all(nodes.splice(0).map((node) => node.close()));
-  });
+  const nodes = useClosables<NodeProcess>();
 
   it('stops a lone node, which says what is lost and changes nothing', async () => {
     const { node, env, file } = await filled(nodes, {});

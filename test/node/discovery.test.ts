@@ -1,15 +1,12 @@
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { LatticeClient } from '../../chaos/worlds/client.ts';
+import { useClosables } from '../support/closables.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { volume } from '../support/volume.ts';
 
 describe('a node that was told one address only', () => {
-  const nodes: NodeProcess[] = [];
-
-  afterEach(async () => {
-    await Promise.all(nodes.splice(0).map((node) => node.close()));
-  });
+  const nodes = useClosables<NodeProcess>();
 
   it.each(volume(['HTTP'], ['HTTP', 'P2P']))(
     'of %s, breathes through both lungs, and so does the other, which was told nothing',

@@ -5,6 +5,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { StateResponse } from '../../node/http/schemas.ts';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { itInFull } from '../support/volume.ts';
@@ -19,10 +20,7 @@ interface Member {
   readonly stateDir: string;
 }
 
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it('two nodes that lost the same value stay unready and name it, over restarts, until the third is back', async () => {
   const [a, b, c] = await cluster();

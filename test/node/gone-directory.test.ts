@@ -4,6 +4,7 @@
  */
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
@@ -37,10 +38,7 @@ const DEPARTURES: readonly (readonly [string, (stateDir: string) => void])[] = [
   ['loses its store', (stateDir) => rmSync(join(stateDir, 'store'), { recursive: true })],
 ];
 
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 describe.each(volume(DEPARTURES.slice(0, 1), DEPARTURES))(
   'a state directory that %s under a running node',

@@ -1,6 +1,7 @@
 /** Values that are too large for memory lie in the store only: they are read, replaced and sent from there. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
@@ -8,10 +9,7 @@ import { keyUrl, talk } from '../support/talk.ts';
 const KEYS = 50;
 const BUDGET_MS = 20_000;
 
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it('keeps large values over a kill, gives them to a newcomer, and counts little memory for them', async () => {
   const [port, otherPort] = [await freePort(), await freePort()];

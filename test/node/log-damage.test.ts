@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { LogResponse } from '../../node/http/schemas.ts';
 import { readCheckpoint } from '../../node/protocol/state/checkpoint.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
+import { useClosables } from '../support/closables.ts';
 import { damageLogPage } from '../support/damage-log.ts';
 import { damageValue } from '../support/damage-value.ts';
 import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
@@ -13,10 +14,7 @@ const BUDGET_MS = 20_000;
 const ENDED = /the log of commits ends here/g;
 
 describe('the log of commits of a lone node', () => {
-  const nodes: NodeProcess[] = [];
-  afterEach(async () => {
-    await Promise.all(nodes.splice(0).map((node) => node.close()));
-  });
+  const nodes = useClosables<NodeProcess>();
 
   it('gets a new name when the journal is lost, and keeps that name', async () => {
     const { node, stateDir, file, write, log, restart } = await loneNode(nodes);

@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { StateResponse } from '../../node/http/schemas.ts';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
@@ -53,10 +54,7 @@ const LOSSES: readonly (readonly [string, (stateDir: string) => void, RegExp])[]
   ],
 ];
 
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 describe.each(volume(LOSSES.slice(0, 1), LOSSES))('%s', (_what, lose, said) => {
   it('makes a lone node exit 3, say how to recover, and create nothing', async () => {

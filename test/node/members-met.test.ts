@@ -4,14 +4,11 @@
  */
 import { LatticeClient } from '../../chaos/worlds/client.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 
 describe('a node that was killed soon after it had met others', () => {
-  const nodes: NodeProcess[] = [];
-
-  afterEach(async () => {
-    await Promise.all(nodes.splice(0).map((node) => node.close()));
-  });
+  const nodes = useClosables<NodeProcess>();
 
   it('still counts them when it starts alone: one node is no majority', async () => {
     const ports = [await freePort(), await freePort(), await freePort()];

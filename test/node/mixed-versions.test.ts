@@ -4,6 +4,7 @@
  */
 import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
 import { verifyDocument } from '../../node/protocol/state/proof-document.ts';
+import { useClosables } from '../support/closables.ts';
 import { environment, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { previousNode } from '../versions/previous.ts';
@@ -15,13 +16,10 @@ interface Place {
   readonly p2p: number;
 }
 
-const nodes: NodeProcess[] = [];
+const nodes = useClosables<NodeProcess>();
 let previous = '';
 beforeAll(() => {
   previous = previousNode();
-});
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()));
 });
 
 it('upgrades a cluster node by node: all stay connected, and nothing is lost', async () => {

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { StatusResponse } from '../../node/http/schemas.ts';
+import { useClosables } from '../support/closables.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { newDirectory } from '../support/directory.ts';
@@ -9,13 +10,9 @@ const BUDGET_MS = 30_000;
 
 describe('nodes that share a directory of slots', () => {
   let parent: string;
-  let nodes: NodeProcess[];
+  const nodes = useClosables<NodeProcess>();
   beforeEach(async () => {
     parent = newDirectory();
-    nodes = [];
-  });
-  afterEach(async () => {
-    await Promise.all(nodes.map((node) => node.close()));
   });
 
   const start = async (more: Readonly<Record<string, string>> = {}): Promise<Started> => {

@@ -3,6 +3,7 @@
  * less room says that it lacks something instead of dying of it.
  */
 import { join } from 'node:path';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk, type Answer } from '../support/talk.ts';
 
@@ -13,10 +14,7 @@ const VALUE = 'x'.repeat(800);
 /** far beyond the bound */
 const KEYS = 150;
 
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it('refuses with 507 what does not fit, keeps its data over a restart, and accepts more after a deletion', async () => {
   const { node, env, url } = await started({ AETHEL_STATE_BYTES_MAX: String(BOUND) });

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import type { StatusResponse } from '../../node/http/schemas.ts';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
@@ -14,13 +15,9 @@ const AS_FAT = { NODE_OPTIONS: `--import=${PLAIN}` };
 
 describe('a state directory', () => {
   let parent: string;
-  let nodes: NodeProcess[];
+  const nodes = useClosables<NodeProcess>();
   beforeEach(() => {
     parent = newDirectory();
-    nodes = [];
-  });
-  afterEach(async () => {
-    await Promise.all(nodes.map((node) => node.close()));
   });
 
   const launch = async (dir: string, more: Readonly<Record<string, string>>) => {

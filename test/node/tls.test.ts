@@ -8,16 +8,14 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
+import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../support/throw-away-ca.ts';
 
 const MAIN = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
 const BUDGET_MS = 60_000;
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map(async (node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 (hasOpenssl() ? it : it.skip)(
   'a running node takes its next certificate from the same files',

@@ -1,15 +1,13 @@
 /** Tokens with rights of their own, made and revoked while a node runs. */
 import { join } from 'node:path';
 import { runToken } from '../../node/token-command.ts';
+import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
 const BUDGET_MS = 60_000;
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map(async (node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it(
   'a running node takes a new token, and refuses a revoked one',

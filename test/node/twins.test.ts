@@ -4,6 +4,7 @@
  */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
+import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 
 interface Place {
@@ -13,11 +14,7 @@ interface Place {
 }
 
 describe('two nodes with one state directory', () => {
-  const nodes: NodeProcess[] = [];
-
-  afterEach(async () => {
-    await Promise.all(nodes.splice(0).map((node) => node.close()));
-  });
+  const nodes = useClosables<NodeProcess>();
 
   it('are detected by a member that knows both: the younger stops writing, the older goes on', async () => {
     const [a, copy, c] = await places(3);

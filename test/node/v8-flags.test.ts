@@ -1,6 +1,7 @@
 /** Node compiles its own modules from source once a flag of V8 has changed, so the flags must come after them. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startedNode, type NodeProcess } from '../support/node-process.ts';
 
@@ -19,10 +20,7 @@ v8.setFlagsFromString = (flag) => {
 require('node:module').syncBuiltinESMExports();
 `;
 
-const nodes: NodeProcess[] = [];
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map(async (node) => node.close()));
-});
+const nodes = useClosables<NodeProcess>();
 
 it(
   'sets the flags of V8 after it has loaded the modules of Node',
