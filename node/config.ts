@@ -4,7 +4,7 @@
  * secrets.
  */
 import { hostname } from 'node:os';
-import { z } from 'zod';
+import * as z from 'zod';
 import { readEnvFile, type EnvFileFinding } from './config/env-file.ts';
 import {
   complainOfLargeState,

@@ -53,16 +53,28 @@ const required: Plugin = {
 };
 
 /**
- * Drops the tables that packages ship for features that a node never uses: decoding bodies in East Asian charsets, and
- * guessing the type of uploaded files. V8 keeps all source text in memory.
+ * Parts of packages that a node never uses, and what the bundle has in their place. They would lengthen every start,
+ * and V8 keeps all source text in memory (ADR 18).
  */
+const UNUSED: readonly (readonly [file: RegExp, replace: (source: string) => string])[] = [
+  // Express only passes these parsers on. The node reads bodies itself (node/http/body.ts).
+  [/node_modules\/body-parser\/index\.js$/, () => ''],
+  // A node serves no files, so Express needs only the types of its answers.
+  [/mime-db\/db\.json$/, textTypesIn],
+  // axios uses node:http here. Its look at `Request` or `FormData` would make Node load undici.
+  [/axios\/lib\/adapters\/fetch\.js$/, () => 'export const getFetch = () => false;'],
+  [/axios\/lib\/utils\.js$/, (source) => source.replace("typeof G.FormData !== 'undefined'", 'false')],
+];
+
 const unused: Plugin = {
   name: 'unused',
   setup(bundling) {
-    bundling.onLoad(
-      { filter: /iconv-lite\/encodings\/tables\/.*\.json$|form-data\/node_modules\/mime-db\/db\.json$/ },
-      () => ({ contents: '{}', loader: 'json' }),
-    );
+    for (const [filter, replace] of UNUSED) {
+      bundling.onLoad({ filter }, ({ path: file }) => ({
+        contents: replace(readFileSync(file, 'utf8')),
+        loader: 'default',
+      }));
+    }
   },
 };
 
@@ -86,6 +98,13 @@ console.log(
   `${path.join(DIST, 'aethel-node.mjs')}: ${Math.round(bytes / 1024)} KiB in ${files.length} files, ` +
     `and ${copied.size} packages beside them`,
 );
+
+/** The entries of mime-db that have a charset, in the same format. All of `text/` have one by default. */
+function textTypesIn(database: string): string {
+  const types = Object.entries(JSON.parse(database) as Record<string, { readonly charset?: string }>);
+  const texts = types.filter(([type, { charset }]) => type.startsWith('text/') || charset !== undefined);
+  return JSON.stringify(Object.fromEntries(texts));
+}
 
 async function bundle(name: string, source: string): Promise<Metafile> {
   const { metafile } = await build({

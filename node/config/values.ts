@@ -1,6 +1,6 @@
 /** Parsers for the values of settings. Each takes text and returns the value or a problem. */
 import { isIPv4, isIPv6 } from 'node:net';
-import { z } from 'zod';
+import * as z from 'zod';
 import { isNodeId } from '../protocol/ids.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;

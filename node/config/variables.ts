@@ -1,5 +1,5 @@
 /** The settings of a node with their parsers and defaults. docs/OPERATIONS.md describes them for operators. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { isNodeId } from '../protocol/ids.ts';
 import { ZONE_NAME } from '../protocol/members/zones.ts';
 import { PROXY_VARIABLES } from './proxies.ts';

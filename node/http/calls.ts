@@ -1,5 +1,5 @@
 /** The calls of the API, one entry each: what it takes, what it answers, and which problems it can run into. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ProblemSlug } from '../errors.ts';
 import * as schemas from './schemas.ts';
 

@@ -1,5 +1,5 @@
 /** The description of the API: complete for programs, readable for people, and whole without a network. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, type Answer } from '../../test/support/http-client.ts';
 import { HttpProblem, PROBLEM_SLUGS } from '../errors.ts';

@@ -4,7 +4,7 @@
  *
  * @see https://spec.openapis.org/oas/v3.1.0
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { statusOf, titleOf } from '../errors.ts';
 import { CALLS, problemsOf, TAGS, type Call } from './calls.ts';
 import { EXAMPLES } from './examples.ts';

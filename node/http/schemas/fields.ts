@@ -1,5 +1,5 @@
 /** Limits and fields that several requests and answers share. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const KEY_BYTES_MAX = 512;
 /** of a value's JSON text */

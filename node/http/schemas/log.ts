@@ -1,5 +1,5 @@
 /** The log of a node's own commits: what can be asked, and the answer. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { PeerId } from './fields.ts';
 
 const positive = z

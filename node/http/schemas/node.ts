@@ -1,5 +1,5 @@
 /** What a node says about itself and the members it knows. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { Digest, EpochMs, ForcedModeSchema, LinkStateSchema, PeerId, SyncModeSchema } from './fields.ts';
 
 /** How many absent members a status lists; `absent_count` has the total. */

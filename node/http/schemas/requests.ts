@@ -1,5 +1,5 @@
 /** Bodies and queries. They are strict: an unknown field is a mistake of the caller. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { Digest, EpochMs, JsonValue, Key, KeyPart, PeerId } from './fields.ts';
 
 /** Entries of one batch. */

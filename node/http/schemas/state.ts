@@ -1,5 +1,5 @@
 /** Answers about the replicated state: its root, entries and writes. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { Digest, EpochMs, PeerId, Version } from './fields.ts';
 
 const StateSize = z.number().int().nonnegative().describe('Keys that have a value.');

@@ -1,0 +1,77 @@
+/** The build leaves parts of packages out (scripts/build.ts). They must stay out, and clients must not notice. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { useClosables } from '../support/closables.ts';
+import { newDirectory } from '../support/directory.ts';
+import { environment, freePort, NodeProcess, startedNode } from '../support/node-process.ts';
+
+const BUDGET_MS = 30_000;
+const SOURCES = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
+/** Loaded into the node: at a signal, it says which of two modules Node has loaded. */
+const PROBE = `
+process.on('SIGWINCH', () => {
+  const has = (name) => process.moduleLoadList.includes('NativeModule ' + name);
+  console.error('http: ' + has('http') + ', undici: ' + has('internal/deps/undici/undici'));
+});
+`;
+const PATHS = [
+  '/metrics',
+  '/openapi.json',
+  '/docs',
+  '/problems',
+  '/problems/not-found',
+  '/api/lattice/nodes',
+  '/api/lattice/state',
+  '/api/lattice/events',
+  '/api/lattice/backup',
+  '/no-such-route',
+];
+
+const nodes = useClosables<NodeProcess>();
+
+it(
+  'starts both lungs without loading undici',
+  async () => {
+    const probe = join(newDirectory(), 'probe.cjs');
+    writeFileSync(probe, PROBE);
+    const { node } = await startedNode(nodes, {
+      NODE_OPTIONS: `--require ${probe}`,
+      AETHEL_P2P_ENABLED: 'true',
+      AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${await freePort()}`,
+    });
+    await node.says('LATTICE READY', BUDGET_MS);
+    node.kill('SIGWINCH');
+    await node.says('undici: ', BUDGET_MS);
+    expect(node.output).toContain('http: true, undici: false');
+  },
+  3 * BUDGET_MS,
+);
+
+it(
+  'answers with the same content types as the sources',
+  async () => {
+    const { url } = await startedNode(nodes);
+    const port = await freePort();
+    const sources = new NodeProcess();
+    nodes.push(sources);
+    sources.program = SOURCES;
+    sources.start(environment(port, { AETHEL_STATE_DIR: join(sources.directory, 'state') }));
+    await sources.says('LATTICE READY', BUDGET_MS);
+
+    const types = await typesAt(url);
+    expect(types).toEqual(await typesAt(`http://127.0.0.1:${port}`));
+    expect(types['/openapi.json']).toBe('200 application/json; charset=utf-8');
+  },
+  3 * BUDGET_MS,
+);
+
+async function typesAt(url: string): Promise<Readonly<Record<string, string>>> {
+  const types: Record<string, string> = {};
+  for (const path of PATHS) {
+    const { status, headers, body } = await fetch(url + path, { signal: AbortSignal.timeout(BUDGET_MS) });
+    await body?.cancel();
+    types[path] = `${status} ${headers.get('content-type')}`;
+  }
+  return types;
+}
