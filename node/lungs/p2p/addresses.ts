@@ -5,8 +5,9 @@
  * An address does not identify a member. An unknown node, a member with a new identity or this node itself may answer
  * there. So each successful dial reports who answered, and the node's own addresses are dropped for good.
  *
- * Members also claim who is at an address, and may lie. So a configured address is dialled as if nobody had claimed it,
- * until a member answers there. An address that was added without a member's id gets a few such dials each time.
+ * Members also claim who is at an address, and may lie. So a configured address is dialled in spite of claims, until a
+ * member answers there. An address that was added without a member's id gets a few such checks each time. Checks that
+ * nobody answers become rare, because a true claim on an address behind a firewall is never confirmed.
  */
 import { isNodeId } from '../../protocol/ids.ts';
 import type { NodeId } from '../../protocol/ids.ts';
@@ -53,6 +54,9 @@ interface Entry {
   checks: number;
   /** when it was first claimed; null: never */
   claimedAt: number | null;
+  /** earliest time of the next check, and the pause after that check */
+  checkAt: number;
+  checkDelayMs: number;
   delayMs: number;
   dueAt: number;
   /** dials in a row that timed out */
@@ -103,6 +107,8 @@ const YIELD_MS = 600;
  * with the first ones of a starting cluster. A guess: longer than the time in which the gate may replace a new link.
  */
 const CLAIM_TRUSTED_MS = 3_000;
+/** Longest pause between two checks, and so the longest that a lie delays a dial. A guess. */
+const CHECK_DELAY_MS_MAX = 30_000;
 const PLACE = /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
 
 /** @returns the place and the id of a multiaddr that can be dialled; null for any other text */
@@ -184,6 +190,8 @@ export class AddressBook {
       proven: isFixed ? said : null,
       checks: isFixed ? Infinity : said === null ? TOLD_DIALS_MAX : 0,
       claimedAt: isFixed || said === null ? null : now,
+      checkAt: now,
+      checkDelayMs: this.#options.redialMaxMs,
       delayMs: this.#options.redialMinMs,
       dueAt: now,
       timeouts: 0,
@@ -245,7 +253,7 @@ export class AddressBook {
     const due = [...this.#entries.values()]
       .filter((entry) => (this.#nextDialAt(entry, connected, strain) ?? Infinity) <= now)
       .sort((a, b) => a.dueAt - b.dueAt || a.lot - b.lot);
-    const taken: Entry[] = [];
+    const taken: DueAddress[] = [];
     for (const entry of due) {
       if (taken.length >= max) break;
       const owner = ownerOf(entry);
@@ -254,17 +262,21 @@ export class AddressBook {
       if (isStranger && strangers >= strangersMax) continue;
       if (isStranger) strangers += 1;
       if (owner !== null) busy.add(owner);
+      const isCheck = isPaced(entry) && !this.#isNeeded(entry, connected);
+      if (isCheck) {
+        entry.checkAt = now + this.#jittered(entry.checkDelayMs);
+        entry.checkDelayMs = Math.min(2 * entry.checkDelayMs, CHECK_DELAY_MS_MAX);
+      }
       entry.dialing = true;
       entry.checks = Math.max(0, entry.checks - 1);
       entry.isExplored = false;
       if (entry.rival !== null) entry.rival.dials -= 1;
       entry.dueAt = now + this.#jittered(pauseMs(entry.delayMs, strain));
-      taken.push(entry);
+      // Checks are too rare to try each timeout in turn.
+      const patienceMs = isCheck ? Math.max(...this.#options.dialTimeoutsMs) : this.#patienceMs(entry);
+      taken.push({ text: entry.text, origin: entry.origin, peer: entry.peer, patienceMs });
     }
-    return taken.map((entry) => {
-      const { text, origin, peer } = entry;
-      return { text, origin, peer, patienceMs: this.#patienceMs(entry) };
-    });
+    return taken;
   }
 
   /** @returns the earliest time at which an address will be due, null when there is nothing to dial */
@@ -317,7 +329,7 @@ export class AddressBook {
     const entry = this.#entryOf(text);
     if (entry === undefined) return;
     entry.dialing = false;
-    entry.dueAt = now;
+    entry.dueAt = entry.checkAt = now;
   }
 
   /** The dial reached this node itself. */
@@ -336,6 +348,7 @@ export class AddressBook {
     for (const entry of this.#entries.values()) {
       if (peer !== null && entry.peer !== peer) continue;
       if (peer !== null && ownerOf(entry) === peer) entry.wantedAt = now;
+      entry.checkAt = now;
       entry.delayMs = this.#options.redialMinMs;
       entry.dueAt = Math.min(entry.dueAt, now + this.#jittered(pauseMs(entry.delayMs, strain)) / 2);
     }
@@ -385,17 +398,24 @@ export class AddressBook {
 
   /** @returns null when it needs no dial */
   #nextDialAt(entry: Entry, connected: (peer: NodeId) => boolean, strain: Strain): number | null {
-    const { dialing, peer, proven, checks, claimedAt, isExplored, rival } = entry;
+    const { dialing, proven, checks, claimedAt, checkAt } = entry;
     if (dialing) return null;
-    const isMissed = (one: NodeId | null): boolean =>
-      !(one !== null && connected(one)) && (isExplored || this.#isWanted(one));
-    const isDisputed =
-      rival !== null &&
-      rival.dials > 0 &&
-      (rival.hasOthers || (this.#isWanted(rival.peer) && !connected(rival.peer)));
-    if (isDisputed || isMissed(peer)) return this.#dueAt(entry, strain);
-    if (checks === 0 || claimedAt === null || !isMissed(proven)) return null;
-    return Math.max(this.#dueAt(entry, strain), claimedAt + CLAIM_TRUSTED_MS);
+    if (this.#isNeeded(entry, connected)) return this.#dueAt(entry, strain);
+    if (checks === 0 || claimedAt === null || !this.#isMissed(entry, proven, connected)) return null;
+    const dueAt = Math.max(this.#dueAt(entry, strain), claimedAt + CLAIM_TRUSTED_MS);
+    return isPaced(entry) ? Math.max(dueAt, checkAt) : dueAt;
+  }
+
+  /** Whether a missing member is said to be there. */
+  #isNeeded(entry: Entry, connected: (peer: NodeId) => boolean): boolean {
+    const { peer, rival } = entry;
+    if (this.#isMissed(entry, peer, connected)) return true;
+    if (rival === null || rival.dials <= 0) return false;
+    return rival.hasOthers || (this.#isWanted(rival.peer) && !connected(rival.peer));
+  }
+
+  #isMissed({ isExplored }: Entry, peer: NodeId | null, connected: (peer: NodeId) => boolean): boolean {
+    return !(peer !== null && connected(peer)) && (isExplored || this.#isWanted(peer));
   }
 
   /**
@@ -456,4 +476,9 @@ function nextRival(last: Rival | null, peer: NodeId, isAnnouncer: boolean): Riva
 /** The member whose other dials and whose head start this address waits for. */
 function ownerOf({ peer, proven, checks }: Entry): NodeId | null {
   return checks > 0 ? proven : peer;
+}
+
+/** Whether its checks become rare. Exploring is rare already, and a member that answered there must be found soon. */
+function isPaced({ proven, isExplored }: Entry): boolean {
+  return proven === null && !isExplored;
 }

@@ -37,8 +37,55 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
       claim(book, now);
       book.yieldTo(LIAR, now);
     });
-    expect(dials.length).toBeGreaterThan(50);
-    expect(book.nextDueAt(onlyLiar)).not.toBeNull();
+    expect(dials.length).toBeGreaterThan(3);
+    expect(book.nextDueAt(onlyLiar)).toBeLessThanOrEqual(90_000);
+  });
+
+  it.each(['fixed', 'found'] as const)(
+    'is dialled ever more rarely, but every 30 s, if it is %s',
+    (origin) => {
+      const book = newBook();
+      const times: number[] = [];
+      for (let now = 0; now < 130_000; now += 100) {
+        book.add(PLACE, origin, now);
+        claim(book, now);
+        if (book.takeDue(now, 8, onlyLiar).length === 0) continue;
+        times.push(now / 1_000);
+        book.failed(PLACE, now, true);
+      }
+      expect(times).toEqual([3, 4, 6, 10, 18, 34, 64, 94, 124]);
+    },
+  );
+
+  it('gets the longest timeout each time, so that a distant member need not wait for several checks', () => {
+    const book = rarelyChecked();
+    for (const now of [100_000, 130_000, 160_000]) {
+      expect(book.takeDue(now, 8, onlyLiar)).toMatchObject([{ patienceMs: 2_000 }]);
+      book.failed(PLACE, now, true);
+    }
+  });
+
+  it('is dialled at once, and at the usual pace, when the link is lost', () => {
+    const book = rarelyChecked();
+    expect(book.takeDue(40_000, 8, () => false)).toMatchObject([{ text: PLACE, patienceMs: 500 }]);
+    book.failed(PLACE, 40_000, true);
+    expect(book.nextDueAt(() => false)).toBe(41_000);
+  });
+
+  it('is dialled at once when a missing member is said to be there', () => {
+    const book = rarelyChecked();
+    book.add(`${PLACE}/p2p/${HONEST}`, 'told', 40_000);
+    expect(book.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
+  });
+
+  it('is dialled once after a heal, and again if that dial is abandoned', () => {
+    const book = rarelyChecked();
+    book.hurry(null, 40_000);
+    expect(book.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
+    book.again(PLACE, 40_250);
+    expect(book.takeDue(40_250, 8, onlyLiar)).toHaveLength(1);
+    book.failed(PLACE, 41_000, true);
+    expect(book.nextDueAt(onlyLiar)).toBe(70_250);
   });
 
   it.each(['found', 'told'] as const)('is dialled three times, without an id, if it is %s too', (origin) => {
@@ -53,7 +100,7 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
   it('is dialled as long as DNS lists it', () => {
     const book = newBook();
     claim(book, 0);
-    expect(failedDials(book, 60_000, (now) => book.add(PLACE, 'found', now)).length).toBeGreaterThan(50);
+    expect(failedDials(book, 600_000, (now) => book.add(PLACE, 'found', now)).length).toBeGreaterThan(20);
   });
 
   it('is not dialled if nobody else names it', () => {
@@ -88,6 +135,15 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
     claim(book, 0);
     expect(book.takeDue(1, 8, () => false)).toMatchObject([{ text: PLACE }]);
   });
+
+  /** The last check was at 34 s, and the next one is due at 64 s. */
+  function rarelyChecked(): AddressBook {
+    const book = newBook();
+    book.add(PLACE, 'fixed', 0);
+    claim(book, 0);
+    failedDials(book, 40_000);
+    return book;
+  }
 });
 
 describe('a place that a liar holds and an honest member announces', () => {

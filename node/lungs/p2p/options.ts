@@ -31,7 +31,7 @@ export interface P2pKnobs {
   readonly redialMinMs: number;
   /**
    * longest pause between two dials of an address, ms. Default 1000, about the interval between two SYNs. It bounds how
-   * long a heal after a long cut goes unnoticed
+   * long a heal after a long cut goes unnoticed. Only checks of a connected member's claim are rarer (addresses.ts)
    */
   readonly redialMaxMs: number;
   /**
