@@ -29,7 +29,7 @@ export interface OpenState {
   /** the slot of a shared volume; null: the node has a directory of its own */
   readonly slot: number | null;
   readonly identity: Identity;
-  readonly storage: Storage & Keeper & Pick<LmdbStorage, 'commitLog'>;
+  readonly storage: Storage & Keeper & Pick<LmdbStorage, 'commitLog' | 'settleLog'>;
   readonly reserve: DiskReserve;
   readonly stateWatch: StateWatch;
   readonly core: Core;

@@ -12,9 +12,9 @@ import { LogQuery, type LogResponse } from './schemas.ts';
 export function logRoutes(router: Router, { api }: RouteContext): void {
   router
     .route('/api/lattice/log')
-    .get((request, response: Response<LogResponse>) => {
+    .get(async (request, response: Response<LogResponse>) => {
       const query = parseQuery(request, LogQuery);
-      const log = api.commitLog();
+      const log = await api.commitLog();
       if (log === null) throw new HttpProblem('not-in-log', 'This node has not logged a commit yet.');
       const size = Number(query.size ?? log.size);
       const root = log.root(size);

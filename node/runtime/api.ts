@@ -65,7 +65,7 @@ export interface ApiModules {
   readonly healing: Healing;
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
-  readonly storage: Pick<LatticeApi, 'commitLog'>;
+  readonly storage: { settleLog(): Promise<void>; commitLog(): CommitLog | null };
   readonly clock: Pick<Clock, 'after'>;
 }
 
@@ -116,8 +116,10 @@ export class Api implements LatticeApi {
     return document;
   }
 
-  commitLog(): CommitLog | null {
-    return this.#modules.storage.commitLog();
+  async commitLog(): Promise<CommitLog | null> {
+    const { storage } = this.#modules;
+    await storage.settleLog();
+    return storage.commitLog();
   }
 
   async state(): Promise<StateSummary> {

@@ -37,8 +37,15 @@ export const STORAGE_KNOBS = {
    * commits in 16 MiB. Changing it makes the pages of existing stores unreadable, except the newest.
    */
   logPages: 4_096,
-  /** After this many commits, memory drops those that LMDB has. Default 256; each takes some 150 bytes. */
-  logUnsettledEntries: 256,
+  /** After this many commits, the node checks the newest page, to report a log that has ended. Default 256. */
+  logCheckEntries: 256,
+  /**
+   * A checkpoint that waits for LMDB asks the writer for it this often. Default 50 ms, a guess. So readers cause at
+   * most 20 transactions a second. Raising it delays a checkpoint that follows a write.
+   */
+  logSettleMs: 50,
+  /** It waits no longer than this, and then covers fewer commits. Default 2 s, a guess for a failing disk. */
+  logSettleMsMax: 2_000,
 
   /**
    * LMDB's file grows by this much at once (preallocation.ts). Default 1 MiB: some 90 commits of 32 records, little for

@@ -14,6 +14,7 @@
  * that dies, the caller's thread takes over, beginning with the batches that the thread had.
  */
 import { join, resolve as resolvePath } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiskSpace, KeptBatch, Keeper, Storage, StoreBatch, StoreFault } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { CommitLog } from '../protocol/state/commit-log.ts';
@@ -107,6 +108,8 @@ export class LmdbStorage implements Storage, Keeper {
   #mustRecover = false;
   /** a salvage ended the log, the journal was damaged, or a load found other records than were written last */
   #mayLackCommits: boolean;
+  /** the writer was asked to settle the journal, and is not asked again before this resolves */
+  #hurrying: Promise<void> | null = null;
   #closing: Promise<void> | null = null;
   /** What was wrong with the file and what was done about it before it was opened, as sentences. */
   readonly repairs: readonly string[];
@@ -187,7 +190,18 @@ export class LmdbStorage implements Storage, Keeper {
     return sealed === undefined ? null : unseal(slot, sealed);
   }
 
-  /** The durable log of this node's own commits, valid in this turn of the event loop; null: it has none. */
+  /**
+   * Waits until `commitLog` has every commit that is durable now, but no longer than `logSettleMsMax`. It polls,
+   * because the writer may change meanwhile. Writes do not wait for it.
+   */
+  async settleLog(): Promise<void> {
+    const { durable } = this.#log;
+    const until = performance.now() + STORAGE_KNOBS.logSettleMsMax;
+    while (this.#closing === null && !this.#log.has(durable) && performance.now() < until)
+      await (this.#hurrying ??= this.#hurry());
+  }
+
+  /** The log of this node's own commits in LMDB, valid in this turn of the event loop; null: it has none. */
   commitLog(): CommitLog | null {
     this.#assertOpen();
     return this.#log.read();
@@ -260,6 +274,13 @@ export class LmdbStorage implements Storage, Keeper {
     this.#mayLackCommits = true;
     const records = missingBy(claimed, found, bad.size);
     damaged({ slot: null, records, detail: [fault, ...this.repairs].join('; '), bytes: null });
+  }
+
+  async #hurry(): Promise<void> {
+    if (this.#isThreads) this.#thread?.hurry();
+    else this.#inPlace.hurry();
+    await sleep(STORAGE_KNOBS.logSettleMs);
+    this.#hurrying = null;
   }
 
   #enqueue(job: Job): Promise<void> {

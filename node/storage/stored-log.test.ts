@@ -1,10 +1,11 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { logOf, testEntries } from '../../test/support/commit-log.ts';
 import { damageLogPage } from '../../test/support/damage-log.ts';
 import { damageValue } from '../../test/support/damage-value.ts';
 import { useDirectory } from '../../test/support/directory.ts';
 import { openStore, WRITERS } from '../../test/support/open-store.ts';
+import { poll } from '../../chaos/kernel/poll.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { itInFull } from '../../test/support/volume.ts';
 import type { LogFields, StoreBatch } from '../ports.ts';
@@ -31,12 +32,13 @@ describe('the stored log of commits', () => {
     dir = join(directory, 'state');
   });
 
-  it.each(WRITERS)('has each commit once, as soon as the %s has made it durable', async (writer) => {
+  it.each(WRITERS)('has each commit once that the %s has made durable', async (writer) => {
     const storage = await openStore(dir, writer);
     expect(storage.commitLog()).toBeNull();
     for (let size = 50; size <= 600; size += 50) {
       await storage.commit(batch(testEntries(50, size - 50)));
       if (size === 200) await storage.commit(batch(testEntries(50, size - 50)));
+      await storage.settleLog();
       expect(proofIn(storage.commitLog(), 3)).toEqual(proofIn(logOf(testEntries(size)), 3));
     }
     await storage.close();
@@ -44,6 +46,32 @@ describe('the stored log of commits', () => {
     expect(proofIn(again.commitLog(), 3)).toEqual(proofIn(logOf(testEntries(600)), 3));
     await again.close();
   });
+
+  it.each(WRITERS)(
+    'shows only what survives a lost journal, while the %s goes on writing',
+    async (writer) => {
+      const storage = await openStore(dir, writer);
+      let size = 0;
+      const write = async (): Promise<void> => {
+        await storage.commit(batch(testEntries(1, size)));
+        size += 1;
+      };
+      for (let n = 0; n < 3; n += 1) await write();
+      let isSettled: true | null = null;
+      void storage.settleLog().then(() => (isSettled = true));
+      // At this pace the journal is neither quiet nor due before the wait ends.
+      await poll(() => write().then(() => isSettled), { everyMs: 10, budgetMs: 10_000 });
+      const shown = storage.commitLog()?.size ?? 0;
+      const copy = `${dir}-copy`;
+      mkdirSync(copy);
+      copyFileSync(storage.file, join(copy, 'data.mdb'));
+      await storage.close();
+      const survivor = await LmdbStorage.open(copy, { salvage: true });
+      expect(shown).toBeGreaterThanOrEqual(3);
+      expect(survivor.commitLog()?.size).toBeGreaterThanOrEqual(shown);
+      await survivor.close();
+    },
+  );
 
   itInFull(
     'stays below 18 MiB, and proves the newest 262,144 commits',
@@ -114,6 +142,7 @@ describe('the stored log of commits', () => {
     expect(lines).toMatchObject([{ message: ENDED }]);
     expect(storage.commitLog()).toBeNull();
     await storage.commit(batch(testEntries(300, 250)));
+    await storage.settleLog();
     expect([storage.commitLog()?.size, lines.length]).toEqual([300, 1]);
     await storage.close();
   });

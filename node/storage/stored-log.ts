@@ -4,19 +4,12 @@
  */
 import type { Logger } from '../ports.ts';
 import { CommitLog } from '../protocol/state/commit-log.ts';
-import {
-  appended,
-  decodePage,
-  encodePage,
-  newerThan,
-  type LogEntry,
-  type LogPage,
-} from '../protocol/state/log-page.ts';
+import { appended, decodePage, encodePage, type LogEntry, type LogPage } from '../protocol/state/log-page.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 import { LOG_KEY, LOG_RING_KEY, type Database } from './lmdb-environment.ts';
 import { seal, unseal } from './seal.ts';
 
-const { logPages, logUnsettledEntries } = STORAGE_KNOBS;
+const { logPages, logCheckEntries } = STORAGE_KNOBS;
 
 /** The values by key that append these entries to the log. */
 export function logChanges(db: Database, entries: readonly LogEntry[]): ReadonlyMap<number, Buffer> {
@@ -29,13 +22,16 @@ export function logChanges(db: Database, entries: readonly LogEntry[]): Readonly
   );
 }
 
-/** The log as LMDB has it, with the durable entries that are still in the journal. Reports each damaged page once. */
+/**
+ * The log as LMDB has it. Entries that are only in the journal are left out: a start takes damaged last frames for a
+ * torn write and drops them, so a checkpoint must not cover them. Reports each damaged page once.
+ */
 export class StoredLog {
   readonly #db: Database;
   readonly #logger: Logger | null;
-  /** durable entries that LMDB may lack */
-  #unsettled: LogEntry[] = [];
-  #trimAt: number = logUnsettledEntries;
+  #durable = 0;
+  /** entries since `add` last checked the newest page */
+  #unchecked = 0;
   /** the name of the newest page in LMDB when it was last read; null: there was none */
   #name: number | 'damaged' | null = null;
   /** older pages that were reported, as name/number */
@@ -56,24 +52,33 @@ export class StoredLog {
 
   /** To be called when these entries have become durable. */
   add(entries: readonly LogEntry[]): void {
-    // Copies, because each hash would keep a whole pool of Node's buffers alive.
-    for (const entry of entries) this.#unsettled.push({ ...entry, hash: new Uint8Array(entry.hash) });
-    if (this.#unsettled.length < this.#trimAt) return;
+    this.#durable = Math.max(this.#durable, entries.at(-1)?.first ?? 0);
+    this.#unchecked += entries.length;
+    if (this.#unchecked < logCheckEntries) return;
+    this.#unchecked = 0;
     try {
-      this.#unsettled = [...newerThan(this.#newest(), this.#unsettled)];
+      this.#newest();
     } catch {
       // The entries are durable, so their commit must not fail. The next write reports a broken LMDB.
     }
-    this.#trimAt = this.#unsettled.length + logUnsettledEntries;
   }
 
-  /** The log as it is durable now, valid in this turn of the event loop; null: it has no commit. */
+  /** The first sequence of the last commit that became durable in this run; 0: there is none. */
+  get durable(): number {
+    return this.#durable;
+  }
+
+  /** Whether LMDB has the commit with this first sequence. */
+  has(first: number): boolean {
+    return first <= (this.#newest()?.entries.at(-1)?.first ?? 0);
+  }
+
+  /** The log as LMDB has it now, valid in this turn of the event loop; null: it has no commit. */
   read(): CommitLog | null {
-    const recent = appended(this.#newest(), this.#unsettled);
-    const newest = recent.at(-1);
-    if (newest === undefined) return null;
+    const newest = this.#newest();
+    if (newest === null) return null;
     const at = (number: number): LogPage | null => {
-      const page = recent.find((one) => one.number === number) ?? readPage(this.#db, ringKey(number));
+      const page = readPage(this.#db, ringKey(number));
       if (page?.name === newest.name && page.number === number) return page;
       this.#reportPage(newest.name, number);
       return null;

@@ -13,6 +13,8 @@ export class WritingInPlace {
   /** null: LMDB has everything, and another thread may write */
   #journaled: JournaledWriter | null = null;
   #isWriting = false;
+  /** `hurry` came during a write */
+  #isHurried = false;
   #quiet: NodeJS.Timeout | null = null;
 
   constructor(writer: LmdbWriter, dir: string) {
@@ -38,9 +40,15 @@ export class WritingInPlace {
     } finally {
       this.#isWriting = false;
     }
-    if (journaled.isDue) this.#settle();
+    if (journaled.isDue || this.#isHurried) this.#settle();
     this.#quiet ??= setTimeout(() => this.#settle(), STORAGE_KNOBS.journalQuietMs).unref();
     this.#quiet.refresh();
+  }
+
+  /** Begins to write the journal to LMDB, at once or after the running write. */
+  hurry(): void {
+    this.#isHurried = true;
+    this.#settle();
   }
 
   /** Brings everything to LMDB. @throws what `failureOf` names; then the journal keeps it for `recover` */
@@ -54,6 +62,8 @@ export class WritingInPlace {
 
   /** If this fails, the next write that needs it reports the error. A running write restarts the timer. */
   #settle(): void {
-    if (!this.#isWriting) this.#journaled?.settle().catch(() => undefined);
+    if (this.#isWriting) return;
+    this.#isHurried = false;
+    this.#journaled?.settle().catch(() => undefined);
   }
 }

@@ -58,6 +58,11 @@ export class WritingThread {
     });
   }
 
+  /** Asks the thread, if it is up, to begin writing the journal to LMDB. */
+  hurry(): void {
+    if (this.isUp) this.#thread.send(new ArrayBuffer(0), () => undefined);
+  }
+
   /** Resolves when it has finished its work and closed the store. */
   end(): Promise<void> {
     return this.#thread.end();

@@ -1,6 +1,7 @@
 /**
  * The program of the writing thread. It sends null when it is up, then takes messages in order and sends each one back:
- * a batch once it is durable or has failed. A null ends it. The bundle keeps it as a file of its own.
+ * a batch once it is durable or has failed. An empty message asks it to write the journal to LMDB. A null ends it. The
+ * bundle keeps it as a file of its own.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { StorageFailedError } from '../errors.ts';
@@ -28,9 +29,10 @@ const quiet = setTimeout(() => {
 }, STORAGE_KNOBS.journalQuietMs).unref();
 
 async function take(memory: ArrayBuffer): Promise<void> {
-  writeAnswer(memory, await write(readBatch(memory)));
+  const isHurried = memory.byteLength === 0;
+  if (!isHurried) writeAnswer(memory, await write(readBatch(memory)));
   parentPort?.postMessage([memory], [memory]);
-  if (writer.isDue) void settle();
+  if (writer.isDue || isHurried) void settle();
   quiet.refresh();
 }
 

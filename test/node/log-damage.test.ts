@@ -39,6 +39,27 @@ describe('the log of commits of a lone node', () => {
     expect(node.output.match(ENDED)).toHaveLength(1);
   }, 120_000);
 
+  it.each([
+    ['has a flipped bit', (bytes: Buffer, at: number) => void bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at)],
+    ['is zeroed with those before it', (bytes: Buffer) => void bytes.fill(0)],
+  ])(
+    'continues its last checkpoint when the last frame of the journal %s',
+    async (_how, damage) => {
+      const { node, stateDir, write, log, restart } = await loneNode(nodes);
+      for (const key of ['a', 'b', 'c']) await write(key);
+      const old = await log();
+      await restart('SIGKILL', () => damageValue(join(stateDir, 'store', 'journal'), 'value of c', damage));
+      for (const key of ['d', 'e', 'f']) await write(key);
+      const same = judgeCheckpoints([old, await log(`?size=${old.size}`)], [], null);
+      expect(same).toMatchObject({ ok: true, hasContradiction: false });
+      const next = await log(`?from=${old.size}`);
+      expect(judgeCheckpoints([old, next], [], null)).toMatchObject({ ok: true, hasContradiction: false });
+      expect(next.size).toBe(old.size + 3);
+      expect(node.output).not.toMatch(ENDED);
+    },
+    120_000,
+  );
+
   it('goes on when only the bytes of a record are damaged', async () => {
     const { node, stateDir, file, write, log, restart } = await loneNode(nodes);
     await write('a');

@@ -119,7 +119,7 @@ export class FakeLattice implements LatticeApi {
   }
 
   /** One commit for each write, whose hash says nothing about the write. */
-  commitLog(): ReturnType<LatticeApi['commitLog']> {
+  async commitLog(): ReturnType<LatticeApi['commitLog']> {
     this.#assertWhole();
     return this.#sequence === 0 ? null : logOf(testEntries(this.#sequence));
   }

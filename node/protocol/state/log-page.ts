@@ -49,7 +49,7 @@ export function subtreesBefore(page: number): readonly Subtree[] {
 }
 
 /** The entries that a log with this newest page does not have yet. Sequences only grow, so they tell. */
-export function newerThan(newest: LogPage | null, entries: readonly LogEntry[]): readonly LogEntry[] {
+function newerThan(newest: LogPage | null, entries: readonly LogEntry[]): readonly LogEntry[] {
   let last = newest?.entries.at(-1)?.first ?? 0;
   return entries.filter(({ first }) => {
     const isNew = first > last;
