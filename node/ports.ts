@@ -33,8 +33,9 @@ export interface Lung {
    *
    * @param isTold another member reported the address: it is tried a few times, and forgotten unless a member answers
    *   there
+   * @param source the member that named the address; absent: the settings or DNS. P2P keeps only a few from each member
    */
-  addAddress(address: string, isTold?: boolean): void;
+  addAddress(address: string, isTold?: boolean, source?: NodeId): void;
 }
 
 /** The keys that make a node a member of its cluster. They may change while the node runs. */

@@ -41,7 +41,7 @@ export function makeMeetings(
         p2p?.current.wants(peer) === false ||
         core.peers().some((one) => one.id === peer && one.p2p.state === 'alive'),
       addressesOf: (peer) => http.p2pAddressesOf(peer),
-      introduce: (address) => p2p?.addAddress(address),
+      introduce: (address, source) => p2p?.addAddress(address, false, source),
       putOffMs,
     },
     INTRODUCTIONS_DEFAULTS,
@@ -65,8 +65,8 @@ export function makeMeetings(
       passive: () => passiveOf(core, lungs),
       isMissing: () => core.members().absent.some(({ countsUntilMs }) => countsUntilMs !== null),
       ask: async (peer) => (await p2p?.current.membersOf(peer)) ?? (await http.membersOf(peer)),
-      introduce: (address) => {
-        if (address.startsWith('/')) p2p?.addAddress(address, true);
+      introduce: (address, source) => {
+        if (address.startsWith('/')) p2p?.addAddress(address, true, source);
         else http.addAddress(address, true);
       },
     },

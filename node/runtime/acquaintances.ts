@@ -22,7 +22,7 @@ export interface AcquaintancesModules {
   readonly isMissing: () => boolean;
   /** @returns null when the member did not answer */
   readonly ask: (peer: NodeId) => Promise<readonly ToldMember[] | null>;
-  readonly introduce: (address: string) => void;
+  readonly introduce: (address: string, source: NodeId) => void;
 }
 
 export interface AcquaintancesOptions {
@@ -94,7 +94,7 @@ export class Acquaintances {
     const told = peer === null ? null : await this.#modules.ask(peer);
     this.#isAsking = false;
     if (this.#isStopped) return;
-    if (told !== null) this.#take(told);
+    if (peer !== null && told !== null) this.#take(told, peer);
     const { askEveryMs, restEveryMs } = this.#options;
     this.#askIn(this.#fresh.size > 0 || this.#modules.isMissing() ? askEveryMs : restEveryMs);
   }
@@ -109,12 +109,12 @@ export class Acquaintances {
     return peer;
   }
 
-  #take(told: readonly ToldMember[]): void {
+  #take(told: readonly ToldMember[], source: NodeId): void {
     const { self, reached, passive = () => [] } = this.#modules;
     const known = new Set([self, ...reached(), ...passive()]);
     const addresses = told.flatMap((member) => (known.has(member.peer) ? [] : member.addresses));
     for (const address of addresses.slice(0, this.#options.addressesPerAnswerMax))
-      if (this.#mayTake()) this.#modules.introduce(address);
+      if (this.#mayTake()) this.#modules.introduce(address, source);
   }
 
   #mayTake(): boolean {

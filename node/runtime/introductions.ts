@@ -14,7 +14,7 @@ export interface IntroductionsModules {
   readonly isKnown: (peer: NodeId) => boolean;
   /** @returns addresses for the other lung, perhaps none yet; null when the member did not answer */
   readonly addressesOf: (peer: NodeId) => Promise<readonly string[] | null>;
-  readonly introduce: (address: string) => void;
+  readonly introduce: (address: string, source: NodeId) => void;
   /** how long an overloaded node delays a question, in ms. By then it may be unnecessary. Default: no delay */
   readonly putOffMs?: () => number;
 }
@@ -81,7 +81,8 @@ export class Introductions {
     const addresses = await this.#modules.addressesOf(peer);
     if (this.#isStopped) return;
     if (addresses !== null && addresses.length > 0) {
-      for (const address of addresses) if (this.#mayTake(peer, address)) this.#modules.introduce(address);
+      for (const address of addresses)
+        if (this.#mayTake(peer, address)) this.#modules.introduce(address, peer);
       return;
     }
     if (tries >= this.#options.triesMax) return;

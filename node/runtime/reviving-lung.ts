@@ -3,6 +3,7 @@
  * with one lung gets the other one without a restart.
  */
 import type { Clock, Lung, LungEffect, LungSink } from '../ports.ts';
+import type { NodeId } from '../protocol/ids.ts';
 import type { LungName } from '../protocol/events.ts';
 
 export interface RevivingModules<L extends Lung> {
@@ -25,7 +26,7 @@ export class RevivingLung<L extends Lung> implements Lung {
   readonly name: LungName;
   readonly #modules: RevivingModules<L>;
   readonly #options: RevivingOptions;
-  readonly #addresses = new Set<string>();
+  readonly #addresses = new Map<string, NodeId | undefined>();
   /** the core sends the view only when it changes, so it is replayed to each new lung */
   #view: LungEffect | null = null;
   #lung: L;
@@ -73,10 +74,11 @@ export class RevivingLung<L extends Lung> implements Lung {
     this.#lung.perform(effect);
   }
 
-  addAddress(address: string, isTold = false): void {
-    if (isTold) return this.#lung.addAddress(address, true);
-    if (this.#addresses.size < ADDRESSES_KEPT_MAX) this.#addresses.add(address);
-    this.#lung.addAddress(address);
+  addAddress(address: string, isTold = false, source?: NodeId): void {
+    if (isTold) return this.#lung.addAddress(address, true, source);
+    const isKept = this.#addresses.size < ADDRESSES_KEPT_MAX && !this.#addresses.has(address);
+    if (isKept) this.#addresses.set(address, source);
+    this.#lung.addAddress(address, false, source);
   }
 
   #retryLater(): void {
@@ -90,7 +92,7 @@ export class RevivingLung<L extends Lung> implements Lung {
     if (this.#isStopped || this.#sink === null) return;
     this.#lung = make();
     if (this.#view !== null) this.#lung.perform(this.#view);
-    for (const address of this.#addresses) this.#lung.addAddress(address);
+    for (const [address, source] of this.#addresses) this.#lung.addAddress(address, false, source);
     try {
       await this.#lung.start(this.#sink);
       this.#isStarted = true;

@@ -1,7 +1,8 @@
 import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import { CALM } from '../pace.ts';
-import { AddressBook, parseAddress } from './addresses.ts';
+import { AddressBook } from './addresses.ts';
 import type { AddressOptions } from './addresses.ts';
+import { parseAddress } from './places.ts';
 
 const OWN = identityFrom(1).id;
 const PEER = identityFrom(2).id;
@@ -16,6 +17,7 @@ const OPTIONS: AddressOptions = {
   redialMaxMs: 1000,
   addressForgetMs: 60_000,
   addressesMax: 8,
+  addressesPerSourceMax: 8,
 };
 
 function book(options: Partial<AddressOptions> = {}): AddressBook {
@@ -99,7 +101,7 @@ describe('the address book', () => {
   it('drops a told address after three dials unless a member answers there, and evicts nothing for one', () => {
     const addresses = book({ addressesMax: 3 });
     addresses.add(A, 'told', 0);
-    addresses.add(B, 'told', 0, PEER);
+    addresses.add(B, 'told', 0, PEER, PEER);
     addresses.proven(B, PEER, 0, 5);
     let dials = 0;
     for (let now = 0; now < 10_000; now += 10) {
@@ -165,7 +167,7 @@ describe('the address book', () => {
 
   it('does not dial connected peers, and dials a lost one at once', () => {
     const addresses = book();
-    addresses.add(A, 'fixed', 0, PEER);
+    addresses.add(A, 'fixed', 0, PEER, PEER);
     expect(addresses.takeDue(0, 8, (peer) => peer === PEER)).toEqual([]);
     expect(addresses.nextDueAt((peer) => peer === PEER)).toBeNull();
     expect(addresses.takeDue(1, 8, nobody)).toEqual([expect.objectContaining({ text: A })]);
@@ -173,8 +175,8 @@ describe('the address book', () => {
 
   it('never dials two places of one peer at once', () => {
     const addresses = book();
-    addresses.add(A, 'found', 0, PEER);
-    addresses.add(B, 'found', 0, PEER);
+    addresses.add(A, 'found', 0, PEER, PEER);
+    addresses.add(B, 'found', 0, PEER, PEER);
     expect(addresses.takeDue(0, 8, nobody).length).toBe(1);
     expect(addresses.takeDue(0, 8, nobody).length).toBe(0);
     addresses.failed(A, 10, false);
@@ -219,7 +221,7 @@ describe('the address book', () => {
 
   it('keeps the address of a connected peer', () => {
     const addresses = book();
-    addresses.add(B, 'found', 0, PEER);
+    addresses.add(B, 'found', 0, PEER, PEER);
     addresses.forget(90_000, (peer) => peer === PEER);
     expect(addresses.list().length).toBe(1);
   });
@@ -274,7 +276,7 @@ describe('the address book of a strained node', () => {
 
   it('lets the other side dial first again after a connection is lost', () => {
     const addresses = pairedBook();
-    addresses.add(B, 'fixed', 0, PEER);
+    addresses.add(B, 'fixed', 0, PEER, PEER);
     addresses.hurry(PEER, 60_000, strain);
     expect(addresses.takeDue(62_000, 8, nobody, strain)).toEqual([]);
     expect(addresses.takeDue(67_680, 8, nobody, strain).length).toBe(1);
@@ -282,8 +284,8 @@ describe('the address book of a strained node', () => {
 
   it('lets the other side dial first after a heal, also when calm, but not for long', () => {
     const addresses = pairedBook();
-    addresses.add(A, 'fixed', 0, OTHER);
-    addresses.add(B, 'fixed', 0, PEER);
+    addresses.add(A, 'fixed', 0, OTHER, OTHER);
+    addresses.add(B, 'fixed', 0, PEER, PEER);
     for (const peer of [OTHER, PEER]) addresses.yieldTo(peer, 1_000);
     addresses.hurry(null, 1_000);
     expect(addresses.takeDue(1_599, 8, nobody).map(({ text }) => text)).toEqual([A]);

@@ -9,10 +9,12 @@
  * member answers there. An address that was added without a member's id gets a few such checks each time. Checks that
  * nobody answers become rare, because a true claim on an address behind a firewall is never confirmed.
  */
-import { isNodeId } from '../../protocol/ids.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import { CALM, headStartMs, pauseMs } from '../pace.ts';
 import type { Strain } from '../pace.ts';
+import { parseAddress } from './places.ts';
+import { nextRival, type Rival } from './rivals.ts';
+import { Sources, type Source } from './sources.ts';
 
 /**
  * `fixed` addresses (bootstrap) are kept for ever. `found` ones (added, or named by the peer itself) are forgotten when
@@ -42,6 +44,7 @@ export interface AddressOptions {
   readonly redialMaxMs: number;
   readonly addressForgetMs: number;
   readonly addressesMax: number;
+  readonly addressesPerSourceMax: number;
 }
 
 interface Entry {
@@ -63,8 +66,7 @@ interface Entry {
   timeouts: number;
   /** timeout that was enough for its last answer, ms; null: it never answered */
   enoughMs: number | null;
-  /** when it was last added or proven */
-  freshAt: number;
+  readonly sources: Sources;
   /** when it became worth dialling: when it was added, or when its member was lost */
   wantedAt: number;
   /** until then this node waits for the member there to dial first */
@@ -79,17 +81,6 @@ interface Entry {
   /** the peer whose own announcement added it; null: it came another way */
   announcer: NodeId | null;
   rival: Rival | null;
-}
-
-/** Another member that is said to be at an address. */
-interface Rival {
-  readonly peer: NodeId;
-  /** dials that may still check that */
-  dials: number;
-  /** whether it said so itself */
-  readonly isAnnouncer: boolean;
-  /** whether further members are said to be there. Their ids are not kept, so the dials are made in any case */
-  readonly hasOthers: boolean;
 }
 
 const GROWTH = 1.5;
@@ -109,19 +100,6 @@ const YIELD_MS = 600;
 const CLAIM_TRUSTED_MS = 3_000;
 /** Longest pause between two checks, and so the longest that a lie delays a dial. A guess. */
 const CHECK_DELAY_MS_MAX = 30_000;
-const PLACE = /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
-
-/** @returns the place and the id of a multiaddr that can be dialled; null for any other text */
-export function parseAddress(text: string): { readonly place: string; readonly peer: NodeId | null } | null {
-  const match = PLACE.exec(text);
-  const place = match?.[1];
-  if (place === undefined) return null;
-  const port = Number(place.slice(place.lastIndexOf('/') + 1));
-  if (port < 1 || port > 65_535) return null;
-  const id = match?.[2];
-  if (id === undefined) return { place, peer: null };
-  return isNodeId(id) ? { place, peer: id } : null;
-}
 
 export class AddressBook {
   readonly #own: NodeId;
@@ -151,11 +129,15 @@ export class AddressBook {
     this.#isWanted = isWanted;
   }
 
-  /** @param peer the member reported to be there; only a dial confirms it */
+  /**
+   * @param source who names the address
+   * @param peer the member that announces it as its own; only a dial confirms that
+   */
   add(
     text: string,
     origin: AddressOrigin,
     now: number,
+    source: Source = null,
     peer: NodeId | null = null,
   ): 'new' | 'known' | 'own' | 'full' | 'malformed' {
     const parsed = parseAddress(text);
@@ -164,7 +146,7 @@ export class AddressBook {
     const said = parsed.peer ?? peer;
     const known = this.#entries.get(parsed.place);
     if (known !== undefined) {
-      known.freshAt = now;
+      this.#credit(known, source, now);
       if (known.origin === 'told') known.origin = origin;
       if (said !== null && said === known.peer) return 'known';
       if (said === null && known.proven !== null) return 'known';
@@ -177,13 +159,14 @@ export class AddressBook {
       // The address may have a new owner. No dial would reveal that while the previous one is unwanted or connected.
       known.claimedAt ??= now;
       if (known.peer === null || !this.#isWanted(known.peer)) known.peer = said;
-      else if (known.text === parsed.place) known.rival = nextRival(known.rival, said, said === peer);
+      else if (known.text === parsed.place)
+        known.rival = nextRival(known.rival, said, said === peer, TOLD_DIALS_MAX);
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
     if (isFull && (origin === 'told' || !this.#evict())) return 'full';
     const isFixed = origin === 'fixed';
-    this.#entries.set(parsed.place, {
+    const entry: Entry = {
       text,
       origin,
       peer: said,
@@ -196,7 +179,7 @@ export class AddressBook {
       dueAt: now,
       timeouts: 0,
       enoughMs: null,
-      freshAt: now,
+      sources: new Sources(),
       wantedAt: now,
       yieldsUntil: -Infinity,
       lot: this.#rng(),
@@ -205,7 +188,9 @@ export class AddressBook {
       failures: 0,
       announcer: null,
       rival: null,
-    });
+    };
+    this.#entries.set(parsed.place, entry);
+    this.#credit(entry, source, now);
     return 'new';
   }
 
@@ -224,8 +209,8 @@ export class AddressBook {
       } else this.#entries.delete(place);
     }
     for (const place of places) {
-      const added = this.add(place, 'found', now, peer) === 'new' ? this.#entries.get(place) : undefined;
-      if (added !== undefined) added.announcer = peer;
+      const added = this.add(place, 'found', now, peer, peer) === 'new' && this.#entries.get(place);
+      if (added) added.announcer = peer;
     }
   }
 
@@ -303,7 +288,7 @@ export class AddressBook {
     entry.timeouts = 0;
     entry.failures = 0;
     if (entry.origin === 'told') entry.origin = 'found';
-    entry.freshAt = now;
+    this.#credit(entry, peer, now);
     entry.delayMs = this.#options.redialMinMs;
     entry.dueAt = now + this.#jittered(entry.delayMs);
   }
@@ -347,6 +332,8 @@ export class AddressBook {
   hurry(peer: NodeId | null, now: number, strain: Strain = CALM): void {
     for (const entry of this.#entries.values()) {
       if (peer !== null && entry.peer !== peer) continue;
+      // `forget` may not have run for a long time while the member was connected.
+      if (peer !== null) entry.sources.renew(peer, now);
       if (peer !== null && ownerOf(entry) === peer) entry.wantedAt = now;
       entry.checkAt = now;
       entry.delayMs = this.#options.redialMinMs;
@@ -363,16 +350,13 @@ export class AddressBook {
       if (ownerOf(entry) === peer && this.#goesSecond(place)) entry.yieldsUntil = now + YIELD_MS;
   }
 
+  /** What a connected member has said about itself stays. Hearsay about it expires. */
   forget(now: number, connected: (peer: NodeId) => boolean): void {
-    for (const [place, entry] of this.#entries) {
-      if (entry.peer !== null && connected(entry.peer)) entry.freshAt = now;
-      else if (
-        entry.origin !== 'fixed' &&
-        !entry.dialing &&
-        now - entry.freshAt > this.#options.addressForgetMs
-      )
-        this.#entries.delete(place);
+    for (const { peer, rival, sources } of this.#entries.values()) {
+      for (const one of [peer, rival?.peer]) if (one && connected(one)) sources.renew(one, now);
+      sources.expire(now - this.#options.addressForgetMs);
     }
+    this.#dropUnnamed();
   }
 
   /**
@@ -394,6 +378,19 @@ export class AddressBook {
   /** The members of which an address is known for sure: they answered there, or it is configured with their id. */
   placed(): ReadonlySet<NodeId> {
     return new Set([...this.#entries.values()].flatMap(({ proven }) => proven ?? []));
+  }
+
+  #credit(entry: Entry, source: Source, now: number): void {
+    entry.sources.add(source, now);
+    if (source === null) return;
+    const all = [...this.#entries.values()].map(({ sources }) => sources);
+    Sources.limit(all, source, this.#options.addressesPerSourceMax);
+    this.#dropUnnamed();
+  }
+
+  #dropUnnamed(): void {
+    for (const [place, { sources, origin, dialing }] of this.#entries)
+      if (sources.isEmpty && origin !== 'fixed' && !dialing) this.#entries.delete(place);
   }
 
   /** @returns null when it needs no dial */
@@ -455,22 +452,13 @@ export class AddressBook {
     let oldest: string | null = null;
     let oldestAt = Infinity;
     for (const [place, entry] of this.#entries) {
-      if (entry.origin !== 'fixed' && !entry.dialing && entry.freshAt < oldestAt) {
+      if (entry.origin !== 'fixed' && !entry.dialing && entry.sources.freshAt < oldestAt) {
         oldest = place;
-        oldestAt = entry.freshAt;
+        oldestAt = entry.sources.freshAt;
       }
     }
     return oldest !== null && this.#entries.delete(oldest);
   }
-}
-
-/** A new claim cancels no dial that an earlier one is owed, and hearsay does not replace an announcement. */
-function nextRival(last: Rival | null, peer: NodeId, isAnnouncer: boolean): Rival {
-  const dials = TOLD_DIALS_MAX;
-  if (last === null) return { peer, dials, isAnnouncer, hasOthers: false };
-  const isKept = last.isAnnouncer && !isAnnouncer;
-  const hasOthers = last.peer === peer ? last.hasOthers && last.dials > 0 : isKept || last.dials > 0;
-  return isKept ? { ...last, dials, hasOthers } : { peer, dials, isAnnouncer, hasOthers };
 }
 
 /** The member whose other dials and whose head start this address waits for. */

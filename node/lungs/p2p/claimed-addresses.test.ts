@@ -129,7 +129,7 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
 
   it('does not wait for the dials of other addresses of the liar if it is configured', () => {
     const book = newBook();
-    book.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR);
+    book.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR, LIAR);
     book.takeDue(0, 8, () => false);
     book.add(PLACE, 'fixed', 0);
     claim(book, 0);
@@ -217,6 +217,13 @@ describe('a real lung', () => {
     },
     30_000,
   );
+
+  it('keeps only the last addresses that one member has named', async () => {
+    const { lung } = await started(1, []);
+    lung.perform({ type: 'view', peers: [] });
+    for (let port = 1; port <= 100; port += 1) lung.addAddress(`/ip4/127.0.0.1/tcp/${port}`, true, LIAR);
+    expect(lung.knownAddresses()).toHaveLength(P2P_DEFAULTS.addressesPerSourceMax);
+  });
 
   it('sends no heartbeats for checks that nobody answers', async () => {
     const seed = await freePlace();

@@ -99,6 +99,7 @@ class World {
       redialMaxMs: 1000,
       addressForgetMs: 600_000,
       addressesMax: 64,
+      addressesPerSourceMax: 64,
     });
     for (const place of places) book.add(place, 'fixed', 0);
     this.dialer = new Dialer(

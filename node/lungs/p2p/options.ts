@@ -57,6 +57,11 @@ export interface P2pKnobs {
   readonly addressForgetMs: number;
   /** addresses known at most, bootstrap included. Default 512 */
   readonly addressesMax: number;
+  /**
+   * addresses kept on the word of one member; a further one replaces its oldest. Default 32: two full answers. It takes
+   * `addressesMax` / 32 liars to fill the book
+   */
+  readonly addressesPerSourceMax: number;
   /** addresses accepted from what one peer announces about itself. Default 4 */
   readonly addressesPerPeerMax: number;
   /**
@@ -106,6 +111,7 @@ export const P2P_DEFAULTS: P2pKnobs = {
   dialsMax: 16,
   addressForgetMs: 600_000,
   addressesMax: 512,
+  addressesPerSourceMax: 32,
   addressesPerPeerMax: 4,
   gossipHeartbeatMs: 1000,
   gossipTimeoutMinMs: 750,

@@ -216,8 +216,8 @@ export class P2pLung implements Lung {
     }
   }
 
-  addAddress(address: string, isTold = false): void {
-    this.#whereabouts.add(address, isTold ? 'told' : 'found');
+  addAddress(address: string, isTold = false, source?: NodeId): void {
+    this.#whereabouts.add(address, isTold ? 'told' : 'found', source);
     this.#running?.dialer.wake();
   }
 

@@ -1,8 +1,22 @@
 /**
- * Selects the addresses worth dialling from those that a peer announces. A peer that listens on 0.0.0.0 announces all
- * its interfaces, including loopback. Dialled from here, its loopback address would reach this node itself.
+ * Reads multiaddrs, and selects those worth dialling from what a peer announces. A peer that listens on 0.0.0.0
+ * announces all its interfaces, including loopback. Dialled from here, its loopback address would reach this node.
  */
-import { parseAddress } from './addresses.ts';
+import { isNodeId, type NodeId } from '../../protocol/ids.ts';
+
+const PLACE = /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
+
+/** @returns the place and the id of a multiaddr that can be dialled; null for any other text */
+export function parseAddress(text: string): { readonly place: string; readonly peer: NodeId | null } | null {
+  const match = PLACE.exec(text);
+  const place = match?.[1];
+  if (place === undefined) return null;
+  const port = Number(place.slice(place.lastIndexOf('/') + 1));
+  if (port < 1 || port > 65_535) return null;
+  const id = match?.[2];
+  if (id === undefined) return { place, peer: null };
+  return isNodeId(id) ? { place, peer: id } : null;
+}
 
 /**
  * @param told multiaddrs on which the peer says it listens

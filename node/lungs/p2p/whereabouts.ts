@@ -5,10 +5,11 @@ import type { Clock, Logger } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { DeadAddresses } from '../dead-addresses.ts';
 import type { Strain } from '../pace.ts';
-import { AddressBook, parseAddress, type Address, type AddressOrigin } from './addresses.ts';
+import { AddressBook, type Address, type AddressOrigin } from './addresses.ts';
 import type { P2pOptions } from './options.ts';
 import { goesSecond } from './pairs.ts';
-import { dialablePlaces } from './places.ts';
+import { dialablePlaces, parseAddress } from './places.ts';
+import type { Source } from './sources.ts';
 import type { Stack } from './types.ts';
 
 export interface WhereaboutsModules {
@@ -71,9 +72,9 @@ export class Whereabouts {
     return this.#ownNow().addresses;
   }
 
-  add(address: string, origin: AddressOrigin): void {
+  add(address: string, origin: AddressOrigin, source: Source = null): void {
     const { clock, logger } = this.#modules;
-    const outcome = this.book.add(address, origin, clock.monotonicMs());
+    const outcome = this.book.add(address, origin, clock.monotonicMs(), source);
     if (origin === 'told' || (outcome !== 'malformed' && outcome !== 'full')) return;
     logger.warn('address not used', { tag: TAG, address: address.slice(0, 200), why: outcome });
   }

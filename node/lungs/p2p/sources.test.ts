@@ -1,0 +1,95 @@
+/** One member's words fill only its share of the address book, however patient it is. */
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
+import type { NodeId } from '../../protocol/ids.ts';
+import { AddressBook } from './addresses.ts';
+import { P2P_DEFAULTS } from './options.ts';
+
+const [LIAR, HONEST, ABSENT] = [identityFrom(2).id, identityFrom(3).id, identityFrom(4).id];
+const { addressForgetMs } = P2P_DEFAULTS;
+const PLACE = '/ip4/10.0.0.1/tcp/9000';
+const junk = (n: number): string => `/ip4/10.6.6.6/tcp/${n}`;
+const connected = (peer: NodeId): boolean => peer !== ABSENT;
+
+const LIES: readonly [string, (book: AddressBook, place: string, now: number) => void][] = [
+  ['introduces as its own', (book, place, now) => book.add(`${place}/p2p/${LIAR}`, 'found', now, LIAR)],
+  [
+    'tells of a connected member',
+    (book, place, now) => book.add(`${place}/p2p/${HONEST}`, 'told', now, LIAR),
+  ],
+  ['tells of an absent member', (book, place, now) => book.add(`${place}/p2p/${ABSENT}`, 'told', now, LIAR)],
+  [
+    'tells and then announces',
+    (book, place, now) => {
+      book.add(place, 'told', now, LIAR);
+      book.announced(LIAR, [place], now);
+    },
+  ],
+  [
+    'tells and answers at',
+    (book, place, now) => {
+      book.add(place, 'told', now, LIAR);
+      book.proven(place, LIAR, now, 1);
+    },
+  ],
+];
+
+describe.each(LIES)('addresses that a liar %s', (_how, lie) => {
+  it('leave room for what others tell', () => {
+    const book = newBook();
+    flood(book, 3_600);
+    expect(book.add(PLACE, 'told', 3_600_000, HONEST)).toBe('new');
+    expect(book.list()).toHaveLength(P2P_DEFAULTS.addressesPerSourceMax + 1);
+  });
+
+  it.each([HONEST, null])('do not push out an address that %s has named', (source) => {
+    const book = newBook();
+    book.add(PLACE, 'found', 0, source);
+    flood(book, 590);
+    expect(textsOf(book)).toContain(PLACE);
+  });
+
+  function flood(book: AddressBook, seconds: number): void {
+    for (let n = 1; n <= seconds; n += 1) {
+      lie(book, junk(n), n * 1_000);
+      book.forget(n * 1_000, connected);
+    }
+  }
+});
+
+it.each<[string, (book: AddressBook) => void]>([
+  ['configured', (book) => book.add(PLACE, 'fixed', 0)],
+  ['told by another member', (book) => book.add(PLACE, 'told', 0, HONEST)],
+  ['announced', (book) => book.announced(HONEST, [PLACE], 0)],
+  ['answered at', (book) => book.proven(PLACE, HONEST, 0, 1)],
+])('keeps an address that leaves the share of a liar if it was also %s', (_how, confirm) => {
+  const book = newBook();
+  book.add(PLACE, 'told', 0, LIAR);
+  confirm(book);
+  for (let n = 1; n <= 100; n += 1) book.add(junk(n), 'told', n, LIAR);
+  expect(textsOf(book)).toContain(PLACE);
+});
+
+it('forgets hearsay about a connected member, and keeps what the member said itself', () => {
+  const book = newBook();
+  book.add(`${junk(1)}/p2p/${HONEST}`, 'told', 0, LIAR);
+  book.announced(HONEST, [PLACE], 0);
+  book.forget(addressForgetMs + 1, connected);
+  expect(textsOf(book)).toEqual([PLACE]);
+});
+
+it('still dials a member that is lost after a long time in which nothing was dialled', () => {
+  const book = newBook();
+  book.announced(ABSENT, [PLACE], 0);
+  const now = 2 * addressForgetMs;
+  book.hurry(ABSENT, now);
+  book.forget(now, connected);
+  expect(book.takeDue(now, 8, connected)).toMatchObject([{ text: PLACE }]);
+});
+
+function newBook(): AddressBook {
+  return new AddressBook(identityFrom(1).id, () => 1, P2P_DEFAULTS);
+}
+
+function textsOf(book: AddressBook): readonly string[] {
+  return book.list().map(({ text }) => text);
+}

@@ -1,0 +1,42 @@
+/**
+ * Who has named an address, and when. The address book keeps an address while it has a source, and each member is a
+ * source of only a few addresses. So a liar pushes out its own earlier words, and never those of others.
+ */
+import type { NodeId } from '../../protocol/ids.ts';
+
+/** A member that named the address or answered there; null: this node's settings or DNS. */
+export type Source = NodeId | null;
+
+export class Sources {
+  readonly #namedAt = new Map<Source, number>();
+
+  get isEmpty(): boolean {
+    return this.#namedAt.size === 0;
+  }
+
+  /** When anybody last named the address. */
+  get freshAt(): number {
+    return Math.max(...this.#namedAt.values());
+  }
+
+  add(source: Source, now: number): void {
+    this.#namedAt.set(source, now);
+  }
+
+  /** Counts as a repetition if this member is a source; does nothing otherwise. */
+  renew(member: NodeId, now: number): void {
+    if (this.#namedAt.has(member)) this.add(member, now);
+  }
+
+  /** Drops the sources that last named the address before this time. */
+  expire(before: number): void {
+    for (const [source, at] of this.#namedAt) if (at < before) this.#namedAt.delete(source);
+  }
+
+  /** Leaves this member as a source of only the `max` addresses that it named last. */
+  static limit(all: readonly Sources[], member: NodeId, max: number): void {
+    const named = all.filter((one) => one.#namedAt.has(member));
+    named.sort((a, b) => (a.#namedAt.get(member) ?? 0) - (b.#namedAt.get(member) ?? 0));
+    for (const one of named.slice(0, -max)) one.#namedAt.delete(member);
+  }
+}
