@@ -135,6 +135,7 @@ const LatticeEventSchema: z.ZodType<LatticeEvent> = z.discriminatedUnion('type',
     stops: z.boolean(),
   }),
   z.object({ type: z.literal('collected'), tombstones: count }),
+  z.object({ type: z.literal('damaged'), values: count, unrepaired: count }),
   z.object({ type: z.literal('disputed'), peer: nodeId, records: count, keys: z.array(z.string()) }),
   z.object({ type: z.literal('clock'), isSane: z.boolean(), offsetMs: z.number() }),
   z.object({

@@ -148,6 +148,7 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
     case 'restored':
     case 'member':
     case 'collected':
+    case 'damaged':
     case 'disputed':
     case 'stamps':
     case 'twin':

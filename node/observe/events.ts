@@ -234,6 +234,15 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): Told {
         tag: 'RECONCILIATION',
         lines: [`${counted(event.tombstones, 'tombstone')} collected`],
       };
+    case 'damaged':
+      return {
+        level: 'error',
+        tag: 'RECONCILIATION',
+        lines: [
+          `the store has damaged values: ${event.values} found now, ${event.unrepaired} to fetch from members. ` +
+            'Check the disk',
+        ],
+      };
     case 'disputed':
       return {
         level: 'error',

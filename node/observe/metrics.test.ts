@@ -29,6 +29,7 @@ const EVENTS: readonly LatticeEvent[] = [
     reason,
   },
   { type: 'conflict', key: 'secret-ish key', siblings: 1 },
+  { type: 'damaged', values: 2, unrepaired: 3 },
   { type: 'refused', peer, lung, what: 'message', reason },
 ];
 
@@ -45,6 +46,7 @@ it('counts every event, without a peer, key or reason in the labels', async () =
   expect(text).toContain('aethel_root_changes_total{cause="gossip"} 1');
   expect(text).toContain('aethel_refused_total{lung="http",what="message"} 1');
   expect(text).toContain('aethel_conflicts_total 1');
+  expect(text).toContain('aethel_damaged_values_total 2');
   for (const unbounded of [peer, root, reason, 'secret-ish']) expect(text).not.toContain(unbounded);
 });
 

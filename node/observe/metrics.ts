@@ -107,6 +107,11 @@ export class NodeMetrics {
     'Values kept although a member says that they were replaced or deleted: no signature shows it',
     [],
   );
+  readonly #damaged = this.#counter(
+    'aethel_damaged_values_total',
+    'Large values that the scrub or a reader found damaged in the store',
+    [],
+  );
   readonly #refused = this.#counter('aethel_refused_total', 'Peers and messages that were refused', [
     'lung',
     'what',
@@ -234,6 +239,9 @@ export class NodeMetrics {
         return;
       case 'rung':
         this.#rungs.inc({ lung: event.lung, rung: event.rung, reason: event.reason });
+        return;
+      case 'damaged':
+        this.#damaged.inc(event.values);
         return;
       case 'disputed':
         this.#disputed.inc(event.records);

@@ -201,7 +201,7 @@ export class Core implements ReadView {
     this.#spread([...own, ...this.#expiries.end()], 'write', null);
     if (this.#admission.mayTakeMore()) this.#reconciler.retryAll();
     this.#tombstones.collect();
-    this.#repair.ask();
+    this.#repair.tick();
     this.#gossip.tellHedged();
     this.#announceRoot();
     const isBusy = this.#mode.state.mode !== 'P2P' || !this.#reconciler.isIdle || !this.#gossip.isIdle;

@@ -114,6 +114,8 @@ export type LatticeEvent =
       readonly members: number;
     }
   | { readonly type: 'collected'; readonly tombstones: number }
+  /** the scrub or a reader found this many large values damaged in the store; `unrepaired`: all that need a member */
+  | { readonly type: 'damaged'; readonly values: number; readonly unrepaired: number }
   /**
    * this member claims to have replaced or deleted values that are live here, without signed proof. The values are
    * kept; `keys` lists some of them

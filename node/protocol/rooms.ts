@@ -26,6 +26,7 @@ import { Expiries } from './upkeep/expiries.ts';
 import { OwnClock } from './upkeep/own-clock.ts';
 import { Repair } from './upkeep/repair.ts';
 import { Refusals } from './upkeep/refusals.ts';
+import { Scrub } from './upkeep/scrub.ts';
 import { Tombstones } from './upkeep/tombstones.ts';
 import { Twin } from './upkeep/twin.ts';
 
@@ -208,7 +209,8 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     heard: () => [...new Set([...[...contact.ids()].filter(isHeard), ...presumed()])],
     mayWrite: () => mayWrite() && !reconciler.isHealing && roster.isMember,
   });
-  const repair = new Repair({ step, bodies, exchanges, reach, ids: () => contact.ids() });
+  const scrub = new Scrub({ step, records: replica.large, bodies }, policy);
+  const repair = new Repair({ step, bodies, scrub, exchanges, reach, ids: () => contact.ids() });
   return {
     step,
     replica,

@@ -186,8 +186,14 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   read(slot: number): Uint8Array | null {
-    const sealed = this.#closing === null ? this.#db.get(slot) : undefined;
-    return sealed === undefined ? null : unseal(slot, sealed);
+    try {
+      const sealed = this.#closing === null ? this.#db.get(slot) : undefined;
+      return sealed === undefined ? null : unseal(slot, sealed);
+    } catch (error) {
+      // After a damaged page of its tree, LMDB refuses every further read in this transaction.
+      this.#db.resetReadTxn();
+      throw error;
+    }
   }
 
   /**

@@ -69,6 +69,8 @@ export function tellEvent(event: LatticeEvent, nameOf: NameOf): string | null {
       return `${event.counts ? 'counts' : 'no longer counts'} ${nameOf(event.peer)}: ${event.members} members`;
     case 'collected':
       return `collects ${count(event.tombstones, 'tombstone')}`;
+    case 'damaged':
+      return `finds ${count(event.values, 'damaged value')} in its store`;
     case 'disputed':
       return `keeps ${count(event.records, 'value')} that ${nameOf(event.peer)} says were replaced, without a proof`;
     case 'clock':

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
+import { itInFull } from '../support/volume.ts';
 
 /** 3 MB together, more than new records keep of memory */
 const KEYS = 50;
@@ -71,6 +72,33 @@ it('gets a value back from a member when its bytes are damaged while the node ru
   expect((await talk(keyUrl(url, 'key-1'))).body['value']).toBe(valueOf(1, 'first'));
   expect(node.output.slice(from)).not.toContain('the store lost');
 }, 90_000);
+
+itInFull(
+  'finds and repairs a damaged value that nobody reads',
+  async () => {
+    const [port, otherPort] = [await freePort(), await freePort()];
+    const [url, otherUrl] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${otherPort}`];
+    const node = started(port, otherUrl);
+    const other = started(otherPort, url);
+    await isServing(url);
+    for (const n of [0, 1]) await put(url, n, 'first');
+    await until(async () => ((await talk(keyUrl(otherUrl, 'key-1'))).status === 200 ? true : null), nodes);
+    node.kill('SIGTERM');
+    await node.ended(BUDGET_MS);
+    node.start(envOf(port, otherUrl, node));
+    await isServing(url);
+
+    const file = join(node.directory, 'state', 'store', 'data.mdb');
+    flipIn(file, 'first 1 ');
+    // The first pass may be over already, and the second one comes a minute later.
+    await until(async () => /damaged values: 1 found now/.exec(node.output), nodes, 80_000);
+    await until(async () => readFileSync(file).includes(valueOf(1, 'first')) || null, nodes);
+    expect(await (await fetch(`${url}/metrics`)).text()).toContain('aethel_damaged_values_total 1');
+    other.kill('SIGKILL');
+    expect((await talk(keyUrl(url, 'key-1'))).body['value']).toBe(valueOf(1, 'first'));
+  },
+  150_000,
+);
 
 /** Flips one bit of each place that begins with this text, in a file that is in use. */
 function flipIn(path: string, text: string): void {

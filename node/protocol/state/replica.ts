@@ -227,6 +227,10 @@ export class Replica {
     return this.#replace(replaced, { key, value: null, stamp: expiryStampAfter(record.stamp) }, wallMs);
   }
 
+  get large(): Pick<LiveRecords['records'], 'hasLarge' | 'largeFrom'> {
+    return this.#live.records;
+  }
+
   get deadlines(): LiveRecords['deadlines'] {
     return this.#live.deadlines;
   }

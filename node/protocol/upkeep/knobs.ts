@@ -1,4 +1,4 @@
-/** All knobs of this room: what may come in, and when clocks are judged, tombstones collected and values expired. */
+/** All knobs of this room: what may come in, and the pace of clocks, tombstones, expiries, the scrub and repairs. */
 
 export interface UpkeepKnobs {
   /** A peer's reported time counts for this long. Default 30000 ms. */
@@ -34,6 +34,21 @@ export interface UpkeepKnobs {
   readonly wholeMs: number;
   /** Tombstones collected in one tick. Default 500, about 10 ms. */
   readonly collectMax: number;
+  /**
+   * The scrub reads large values at this rate. Default 256 KiB/s, a guess: 21 GiB a day. Raising it finds damage
+   * sooner, and costs reads from disk on the node's thread. 0 turns the scrub off.
+   */
+  readonly scrubBytesPerSecond: number;
+  /**
+   * The most that it reads in one tick, plus the values of one key. Default 128 KiB, or 32 values: what the rate allows
+   * between two ticks of a resting node. Raising it delays heartbeats on a slow disk.
+   */
+  readonly scrubTickBytesMax: number;
+  /**
+   * Pause between two passes of the scrub. Default 60000 ms, a guess. It must be far longer than a commit takes, or a
+   * new value counts as damaged.
+   */
+  readonly scrubPauseMs: number;
 }
 
 export const UPKEEP_DEFAULTS: UpkeepKnobs = {
@@ -46,6 +61,9 @@ export const UPKEEP_DEFAULTS: UpkeepKnobs = {
   collectUnseenAfterMs: 3_600_000,
   wholeMs: 60_000,
   collectMax: 500,
+  scrubBytesPerSecond: 262_144,
+  scrubTickBytesMax: 131_072,
+  scrubPauseMs: 60_000,
 };
 
 // ── admission.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -78,6 +96,13 @@ export const SETTLED_MAX = 100;
 export const REPAIR_WANTED_MAX = 32;
 /** Pause after every member was asked in vain. A guess: the members that have the records may be away for long. */
 export const REPAIR_PAUSE_MS = 5_000;
+
+// ── scrub.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** A value counts as at least this many bytes, because the disk reads whole pages. */
+export const SCRUB_VALUE_BYTES_MIN = 4_096;
+/** A look at a key counts as this many bytes, so that a tick passes at most 1,024 keys with small values. */
+export const SCRUB_KEY_BYTES = 128;
 
 // ── expiries.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -55,6 +55,7 @@ function repairOf(lost: RecordId[], answer: (want: readonly RecordId[]) => void 
         return lost.length;
       },
     },
+    scrub: { advance: () => undefined },
     exchanges: {
       fetch: (peer, _lung, want) => {
         asked.push({ peer, atMs: step.now, want: want.length });
@@ -67,7 +68,7 @@ function repairOf(lost: RecordId[], answer: (want: readonly RecordId[]) => void 
   const ask = (atMs: number, isAnswered = true): void => {
     step.begin({ wallMs: 0, monotonicMs: atMs });
     const before = asked.length;
-    repair.ask();
+    repair.tick();
     if (isAnswered && asked.length > before) repair.answered();
   };
   return { asked, ask };

@@ -11,6 +11,7 @@ import { REPAIR_PAUSE_MS, REPAIR_WANTED_MAX } from './knobs.ts';
 export interface RepairModules {
   readonly step: Step;
   readonly bodies: Pick<Bodies, 'lost' | 'lostCount'>;
+  readonly scrub: { advance(): void };
   /** `answered` is called when the member has answered, or will not. */
   readonly exchanges: { fetch(peer: NodeId, lung: LungName, want: readonly RecordId[]): void };
   readonly reach: { lungFor(id: NodeId): LungName | null };
@@ -32,8 +33,14 @@ export class Repair {
     this.#modules = modules;
   }
 
+  /** Searches for damage, and asks for what is lost. */
+  tick(): void {
+    this.#modules.scrub.advance();
+    this.#ask();
+  }
+
   /** Asks the next member, if records are lost and nobody is being asked. */
-  ask(): void {
+  #ask(): void {
     const { step, bodies, exchanges, reach, ids } = this.#modules;
     if (this.#isAsking || step.now < this.#notBefore) return;
     const { lostCount } = bodies;

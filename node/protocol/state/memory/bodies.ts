@@ -4,8 +4,8 @@
  * longer.
  *
  * Bytes that the store does not return any more, or returns damaged, are lost. Their record stays live: its head says
- * what it replaces, and its id says which bytes are right (`isWhole`). They are fetched from a member
- * (`upkeep/repair.ts`).
+ * what it replaces, and its id says which bytes are right (`isWhole`). A read or the scrub finds them
+ * (`upkeep/scrub.ts`), and they are fetched from a member (`upkeep/repair.ts`).
  */
 import type { RecordId } from '../../ids.ts';
 import { canonicalOf, KeptRecord } from '../kept-record.ts';
@@ -16,6 +16,8 @@ export interface BodyReader {
   /**
    * What the store keeps under this slot, see `keptForm`; valid until the next call. Null if the slot is empty, not
    * written yet, or damaged.
+   *
+   * @throws when the store's own structure is damaged
    */
   read(slot: number): Uint8Array | null;
 }
@@ -44,14 +46,23 @@ const MISSES_MAX = 4;
  */
 const LOST_MAX = 2 ** 23;
 
+interface Young {
+  readonly id: RecordId;
+  readonly bytes: Uint8Array;
+  /** the first pass of the scrub that did not find it in the store */
+  missedIn?: number;
+}
+
 export class Bodies {
   readonly #reader: BodyReader | null;
   readonly #options: BodiesOptions;
   /** by slot, oldest first */
-  readonly #young = new Map<number, { readonly id: RecordId; readonly bytes: Uint8Array }>();
+  readonly #young = new Map<number, Young>();
   #youngBytes = 0;
   /** by slot; found by reading, and no more than `LOST_MAX` */
   readonly #lost = new Map<number, RecordId>();
+  /** how many were found damaged since `takeFound` */
+  #found = 0;
 
   /** @param reader null: all records are held in memory */
   constructor(reader: BodyReader | null, options: BodiesOptions = BODIES_DEFAULTS) {
@@ -112,8 +123,32 @@ export class Bodies {
     const young = this.#young.get(slot);
     if (young !== undefined) return young.bytes;
     const bytes = this.#copied(slot, id);
-    if (bytes === null && this.#lost.size < LOST_MAX) this.#lost.set(slot, id);
+    if (bytes === null) this.#lose(slot, id);
     return bytes;
+  }
+
+  /**
+   * Checks the store's copy of a record. The store may not have a new record yet, so one whose bytes are still here is
+   * lost only if a later pass misses it too.
+   */
+  check(slot: number, id: RecordId, pass: number): void {
+    try {
+      if (this.#stored(slot, id) !== null) return void this.#lost.delete(slot);
+    } catch {
+      // The store cannot write this slot either, so a repair would make all later commits fail. Only a start mends it.
+      this.#found += 1;
+      return;
+    }
+    const young = this.#young.get(slot);
+    if (young !== undefined) young.missedIn ??= pass;
+    if (young?.missedIn !== pass) this.#lose(slot, id);
+  }
+
+  /** How many records were found damaged since the last call. */
+  takeFound(): number {
+    const found = this.#found;
+    this.#found = 0;
+    return found;
   }
 
   /**
@@ -144,9 +179,15 @@ export class Bodies {
   /** Restores the bytes of a lost record. @returns whether it was lost; then it must be stored again */
   heal(slot: number, record: Pick<SignedRecord, 'id' | 'bytes'>): boolean {
     if (this.#lost.get(slot) !== record.id) return false;
-    this.#lost.delete(slot);
+    this.remove(slot);
     this.add(slot, record);
     return true;
+  }
+
+  #lose(slot: number, id: RecordId): void {
+    if (this.#lost.has(slot) || this.#lost.size >= LOST_MAX) return;
+    this.#lost.set(slot, id);
+    this.#found += 1;
   }
 
   #copied(slot: number, id: RecordId): Uint8Array | null {

@@ -20,6 +20,8 @@ describe('fingerprint map', () => {
             map.add(print, number);
             model.set(name, { fingerprint: print, number });
           }
+          const later = [...model.values()].map((pair) => pair.fingerprint).filter((other) => other > print);
+          expect(map.ceiling(print + 1)).toBe(later.length === 0 ? null : Math.min(...later));
           const same = [...model.values()].filter((pair) => pair.fingerprint === print);
           expect(numbersOf(map, print)).toEqual(same.map((pair) => pair.number).sort((a, b) => a - b));
         }

@@ -100,6 +100,15 @@ export class FingerprintMap {
     return (this.#table[cursor] ?? 0) - 1;
   }
 
+  /** The least fingerprint in the map that is not below this one; null when there is none. */
+  ceiling(fingerprint: number): number | null {
+    if (fingerprint >= SPAN) return null;
+    const table = this.#table;
+    let at = this.#lowerBound(fingerprint);
+    while (table[at] === 0) at += 2;
+    return table[at + 1] ?? null;
+  }
+
   /** All numbers, in no particular order. */
   numbers(): Uint32Array {
     const numbers = new Uint32Array(this.#size);

@@ -84,6 +84,11 @@ export class PackedRecords {
     return this.liveBytes + this.#elsewhereBytes;
   }
 
+  /** Whether the body of any record is in the store. */
+  get hasLarge(): boolean {
+    return this.#elsewhereBytes > 0;
+  }
+
   /** About how many bytes a record takes here. */
   sizeOf({ key, context, bytes }: SignedRecord): number {
     if (!this.#bodies.takes(bytes, 0)) return bytes.length;

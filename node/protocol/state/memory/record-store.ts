@@ -22,7 +22,7 @@ import { HotKeys } from './hot-keys.ts';
 import { KeyCells } from './key-cells.ts';
 import { KeyOrder } from './key-order.ts';
 import type { LiveDots } from './live-dots.ts';
-import type { PackedHead } from './packed-record.ts';
+import type { Elsewhere, PackedHead } from './packed-record.ts';
 import { PackedRecords, type AtHand, type KeyBytes } from './packed-records.ts';
 import { RecordIndex } from './record-index.ts';
 import { UnsealedRecords } from './unsealed-records.ts';
@@ -44,6 +44,14 @@ interface Found {
   readonly position: Position;
   /** null: its body is in the store and was not read */
   readonly record: SignedRecord | null;
+}
+
+/** One step of a walk over all keys. */
+export interface LargeStep {
+  /** the records of this step whose bodies are in the store; often none */
+  readonly large: readonly (Elsewhere & { readonly slot: number })[];
+  /** where the walk goes on */
+  readonly next: number;
 }
 
 export interface MemoryUse {
@@ -304,6 +312,30 @@ export class RecordStore {
     for (const cell of this.#index.byPath.numbers())
       for (const position of this.#cells.all(cell))
         yield { ...this.#packed.headOf(position), read: () => this.#read(position).record };
+  }
+
+  get hasLarge(): boolean {
+    return this.#packed.hasLarge;
+  }
+
+  /**
+   * Looks at the next key, in the order of their fingerprints. The store may change between two steps: a walk still
+   * meets each key that stays, once.
+   *
+   * @param from 0, then `next` of the step before. @returns null after the last key
+   */
+  largeFrom(from: number): LargeStep | null {
+    const { byPath } = this.#index;
+    const print = byPath.ceiling(from);
+    if (print === null) return null;
+    const large: LargeStep['large'][number][] = [];
+    for (let at = byPath.first(print); at >= 0; at = byPath.next(at)) {
+      for (const position of this.#cells.all(byPath.at(at))) {
+        const elsewhere = this.#packed.elsewhere(position);
+        if (elsewhere !== null) large.push({ ...elsewhere, slot: this.#packed.slotOf(position) });
+      }
+    }
+    return { large, next: print + 1 };
   }
 
   /** Keys in the order of their UTF-8 bytes, or in the opposite one. A change ends a walk under way. */
