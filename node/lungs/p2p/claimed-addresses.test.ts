@@ -1,7 +1,6 @@
 /** A claim that a member is at an address proves nothing, so it must not keep a node from dialling there. */
 import { once } from 'node:events';
-import { connect, createServer, type AddressInfo, type Server } from 'node:net';
-import { pipeline } from 'node:stream';
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import {
   beaconOf,
   until,
@@ -177,6 +176,7 @@ describe('a place that a liar holds and an honest member announces', () => {
 describe('a real lung', () => {
   const lungs: P2pLung[] = [];
   const servers: Server[] = [];
+  const slowDials = new Set<Socket>();
   afterEach(() => Promise.all(lungs.splice(0).map((lung) => lung.stop())));
   afterEach(() => servers.splice(0).forEach((server) => server.close()));
   afterAll(timersEnded);
@@ -190,12 +190,16 @@ describe('a real lung', () => {
     await linked(node, await started(3, [], seed));
   }, 30_000);
 
-  it.each([0, 1_300])(
-    'checks a true claim without harm to a quiet link; answer after %d ms',
-    async (ms) => {
+  it.each([
+    [0, 0],
+    [1_300, 0],
+    [0, 600],
+  ])(
+    'checks a true claim without harm to a quiet link; answer after %d ms, round trip %d ms',
+    async (ms, rttMs) => {
       const listen = await freePlace();
       const member = await started(3, [], listen);
-      const seed = ms === 0 ? listen : await slowWayTo(listen, ms);
+      const seed = ms + rttMs === 0 ? listen : await slowWayTo(listen, ms, rttMs);
       const failed: unknown[] = [];
       const node = await started(1, [], undefined, (_message, fields) => failed.push(fields?.['address']));
       member.lung.addAddress(node.lung.listenMultiaddrs()[0] ?? '');
@@ -207,6 +211,7 @@ describe('a real lung', () => {
       node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
       member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
       await until('checked', () => failed.includes(seed) || node.all('link').length > 1);
+      await until('the member has seen the end of the check', () => slowDials.size === 0);
       const heard = node.all('heard').length;
       await until('the link still carries', () => {
         member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
@@ -244,11 +249,14 @@ describe('a real lung', () => {
   }, 30_000);
 
   /** @returns another place of the same member, where it answers this much later */
-  async function slowWayTo(place: string, lateMs: number): Promise<string> {
+  async function slowWayTo(place: string, lateMs: number, rttMs: number): Promise<string> {
     const server = createServer((near) => {
       near.on('error', () => undefined);
       realClock.after(lateMs, () => {
-        pipeline(near, connect(Number(place.split('/').at(-1)), '127.0.0.1'), near, () => undefined);
+        const far = connect(Number(place.split('/').at(-1)), '127.0.0.1');
+        slowDials.add(far.on('close', () => slowDials.delete(far)));
+        forward(near, far, rttMs / 2);
+        forward(far, near, rttMs / 2);
       });
     });
     servers.push(server);
@@ -306,6 +314,13 @@ function failedDials(
     }
   }
   return dials;
+}
+
+/** Passes each chunk on this much later, and the end of the connection after them. */
+function forward(from: Socket, to: Socket, ms: number): void {
+  from.on('error', () => undefined);
+  from.on('data', (chunk) => realClock.after(ms, () => to.write(chunk)));
+  from.on('close', () => realClock.after(ms, () => to.end()));
 }
 
 async function freePlace(): Promise<string> {

@@ -44,10 +44,12 @@ function gateOf(own: NodeId, peer: NodeId) {
   const peerId = { toString: () => peer } as unknown as PeerId;
   const knock = async (
     direction: 'inbound' | 'outbound',
+    handshakeMs = 0,
   ): Promise<{ readonly raw: FakeRaw; readonly denied: boolean }> => {
     const fake = new FakeRaw();
     const raw = fake as unknown as RawConnection;
     if (direction === 'inbound') await hooks.denyInboundConnection?.(raw);
+    world.now += handshakeMs;
     const denied =
       direction === 'inbound'
         ? await hooks.denyInboundUpgradedConnection?.(peerId, raw)
@@ -126,6 +128,17 @@ describe('the gate', () => {
     world.heardMs = 4500;
     expect((await knock('inbound')).denied).toBe(true);
     expect(one.raw.status).toBe('open');
+  });
+
+  it.each([
+    ['keeps an old connection that was heard during a slow handshake', 5100, true],
+    ['replaces an old connection that was last heard before a slow handshake', 4900, false],
+  ])('%s', async (_claim, heardMs, isDenied) => {
+    const { world, knock } = gateOf(SMALL, GREAT);
+    await knock('outbound');
+    world.now = 5000;
+    world.heardMs = heardMs;
+    expect((await knock('inbound', 2000)).denied).toBe(isDenied);
   });
 
   it('keeps an old connection when our own dial reaches the same member, and tells the dialer', async () => {

@@ -10,6 +10,7 @@
  *   the other is older, and we dialled this one  → the address belongs to a connected member: refuse
  *   the other is older, and the peer dialled     → members dial only when they have no connection, so the peer has lost
  *                                                  the other: replace it, unless something was heard just now
+ *                                                  or during this handshake
  *
  * The gate also reports peers that fail the handshake: strangers without the cluster's key.
  */
@@ -55,6 +56,8 @@ export class Gate {
   readonly #modules: GateModules;
   readonly #options: GateOptions;
   readonly #seats = new Map<NodeId, Seat>();
+  /** monotonic ms when each inbound connection was accepted */
+  readonly #knockedMs = new WeakMap<RawConnection, number>();
 
   constructor(modules: GateModules, options: GateOptions) {
     this.#modules = modules;
@@ -64,6 +67,7 @@ export class Gate {
   hooks(): Gater {
     return {
       denyInboundConnection: (raw) => {
+        this.#knockedMs.set(raw, this.#modules.clock.monotonicMs());
         this.#watchHandshake(raw);
         this.#modules.onKnock(raw);
         return false;
@@ -85,7 +89,7 @@ export class Gate {
     }
     const seat = this.#seats.get(peer);
     if (seat !== undefined && seat.raw.status === 'open') {
-      if (!this.#replaces(peer, seat, direction)) {
+      if (!this.#replaces(peer, seat, direction, raw)) {
         if (direction === 'outbound') this.#modules.onOccupied(raw.remoteAddr.toString(), peer);
         return true;
       }
@@ -99,7 +103,7 @@ export class Gate {
     return false;
   }
 
-  #replaces(peer: NodeId, seat: Seat, direction: Direction): boolean {
+  #replaces(peer: NodeId, seat: Seat, direction: Direction, raw: RawConnection): boolean {
     const now = this.#modules.clock.monotonicMs();
     const { raceMs, aliveMs, stretched = (ms) => ms } = this.#options;
     const heardMs = this.#modules.lastHeardMs(peer);
@@ -112,7 +116,9 @@ export class Gate {
       return isOurs === oursWins;
     }
     if (direction === 'outbound') return false;
-    return heardMs === null || now - heardMs > stretched(aliveMs);
+    if (heardMs === null) return true;
+    // A peer that checks an address repeats a heartbeat as the handshake begins. The handshake may outlast `aliveMs`.
+    return now - heardMs > stretched(aliveMs) && heardMs <= (this.#knockedMs.get(raw) ?? now);
   }
 
   /** Ignores peers that disconnect during the handshake, and dials of our own address. */

@@ -85,7 +85,7 @@ export interface P2pKnobs {
   readonly streamTimeoutMs: number;
   /**
    * ms: when a connected peer dials again, its old connection counts as alive if something was heard on it this
-   * recently. Default 1000: a few heartbeats
+   * recently, or during the new handshake. Default 1000: a few heartbeats
    */
   readonly aliveMs: number;
   /** bytes that may wait for a slow gossip stream before it is closed. Default 8 MiB: eight of the largest messages */
