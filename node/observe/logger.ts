@@ -84,7 +84,9 @@ export function createLogger(options: LoggerOptions): NodeLogger {
     (level: Level) =>
     (message: string, fields: LogFields = {}): void => {
       // Signals and connections may still log after `close`. winston would report that as an error.
-      if (!isClosed) logger.log({ level, message, fields });
+      if (isClosed) return;
+      // winston formats a line before it looks at the level.
+      if (logger.isLevelEnabled(level)) logger.log({ level, message, fields });
     };
   let isClosed = false;
   return {
