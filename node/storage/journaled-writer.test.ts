@@ -3,6 +3,7 @@ import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { volume } from '../../test/support/volume.ts';
+import { poll } from '../../chaos/kernel/poll.ts';
 import { openStore } from '../../test/support/open-store.ts';
 import type { StoreBatch } from '../ports.ts';
 import { useDirectory } from '../../test/support/directory.ts';
@@ -110,6 +111,21 @@ describe('a store with a journal', () => {
     await storage.close();
     expect(await found()).toEqual({ slots: [1, 2, 3], sequence: 3, faults: [] });
   });
+
+  it.each(['journaling caller', 'thread'] as const)(
+    'brings a batch to LMDB within seconds, while the %s gets a trickle of small ones',
+    async (writer) => {
+      const storage = await openStore(dir, writer);
+      for (const n of [1, 2]) await storage.commit(batch(n));
+      // At this pace the journal is neither quiet nor full before the wait ends.
+      const isStored = () => storage.commit(batch(3)).then(() => storage.read(2) !== null || null);
+      await poll(isStored, { everyMs: 50, budgetMs: 15_000 }).catch(() => undefined);
+      const stored = storage.read(2)?.length;
+      await storage.close();
+      expect(stored).toBe(200);
+    },
+    40_000,
+  );
 
   it('works without a journal where there can be none', async () => {
     await (await LmdbStorage.open(dir)).close();

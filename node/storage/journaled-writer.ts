@@ -23,6 +23,8 @@ export class JournaledWriter {
   readonly #waits: boolean;
   /** batches in the half of the journal that is being filled */
   #filling: StoreBatch[] = [];
+  /** when the first of them came, by `performance.now` */
+  #fillingSince = 0;
   /** in the other half */
   #leaving: StoreBatch[] = [];
   /** what all of them will change in LMDB */
@@ -41,7 +43,9 @@ export class JournaledWriter {
 
   /** Whether the journal should be written to LMDB. */
   get isDue(): boolean {
-    return this.#settling === null && (this.#journal?.bytes ?? 0) >= STORAGE_KNOBS.journalDueBytes;
+    const { journalDueBytes, journalDueMs } = STORAGE_KNOBS;
+    const isOld = this.#filling.length > 0 && performance.now() - this.#fillingSince >= journalDueMs;
+    return this.#settling === null && (isOld || (this.#journal?.bytes ?? 0) >= journalDueBytes);
   }
 
   /**
@@ -67,7 +71,7 @@ export class JournaledWriter {
       takeBack = this.#size.add(batch, this.#writer.slotMax);
     }
     // Push before the next await: a write to LMDB that ends meanwhile recomputes `#size` from this list.
-    this.#filling.push(batch);
+    if (this.#filling.push(batch) === 1) this.#fillingSince = performance.now();
     try {
       await this.#writer.reserve(this.#size);
     } catch {

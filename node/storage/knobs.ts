@@ -27,6 +27,11 @@ export const STORAGE_KNOBS = {
    */
   journalDueBytes: 262_144,
   /**
+   * Under a trickle of writes, it is written when its first batch is this old. Default 5 s, a guess. It must be far
+   * below `scrubPauseMs`, because the scrub reads only LMDB and takes a value that stays missing for damaged.
+   */
+  journalDueMs: 5_000,
+  /**
    * The journal is also written to LMDB when no batch has come for this long. Default 250 ms, five times the longest
    * gap between two batches of gossip: each write to LMDB costs as much as two batches in the journal.
    */
