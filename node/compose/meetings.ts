@@ -42,6 +42,7 @@ export function makeMeetings(
         core.peers().some((one) => one.id === peer && one.p2p.state === 'alive'),
       addressesOf: (peer) => http.p2pAddressesOf(peer),
       introduce: (address, source) => p2p?.addAddress(address, false, source),
+      reached: () => reachedOf(core),
       putOffMs,
     },
     INTRODUCTIONS_DEFAULTS,

@@ -14,6 +14,23 @@ describe('introductions', () => {
     expect(timers).toEqual([]);
   });
 
+  it('are repeated during a long cut of the other lung, before it forgets the address', async () => {
+    let isKnown = true;
+    const { introductions, introduced, timers } = make([[ADDRESS], [ADDRESS]], {
+      isKnown: () => isKnown,
+      reached: [PEER],
+    });
+    introductions.met(PEER);
+    await fire(timers, 300_000);
+    expect(introduced).toEqual([]);
+    isKnown = false;
+    await fire(timers, 300_000);
+    await fire(timers, 300_000);
+    expect(introduced).toEqual([ADDRESS, ADDRESS]);
+    introductions.stop();
+    expect(timers).toEqual([]);
+  });
+
   it('ask again at growing intervals while a member is silent or does not listen yet', async () => {
     const { introductions, introduced, timers } = make([null, [], [ADDRESS]]);
     introductions.met(PEER);
@@ -89,7 +106,13 @@ interface Timer {
 
 function make(
   answers: (readonly string[] | null)[],
-  { firstMs = 0, putOffMs = 0, isKnown = (): boolean => false, monotonicMs = (): number => 0 } = {},
+  {
+    firstMs = 0,
+    putOffMs = 0,
+    isKnown = (): boolean => false,
+    monotonicMs = (): number => 0,
+    reached = [] as NodeId[],
+  } = {},
 ) {
   const introduced: string[] = [];
   const timers: Timer[] = [];
@@ -112,6 +135,7 @@ function make(
       addressesOf: async () => answers.shift() ?? null,
       introduce: (address) => introduced.push(address),
       putOffMs: () => putOffMs,
+      ...(reached.length > 0 && { reached: () => reached }),
     },
     { firstMs, retryMinMs: 500, triesMax: 3 },
   );

@@ -17,6 +17,8 @@ export interface IntroductionsModules {
   readonly introduce: (address: string, source: NodeId) => void;
   /** how long an overloaded node delays a question, in ms. By then it may be unnecessary. Default: no delay */
   readonly putOffMs?: () => number;
+  /** members to ask again now and then, so that a long cut of the other lung does not lose them. Default: none */
+  readonly reached?: () => readonly NodeId[];
 }
 
 export interface IntroductionsOptions {
@@ -46,6 +48,8 @@ export const INTRODUCTIONS_TO_HTTP: IntroductionsOptions = { firstMs: 1_000, ret
 const ADDRESSES_PER_MEMBER_MAX = 32;
 /** After this time the lungs forget an address where nobody answers (`addressForgetMs`). */
 const WINDOW_MS = 600_000;
+/** Members that the other lung lacks are asked again this often, so before it forgets their addresses. */
+const REFRESH_MS = WINDOW_MS / 2;
 
 export class Introductions {
   readonly #modules: IntroductionsModules;
@@ -54,6 +58,7 @@ export class Introductions {
   /** the addresses that each member has introduced since `#takenSince`, monotonic ms */
   readonly #taken = new Map<NodeId, Set<string>>();
   #takenSince = -Infinity;
+  #cancelRefresh: (() => void) | null = null;
   #isStopped = false;
 
   constructor(modules: IntroductionsModules, options: IntroductionsOptions) {
@@ -63,6 +68,7 @@ export class Introductions {
 
   /** A link to this member has come up over the first lung. */
   met(peer: NodeId): void {
+    this.#refreshLater();
     const firstMs = this.#options.firstMs + (this.#modules.putOffMs?.() ?? 0);
     if (firstMs === 0) void this.#ask(peer, 1);
     else this.#askLater(peer, 1, firstMs);
@@ -70,8 +76,19 @@ export class Introductions {
 
   stop(): void {
     this.#isStopped = true;
+    this.#cancelRefresh?.();
     for (const cancel of this.#waiting.values()) cancel();
     this.#waiting.clear();
+  }
+
+  #refreshLater(): void {
+    const { clock, reached } = this.#modules;
+    if (reached === undefined || this.#isStopped) return;
+    this.#cancelRefresh ??= clock.after(REFRESH_MS, () => {
+      this.#cancelRefresh = null;
+      this.#refreshLater();
+      for (const peer of reached()) this.met(peer);
+    });
   }
 
   async #ask(peer: NodeId, tries: number): Promise<void> {
