@@ -43,21 +43,7 @@ it('keeps large values over a kill, gives them to a newcomer, and counts little 
 }, 90_000);
 
 it('gets a value back from a member when its bytes are damaged while the node runs', async () => {
-  const [port, otherPort] = [await freePort(), await freePort()];
-  const [url, otherUrl] = [port, otherPort].map((at) => `http://127.0.0.1:${at}`);
-  if (url === undefined || otherUrl === undefined) return;
-  const node = started(port, otherUrl);
-  started(otherPort, url);
-  await isServing(url);
-  for (const n of [0, 1]) await put(url, n, 'first');
-  await until(async () => ((await talk(keyUrl(otherUrl, 'key-1'))).status === 200 ? true : null), nodes);
-  // From now on it reads the store, and no longer what it has just written.
-  node.kill('SIGTERM');
-  await node.ended(BUDGET_MS);
-  node.start(envOf(port, otherUrl, node));
-  await isServing(url);
-
-  flipIn(join(node.directory, 'state', 'store', 'data.mdb'), 'first 1 ');
+  const { node, url, env } = await damagedPair();
   const refused = await talk(keyUrl(url, 'key-1'));
   expect([refused.status, refused.body['type']]).toEqual([503, 'urn:aethel:problem:healing']);
   expect((await talk(keyUrl(url, 'key-0'))).body['value']).toBe(valueOf(0, 'first'));
@@ -67,7 +53,7 @@ it('gets a value back from a member when its bytes are damaged while the node ru
   node.kill('SIGKILL');
   await node.ended(BUDGET_MS);
   const from = node.output.length;
-  node.start(envOf(port, otherUrl, node));
+  node.start(env);
   await isServing(url);
   expect((await talk(keyUrl(url, 'key-1'))).body['value']).toBe(valueOf(1, 'first'));
   expect(node.output.slice(from)).not.toContain('the store lost');
@@ -76,20 +62,7 @@ it('gets a value back from a member when its bytes are damaged while the node ru
 itInFull(
   'finds and repairs a damaged value that nobody reads',
   async () => {
-    const [port, otherPort] = [await freePort(), await freePort()];
-    const [url, otherUrl] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${otherPort}`];
-    const node = started(port, otherUrl);
-    const other = started(otherPort, url);
-    await isServing(url);
-    for (const n of [0, 1]) await put(url, n, 'first');
-    await until(async () => ((await talk(keyUrl(otherUrl, 'key-1'))).status === 200 ? true : null), nodes);
-    node.kill('SIGTERM');
-    await node.ended(BUDGET_MS);
-    node.start(envOf(port, otherUrl, node));
-    await isServing(url);
-
-    const file = join(node.directory, 'state', 'store', 'data.mdb');
-    flipIn(file, 'first 1 ');
+    const { node, other, url, file } = await damagedPair();
     // The first pass may be over already, and the second one comes a minute later.
     await until(async () => /damaged values: 1 found now/.exec(node.output), nodes, 80_000);
     await until(async () => readFileSync(file).includes(valueOf(1, 'first')) || null, nodes);
@@ -99,6 +72,27 @@ itInFull(
   },
   150_000,
 );
+
+/** Two members with two values. In the store of `node`, the value of key-1 is damaged while the node runs. */
+async function damagedPair() {
+  const [port, otherPort] = [await freePort(), await freePort()];
+  const [url, otherUrl] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${otherPort}`];
+  const node = started(port, otherUrl);
+  const other = started(otherPort, url);
+  await isServing(url);
+  for (const n of [0, 1]) await put(url, n, 'first');
+  await until(async () => ((await talk(keyUrl(otherUrl, 'key-1'))).status === 200 ? true : null), nodes);
+  // From now on it reads the store, and no longer what it has just written.
+  node.kill('SIGTERM');
+  await node.ended(BUDGET_MS);
+  const env = envOf(port, otherUrl, node);
+  node.start(env);
+  await isServing(url);
+
+  const file = join(node.directory, 'state', 'store', 'data.mdb');
+  flipIn(file, 'first 1 ');
+  return { node, other, url, env, file };
+}
 
 /** Flips one bit of each place that begins with this text, in a file that is in use. */
 function flipIn(path: string, text: string): void {
