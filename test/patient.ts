@@ -17,7 +17,7 @@ export const PATIENT = [
   'client/client.test.ts',
   'node/http/connections.test.ts',
   'node/lungs/http/ask-state.test.ts',
-  'node/lungs/p2p/either-key.test.ts',
+  'node/lungs/p2p/pnet.test.ts',
   'node/lungs/p2p/p2p-lung.test.ts',
   'scripts/build-lab.test.ts',
   'scripts/licences.test.ts',

@@ -21,9 +21,3 @@ export function networkKeyOf(clusterKey: Uint8Array): Uint8Array {
   }
   return new Uint8Array(hkdfSync('sha256', clusterKey, new Uint8Array(0), PSK_INFO, PSK_BYTES));
 }
-
-/** @returns a swarm key file in the format of libp2p's pnet */
-export function swarmKeyOf(clusterKey: Uint8Array): Uint8Array {
-  const psk = Buffer.from(networkKeyOf(clusterKey)).toString('hex');
-  return new TextEncoder().encode(`/key/swarm/psk/1.0.0/\n/base16/\n${psk}`);
-}

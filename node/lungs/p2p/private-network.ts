@@ -5,21 +5,15 @@
  * that dialled with it redials with the new key. It does so at random times, so that most links stay up.
  */
 import type { Clock, ClusterKeys } from '../../ports.ts';
-import type { eitherKey } from './either-key.ts';
-import { networkKeyOf, swarmKeyOf } from './keys.ts';
-import type { ConnectionProtector, MakeProtector, RawConnection } from './types.ts';
+import { networkKeyOf } from './keys.ts';
+import type { protect as Protect } from './pnet.ts';
+import type { MakeProtector, RawConnection } from './types.ts';
 
 /**
  * Time in which a node replaces all connections that it dialled, in ms. A link is back after 60 to 100 ms, or 2 s on a
  * busy machine. With a value of 3 s on a busy machine, each of five nodes had no link at all for 2 s.
  */
 const REPLACE_ALL_MS = 8_000;
-
-export interface ProtectorMakers {
-  /** libp2p's own, for one key */
-  readonly preSharedKey: (init: { readonly psk: Uint8Array }) => MakeProtector;
-  readonly eitherKey: typeof eitherKey;
-}
 
 export class PrivateNetwork {
   readonly #clock: Clock;
@@ -38,21 +32,18 @@ export class PrivateNetwork {
     this.#rng = rng;
   }
 
-  /** @throws RangeError when a key is too short */
-  protector({ preSharedKey, eitherKey: either }: ProtectorMakers): MakeProtector {
-    const withKey = (key: Uint8Array): MakeProtector => preSharedKey({ psk: swarmKeyOf(key) });
-    withKey(this.#keys.own);
-    return (components) => ({
+  /**
+   * @param protect passed in, because importing it loads parts of libp2p
+   * @throws RangeError when the own key is too short
+   */
+  protector(protect: typeof Protect): MakeProtector {
+    networkKeyOf(this.#keys.own);
+    return () => ({
       protect: async (connection: RawConnection, options) => {
         const { own, accepted } = this.#keys;
-        const library: ConnectionProtector = withKey(own)(components);
-        if (connection.direction === 'outbound' || accepted === null) {
-          this.#opened(connection, own);
-          return library.protect(connection, options);
-        }
-        const keys = [own, accepted];
+        const keys = accepted === null ? [own] : [own, accepted];
         const found = (i: number): void => this.#opened(connection, keys[i] ?? own);
-        return either(library, keys.map(networkKeyOf), found).protect(connection, options);
+        return protect(connection, { keys: keys.map(networkKeyOf), found }, options);
       },
     });
   }
@@ -67,6 +58,7 @@ export class PrivateNetwork {
   }
 
   #opened(connection: RawConnection, key: Uint8Array): void {
+    if (connection.status !== 'open') return;
     this.#connections.set(connection, key);
     connection.addEventListener('close', () => this.#connections.delete(connection));
     // The keys may have changed during the handshake, which is still running in this turn.

@@ -17,9 +17,11 @@ import type { Arrivals } from './arrivals.ts';
 import { P2pStartError } from '../../errors.ts';
 import { isUnsupportedListenAddress, reasonOf } from './failures.ts';
 import { greeting } from './greeting.ts';
+import { noiseCrypto } from './noise-crypto.ts';
 import type { P2pOptions } from './options.ts';
 import { withQuickLengths } from './packet-lengths.ts';
-import { PrivateNetwork, type ProtectorMakers } from './private-network.ts';
+import type { protect as Protect } from './pnet.ts';
+import { PrivateNetwork } from './private-network.ts';
 import { messageOf } from './recipients.ts';
 import type { Gater, MakeProtector, MakeTransport, Stack } from './types.ts';
 
@@ -66,11 +68,10 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     { yamux },
     { tcp },
     { identify },
-    { preSharedKey },
     { privateKeyFromRaw },
     { peerIdFromPrivateKey },
     { multiaddr },
-    { eitherKey },
+    { protect },
   ] = await Promise.all([
     import('libp2p'),
     import('@chainsafe/libp2p-gossipsub'),
@@ -78,11 +79,10 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     import('@chainsafe/libp2p-yamux'),
     import('@libp2p/tcp'),
     import('@libp2p/identify'),
-    import('@libp2p/pnet'),
     import('@libp2p/crypto/keys'),
     import('@libp2p/peer-id'),
     import('@multiformats/multiaddr'),
-    import('./either-key.ts'),
+    import('./pnet.ts'),
   ]);
   for (const address of options.listen) {
     try {
@@ -107,11 +107,8 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
         tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: BACKLOG }),
       ),
     ],
-    connectionProtector: watchedProtector(
-      protectorOf({ preSharedKey, eitherKey }, modules, options),
-      modules.arrivals,
-    ),
-    connectionEncrypters: [withQuickLengths(noise())],
+    connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.arrivals),
+    connectionEncrypters: [withQuickLengths(noise({ crypto: noiseCrypto }))],
     streamMuxers: [yamux({ enableKeepAlive: false })],
     connectionGater: modules.gater,
     connectionMonitor: { enabled: false },
@@ -228,13 +225,13 @@ function watchedProtector(make: MakeProtector, arrivals: Arrivals): MakeProtecto
 }
 
 function protectorOf(
-  makers: ProtectorMakers,
+  protect: typeof Protect,
   { clock }: StackModules,
   { clusterKey, acceptedKey = null, network }: P2pOptions,
 ): MakeProtector {
   try {
     const unchanging = { own: clusterKey, accepted: acceptedKey };
-    return (network ?? new PrivateNetwork(unchanging, clock, Math.random)).protector(makers);
+    return (network ?? new PrivateNetwork(unchanging, clock, Math.random)).protector(protect);
   } catch (error) {
     throw new P2pStartError('p2p_bad_key', reasonOf(error), error);
   }

@@ -1,14 +1,12 @@
 /**
- * The private network while its key is being changed: this node dials with its own key, and accepts inbound connections
- * with that or the other key.
+ * The cipher of libp2p's private networks (pnet), on libsodium. `@libp2p/pnet` speaks the same protocol, but it knows
+ * only one key, and it ends the process after about 5,000 connections (ADR 74).
  *
  * Both sides of libp2p's pnet send a nonce of 24 bytes. They encrypt what follows with XSalsa20 under the shared key
  * and their own nonce. Nothing names the key. But the dialling side speaks first, and its first bytes are always the
- * same (greeting.ts). So the dialled side tries both keys on them and continues with the one that fits.
+ * same (greeting.ts). So the dialled side tries its keys on them and continues with the one that fits.
  * With a stranger none fits, and the handshake fails under our own key as usual. Noise inside then authenticates the
- * peer, as with one key.
- *
- * With one key, both sides use the library's own protector.
+ * peer.
  *
  * @see https://github.com/libp2p/specs/blob/master/pnet/Private-Networks-PSK-V1.md
  */
@@ -20,33 +18,26 @@ import type { ConnectionProtector, RawConnection } from './types.ts';
 
 const NONCE_BYTES = 24;
 
+type Protect = ConnectionProtector['protect'];
+
 /**
- * @param own the library's protector with our own key
- * @param keys 32 bytes each, our own first
- * @param found called with the index of the dialling side's key; 0 if none fits
+ * Exchanges the nonces, and returns the encrypted connection.
+ *
+ * @param keys 32 bytes each, our own first. The dialling side uses only that one
+ * @param found called once with the index of the connection's key; 0 if none fits
  */
-export function eitherKey(
-  own: ConnectionProtector,
-  keys: readonly Uint8Array[],
-  found: (key: number) => void,
-): ConnectionProtector {
-  return {
-    protect: async (connection: RawConnection, options) => {
-      if (connection.direction === 'outbound') return own.protect(connection, options);
-      const bytes = byteStream(connection);
-      const localNonce = randomBytes(NONCE_BYTES);
-      const [remoteNonce] = await Promise.all([
-        bytes.read({ bytes: NONCE_BYTES, ...options }),
-        bytes.write(localNonce, options),
-      ]);
-      return new EitherKeyConnection(bytes.unwrap(), {
-        localNonce,
-        remoteNonce: remoteNonce.subarray(),
-        keys,
-        found,
-      });
-    },
-  };
+export async function protect(
+  connection: RawConnection,
+  { keys, found }: Pick<Secrets, 'keys' | 'found'>,
+  options?: Parameters<Protect>[1],
+): ReturnType<Protect> {
+  const bytes = byteStream(connection);
+  const localNonce = randomBytes(NONCE_BYTES);
+  const [heard] = await Promise.all([
+    bytes.read({ bytes: NONCE_BYTES, ...options }),
+    bytes.write(localNonce, options),
+  ]);
+  return new PrivateConnection(bytes.unwrap(), { localNonce, remoteNonce: heard.slice(), keys, found });
 }
 
 interface Secrets {
@@ -61,8 +52,7 @@ interface Ciphers {
   readonly outbound: Cipher;
 }
 
-/** Like the library's connection, but it finds the key from the first bytes. */
-class EitherKeyConnection extends AbstractMultiaddrConnection {
+class PrivateConnection extends AbstractMultiaddrConnection {
   readonly #connection: RawConnection;
   readonly #secrets: Secrets;
   #ciphers: Ciphers | null = null;
@@ -71,12 +61,13 @@ class EitherKeyConnection extends AbstractMultiaddrConnection {
 
   constructor(connection: RawConnection, secrets: Secrets) {
     super({
-      log: connection.log.newScope('either-key'),
+      log: connection.log.newScope('pnet'),
       remoteAddr: connection.remoteAddr,
       direction: connection.direction,
     });
     this.#connection = connection;
     this.#secrets = secrets;
+    if (connection.direction === 'outbound' || secrets.keys.length === 1) this.#settle(0);
     connection.addEventListener('message', ({ data }) => this.#take(data.subarray()));
     connection.addEventListener('drain', () => this.onMuxerDrain());
     connection.addEventListener('close', ({ error, local }) => {
@@ -87,7 +78,7 @@ class EitherKeyConnection extends AbstractMultiaddrConnection {
   }
 
   #take(data: Uint8Array): void {
-    if (this.#ciphers !== null) return this.onData(this.#ciphers.inbound.apply(data));
+    if (this.#ciphers !== null) return this.onData(this.#ciphers.inbound.apply(data, data));
     this.#early = Buffer.concat([this.#early, data]);
     if (this.#early.length < GREETING.length) return;
     const { keys, remoteNonce } = this.#secrets;
@@ -96,7 +87,7 @@ class EitherKeyConnection extends AbstractMultiaddrConnection {
       timingSafeEqual(GREETING, new Cipher(remoteNonce, key).apply(first)),
     );
     const { inbound } = this.#settle(fitting);
-    this.onData(inbound.apply(this.#early));
+    this.onData(inbound.apply(this.#early, this.#early));
   }
 
   /** @param fitting index of the key; -1: none fits, so our own */
@@ -142,8 +133,8 @@ class Cipher {
     sodium.crypto_stream_xor_init(this.#state, nonce, key);
   }
 
-  apply(data: Uint8Array): Uint8Array {
-    const result = new Uint8Array(data.length);
+  /** @param result as long as `data`, or `data` itself */
+  apply(data: Uint8Array, result: Uint8Array = Buffer.allocUnsafe(data.length)): Uint8Array {
     if (data.length > 0) sodium.crypto_stream_xor_update(this.#state, result, data);
     return result;
   }

@@ -1,4 +1,4 @@
-/** The private network with two keys: which nodes can connect while the cluster's key is being changed. */
+/** The private network: against libp2p's own implementation, and while the cluster's key is being changed. */
 import { preSharedKey } from '@libp2p/pnet';
 import { byteStream, multiaddrConnectionPair } from '@libp2p/utils';
 import fc from 'fast-check';
@@ -10,10 +10,12 @@ import {
   silentLogger,
   until,
 } from '../../../test/contract/lung-kit.ts';
-import { eitherKey } from './either-key.ts';
 import { GREETING } from './greeting.ts';
-import { networkKeyOf, swarmKeyOf } from './keys.ts';
+import { networkKeyOf } from './keys.ts';
 import { P2pLung } from './p2p-lung.ts';
+import { protect } from './pnet.ts';
+import { PrivateNetwork } from './private-network.ts';
+import type { ConnectionProtector } from './types.ts';
 
 const OLD = new Uint8Array(32).fill(1);
 const NEW = new Uint8Array(32).fill(2);
@@ -81,16 +83,14 @@ it('finds the key however the first bytes are split', async () => {
       fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 20 }),
       async (key, rest, cuts) => {
         const [out, into] = multiaddrConnectionPair();
-        const library = (ours: Uint8Array) => preSharedKey({ psk: swarmKeyOf(ours) })();
         const signal = AbortSignal.timeout(5_000);
         const found: (Uint8Array | undefined)[] = [];
         const [dialler, listener] = await Promise.all([
           library(key).protect(out, { signal }),
-          eitherKey(library(OLD), [OLD, NEW].map(networkKeyOf), (i) => found.push([OLD, NEW][i])).protect(
+          protect(
             into,
-            {
-              signal,
-            },
+            { keys: [OLD, NEW].map(networkKeyOf), found: (i) => found.push([OLD, NEW][i]) },
+            { signal },
           ),
         ]);
         const said = Buffer.concat([GREETING, rest]);
@@ -112,6 +112,53 @@ it('finds the key however the first bytes are split', async () => {
     { numRuns: 100 },
   );
 });
+
+it.each([
+  ['dials', () => connect(ours(), library(OLD))],
+  ['is dialled by', () => connect(library(OLD), ours())],
+])('%s a node that uses libp2p’s own protector', async (_how, connected) => {
+  await expectEchoes(await connected());
+});
+
+it('keeps its links, and makes new ones, after 6,000 connections', async () => {
+  const protector = ours();
+  const first = await connect(protector, protector);
+  const come = async (): Promise<void> => {
+    for (const end of await connect(protector, protector)) end.abort(new Error('done'));
+  };
+  // Both ends of a pair count.
+  for (let round = 0; round < 10; round += 1) await Promise.all(Array.from({ length: 300 }, come));
+  await expectEchoes(first);
+  await expectEchoes(await connect(protector, protector));
+});
+
+function ours(): ConnectionProtector {
+  return new PrivateNetwork({ own: OLD, accepted: null }, realClock, Math.random).protector(protect)(
+    {} as never,
+  );
+}
+
+function library(key: Uint8Array): ConnectionProtector {
+  const hex = Buffer.from(networkKeyOf(key)).toString('hex');
+  return preSharedKey({ psk: Buffer.from(`/key/swarm/psk/1.0.0/\n/base16/\n${hex}`) })();
+}
+
+function connect(dialling: ConnectionProtector, dialled: ConnectionProtector) {
+  const [out, into] = multiaddrConnectionPair();
+  return Promise.all([dialling.protect(out, {}), dialled.protect(into, {})]);
+}
+
+/** Sends messages that end inside and at the edges of the cipher's blocks, both ways. Then closes both ends. */
+async function expectEchoes(ends: Awaited<ReturnType<typeof connect>>): Promise<void> {
+  const [a, b] = [byteStream(ends[0]), byteStream(ends[1])];
+  for (const bytes of [1, 63, 64, 65, 40_000]) {
+    const said = Buffer.alloc(bytes, 'lattice');
+    await a.write(said);
+    await b.write(await b.read({ bytes }));
+    expect(said.equals((await a.read({ bytes })).subarray())).toBe(true);
+  }
+  for (const end of ends) end.abort(new Error('done'));
+}
 
 interface Member extends Recorded {
   readonly lung: P2pLung;
