@@ -2,6 +2,7 @@
  * Deduplicates the signatures of records: all records of a commit share one. Recently verified commit signatures are
  * cached, because the records of a commit may arrive in several messages.
  */
+import { bufferOf } from '../protocol/state/kept-record.ts';
 import { signedOf, type Signed, type SignedRecord } from '../protocol/state/record.ts';
 
 /** Commits remembered, half a MiB. A guess: what a busy cluster writes in some seconds. */
@@ -20,7 +21,7 @@ export function signaturesOf(records: readonly SignedRecord[]): Signatures {
   let last: Signed | null = null;
   let at = -1;
   const positionOf = (one: Signed): number => {
-    const name = nameOf(one);
+    const name = textOf(one.signature);
     const known = positions.get(name);
     if (known !== undefined && isSame(signed[known], one)) return known;
     positions.set(name, signed.length);
@@ -37,29 +38,32 @@ export function signaturesOf(records: readonly SignedRecord[]): Signatures {
 }
 
 export class GenuineCommits {
-  /** by their signatures, oldest first */
-  readonly #known = new Map<string, Signed>();
+  /**
+   * Messages by their signatures, oldest first. Both are texts, because a small buffer would keep alive the 64 KiB that
+   * it shares with others.
+   */
+  readonly #known = new Map<string, string>();
 
-  has(signed: Signed): boolean {
-    return isSame(this.#known.get(nameOf(signed)), signed);
+  has({ signature, message }: Signed): boolean {
+    const known = this.#known.get(textOf(signature));
+    return known !== undefined && known === textOf(message);
   }
 
-  add(signed: Signed): void {
+  add({ signature, message }: Signed): void {
     if (this.#known.size >= GENUINE_MAX)
       for (const oldest of this.#known.keys()) {
         this.#known.delete(oldest);
         break;
       }
-    // A copy, because the signature may be part of a large record.
-    this.#known.set(nameOf(signed), { ...signed, signature: Uint8Array.from(signed.signature) });
+    this.#known.set(textOf(signature), textOf(message));
   }
 }
 
-/** The signature is the lookup key. It could be copied onto another message, so `isSame` compares the messages. */
-function nameOf({ signature }: Signed): string {
-  return Buffer.from(signature.buffer, signature.byteOffset, signature.length).toString('latin1');
+function textOf(bytes: Uint8Array): string {
+  return bufferOf(bytes).toString('latin1');
 }
 
+/** A signature could be copied onto another message, so the messages are compared too. */
 function isSame(known: Signed | undefined, signed: Signed): boolean {
   return known === signed || (known !== undefined && Buffer.compare(known.message, signed.message) === 0);
 }

@@ -1,6 +1,5 @@
 /**
- * A cache of the live records of keys that were read lately. A hot key's record is not unpacked for every reader, and
- * the keys of a batch, which are mostly new, are not searched three times.
+ * A cache of the live records of keys that were read lately. A hot key's record is not unpacked for every reader.
  *
  * The cache is four-way set-associative; a new entry replaces the oldest of its four places. Of a thousand keys read in
  * turn, 16 in 10,000 never find a place; with half as many places it was 2 in 100, and reads were 6 to 14 % slower

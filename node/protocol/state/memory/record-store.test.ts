@@ -5,7 +5,7 @@ import { keptForm, KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, keysBehind, keysWithPrefix, type KeyRange } from '../key-range.ts';
 import { contextOf, mergeKey } from '../merge.ts';
 
-import { decodeRecord, type SignedRecord, type VerifiedRecord } from '../record.ts';
+import { decodeRecord, signRecord, type SignedRecord, type VerifiedRecord } from '../record.ts';
 import { RecordStore } from './record-store.ts';
 import { ShortIds, type ShortId } from '../sketch/short-id.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
@@ -32,6 +32,21 @@ const KEYS = [
 ];
 
 describe('record store', () => {
+  it('caches no record that lies in shared memory', () => {
+    const store = new RecordStore(SECRET, shortOf);
+    for (const [at, key] of ['a', 'b'].entries()) {
+      const author = testIdentity(1);
+      const dot = { author: author.id, sequence: at + 1 };
+      const fields = { key, value: '1', dot, context: [], stamp: { wallMs: 1, counter: 0 } };
+      const record = signRecord(fields, (bytes) => author.sign(bytes));
+      const kept = Buffer.from(keptForm(record));
+      store.put(at + 1, { ...record, kept, bytes: kept.subarray(-record.bytes.length) });
+      store.live('another');
+      store.live(key);
+    }
+    expect(store.live('a')[0]?.bytes.buffer.byteLength).toBeLessThan(1_000);
+  });
+
   it('answers as a map of plain objects does, whatever comes and goes', () => {
     fc.assert(
       fc.property(fc.array(step(), { maxLength: 120 }), (steps) => {

@@ -215,7 +215,8 @@ export class RecordStore {
     const hot = this.#hot.get(key);
     if (hot !== null) return hot;
     const cell = this.#cellOfKey(key);
-    const positions = cell === NONE ? [] : this.#cells.all(cell);
+    if (cell === NONE) return this.#keep(key, []);
+    const positions = this.#cells.all(cell);
     const known = positions.length > 1 ? this.#conflicts?.get(key) : null;
     if (known) return this.#keep(key, known);
     const live = positions.map((position) => this.#read(position).record);
@@ -224,7 +225,13 @@ export class RecordStore {
     if (!live.every(isWhole)) return live;
     this.#keep(key, live);
     const [only] = live;
-    if (live.length <= 1 && (only === undefined || only.bytes.length <= HOT_BYTES_MAX))
+    // A record that has just been received shares 64 KiB with others, and the cache would keep all of it alive.
+    if (
+      live.length === 1 &&
+      only !== undefined &&
+      only.kept === undefined &&
+      only.bytes.length <= HOT_BYTES_MAX
+    )
       this.#hot.set(key, live);
     return live;
   }
@@ -439,8 +446,10 @@ export class RecordStore {
   #cellOfKey(key: string): number {
     // A lone surrogate would be encoded as another character, and find that one's key.
     if (!key.isWellFormed()) return NONE;
+    const { print } = this.#wayOf(key);
+    if (this.#index.byPath.first(print) < 0) return NONE;
     const memory = this.#packed.scratch(key.length * 3);
-    return this.#cellOf(this.#wayOf(key).print, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
+    return this.#cellOf(print, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
   }
 
   #cellOf(print: number, { memory, start, end }: KeyBytes): number {
