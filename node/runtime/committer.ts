@@ -238,12 +238,13 @@ export class Committer {
       this.#gathering = null;
       const stepped = this.#stepped;
       this.#stepped = 0;
-      // Only writers need this root. In back-to-back commits, as during a snapshot, computing it would take longer than
-      // storing the records.
-      const state = group.held.some(({ type }) => type === 'reply') ? this.#state() : null;
+      const hasWriters = group.held.some(({ type }) => type === 'reply');
       // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
-      const knowledge = this.#knowledge.next(this.#modules.core.knowledge());
-      if (!(await this.#commit(group, knowledge))) return this.#abandon();
+      const committed = this.#commit(group, this.#knowledge.next(this.#modules.core.knowledge()));
+      // Computed while the disk works. Only writers need this root. In back-to-back commits, as during a snapshot,
+      // computing it would take longer than storing the records.
+      const state = hasWriters ? this.#state() : null;
+      if (!(await committed)) return this.#abandon();
       this.#durableState = state ?? (this.#gathering === null ? this.#state() : this.#durableState);
       if (stepped > 0) this.#company.expect(stepped + this.#writes.length);
       if (this.#company.suffices(this.#writes.length)) this.stepWrites();

@@ -76,6 +76,8 @@ export class Journal {
   #number = 0;
   /** bytes of this round's frames */
   #used = 0;
+  /** memory for the frame that is being written; only the part in use takes pages */
+  readonly #frame = Buffer.allocUnsafeSlow(HALF_BYTES);
 
   /**
    * Creates the file if there is none, at its full size and durably.
@@ -150,7 +152,7 @@ export class Journal {
   }
 
   #frameOf(content: Uint8Array): Buffer {
-    const frame = Buffer.alloc(frameBytes(content.length));
+    const frame = this.#frame.subarray(0, frameBytes(content.length)).fill(0, HEAD_BYTES + content.length);
     frame.writeUInt32LE(MAGIC, 0);
     frame.writeBigUInt64LE(this.#mark.name, CHECKED_FROM);
     frame.writeUInt32LE(this.#number, CHECKED_FROM + NAME_BYTES);

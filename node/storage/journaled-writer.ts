@@ -31,6 +31,8 @@ export class JournaledWriter {
   #size = new PendingSize();
   #settling: Promise<void> | null = null;
   #isBegun = false;
+  /** memory for the batch that is being written */
+  readonly #encoded = new ArrayBuffer(STORAGE_KNOBS.journalDueBytes);
 
   /**
    * @param waits whether the caller's thread waits for the disk: that is cheaper, and suits a thread that only writes
@@ -60,7 +62,7 @@ export class JournaledWriter {
     // The first write goes to LMDB, which must hold the journal's mark before any frame is appended.
     const isForLmdb = batches.length > 1 || !this.#isBegun || this.#writer.hasLoss;
     if (journal === null || batch === null || isForLmdb) return this.#writeThrough(batches);
-    const content = encodeBatch(batch);
+    const content = encodeBatch(batch, this.#encoded);
     if (content.length > STORAGE_KNOBS.journalDueBytes) return this.#writeThrough(batches);
     while (!journal.hasRoomFor(content)) await this.settle();
     let takeBack = this.#size.add(batch, this.#writer.slotMax);

@@ -12,10 +12,10 @@ export const STORAGE_KNOBS = {
    */
   threadRecordsPerSecond: 1_500,
   /**
-   * This many records of other members within a second start it too. Default 4096: a snapshot. In place they take about
-   * 4 µs each; a heal brings fewer.
+   * This many records of other members within a second start it too. Default 16384: a snapshot. In place they take
+   * about 4 µs each. With 4096, gossip started it on every member of a busy cluster (COST.md).
    */
-  threadOthersPerSecond: 4_096,
+  threadOthersPerSecond: 16_384,
 
   /**
    * One half of the journal. Default 1 MiB: some 80 groups of 32 writes. Raising it makes a start after a crash replay

@@ -428,7 +428,9 @@ export class LmdbStorage implements Storage, Keeper {
 
 function asBatch(job: Job): StoreBatch | null {
   if (job === null || !isKept(job)) return job;
-  return { ...job, put: Array.from(job.put, ([slot, record]) => ({ slot, bytes: keptForm(record) })) };
+  const put: StoreBatch['put'][number][] = [];
+  job.put.forEach((record, slot) => put.push({ slot, bytes: keptForm(record) }));
+  return { ...job, put };
 }
 
 function ownerCell(db: Database): OwnerCell {

@@ -16,6 +16,8 @@ import { PAGE_ENTRIES } from '../protocol/state/log-page.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
 const { preallocatedBytes: GROWTH_BYTES, preallocatedBytesMin: LEFT_BYTES_MIN } = STORAGE_KNOBS;
+/** Never written, so it takes no memory. A new buffer for each use would trigger full garbage collections. */
+const ZEROS = Buffer.alloc(GROWTH_BYTES);
 
 export class Preallocation {
   readonly #file: string;
@@ -46,12 +48,7 @@ export class Preallocation {
     this.#endsAt = (await this.#handle.stat()).size;
     try {
       while (this.#endsAt < wanted) {
-        const { bytesWritten } = await this.#handle.write(
-          Buffer.alloc(GROWTH_BYTES),
-          0,
-          GROWTH_BYTES,
-          this.#endsAt,
-        );
+        const { bytesWritten } = await this.#handle.write(ZEROS, 0, GROWTH_BYTES, this.#endsAt);
         this.#endsAt += bytesWritten;
       }
     } catch (error) {

@@ -43,13 +43,14 @@ export function writeBatch(
   const { records, values } = entriesOf(batch);
   const knowledge = meta.knowledge ?? NO_BYTES;
   let bytes = HEAD_BYTES + 8 * remove.length + knowledge.length + 4 + commits.length * COMMIT_BYTES;
-  for (const entry of [...records, ...values]) bytes += ENTRY_HEAD_BYTES + entry.bytes.length;
+  const entries = records.concat(values);
+  for (const entry of entries) bytes += ENTRY_HEAD_BYTES + entry.bytes.length;
   const message = new Writer(memoryOf(bytes));
   for (const number of [BATCH, epoch, 0, meta.follows ?? 0]) message.u32(number);
   for (const list of [records, values, remove]) message.u32(list.length);
   message.u32(meta.knowledge === null ? 0 : knowledge.length + 1);
   for (const number of [meta.sequence, meta.wallMs, meta.counter]) message.f64(number);
-  for (const { slot, bytes: content } of [...records, ...values]) message.entry(slot, content);
+  for (const { slot, bytes: content } of entries) message.entry(slot, content);
   for (const slot of remove) message.f64(slot);
   message.bytes(knowledge);
   message.u32(commits.length);
@@ -108,9 +109,14 @@ export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readon
 
 type Numbers = [number, number, number];
 
-/** A batch for the journal. */
-export function encodeBatch(batch: StoreBatch): Uint8Array {
-  return new Uint8Array(writeBatch(batch, 0, (bytes) => new ArrayBuffer(bytes)));
+/** A batch for the journal. @param memory holds the result, if it fits */
+export function encodeBatch(batch: StoreBatch, memory = new ArrayBuffer(0)): Uint8Array {
+  let length = 0;
+  const written = writeBatch(batch, 0, (bytes) => {
+    length = bytes;
+    return bytes <= memory.byteLength ? memory : new ArrayBuffer(bytes);
+  });
+  return new Uint8Array(written, 0, length);
 }
 
 /** @param bytes as encoded; their checksum was verified */
@@ -139,7 +145,9 @@ export function readAnswer(memory: ArrayBuffer): StorageFailedError | null {
 const NO_BYTES = new Uint8Array(0);
 
 function times<T>(count: number, make: () => T): T[] {
-  return Array.from({ length: count }, make);
+  const made: T[] = [];
+  while (made.length < count) made.push(make());
+  return made;
 }
 
 class Writer {

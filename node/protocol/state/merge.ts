@@ -40,6 +40,7 @@ export interface Merged {
 
 /** @param live the live records of the incoming record's key, in any order */
 export function mergeKey(live: readonly SignedRecord[], incoming: SignedRecord): Merged {
+  if (live.length === 0) return { outcome: 'fresh', live: [incoming], removed: live };
   if (live.some((record) => record.id === incoming.id)) return { outcome: 'known', live, removed: [] };
   // seam: is-incoming-covered
   if (live.some((record) => isCovered(incoming, record))) return { outcome: 'covered', live, removed: [] };
@@ -118,6 +119,7 @@ export type Replaced = Pick<SignedRecord, 'context' | 'dot' | 'stamp'>;
  * @param authorsMax of a legal record
  */
 export function contextOf(live: readonly Replaced[], authorsMax = RECORD_LIMITS.contextMax): readonly Dot[] {
+  if (live.length === 0) return [];
   const greatest = new Map<Dot['author'], Dot>();
   for (const { context, dot, stamp } of live) {
     for (const entry of [...context, dot]) {

@@ -25,6 +25,7 @@ export class Room {
   /** Deletes may always be written, since they make room. @param bytes taken now */
   mayWrite(bytes: number, records: readonly SignedRecord[], liveOf: LiveOf): boolean {
     if (this.bytesMax === Infinity || records.every(({ value }) => value === null)) return true;
+    if (this.mayGrow(bytes, this.#costOf(records), 0)) return true;
     let growth = 0;
     let extraShare = Infinity;
     for (const record of records) {
