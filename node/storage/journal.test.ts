@@ -36,6 +36,17 @@ describe('the journal', () => {
     expect(texts(second)).toEqual({ frames: ['three'], isDamaged: false });
   });
 
+  it('goes on after 2^32 frames', () => {
+    const journal = new Journal(dir, 2 ** 32 - 1);
+    const { mark } = journal;
+    for (const text of ['last', 'first']) journal.append(Buffer.from(text));
+    journal.turn();
+    journal.append(Buffer.from('second'));
+    journal.close();
+    expect(texts(mark)).toEqual({ frames: ['last', 'first', 'second'], isDamaged: false });
+    expect(texts(journal.mark)).toEqual({ frames: ['second'], isDamaged: false });
+  });
+
   it('ignores frames of earlier rounds and of other processes', () => {
     const before = new Journal(dir);
     for (let n = 0; n < 20; n += 1) before.append(Buffer.from(`old ${n}`));

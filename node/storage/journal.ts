@@ -9,7 +9,7 @@
  *
  * All numbers are little-endian. Each time a half is refilled (a round), its frames get the next name: even names in
  * the first half, odd ones in the second. So frames of earlier rounds are never mistaken for current ones. Names start
- * at a random number. Frame numbers continue from round to round.
+ * at a random number. Frame numbers continue from round to round, modulo 2^32.
  *
  * A broken last frame is a write torn by a power failure, and was never acknowledged. If an intact frame follows a
  * broken one, the file is damaged.
@@ -70,10 +70,9 @@ function startOf(name: JournalName): number {
 export class Journal {
   readonly #descriptor: number;
   readonly #file: string;
-  // below 2^63, so that the names never run out
-  #mark: JournalMark = { name: randomBytes(NAME_BYTES).readBigUInt64LE() >> 1n, number: 0 };
+  #mark: JournalMark;
   /** of the next frame */
-  #number = 0;
+  #number: number;
   /** bytes of this round's frames */
   #used = 0;
   /** memory for the frame that is being written; only the part in use takes pages */
@@ -82,9 +81,13 @@ export class Journal {
   /**
    * Creates the file if there is none, at its full size and durably.
    *
+   * @param number of the first frame
    * @throws the system's error
    */
-  constructor(dir: string) {
+  constructor(dir: string, number = 0) {
+    // below 2^63, so that the names never run out
+    this.#mark = { name: randomBytes(NAME_BYTES).readBigUInt64LE() >> 1n, number };
+    this.#number = number;
     const file = join(dir, JOURNAL_NAME);
     this.#file = file;
     this.#descriptor = openSync(file, constants.O_RDWR | constants.O_CREAT | constants.O_DSYNC, 0o600);
@@ -165,7 +168,7 @@ export class Journal {
   #appended({ length }: Buffer): void {
     assertLinked(this.#descriptor, this.#file);
     this.#used += length;
-    this.#number += 1;
+    this.#number = (this.#number + 1) >>> 0;
   }
 }
 
@@ -182,7 +185,7 @@ export function readJournal(dir: string, { name, number }: JournalMark): Journal
   const found = [...framesOf(file, name), ...framesOf(file, name + 1n)];
   return {
     frames: found.map(({ content }) => content),
-    isDamaged: file.length < FILE_BYTES || found.some((frame, i) => frame.number !== number + i),
+    isDamaged: file.length < FILE_BYTES || found.some((frame, i) => frame.number !== (number + i) >>> 0),
   };
 }
 
