@@ -34,6 +34,9 @@ const RPC_BYTES_MAX = MESSAGE_BYTES_MAX + 65_536;
  */
 const IDONTWANT_BYTES_MIN = 131_072;
 
+/** SHA-256 */
+const MESSAGE_ID_BYTES = 32;
+
 /** Longest time for which peers may be pruned from the mesh: one second, the minimum of gossipsub's wire format. */
 const PRUNE_BACKOFF_MS = 1000;
 
@@ -131,6 +134,8 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
         globalSignaturePolicy: StrictNoSign,
         allowedTopics: [options.topic],
         msgIdFn: (message) => hash('sha256', messageOf(message.data) ?? message.data, 'buffer'),
+        // gossipsub limits the number of ids in a control message, but not their length.
+        msgIdToStrFn: (id) => Buffer.from(id.subarray(0, MESSAGE_ID_BYTES)).toString('base64'),
         // The author sends to every linked member; gossip.ts decides whether receivers forward.
         floodPublish: true,
         asyncValidation: true,

@@ -1,4 +1,5 @@
 /** What a peer can do to the address book by announcing where it listens. */
+import { multiaddr } from '@multiformats/multiaddr';
 import { identityFrom, silentLogger } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../test/support/hand-clock.ts';
 import { CALM } from '../pace.ts';
@@ -16,6 +17,14 @@ it('keeps the places of others when a peer announces new places with each connec
   for (let n = 1; n <= 20; n += 1) announce(LIAR, [placeOf(n), placeOf(100 + n)]);
   expect(whereabouts.addressesOf(HONEST)).toEqual([placeOf(9000)]);
   expect(whereabouts.addressesOf(LIAR)).toEqual([placeOf(120), placeOf(20)]);
+});
+
+it('leaves out an announced address that cannot be printed', () => {
+  const { whereabouts, announce } = world();
+  const unprintable = multiaddr(Uint8Array.from(Buffer.from('e10304f09f9880', 'hex')));
+  expect(() => unprintable.toString()).toThrow('URI malformed');
+  announce(LIAR, [unprintable, placeOf(1)]);
+  expect(whereabouts.addressesOf(LIAR)).toEqual([placeOf(1)]);
 });
 
 it('keeps configured and added places that a peer announces and then withdraws', () => {
@@ -90,7 +99,7 @@ function world() {
   );
   const stack = new EventTarget();
   whereabouts.learnFrom(stack as unknown as Stack);
-  const announce = (peerId: string, listenAddrs: readonly string[]): void => {
+  const announce = (peerId: string, listenAddrs: readonly unknown[]): void => {
     clock.pass(1);
     const detail = { peerId, listenAddrs, connection: { remoteAddr: placeOf(54_321) } };
     stack.dispatchEvent(new CustomEvent('peer:identify', { detail }));

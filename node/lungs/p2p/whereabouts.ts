@@ -86,7 +86,7 @@ export class Whereabouts {
       if (!isNodeId(peer)) return;
       const seenAt = detail.connection.remoteAddr.toString();
       const places = dialablePlaces(
-        detail.listenAddrs.map(String),
+        detail.listenAddrs.flatMap(printed),
         seenAt,
         this.#options.addressesPerPeerMax,
       );
@@ -128,5 +128,14 @@ export class Whereabouts {
     const places = addresses.flatMap((address) => parseAddress(address)?.place ?? []);
     this.#own = { askedAt: now, addresses, places };
     return this.#own;
+  }
+}
+
+/** A member can send an address that parses but throws when it is printed. Such an address is left out. */
+function printed(address: { toString(): string }): readonly string[] {
+  try {
+    return [address.toString()];
+  } catch {
+    return [];
   }
 }
