@@ -1,15 +1,17 @@
 /** A real libp2p stack on loopback, for tests of single parts of the P2P lung. */
+import assert from 'node:assert/strict';
+import type { Socket } from 'node:net';
 import { Arrivals, type ArrivalsModules } from '../../node/lungs/p2p/arrivals.ts';
 import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
 import { assembleStack, startStack } from '../../node/lungs/p2p/stack.ts';
-import type { Stack } from '../../node/lungs/p2p/types.ts';
-import { identityFrom, realClock } from '../contract/lung-kit.ts';
+import type { Connection, Muxer, SecuredConnection, Stack } from '../../node/lungs/p2p/types.ts';
+import { identityFrom, realClock, until } from '../contract/lung-kit.ts';
 
 /** @param running gets the stack. The test stops all that are in it */
 export async function startTestStack(
   running: Stack[],
   seedByte: number,
-  turns: Pick<ArrivalsModules, 'atOnce' | 'turnMs'>,
+  turns: Pick<ArrivalsModules, 'atOnce' | 'turnMs'> = { atOnce: () => 16, turnMs: () => 500 },
 ): Promise<Stack> {
   const stack = await assembleStack(
     {
@@ -30,4 +32,35 @@ export async function startTestStack(
   running.push(stack);
   await startStack(stack);
   return stack;
+}
+
+/** Two stacks that have identified each other, and both ends of their connection. */
+export async function connectedPair(running: Stack[]) {
+  const [listener, dialler] = [await startTestStack(running, 1), await startTestStack(running, 2)];
+  const gossips = [listener.services.gossip, dialler.services.gossip];
+  for (const gossip of gossips) gossip.subscribe('test');
+  const dialled = await dialler.dial(listener.getMultiaddrs());
+  await until('gossip works', () => gossips.every((gossip) => gossip.getSubscribers('test').length > 0));
+  const [accepted] = listener.getConnections();
+  assert(accepted !== undefined, 'The listener has the connection.');
+  let reason: string | undefined;
+  accepted.addEventListener('close', ({ error }) => (reason = error?.message));
+  return { listener, dialler, dialled, accepted, reason: () => reason };
+}
+
+/** The private layers of a connection. A corked socket behaves like one whose peer does not read. */
+export function layersOf(connection: Connection) {
+  const { muxer, maConn } = connection as unknown as {
+    readonly muxer: Muxer & { readonly maConn: SecuredConnection };
+    readonly maConn: { readonly socket: Socket };
+  };
+  return { muxer, noise: muxer.maConn, socket: maConn.socket };
+}
+
+/** Stops the stacks without waiting for stalled connections. */
+export async function stopAll(running: Stack[]): Promise<void> {
+  for (const stack of running.splice(0)) {
+    for (const connection of stack.getConnections()) connection.abort(new Error('the test is over'));
+    await stack.stop();
+  }
 }

@@ -22,6 +22,11 @@ export type PeerId = Stack['peerId'];
 export type MakeProtector = NonNullable<Libp2pOptions['connectionProtector']>;
 /** factory for the encrypter of a connection between two nodes */
 export type MakeEncrypter = NonNullable<Libp2pOptions['connectionEncrypters']>[number];
+export type MakeMuxers = NonNullable<Libp2pOptions['streamMuxers']>[number];
+/** carries the streams of one connection */
+export type Muxer = ReturnType<ReturnType<MakeMuxers>['createStreamMuxer']>;
+/** a connection after Noise and before multiplexing */
+export type SecuredConnection = Parameters<ReturnType<MakeMuxers>['createStreamMuxer']>[0];
 export type MakeTransport = NonNullable<Libp2pOptions['transports']>[number];
 export type Gater = NonNullable<Libp2pOptions['connectionGater']>;
 /** encrypts a socket with the private network's key */

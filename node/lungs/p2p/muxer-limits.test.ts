@@ -1,0 +1,72 @@
+/** A member writes yamux frames by hand to a real stack. */
+import { until } from '../../../test/contract/lung-kit.ts';
+import { connectedPair, layersOf, stopAll } from '../../../test/support/p2p-stack.ts';
+import type { Stack } from './types.ts';
+
+const [WINDOW_UPDATE, PING] = [1, 2];
+const SYN = 1;
+const MIB = 1_048_576;
+const PINGS = Buffer.concat(Array.from({ length: 5000 }, () => header(PING, SYN, 0, 1)));
+
+const running: Stack[] = [];
+
+afterEach(() => stopAll(running));
+
+it('closes a connection whose peer sends pings and reads no answers', async () => {
+  const { dialled, accepted, reason } = await connectedPair(running);
+  layersOf(accepted).socket.cork();
+  for (let i = 0; i < 10; i++) layersOf(dialled).noise.send(PINGS);
+  await until('closed', () => accepted.status !== 'open');
+  expect(reason()).toBe('the peer does not read');
+});
+
+it('closes a connection whose peer grants windows and reads no data', async () => {
+  const { dialler, dialled, accepted, reason } = await connectedPair(running);
+  await dialler.handle('/test', () => undefined);
+  const stream = await accepted.newStream('/test');
+  layersOf(accepted).socket.cork();
+  stream.send(new Uint8Array(40 * MIB));
+  layersOf(dialled).noise.send(header(WINDOW_UPDATE, 0, Number(stream.id), 100 * MIB));
+  await until('closed', () => accepted.status !== 'open');
+  expect(reason()).toBe('the peer does not read');
+});
+
+it('counts only the frames that wait now', async () => {
+  const { dialled, accepted } = await connectedPair(running);
+  const [ours, theirs] = [layersOf(accepted), layersOf(dialled)];
+  // The dialler's yamux would refuse answers to pings that it has not sent.
+  theirs.socket.removeAllListeners('data');
+  for (let stall = 0; stall < 3; stall++) {
+    ours.socket.cork();
+    for (let i = 0; i < 4; i++) theirs.noise.send(PINGS);
+    await until('answers wait', () => ours.noise.writeBufferLength > 3 * PINGS.length);
+    ours.socket.uncork();
+    await until('answers are sent', () => ours.noise.writeBufferLength === 0);
+  }
+  expect(accepted.status).toBe('open');
+});
+
+it('delivers large transfers on many streams after a stall', async () => {
+  const { dialler, accepted } = await connectedPair(running);
+  let received = 0;
+  await dialler.handle('/test', (stream) =>
+    stream.addEventListener('message', ({ data }) => (received += data.byteLength)),
+  );
+  const streams = await Promise.all(Array.from({ length: 20 }, () => accepted.newStream('/test')));
+  const { socket } = layersOf(accepted);
+  socket.cork();
+  for (const stream of streams) stream.send(Buffer.alloc(2 * MIB, 0xff));
+  await until('stalled', () => socket.writableNeedDrain);
+  socket.uncork();
+  await until('all has arrived', () => received === 40 * MIB);
+  expect(accepted.status).toBe('open');
+});
+
+function header(type: number, flags: number, stream: number, length: number): Buffer {
+  const bytes = Buffer.alloc(12);
+  bytes.writeUInt8(type, 1);
+  bytes.writeUInt16BE(flags, 2);
+  bytes.writeUInt32BE(stream, 4);
+  bytes.writeUInt32BE(length, 8);
+  return bytes;
+}
