@@ -3,7 +3,7 @@ import { until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, layersOf, stopAll } from '../../../test/support/p2p-stack.ts';
 import type { Stack } from './types.ts';
 
-const [WINDOW_UPDATE, PING] = [1, 2];
+const [DATA, WINDOW_UPDATE, PING] = [0, 1, 2];
 const SYN = 1;
 const MIB = 1_048_576;
 const PINGS = Buffer.concat(Array.from({ length: 5000 }, () => header(PING, SYN, 0, 1)));
@@ -60,6 +60,27 @@ it('delivers large transfers on many streams after a stall', async () => {
   socket.uncork();
   await until('all has arrived', () => received === 40 * MIB);
   expect(accepted.status).toBe('open');
+});
+
+it('closes a connection on which a frame outgrows the window', async () => {
+  const { dialled, accepted, reason } = await connectedPair(running);
+  layersOf(dialled).noise.send(Buffer.concat([header(DATA, 0, 1001, 2 ** 32 - 1), Buffer.alloc(MIB / 2)]));
+  await until('closed', () => accepted.status !== 'open');
+  expect(reason()).toBe('a frame is larger than the window');
+});
+
+it('accepts a frame as large as the window, whose last byte comes alone', async () => {
+  const { listener, dialled } = await connectedPair(running);
+  let received = 0;
+  await listener.handle('/test', (stream) =>
+    stream.addEventListener('message', ({ data }) => (received += data.byteLength)),
+  );
+  const { id } = await dialled.newStream('/test');
+  const { noise } = layersOf(dialled);
+  noise.send(Buffer.concat([header(DATA, 0, Number(id), MIB / 4), Buffer.alloc(MIB / 4 - 1)]));
+  noise.send(Buffer.alloc(1));
+  await until('the frame has arrived', () => received > 0);
+  expect(received).toBe(MIB / 4);
 });
 
 function header(type: number, flags: number, stream: number, length: number): Buffer {

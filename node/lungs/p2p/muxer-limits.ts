@@ -3,7 +3,12 @@
  *
  * @see @chainsafe/libp2p-yamux, `muxer.ts`; @libp2p/utils, `abstract-stream-muxer.ts`
  */
-import type { MakeMuxers, SecuredConnection } from './types.ts';
+import { FrameError } from '../../errors.ts';
+import type { MakeMuxers, Muxer, SecuredConnection } from './types.ts';
+
+/** The receive window of a stream: yamux's initial one. yamux would grow it only after a ping, and we send none. */
+export const WINDOW_BYTES = 262_144;
+const HEADER_BYTES = 12;
 
 /**
  * Frames that may wait for the socket. Streams keep their data while the socket is full, so these are mostly window
@@ -14,13 +19,22 @@ const WAITING_FRAMES_MAX = 32_768;
 /** Bytes that may wait for the socket: the full windows of 128 streams. A peer can grant larger windows than ours. */
 const WAITING_BYTES_MAX = 32 * 1_048_576;
 
+/** The private members of yamux's muxer that the limits need. */
+interface Yamux extends Muxer {
+  readonly decoder: { readonly buffer: { readonly byteLength: number } };
+  /** handles one packet; an error closes the connection */
+  onData(packet: unknown): void;
+}
+
 export function withLimits(make: MakeMuxers): MakeMuxers {
   return (components) => {
     const muxers = make(components);
     const create = muxers.createStreamMuxer.bind(muxers);
     muxers.createStreamMuxer = (connection) => {
       limitBacklog(connection);
-      return create(connection);
+      const muxer = create(connection) as Yamux;
+      limitFrames(muxer);
+      return muxer;
     };
     return muxers;
   };
@@ -43,5 +57,15 @@ function limitBacklog(connection: SecuredConnection): void {
     // yamux does not expect its streams to close while it sends.
     queueMicrotask(() => connection.abort(new Error('the peer does not read')));
     return false;
+  };
+}
+
+/** yamux compares a frame with the window only when all of it has arrived, which may be 4 GiB. */
+function limitFrames(muxer: Yamux): void {
+  const onData = muxer.onData.bind(muxer);
+  muxer.onData = (packet) => {
+    onData(packet);
+    if (muxer.decoder.buffer.byteLength > HEADER_BYTES + WINDOW_BYTES)
+      throw new FrameError('a frame is larger than the window');
   };
 }

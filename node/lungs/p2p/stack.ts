@@ -17,7 +17,7 @@ import type { Arrivals } from './arrivals.ts';
 import { P2pStartError } from '../../errors.ts';
 import { isUnsupportedListenAddress, reasonOf } from './failures.ts';
 import { greeting } from './greeting.ts';
-import { withLimits } from './muxer-limits.ts';
+import { WINDOW_BYTES, withLimits } from './muxer-limits.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 import type { P2pOptions } from './options.ts';
 import { withQuickLengths } from './packet-lengths.ts';
@@ -113,7 +113,9 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     ],
     connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.arrivals),
     connectionEncrypters: [withQuickLengths(noise({ crypto: noiseCrypto }))],
-    streamMuxers: [withLimits(yamux({ enableKeepAlive: false }))],
+    streamMuxers: [
+      withLimits(yamux({ enableKeepAlive: false, streamOptions: { maxStreamWindowSize: WINDOW_BYTES } })),
+    ],
     connectionGater: modules.gater,
     connectionMonitor: { enabled: false },
     connectionManager: {
