@@ -4,6 +4,7 @@
  * @see @chainsafe/libp2p-yamux, `muxer.ts`; @libp2p/utils, `abstract-stream-muxer.ts`
  */
 import { FrameError } from '../../errors.ts';
+import { guardNegotiation, type MuxedStream } from './negotiation.ts';
 import type { MakeMuxers, Muxer, SecuredConnection } from './types.ts';
 
 /** The receive window of a stream: yamux's initial one. yamux would grow it only after a ping, and we send none. */
@@ -24,6 +25,8 @@ interface Yamux extends Muxer {
   readonly decoder: { readonly buffer: { readonly byteLength: number } };
   /** handles one packet; an error closes the connection */
   onData(packet: unknown): void;
+  onCreateStream(options: unknown): MuxedStream;
+  onRemoteStream(stream: MuxedStream): void;
 }
 
 export function withLimits(make: MakeMuxers): MakeMuxers {
@@ -34,6 +37,7 @@ export function withLimits(make: MakeMuxers): MakeMuxers {
       limitBacklog(connection);
       const muxer = create(connection) as Yamux;
       limitFrames(muxer);
+      guardStreams(muxer, () => components.registrar.getProtocols());
       return muxer;
     };
     return muxers;
@@ -68,4 +72,11 @@ function limitFrames(muxer: Yamux): void {
     if (muxer.decoder.buffer.byteLength > HEADER_BYTES + WINDOW_BYTES)
       throw new FrameError('a frame is larger than the window');
   };
+}
+
+function guardStreams(muxer: Yamux, protocols: () => readonly string[]): void {
+  const create = muxer.onCreateStream.bind(muxer);
+  const accept = muxer.onRemoteStream.bind(muxer);
+  muxer.onCreateStream = (options) => guardNegotiation(create(options), []);
+  muxer.onRemoteStream = (stream) => accept(guardNegotiation(stream, protocols()));
 }

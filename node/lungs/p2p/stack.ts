@@ -18,6 +18,7 @@ import { P2pStartError } from '../../errors.ts';
 import { isUnsupportedListenAddress, reasonOf } from './failures.ts';
 import { greeting } from './greeting.ts';
 import { WINDOW_BYTES, withLimits } from './muxer-limits.ts';
+import { withEarlyMuxer } from './negotiation.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 import type { P2pOptions } from './options.ts';
 import { withQuickLengths } from './packet-lengths.ts';
@@ -112,7 +113,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
       ),
     ],
     connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.arrivals),
-    connectionEncrypters: [withQuickLengths(noise({ crypto: noiseCrypto }))],
+    connectionEncrypters: [withEarlyMuxer(withQuickLengths(noise({ crypto: noiseCrypto })))],
     streamMuxers: [
       withLimits(yamux({ enableKeepAlive: false, streamOptions: { maxStreamWindowSize: WINDOW_BYTES } })),
     ],
@@ -176,6 +177,8 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
       }),
     },
   })) as Stack;
+  // negotiation.ts needs a single proposal. Nodes of all versions choose this one.
+  stack.services.gossip.protocols = ['/meshsub/1.2.0'];
   stack.services.gossip.topicValidators.set(options.topic, (peer, message) => {
     const bytes = messageOf(message.data)?.length ?? Infinity;
     if (bytes <= MESSAGE_BYTES_MAX) return TopicValidatorResult.Accept;
