@@ -1,4 +1,5 @@
 /** Lungs whose network changes its key while they run. */
+import { multiaddrConnectionPair } from '@libp2p/utils';
 import {
   identityFrom,
   linked,
@@ -8,6 +9,7 @@ import {
   until,
 } from '../../../test/contract/lung-kit.ts';
 import { P2pLung } from './p2p-lung.ts';
+import { protect } from './pnet.ts';
 import { PrivateNetwork } from './private-network.ts';
 
 const OLD = new Uint8Array(32).fill(1);
@@ -52,6 +54,27 @@ it('ends the links of whoever keeps a key that is gone, and lets nobody in with 
   a.network.change({ own: NEW, accepted: null });
   await linked(a, b);
 });
+
+it.each([
+  ['demoted', OLD, 'the cluster key changes'],
+  ['removed', null, 'its cluster key is gone'],
+])(
+  'ends a dialled connection whose key is %s during the exchange of nonces',
+  async (_how, accepted, reason) => {
+    const network = new PrivateNetwork({ own: OLD, accepted: null }, realClock, () => 0);
+    const [outbound, inbound] = multiaddrConnectionPair();
+    const reasons: unknown[] = [];
+    outbound.addEventListener('close', ({ error }) => reasons.push(error?.message));
+    const protecting = network
+      .protector(protect)({} as never)
+      .protect(outbound);
+    network.change({ own: NEW, accepted });
+    inbound.send(new Uint8Array(24));
+    await protecting;
+    await until('the connection ended', () => reasons.length > 0);
+    expect(reasons).toEqual([reason]);
+  },
+);
 
 function downs(...members: readonly Member[]): number {
   return members.flatMap((one) => one.all('link')).filter(({ state }) => state === 'down').length;

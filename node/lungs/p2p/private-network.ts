@@ -50,11 +50,7 @@ export class PrivateNetwork {
 
   change(keys: ClusterKeys): void {
     this.#keys = keys;
-    for (const [connection, key] of this.#connections) {
-      if (!this.#isValid(key)) connection.abort(new Error('its cluster key is gone'));
-      else if (connection.direction === 'outbound' && !isSame(key, keys.own))
-        this.#clock.after(this.#rng() * REPLACE_ALL_MS, () => this.#replace(connection, key));
-    }
+    for (const [connection, key] of this.#connections) this.#enforce(connection, key);
   }
 
   #opened(connection: RawConnection, key: Uint8Array): void {
@@ -62,7 +58,13 @@ export class PrivateNetwork {
     this.#connections.set(connection, key);
     connection.addEventListener('close', () => this.#connections.delete(connection));
     // The keys may have changed during the handshake, which is still running in this turn.
-    if (!this.#isValid(key)) setImmediate(() => connection.abort(new Error('its cluster key is gone')));
+    if (!isSame(key, this.#keys.own)) setImmediate(() => this.#enforce(connection, key));
+  }
+
+  #enforce(connection: RawConnection, key: Uint8Array): void {
+    if (!this.#isValid(key)) connection.abort(new Error('its cluster key is gone'));
+    else if (connection.direction === 'outbound' && !isSame(key, this.#keys.own))
+      this.#clock.after(this.#rng() * REPLACE_ALL_MS, () => this.#replace(connection, key));
   }
 
   #replace(connection: RawConnection, key: Uint8Array): void {
