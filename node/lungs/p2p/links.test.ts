@@ -1,5 +1,7 @@
+import { randomBytes } from 'node:crypto';
 import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../protocol/ids.ts';
+import { identityFromSeed } from '../../protocol/state/signature.ts';
 import { Links } from './links.ts';
 import { CALM } from '../pace.ts';
 import type { Strain } from '../pace.ts';
@@ -39,6 +41,16 @@ describe('a link', () => {
     await world.pass(100);
     expect(world.told).toEqual(['gone', 'gone', 'gone', 'gone', 'up']);
     expect(world.narrow).toEqual([1, 2, 3, 4, 0]);
+  });
+
+  it('forgets the failures of a peer after 1,024 others have failed', async () => {
+    const world = new FakeWorld();
+    const others = Array.from({ length: 1024 }, () => identityFromSeed(randomBytes(32)).id);
+    for (const peers of [[PEER], others, [PEER]]) {
+      for (const peer of peers) Object.assign(world.opens(peer), { gossips: true, isNarrow: true });
+      await world.pass(850);
+    }
+    expect(world.narrow).toEqual([1, 1]);
   });
 
   it('allows a distant member three times as long for large messages as its gossip took', async () => {
@@ -192,8 +204,9 @@ class FakeWorld {
     links.start();
   }
 
-  opens(): FakeConnection {
+  opens(peer = PEER): FakeConnection {
     const connection = new FakeConnection((closed) => this.#tell('connection:close', closed));
+    connection.remotePeer.toString = () => peer;
     this.#tell('connection:open', connection);
     return connection;
   }

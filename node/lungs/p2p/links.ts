@@ -49,6 +49,15 @@ interface Member {
   downReason: string | null;
 }
 
+interface Failures {
+  /** connections in a row that did not become a link */
+  readonly inVain: number;
+  /** those of them on which gossip worked and large messages did not pass */
+  readonly narrow: number;
+}
+
+/** Peers whose failures are remembered. A guess: twice the address book. A forgotten peer gets the shortest timeout. */
+const FAILED_PEERS_MAX = 1024;
 /** Interval for checking connections that are not links yet. No event announces that our own gossip stream opened. */
 const SETTLE_MS = 25;
 /**
@@ -61,10 +70,8 @@ export class Links {
   readonly #modules: LinksModules;
   readonly #options: LinksOptions;
   readonly #members = new Map<NodeId, Member>();
-  /** connections in a row on which gossip did not work */
-  readonly #inVain = new Map<NodeId, number>();
-  /** connections in a row on which gossip worked and large messages did not pass */
-  readonly #narrow = new Map<NodeId, number>();
+  /** the peer that failed longest ago comes first */
+  readonly #failures = new Map<NodeId, Failures>();
   readonly #unlisten: (() => void)[] = [];
   #cancelSettle: (() => void) | null = null;
 
@@ -171,8 +178,12 @@ export class Links {
 
   #patienceMs(peer: NodeId): number {
     const { gossipTimeoutMinMs, gossipTimeoutMaxMs } = this.#options;
-    const ms = Math.min(gossipTimeoutMinMs * 2 ** (this.#inVain.get(peer) ?? 0), gossipTimeoutMaxMs);
+    const ms = Math.min(gossipTimeoutMinMs * 2 ** this.#failuresOf(peer).inVain, gossipTimeoutMaxMs);
     return patienceMs(ms, this.#modules.strain());
+  }
+
+  #failuresOf(peer: NodeId): Failures {
+    return this.#failures.get(peer) ?? { inVain: 0, narrow: 0 };
   }
 
   /** Checks every connected peer, and again soon while one of them is not a link yet. */
@@ -208,8 +219,8 @@ export class Links {
 
   #linked(peer: NodeId, member: Member, carrier: Connection): void {
     member.up = true;
-    this.#inVain.delete(peer);
-    if (this.#narrow.delete(peer)) this.#modules.onNarrow(peer, 0);
+    if (this.#failuresOf(peer).narrow > 0) this.#modules.onNarrow(peer, 0);
+    this.#failures.delete(peer);
     this.#modules.onUp(peer, carrier.remoteAddr.toString());
   }
 
@@ -234,12 +245,12 @@ export class Links {
   }
 
   #giveUp(peer: NodeId, isNarrow: boolean): void {
-    this.#inVain.set(peer, (this.#inVain.get(peer) ?? 0) + 1);
-    if (isNarrow) {
-      const times = (this.#narrow.get(peer) ?? 0) + 1;
-      this.#narrow.set(peer, times);
-      this.#modules.onNarrow(peer, times);
-    }
+    const { inVain, narrow } = this.#failuresOf(peer);
+    this.#failures.delete(peer);
+    this.#failures.set(peer, { inVain: inVain + 1, narrow: isNarrow ? narrow + 1 : narrow });
+    const [oldest = peer] = this.#failures.keys();
+    if (this.#failures.size > FAILED_PEERS_MAX) this.#failures.delete(oldest);
+    if (isNarrow) this.#modules.onNarrow(peer, narrow + 1);
     this.abort(peer, isNarrow ? 'large messages do not pass' : 'gossip did not come up');
   }
 }

@@ -22,6 +22,7 @@ import { withEarlyMuxer } from './negotiation.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 import type { P2pOptions } from './options.ts';
 import { withQuickLengths } from './packet-lengths.ts';
+import { forgetPastPeers } from './past-peers.ts';
 import type { protect as Protect } from './pnet.ts';
 import { PrivateNetwork } from './private-network.ts';
 import { messageOf } from './recipients.ts';
@@ -185,6 +186,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     modules.onRefusedMessage(peer.toString(), `gossip of ${message.data.length} bytes`);
     return TopicValidatorResult.Reject;
   });
+  forgetPastPeers(stack, 2 * options.connectionsMax);
   return stack;
 }
 
