@@ -1,5 +1,5 @@
 /** A member writes yamux frames by hand to a real stack. */
-import { until } from '../../../test/contract/lung-kit.ts';
+import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, layersOf, stopAll } from '../../../test/support/p2p-stack.ts';
 import type { Stack } from './types.ts';
 
@@ -11,6 +11,7 @@ const PINGS = Buffer.concat(Array.from({ length: 5000 }, () => header(PING, SYN,
 const running: Stack[] = [];
 
 afterEach(() => stopAll(running));
+afterAll(timersEnded);
 
 it('closes a connection whose peer sends pings and reads no answers', async () => {
   const { dialled, accepted, reason } = await connectedPair(running);

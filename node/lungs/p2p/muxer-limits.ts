@@ -46,7 +46,7 @@ export function withLimits(make: MakeMuxers): MakeMuxers {
 
 /**
  * yamux answers pings, data and new streams even while the socket is full. Those frames wait in Noise's buffer. Noise
- * passes all of them on as one chunk whenever the socket has taken a chunk, so lower layers hold only a few such chunks.
+ * passes all of them on as one chunk whenever the socket has taken a chunk, so lower layers hold only a few chunks.
  */
 function limitBacklog(connection: SecuredConnection): void {
   const send = connection.send.bind(connection);

@@ -1,5 +1,5 @@
 /** A key holder sends endless lengths wherever libp2p reads one. */
-import { until } from '../../../test/contract/lung-kit.ts';
+import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, layersOf, startTestStack, stopAll } from '../../../test/support/p2p-stack.ts';
 import type { MakeEncrypter, Stack } from './types.ts';
 
@@ -10,6 +10,7 @@ const TOO_LONG = 'a length prefix is too long';
 const running: Stack[] = [];
 
 afterEach(() => stopAll(running));
+afterAll(timersEnded);
 
 it.each([
   ['an endless length', [ENDLESS], TOO_LONG],

@@ -1,5 +1,6 @@
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
+import { timersEnded } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, stopAll } from '../../../test/support/p2p-stack.ts';
 import { P2P_DEFAULTS } from './options.ts';
 import type { Stack } from './types.ts';
@@ -7,6 +8,7 @@ import type { Stack } from './types.ts';
 const running: Stack[] = [];
 
 afterEach(() => stopAll(running));
+afterAll(timersEnded);
 
 it('bounds the peer store, and keeps a connected peer although it is the oldest', async () => {
   const { listener, dialler } = await connectedPair(running);

@@ -1,4 +1,4 @@
-import { until } from '../../../test/contract/lung-kit.ts';
+import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, stopAll } from '../../../test/support/p2p-stack.ts';
 import type { Stack } from './types.ts';
 
@@ -11,6 +11,7 @@ interface Inside {
 const running: Stack[] = [];
 
 afterEach(() => stopAll(running));
+afterAll(timersEnded);
 
 it('keeps only 32 bytes of a message id that a peer names', async () => {
   const { listener, dialler } = await connectedPair(running);
