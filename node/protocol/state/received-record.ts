@@ -73,3 +73,15 @@ export function receiveRecord(reader: ByteReader, received: Received, bytesMax: 
     kept,
   };
 }
+
+/** Whether the record came in a message. It may then share 64 KiB with others, and a cache would keep that alive. */
+export function isShared({ kept }: SignedRecord): boolean {
+  return kept !== undefined;
+}
+
+/** The same record in memory of its own. */
+export function unshared(record: SignedRecord): SignedRecord {
+  if (!isShared(record)) return record;
+  const { key, value, dot, context, stamp, id, bytes } = record;
+  return { key, value, dot, context, stamp, id, bytes: new Uint8Array(bytes) };
+}

@@ -1,11 +1,13 @@
 import { toEnd } from '../../pieces.ts';
 import fc from 'fast-check';
+import { countCalls } from '../../../../test/support/count-calls.ts';
 import type { RecordId } from '../../ids.ts';
 import { keptForm, KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, keysBehind, keysWithPrefix, type KeyRange } from '../key-range.ts';
 import { contextOf, mergeKey } from '../merge.ts';
 
 import { decodeRecord, signRecord, type SignedRecord, type VerifiedRecord } from '../record.ts';
+import { FingerprintMap } from './fingerprint-map.ts';
 import { RecordStore } from './record-store.ts';
 import { ShortIds, type ShortId } from '../sketch/short-id.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
@@ -45,6 +47,25 @@ describe('record store', () => {
       store.live(key);
     }
     expect(store.live('a')[0]?.bytes.buffer.byteLength).toBeLessThan(1_000);
+  });
+
+  it.each([2, 3])('caches no shared memory for a conflict of %i records', (count) => {
+    const store = new RecordStore(SECRET, shortOf);
+    const records = AUTHORS.slice(0, count).map((author) => testRecord({ author, key: 'a' }));
+    for (const [at, record] of records.entries()) {
+      const kept = Buffer.from(keptForm(record));
+      store.put(at + 1, { ...record, kept, bytes: kept.subarray(-record.bytes.length) });
+    }
+    store.put(9, testRecord({ author: testIdentity(9), key: 'b' }));
+    const live = store.live('a');
+    for (const { bytes } of live) expect(bytes.buffer.byteLength).toBeLessThan(1_000);
+    expect(new Set(live)).toEqual(new Set(records));
+  });
+
+  it('searches the index once for a key that exists', () => {
+    const store = new RecordStore(SECRET, shortOf);
+    store.put(1, testRecord({ author: testIdentity(1), key: 'a' }));
+    expect(countCalls(FingerprintMap.prototype, 'first', () => store.hasKey('a'))).toBe(1);
   });
 
   it('answers as a map of plain objects does, whatever comes and goes', () => {

@@ -12,7 +12,7 @@ import { ALL_KEYS, type KeyRange } from '../key-range.ts';
 import { hasValue } from '../key-view.ts';
 import { compareRecords } from '../merge.ts';
 import { pathOf } from '../merkle.ts';
-import type { ReceivedRecord } from '../received-record.ts';
+import { isShared, unshared, type ReceivedRecord } from '../received-record.ts';
 import type { Dot, SignedRecord } from '../record.ts';
 import type { ShortId } from '../sketch/short-id.ts';
 import type { StoredDraft, StoredRecord } from '../write.ts';
@@ -182,9 +182,9 @@ export class RecordStore {
     const left: StoredRecord[] = [];
     for (const cell of yield* this.#index.loaded()) {
       const stored = this.#read(this.#cells.first(cell));
-      const { print } = this.#wayOf(stored.record.key);
+      const first = this.#index.byPath.first(this.#wayOf(stored.record.key).print);
       // Equal fingerprints are in the order of their cells, so the first cell of a key is found first.
-      if (this.#cellOf(print, this.#keyOf(cell)) === cell) continue;
+      if (this.#cellOf(first, this.#keyOf(cell)) === cell) continue;
       left.push(stored);
       this.#drop(cell, this.#cells.first(cell), stored.record);
     }
@@ -225,13 +225,7 @@ export class RecordStore {
     if (!live.every(isWhole)) return live;
     this.#keep(key, live);
     const [only] = live;
-    // A record that has just been received shares 64 KiB with others, and the cache would keep all of it alive.
-    if (
-      live.length === 1 &&
-      only !== undefined &&
-      only.kept === undefined &&
-      only.bytes.length <= HOT_BYTES_MAX
-    )
+    if (live.length === 1 && only !== undefined && !isShared(only) && only.bytes.length <= HOT_BYTES_MAX)
       this.#hot.set(key, live);
     return live;
   }
@@ -397,10 +391,13 @@ export class RecordStore {
 
   /** Remembers the records of a key, greatest first. */
   #keep(key: string, live: readonly SignedRecord[]): readonly SignedRecord[] {
-    this.#asked = { key, live };
-    if (live.length > 1 && live.every(({ bytes }) => bytes.length <= HOT_BYTES_MAX))
-      (this.#conflicts ??= new HotKeys(CONFLICTS_KEPT)).set(key, live);
-    return live;
+    // Every received overwrite makes a pair for a moment, which is not worth a copy.
+    const isConflict = live.length > 2 || (live.length === 2 && !live.some(isShared));
+    const isCached = isConflict && live.every(({ bytes }) => bytes.length <= HOT_BYTES_MAX);
+    const kept = isCached && live.some(isShared) ? live.map(unshared) : live;
+    this.#asked = { key, live: kept };
+    if (isCached) (this.#conflicts ??= new HotKeys(CONFLICTS_KEPT)).set(key, kept);
+    return kept;
   }
 
   /** Invalidates the cached objects of this key. */
@@ -446,15 +443,16 @@ export class RecordStore {
   #cellOfKey(key: string): number {
     // A lone surrogate would be encoded as another character, and find that one's key.
     if (!key.isWellFormed()) return NONE;
-    const { print } = this.#wayOf(key);
-    if (this.#index.byPath.first(print) < 0) return NONE;
+    const first = this.#index.byPath.first(this.#wayOf(key).print);
+    if (first < 0) return NONE;
     const memory = this.#packed.scratch(key.length * 3);
-    return this.#cellOf(print, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
+    return this.#cellOf(first, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
   }
 
-  #cellOf(print: number, { memory, start, end }: KeyBytes): number {
+  /** @param first the first entry of `byPath` with the key's fingerprint */
+  #cellOf(first: number, { memory, start, end }: KeyBytes): number {
     const { byPath } = this.#index;
-    for (let at = byPath.first(print); at >= 0; at = byPath.next(at)) {
+    for (let at = first; at >= 0; at = byPath.next(at)) {
       const cell = byPath.at(at);
       const found = this.#keyOf(cell);
       if (found.memory.compare(memory, start, end, found.start, found.end) === 0) return cell;
