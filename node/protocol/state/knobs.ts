@@ -30,7 +30,7 @@ export const GRAVE_BYTES_MEAN_MAX = 768;
 export const KEY_GRAVES_MAX = 256;
 /** Keys of collected tombstones that are cached. A guess: they are rarely read. */
 export const GRAVES_HOT_KEYS = 4;
-/** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in each commit. */
+/** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in the store. */
 export const DEAD_RANGES_MAX = 8_192;
 /**
  * At either limit, this share is forgotten at once, because finding the oldest entries means looking at all of them.
@@ -93,6 +93,8 @@ export const LOSS_LOOKUPS_MAX = 10_000;
  * commit. Raising it makes the commits of larger clusters larger.
  */
 export const WHOLE_MEMBERS_MAX = 16;
+/** The same limit in bytes, for a version vector with many holes. Without holes, 16 members take about 1,400. */
+export const WHOLE_BYTES_MAX = 2_048;
 /** With fewer authors than this, the version vector is stored without pruning. Honest clusters have fewer. */
 export const AUTHORS_MIN = 256;
 

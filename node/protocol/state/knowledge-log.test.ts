@@ -27,6 +27,29 @@ describe('the pieces of the knowledge', () => {
     expect(stored().length).toBeLessThan(2.2 * whole);
   });
 
+  it('stay small in a small lattice whose version vector has many holes', () => {
+    const { commit, stored, seen } = lattice(3);
+    for (let n = 1; n <= 3_000; n += 1) seen.add({ author: nameOf(0), sequence: 2 * n });
+    let bytes = 0;
+    for (let n = 1; n <= 300; n += 1) bytes += commit(n).knowledge.length;
+    expect(bytes / 300).toBeLessThan(200);
+    const read = decodeKnowledge(stored());
+    expect([read.vector.equals(seen), read.hasGap]).toEqual([true, false]);
+  });
+
+  it('keep the long ranges before and after more holes than a vector may have', () => {
+    const { commit, stored, seen } = lattice(3);
+    const author = nameOf(0);
+    const long = new VersionVector();
+    for (let n = 1; n <= 100; n += 1)
+      for (const from of [0, 70_000]) long.add({ author, sequence: from + n });
+    for (let n = 1; n <= 30_000; n += 1) seen.add({ author, sequence: 2 * n });
+    seen.join(long);
+    commit(1);
+    const { vector } = decodeKnowledge(stored());
+    expect([long.isWithin(vector), vector.isWithin(seen), vector.size]).toEqual([true, true, 24_576]);
+  });
+
   it.each<[string, number, Partial<CurrentKnowledge>]>([
     ['the lattice is small', 16, {}],
     ['a member has changed', 40, { membersEdition: 1 }],

@@ -1,11 +1,12 @@
 /**
- * Decides what a commit stores of the knowledge. The full knowledge takes 86 bytes per member, so in a large cluster
- * most commits only append an addendum: this node's log head, and the new dots. The full knowledge is rewritten once
- * the addenda have grown to its size. So a commit stores twice its addendum on average, whatever the number of members.
+ * Decides what a commit stores of the knowledge. The full knowledge takes 86 bytes per member, and about three per
+ * hole in the version vector. When it is large, most commits only append an addendum: this node's log head, and the new
+ * dots. The full knowledge is rewritten once the addenda have grown to its size. So a commit stores twice its addendum
+ * on average, whatever the number of members and holes.
  *
  * An addendum says nothing about members. Their silence is stored once a minute, as on an idle node (members.ts).
  */
-import { WHOLE_MEMBERS_MAX } from './knobs.ts';
+import { WHOLE_BYTES_MAX, WHOLE_MEMBERS_MAX } from './knobs.ts';
 import { encodeAddendum, encodeKnowledge, type CurrentKnowledge } from './knowledge.ts';
 import { VersionVector } from './version-vector.ts';
 
@@ -16,6 +17,7 @@ export interface KnowledgePiece {
 }
 
 export class KnowledgeLog {
+  /** null: the next piece is the full knowledge */
   #last: CurrentKnowledge | null = null;
   #wholeBytes = 0;
   /** size of the full knowledge and its addenda */
@@ -25,8 +27,7 @@ export class KnowledgeLog {
   /** The store must get every piece, in this order. */
   next(current: CurrentKnowledge): KnowledgePiece {
     const last = this.#last;
-    this.#last = current.members.length > WHOLE_MEMBERS_MAX ? current : null;
-    if (this.#last === null) return { knowledge: encodeKnowledge(current) };
+    this.#last = current;
     this.#number += 1;
     const addendum = last && this.#addendumOf(current, last);
     const follows = this.#storedBytes;
@@ -34,9 +35,14 @@ export class KnowledgeLog {
       this.#storedBytes += addendum.length;
       return { knowledge: addendum, follows };
     }
+    const whole = encodeKnowledge(current);
+    if (current.members.length <= WHOLE_MEMBERS_MAX && whole.length <= WHOLE_BYTES_MAX) {
+      this.#last = null;
+      return { knowledge: whole };
+    }
     // An empty addendum numbers the full knowledge, so that a reader notices if the next one is missing.
     const numbered = encodeAddendum(this.#number, current.head, new VersionVector());
-    const knowledge = Buffer.concat([encodeKnowledge(current), numbered]);
+    const knowledge = Buffer.concat([whole, numbered]);
     this.#wholeBytes = knowledge.length;
     this.#storedBytes = knowledge.length;
     return { knowledge };

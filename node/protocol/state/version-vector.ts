@@ -219,7 +219,8 @@ export class VersionVector {
    * sorted by author. About 45 bytes for an author without holes, and some three for each further range.
    *
    * What exceeds the limits is left out: a vector may claim less than the truth, never more. If there are too many
-   * authors, the preferred ones are kept, then the earliest. So authors that an attacker invents displace nobody.
+   * authors, the preferred ones are kept, then the earliest. So authors that an attacker invents displace nobody. If
+   * there are too many ranges, each author's longest are kept, so that the fewest dots are left out.
    *
    * @param isNeeded whether to write an author who is not preferred; default: everybody
    */
@@ -233,11 +234,10 @@ export class VersionVector {
     const most = fairShare(sizes, VECTOR_LIMITS.rangesMax);
     writer.varint(authors.length);
     for (const author of authors) {
-      const ranges = this.#ranges.get(author) ?? NONE;
-      const told = Math.min(most, ranges.length / 2);
-      writer.bytes(publicKeyOf(author)).varint(told);
+      const ranges = longestOf(this.#ranges.get(author) ?? NONE, most);
+      writer.bytes(publicKeyOf(author)).varint(ranges.length / 2);
       let end = 0;
-      for (let i = 0; i < 2 * told; i += 2) {
+      for (let i = 0; i < ranges.length; i += 2) {
         const from = ranges[i] ?? 0;
         writer.varint(from - end);
         end = ranges[i + 1] ?? 0;
@@ -383,6 +383,23 @@ function fairShare(sizes: readonly number[], total: number): number {
     others -= 1;
   }
   return total;
+}
+
+/** The `max` longest ranges, in their order. Among equally long ones, the earliest are kept. */
+function longestOf(ranges: Ranges, max: number): Ranges {
+  if (ranges.length <= 2 * max) return ranges;
+  const spanAt = (i: number): number => (ranges[i + 1] ?? 0) - (ranges[i] ?? 0);
+  const spans = new Float64Array(ranges.length / 2).map((_, n) => spanAt(2 * n));
+  const longest = spans.sort().subarray(spans.length - max);
+  const least = longest[0] ?? Infinity;
+  let ties = longest.lastIndexOf(least) + 1;
+  const kept: Ranges = [];
+  for (let i = 0; i < ranges.length; i += 2) {
+    const isTie = ties > 0 && spanAt(i) === least;
+    if (isTie) ties -= 1;
+    if (isTie || spanAt(i) > least) kept.push(ranges[i] ?? 0, ranges[i + 1] ?? 0);
+  }
+  return kept;
 }
 
 const NONE: Ranges = [];
