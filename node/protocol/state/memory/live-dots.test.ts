@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { countCalls } from '../../../../test/support/count-calls.ts';
 import type { NodeId } from '../../ids.ts';
 import { nodeIdOf } from '../../ids.ts';
 import type { Dot } from '../record.ts';
@@ -57,6 +58,36 @@ it('takes no memory for what is gone', () => {
   }
   expect(dots.bytes).toBe(bytes);
   expect(dots.first(author, START, START + 10 ** 8)).toBe(START + 10 ** 8);
+});
+
+it('finds the first live dot of any range while pages come and go', () => {
+  const [author] = AUTHORS as [NodeId];
+  const sequences = fc.nat(20).map((n) => START + 300 * n);
+  fc.assert(
+    fc.property(fc.array(fc.tuple(sequences, sequences, sequences), { minLength: 60 }), (steps) => {
+      const dots = new LiveDots();
+      const live = new Set<number>();
+      for (const [sequence, from, to] of steps) {
+        if (live.delete(sequence)) dots.remove({ author, sequence });
+        else {
+          live.add(sequence);
+          dots.add({ author, sequence });
+        }
+        const within = [...live].filter((one) => one >= from && one <= to);
+        expect(dots.first(author, from, to)).toBe(within.length > 0 ? Math.min(...within) : -1);
+      }
+    }),
+  );
+});
+
+it('does not look up the pages of replaced records', () => {
+  const dots = new LiveDots();
+  const [author] = AUTHORS as [NodeId];
+  for (let n = 0; n <= 1_000; n += 1) dots.add({ author, sequence: START + 1_000 * n });
+  for (let n = 1; n < 1_000; n += 1) dots.remove({ author, sequence: START + 1_000 * n });
+  const first = (): number => dots.first(author, START + 1, START + 10 ** 7);
+  expect(first()).toBe(START + 10 ** 6);
+  expect(countCalls(Map.prototype, 'get', first)).toBeLessThan(10);
 });
 
 function nameOf({ author, sequence }: Dot): string {

@@ -1,6 +1,6 @@
 /**
  * Which dots have a live record, one bit for each. Most dots of a long history belong to records that were replaced.
- * The search for what a member lacks skips them, 512 at a time, so its time is proportional to what it finds.
+ * The search for what a member lacks jumps over them, from one page of 512 dots to the next that exists.
  *
  * A bit may stay when its record is gone, which costs a look-up.
  */
@@ -21,6 +21,8 @@ interface Pages {
   readonly base: number;
   /** place of each page among the words, by its number from `base` on */
   readonly places: Map<number, number>;
+  /** keys of `places`, ascending. Up to half are of removed pages, because removing each at once would move the rest */
+  numbers: number[];
   count: number;
 }
 
@@ -49,6 +51,7 @@ export class LiveDots {
     if (place === NONE) {
       place = this.#allocate();
       pages.places.set(page - pages.base, place);
+      insert(pages.numbers, page - pages.base);
       this.#found = { author, page, place };
     }
     const dot = sequence - page * PAGE_DOTS;
@@ -73,6 +76,8 @@ export class LiveDots {
     pages.count -= 1;
     if (words[word] !== 0 || !this.#isEmpty(place)) return;
     pages.places.delete(page - pages.base);
+    if (pages.numbers.length > 2 * pages.places.size)
+      pages.numbers = pages.numbers.filter((number) => pages.places.has(number));
     this.#free.push(place);
     this.#found.page = NONE;
     if (pages.count === 0) this.#authors.delete(author);
@@ -84,7 +89,7 @@ export class LiveDots {
     if (pages === undefined) return NONE;
     const last = Math.floor(to / PAGE_DOTS);
     let dot = from % PAGE_DOTS;
-    for (let page = Math.floor(from / PAGE_DOTS); page <= last; page += 1) {
+    for (let page = Math.floor(from / PAGE_DOTS); page <= last; page = pageAfter(pages, page)) {
       const place = this.#placeOf(author, pages, page);
       const found = place === NONE ? NONE : this.#firstIn(place, dot);
       if (found !== NONE) {
@@ -111,7 +116,7 @@ export class LiveDots {
   #pagesOf(author: NodeId, page: number): Pages {
     const known = this.#authors.get(author);
     if (known !== undefined) return known;
-    const pages = { base: page, places: new Map<number, number>(), count: 0 };
+    const pages = { base: page, places: new Map<number, number>(), numbers: [0], count: 0 };
     this.#authors.set(author, pages);
     return pages;
   }
@@ -153,4 +158,25 @@ export class LiveDots {
     }
     return at * WORD_DOTS + 31 - Math.clz32(word & -word);
   }
+}
+
+function insert(ascending: number[], number: number): void {
+  const at = countBelow(ascending, number);
+  if (ascending[at] !== number) ascending.splice(at, 0, number);
+}
+
+/** @returns the next page that may exist; Infinity after the last */
+function pageAfter({ base, numbers }: Pages, page: number): number {
+  return base + (numbers[countBelow(numbers, page - base + 1)] ?? Infinity);
+}
+
+function countBelow(ascending: readonly number[], limit: number): number {
+  let low = 0;
+  let high = ascending.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((ascending[middle] ?? 0) < limit) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
