@@ -116,7 +116,7 @@ export type WriteOutcome =
   | { readonly ok: false; readonly reason: 'invalid'; readonly detail: string };
 
 /** One timer per name; setting it again replaces it. */
-export type TimerName = 'tick' | 'beat' | 'gossip' | `poll:${string}` | `acks:${number}`;
+export type TimerName = 'tick' | 'beat' | 'gossip' | 'collect' | `poll:${string}` | `acks:${number}`;
 
 /** Its entries are written all or none. */
 export interface WriteRequest {

@@ -176,6 +176,8 @@ export class Core implements ReadView {
         return this.#beat();
       case 'gossip':
         return this.#gossip.pump();
+      case 'collect':
+        return this.#tombstones.collect();
       default:
         if (timer.startsWith('acks:')) return this.#gossip.expire(Number(timer.slice('acks:'.length)));
         return this.#contact.poll(timer.slice('poll:'.length) as NodeId);

@@ -146,6 +146,19 @@ describe('tombstones', () => {
     expect(graves.forget()).toEqual([1]);
   });
 
+  it('are forgotten a few at a time, oldest first, except one that was collected again meanwhile', () => {
+    const graves = new Graves(
+      { secret: TEST_SALT, shortOf: (id) => Number.parseInt(id.slice(0, 12), 16) },
+      80,
+    );
+    const tombstone = (n: number) => testRecord({ author: bob, key: `k${n}`, value: null, sequence: n });
+    for (let n = 1; n <= 81; n += 1) graves.add(n, tombstone(n));
+    expect(graves.forget()).toEqual([1, 2, 3, 4]);
+    for (const n of [5, 6]) graves.remove(tombstone(n).id);
+    graves.add(82, tombstone(5));
+    expect([graves.forget(), graves.forget(), graves.forget()]).toEqual([[7, 8, 9, 10], [11], []]);
+  });
+
   it('of one key are forgotten beyond a limit, on disk too, and what they deleted stays away', () => {
     const [replica, other] = [replicaOf(ada), replicaOf(testIdentity(4))];
     const value = testRecord({ author: eve, key: 'k', stamp: at(10) });

@@ -11,6 +11,7 @@ import type { RecordId } from '../ids.ts';
 import {
   FORGOTTEN_SHARE,
   GRAVE_BYTES_MEAN_MAX,
+  GRAVES_FORGOTTEN_PER_ADD,
   GRAVES_HOT_KEYS,
   GRAVES_MAX,
   KEY_GRAVES_MAX,
@@ -35,6 +36,8 @@ export class Graves {
   readonly #max: number;
   /** null until the first tombstone is added */
   #store: RecordStore | null = null;
+  /** the rest of the share that is being forgotten; null: none is */
+  #oldest: Iterator<StoredRecord, void> | null = null;
   /** Stamp of the newest forgotten tombstone, ms since the epoch; 0: none was. */
   forgottenMs = 0;
 
@@ -75,20 +78,27 @@ export class Graves {
     return slots;
   }
 
-  /** Forgets the oldest if there are too many. @returns their slots */
+  /** Forgets a share of the oldest if there are too many, spread over the next calls. @returns their slots */
   forget(): readonly number[] {
     const store = this.#store;
     if (store === null) return [];
-    if (store.count <= this.#max && store.bytes <= this.#max * GRAVE_BYTES_MEAN_MAX) return [];
-    const all: StoredRecord[] = [];
-    const count = store.count - Math.floor(Math.min(this.#max, store.count) * (1 - FORGOTTEN_SHARE));
-    const slots = Array.from(store.heads(), ({ slot }) => slot).toSorted((a, b) => a - b);
-    const last = slots[count - 1] ?? 0;
-    for (const { slot, read } of store.heads()) if (slot <= last) all.push({ slot, record: read() });
-    for (const { record } of all) {
-      store.remove(record.id);
-      this.forgottenMs = Math.max(this.forgottenMs, record.stamp.wallMs);
+    const slots: number[] = [];
+    while (this.#isOverfull(store) || (this.#oldest !== null && slots.length < GRAVES_FORGOTTEN_PER_ADD)) {
+      const staying = Math.floor(Math.min(this.#max, store.count) * (1 - FORGOTTEN_SHARE));
+      this.#oldest ??= store.oldest(store.count - staying);
+      const next = this.#oldest.next();
+      if (next.done === true) this.#oldest = null;
+      else {
+        const { slot, record } = next.value;
+        store.remove(record.id);
+        this.forgottenMs = Math.max(this.forgottenMs, record.stamp.wallMs);
+        slots.push(slot);
+      }
     }
-    return all.map(({ slot }) => slot);
+    return slots;
+  }
+
+  #isOverfull({ count, bytes }: RecordStore): boolean {
+    return count > this.#max || (count > 0 && bytes > this.#max * GRAVE_BYTES_MEAN_MAX);
   }
 }

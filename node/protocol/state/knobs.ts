@@ -33,10 +33,15 @@ export const GRAVES_HOT_KEYS = 4;
 /** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in the store. */
 export const DEAD_RANGES_MAX = 8_192;
 /**
- * At either limit, this share is forgotten at once, because finding the oldest entries means looking at all of them.
+ * At either limit, this share is forgotten, because finding the oldest entries means looking at all of them.
  * Raising it makes these searches rarer, and forgets entries earlier.
  */
 export const FORGOTTEN_SHARE = 1 / 8;
+/**
+ * Tombstones of that share that are forgotten for each newly collected one. The whole share at once took 160 ms.
+ * Lowering it makes more commits store the full knowledge (knowledge-log.ts).
+ */
+export const GRAVES_FORGOTTEN_PER_ADD = 4;
 
 // ── evidence.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 

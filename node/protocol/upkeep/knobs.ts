@@ -32,8 +32,13 @@ export interface UpkeepKnobs {
   readonly collectUnseenAfterMs: number;
   /** Default 60000 ms: a member that returns has caught up by then. */
   readonly wholeMs: number;
-  /** Tombstones collected in one tick. Default 500, about 10 ms. */
+  /** Tombstones collected in one step. Default 500, about 10 ms. */
   readonly collectMax: number;
+  /**
+   * Pause after a step that collected `collectMax` tombstones. Default 5 ms, a guess. Raising it leaves more time for
+   * requests, and lowers the rate of deletes that a node keeps up with.
+   */
+  readonly collectPauseMs: number;
   /**
    * The scrub reads large values at this rate. Default 256 KiB/s, a guess: 21 GiB a day. Raising it finds damage
    * sooner, and costs reads from disk on the node's thread. 0 turns the scrub off.
@@ -61,6 +66,7 @@ export const UPKEEP_DEFAULTS: UpkeepKnobs = {
   collectUnseenAfterMs: 3_600_000,
   wholeMs: 60_000,
   collectMax: 500,
+  collectPauseMs: 5,
   scrubBytesPerSecond: 262_144,
   scrubTickBytesMax: 131_072,
   scrubPauseMs: 60_000,

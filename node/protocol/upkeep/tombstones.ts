@@ -40,6 +40,7 @@ export class Tombstones {
     this.#knobs = knobs;
   }
 
+  /** Called in every tick, and by its own timer while there is a backlog. */
   collect(): void {
     const { step, replica, members, equalSlotOf, view } = this.#modules;
     if (replica.tombstoneCount === 0) return;
@@ -47,7 +48,7 @@ export class Tombstones {
     const awaited = view.active === null ? members.graced() : [];
     // seam: tombstones-wait-for-members
     for (const member of awaited) stableSlot = Math.min(stableSlot, equalSlotOf(member));
-    const { collectEveryMs, collectMax } = this.#knobs;
+    const { collectEveryMs, collectMax, collectPauseMs } = this.#knobs;
     const halves = Math.floor((2 * step.wallMs) / collectEveryMs);
     const isFirstHalf = halves % 2 === 0;
     if (!isFirstHalf && halves !== this.#halves) this.#knownSlot = stableSlot;
@@ -59,6 +60,7 @@ export class Tombstones {
       collectMax,
     );
     if (tombstones > 0) step.emit({ type: 'collected', tombstones });
+    if (tombstones >= collectMax) step.setTimer('collect', collectPauseMs);
   }
 
   /** Tombstones with older stamps may go; ms since the epoch. */
