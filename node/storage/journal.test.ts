@@ -82,7 +82,9 @@ describe('the journal', () => {
     const at = journal.bytes + (mark.name % 2n === 0n ? 0 : HALF);
     journal.append(Buffer.alloc(2_000, 'x'));
     journal.close();
+    expect(readJournal(dir, mark).hasBrokenEnd).toBe(false);
     await change(at + 1_600, (byte) => byte ^ 1);
+    expect(readJournal(dir, mark).hasBrokenEnd).toBe(true);
     expect(texts(mark)).toEqual({ frames: ['whole'], isDamaged: false });
   });
 

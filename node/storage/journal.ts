@@ -11,8 +11,8 @@
  * the first half, odd ones in the second. So frames of earlier rounds are never mistaken for current ones. Names start
  * at a random number. Frame numbers continue from round to round, modulo 2^32.
  *
- * A broken last frame is a write torn by a power failure, and was never acknowledged. If an intact frame follows a
- * broken one, the file is damaged.
+ * A broken last frame counts as a write torn by a power failure, which was never acknowledged. Later damage to that
+ * frame looks the same. If an intact frame follows a broken one, the file is damaged.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -176,6 +176,8 @@ export interface JournalContent {
   readonly frames: readonly Buffer[];
   /** a frame that was fully written is now broken; the frames after it are in `frames` */
   readonly isDamaged: boolean;
+  /** the frame after `frames` was begun but is broken; without its name and number, it looks like a clean end */
+  readonly hasBrokenEnd: boolean;
 }
 
 /** The frames of the round that begins at the mark, then those of the next round. */
@@ -183,9 +185,12 @@ export function readJournal(dir: string, { name, number }: JournalMark): Journal
   const path = join(dir, JOURNAL_NAME);
   const file = existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
   const found = [...framesOf(file, name), ...framesOf(file, name + 1n)];
+  const next = ((found.at(-1)?.number ?? number - 1) + 1) >>> 0;
   return {
     frames: found.map(({ content }) => content),
     isDamaged: file.length < FILE_BYTES || found.some((frame, i) => frame.number !== (number + i) >>> 0),
+    // The head of a frame has its name and number in the form of a mark.
+    hasBrokenEnd: [name, name + 1n].some((round) => file.includes(encodeMark({ name: round, number: next }))),
   };
 }
 

@@ -3,7 +3,7 @@
  * either. For everything in the journal there is space in LMDB's file already. Without a journal, or when a batch is
  * too large for it, LMDB is written at once.
  */
-import type { StoreBatch } from '../ports.ts';
+import type { Logger, StoreBatch } from '../ports.ts';
 import { StorageCorruptError } from '../errors.ts';
 import { decodeMark, encodeMark, Journal, readJournal } from './journal.ts';
 import { JOURNAL_KEY, type Database } from './lmdb-environment.ts';
@@ -192,6 +192,12 @@ function journalIn(dir: string): Journal | null {
   }
 }
 
+interface Recovery {
+  readonly writer: LmdbWriter;
+  readonly maySalvage: boolean;
+  readonly logger: Logger | null;
+}
+
 /**
  * Writes to LMDB what an earlier process or thread left in the journal.
  *
@@ -202,13 +208,18 @@ function journalIn(dir: string): Journal | null {
 export async function recover(
   db: Database,
   dir: string,
-  { writer, maySalvage }: { readonly writer: LmdbWriter; readonly maySalvage: boolean },
+  { writer, maySalvage, logger }: Recovery,
 ): Promise<readonly string[]> {
   const mark = db.get(JOURNAL_KEY);
   if (mark === undefined) return [];
-  const { frames, isDamaged } = readJournal(dir, decodeMark(mark));
+  const { frames, isDamaged, hasBrokenEnd } = readJournal(dir, decodeMark(mark));
   const detail = 'the journal is not whole, or has a corrupt batch followed by intact ones';
   if (isDamaged && !maySalvage) throw new StorageCorruptError({ slot: null, detail });
+  if (hasBrokenEnd)
+    logger?.warn('the last frame of the journal is torn or damaged, and is dropped', {
+      dir,
+      frames_kept: frames.length,
+    });
   writer.forget();
   await writer.write(frames.map(decodeBatch), { journal: null, missing: isDamaged ? MISSING_UNKNOWN : 0 });
   return isDamaged ? [detail] : [];

@@ -156,10 +156,11 @@ export class LmdbStorage implements Storage, Keeper {
       const release = await takeOwnership(path, ownerCell(db));
       try {
         checkFormat(db, path);
+        const logger = modules?.logger ?? null;
         // Before the journal is recovered, because that replaces a damaged newest page.
-        const log = new StoredLog(db, modules?.logger ?? null);
+        const log = new StoredLog(db, logger);
         const writer = new LmdbWriter(db, path);
-        const lost = await recover(db, path, { writer, maySalvage }).catch(async (error: unknown) => {
+        const lost = await recover(db, path, { writer, maySalvage, logger }).catch(async (error: unknown) => {
           await writer.close();
           throw error instanceof StorageCorruptError ? error : await failureOf(error, path);
         });
@@ -387,7 +388,7 @@ export class LmdbStorage implements Storage, Keeper {
 
   async #recover(): Promise<void> {
     this.#writer.forget();
-    await recover(this.#db, this.#dir, { writer: this.#writer, maySalvage: false });
+    await recover(this.#db, this.#dir, { writer: this.#writer, maySalvage: false, logger: null });
     this.#mustRecover = false;
   }
 

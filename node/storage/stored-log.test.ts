@@ -12,13 +12,15 @@ import type { LogFields, StoreBatch } from '../ports.ts';
 import type { CommitLog } from '../protocol/state/commit-log.ts';
 import type { LogEntry } from '../protocol/state/log-page.ts';
 import { base64 } from '../protocol/state/strict-json.ts';
-import { LOG_KEY, openDatabase } from './lmdb-environment.ts';
+import { encodeMark, Journal } from './journal.ts';
+import { JOURNAL_KEY, LOG_KEY, openDatabase } from './lmdb-environment.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
 import { decodeBatch, encodeBatch } from './writing-message.ts';
 
 const PAGE = 4_096;
 const DAMAGED = 'a page of the log of commits is damaged';
 const ENDED = 'the log of commits ends here; the next commit begins one with a new name';
+const DROPPED = 'the last frame of the journal is torn or damaged, and is dropped';
 const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
 const batch = (commits: readonly LogEntry[]): StoreBatch => ({ put: [], remove: [], meta, commits });
 const proofIn = (log: CommitLog | null, from: number) => [
@@ -189,6 +191,24 @@ describe('the stored log of commits', () => {
     bytes.writeBigUInt64LE(BigInt(leaf), reference);
     writeFileSync(file, bytes);
     await expect(LmdbStorage.open(dir)).rejects.toThrow('is in use twice');
+  });
+
+  it.each([
+    ['without a warning when the last frame of the journal is intact', 0, []],
+    ['with a warning when it is broken', 1, [{ message: DROPPED, frames_kept: 0 }]],
+  ])('goes on %s', async (_how, zeroed, said) => {
+    await withRecords();
+    const journal = new Journal(dir);
+    journal.append(encodeBatch({ ...batch([]), put: [{ slot: 100, bytes: Buffer.from('the last') }] }));
+    journal.close();
+    const db = openDatabase(dir);
+    await db.put(JOURNAL_KEY, encodeMark(journal.mark));
+    await db.close();
+    damageValue(join(dir, 'journal'), 'the last', (bytes, at) => void bytes.fill(0, at, at + zeroed));
+    const { storage, lines } = await watched();
+    storage.endLogAfterLoss();
+    expect([storage.commitLog()?.size, lines]).toMatchObject([250, said]);
+    await storage.close();
   });
 
   it('reads a frame of the version before, which ends with the knowledge', () => {
