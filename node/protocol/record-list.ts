@@ -170,17 +170,13 @@ const NO_BYTES = new Uint8Array(0);
 function follows({ record: before, seal: last }: Member, record: SignedRecord, seal: Seal): boolean {
   return (
     seal.index > last.index &&
-    seal.leaves === last.leaves &&
     before.dot.author === record.dot.author &&
     record.dot.sequence - before.dot.sequence === seal.index - last.index &&
-    Buffer.compare(seal.signature, last.signature) === 0 &&
-    Buffer.compare(seal.previous, last.previous) === 0
+    seal.hasHeadOf(last)
   );
 }
 
 function isOneGroup(last: SignedRecord, next: SignedRecord): boolean {
-  // Most groups are whole commits, and the next one has another signature. Reading two seals takes longer.
-  if (last.signed !== undefined && last.signed.signature[0] !== next.signed?.signature[0]) return false;
   const [seal, after] = [sealOf(last), sealOf(next)];
   return seal !== null && after !== null && follows({ record: last, seal }, next, after);
 }

@@ -22,6 +22,7 @@ import { hash } from 'node:crypto';
 import { ByteReader, CodecError } from '../codec.ts';
 import { PUBLIC_KEY_BYTES, publicKeyOf, type NodeId, type RecordId } from '../ids.ts';
 import { HASH_BYTES, LEAVES_MAX, pathLength, rootFrom } from './commit-tree.ts';
+import { areEqual } from './memory/hash-words.ts';
 import { SIGNATURE_BYTES } from './signature.ts';
 
 /** The same for all records of a commit. */
@@ -30,11 +31,6 @@ export interface CommitHead {
   /** 32 bytes */
   readonly previous: Uint8Array;
   readonly signature: Uint8Array;
-}
-
-export interface Seal extends CommitHead {
-  readonly index: number;
-  readonly path: Uint8Array;
 }
 
 export const COMMIT_DOMAIN = Buffer.from('aethel/commit/v1\0', 'latin1');
@@ -67,25 +63,48 @@ export function writeSealHead(
   return at + SEAL_HEAD_BYTES;
 }
 
-/**
- * Reads a seal in place.
- *
- * @param bytes exactly the seal
- * @throws CodecError on anything but one whole seal that a record of this sequence can have
- */
-export function readSeal(bytes: Uint8Array, sequence: number): Seal {
-  if (bytes.length < SEAL_HEAD_BYTES) throw new CodecError(`seal of ${bytes.length} bytes`);
-  const leaves = (bytes[0] ?? 0) * 256 + (bytes[1] ?? 0);
-  const index = (bytes[2] ?? 0) * 256 + (bytes[3] ?? 0);
-  checkPlace(leaves, index, sequence);
-  if (bytes.length !== sealBytes(leaves, index)) throw new CodecError(`seal of ${bytes.length} bytes`);
-  return {
-    leaves,
-    index,
-    previous: bytes.subarray(PREVIOUS_AT, SIGNATURE_AT),
-    signature: bytes.subarray(SIGNATURE_AT, SEAL_HEAD_BYTES),
-    path: bytes.subarray(SEAL_HEAD_BYTES),
-  };
+/** A seal, read in place. Views of its parts are made on demand: for most records of a message, nobody needs them. */
+export class Seal implements CommitHead {
+  readonly leaves: number;
+  readonly index: number;
+  readonly #bytes: Uint8Array;
+  readonly #from: number;
+
+  /**
+   * @param bytes with the seal from `from` to their end
+   * @throws CodecError on anything but one whole seal that a record of this sequence can have
+   */
+  constructor(bytes: Uint8Array, from: number, sequence: number) {
+    const length = bytes.length - from;
+    if (length < SEAL_HEAD_BYTES) throw new CodecError(`seal of ${length} bytes`);
+    this.leaves = (bytes[from] ?? 0) * 256 + (bytes[from + 1] ?? 0);
+    this.index = (bytes[from + 2] ?? 0) * 256 + (bytes[from + 3] ?? 0);
+    this.#bytes = bytes;
+    this.#from = from;
+    checkPlace(this.leaves, this.index, sequence);
+    if (length !== sealBytes(this.leaves, this.index)) throw new CodecError(`seal of ${length} bytes`);
+  }
+
+  get previous(): Uint8Array {
+    return this.#bytes.subarray(this.#from + PREVIOUS_AT, this.#from + SIGNATURE_AT);
+  }
+
+  get signature(): Uint8Array {
+    return this.#bytes.subarray(this.#from + SIGNATURE_AT, this.#from + SEAL_HEAD_BYTES);
+  }
+
+  get path(): Uint8Array {
+    return this.#bytes.subarray(this.#from + SEAL_HEAD_BYTES);
+  }
+
+  /** Whether both have the same `CommitHead`. */
+  hasHeadOf(other: Seal): boolean {
+    const count = SEAL_HEAD_BYTES - PREVIOUS_AT;
+    return (
+      this.leaves === other.leaves &&
+      areEqual(this.#bytes, this.#from + PREVIOUS_AT, other.#bytes, other.#from + PREVIOUS_AT, count)
+    );
+  }
 }
 
 /** @throws CodecError when no record of this sequence can be at this place of a commit */

@@ -21,7 +21,7 @@ import { hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId, type RecordId } from '../ids.ts';
 import type { Stamp } from './clock.ts';
-import { COMMIT_DOMAIN, isStatement, readSeal, SEAL_BYTES_MAX, statementFrom, type Seal } from './commit.ts';
+import { COMMIT_DOMAIN, isStatement, Seal, SEAL_BYTES_MAX, statementFrom } from './commit.ts';
 import { sha256, writeDigest } from './memory/hash-words.ts';
 import { SIGNATURE_BYTES, verifySignature } from './signature.ts';
 
@@ -154,7 +154,8 @@ export function decodeRecord(bytes: Uint8Array, limits: RecordLimits = RECORD_LI
   const reader = new ByteReader(own);
   const fields = readFields(reader, limits);
   const bodyBytes = own.length - reader.remaining;
-  if (reader.remaining !== SIGNATURE_BYTES) readSeal(own.subarray(bodyBytes), fields.dot.sequence);
+  // Reading the seal checks its form.
+  sealOf({ bytes: own, dot: fields.dot });
   return { ...fields, id: idOf(own, bodyBytes), bytes: own };
 }
 
@@ -209,20 +210,22 @@ function u16(bytes: Uint8Array, at: number): number {
 }
 
 /** The seal of a record; null when it has a signature of its own. */
-export function sealOf({ bytes, dot }: SignedRecord): Seal | null {
-  const seal = bytes.subarray(bodyBytesOf(bytes));
-  return seal.length === SIGNATURE_BYTES ? null : readSeal(seal, dot.sequence);
+export function sealOf({ bytes, dot }: Pick<SignedRecord, 'bytes' | 'dot'>): Seal | null {
+  const from = bodyBytesOf(bytes);
+  return bytes.length - from === SIGNATURE_BYTES ? null : new Seal(bytes, from, dot.sequence);
 }
 
 /** What its author must have signed for this record to be genuine. Two records of one commit have equal ones. */
 export function signedOf(record: SignedRecord): Signed {
   if (record.signed !== undefined) return record.signed;
   const { bytes, dot, id } = record;
-  const end = bodyBytesOf(bytes);
-  const seal = bytes.subarray(end);
-  if (seal.length === SIGNATURE_BYTES) return { message: messageOf(bytes.subarray(0, end)), signature: seal };
-  const read = readSeal(seal, dot.sequence);
-  return { message: statementFrom(dot.author, dot.sequence, id, read), signature: read.signature };
+  const seal = sealOf(record);
+  if (seal === null)
+    return {
+      message: messageOf(bytes.subarray(0, -SIGNATURE_BYTES)),
+      signature: bytes.subarray(-SIGNATURE_BYTES),
+    };
+  return { message: statementFrom(dot.author, dot.sequence, id, seal), signature: seal.signature };
 }
 
 /** The same record when its author signed it; null when not. About 70 µs. */
