@@ -95,11 +95,13 @@ export interface WriterCheck {
   readonly assertOperator: (request: IncomingMessage) => string;
 }
 
+const WITHOUT_TOKENS: Rights = { ...EVERYTHING, holder: 'nobody: there are no tokens' };
+
 export function writerCheck(tokens: Tokens, options: WriterOptions): WriterCheck {
   const rightsFor = (request: IncomingMessage): Rights => {
     if (hasTokens(tokens)) return rightsIn(request, tokens);
     assertNearby(request, options);
-    return { ...EVERYTHING, holder: 'nobody: there are no tokens' };
+    return WITHOUT_TOKENS;
   };
   return {
     assertWriter: (request) => {

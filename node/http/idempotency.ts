@@ -58,10 +58,12 @@ export class Replays {
    * @returns the answer of `act`, from this call or from the first one with this key
    * @throws HttpProblem when the key belongs to another request, and whatever `act` throws
    */
-  async once(request: IncomingMessage, content: () => string, act: () => Promise<Reply>): Promise<Reply> {
+  once(request: IncomingMessage, content: () => string, act: () => Promise<Reply>): Promise<Reply> {
     const key = keyOf(request);
-    if (key === null) return act();
-    const fingerprint = fingerprintOf(request, content());
+    return key === null ? act() : this.#once(key, fingerprintOf(request, content()), act);
+  }
+
+  async #once(key: string, fingerprint: string, act: () => Promise<Reply>): Promise<Reply> {
     const before = this.#find(key);
     if (before !== undefined) {
       if (before.fingerprint !== fingerprint) throw reused();
