@@ -53,6 +53,8 @@ export interface Outside {
   /** the paths of the files with secrets; a reload may change them */
   readonly secretFiles: readonly (() => string | null)[];
   readonly onSecretChange: () => void;
+  /** called after each step of the core, with the number of records that it stores or sends */
+  readonly stepped?: (records: number) => void;
   /** ends the process, as SIGTERM does */
   readonly end: () => void;
 }
@@ -119,7 +121,10 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       logger,
       emit,
       lungs: p2p === null ? { http } : { http, p2p },
-      stepped: (seconds) => metrics.observeStep(seconds),
+      stepped: (seconds, records) => {
+        metrics.observeStep(seconds);
+        outside.stepped?.(records);
+      },
       committed: (seconds) => metrics.observeCommit(seconds),
       kept: (group) => changes.kept(group),
     },

@@ -16,8 +16,9 @@ import { endProcess } from './end-process.ts';
 import type { Config } from './config.ts';
 import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
 import { inTurn, loadCompose } from './load.ts';
+import { memoryLimitBytes } from './memory.ts';
 import { changesKeys, planReload, withSecretsOf } from './reload.ts';
-import { setV8Flags } from './v8-flags.ts';
+import { optimiseLater, tuneHeap } from './v8-flags.ts';
 
 enableCompileCache();
 
@@ -72,13 +73,14 @@ async function runNode(): Promise<void> {
   }
 
   const { composeNode } = await loadCompose();
-  setV8Flags();
+  const heap = tuneHeap(memoryLimitBytes(config.memoryMax));
   let node: Awaited<ReturnType<typeof composeNode>>;
   try {
     node = await composeNode(config, {
       logger,
       server,
       end: () => void setTimeout(() => void stop(EXIT.ok, 'left the cluster'), FLUSH_MS),
+      stepped: (records) => heap.stepped(records),
       tokens: () => config.api,
       secretFiles: [
         () => config.clusterKeyFile,
@@ -93,6 +95,7 @@ async function runNode(): Promise<void> {
   } catch (error) {
     return failLater(exitCodeOf(error), messageOf(error));
   }
+  optimiseLater();
 
   let isStopping = false;
   const stop = async (code: number, why: string): Promise<void> => {

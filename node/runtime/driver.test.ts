@@ -206,6 +206,17 @@ describe('the driver', () => {
     for (const record of told) expect(verifyRecord(record)).not.toBeNull();
   });
 
+  it('reports how many records a step stores and sends', async () => {
+    const moved: number[] = [];
+    const { driver, store } = make({ stepped: (_seconds, records) => moved.push(records) });
+    linkPeer(driver);
+    const writes = [1, 2, 3].map((n) => driver.write([{ key: `k${n}`, value: '1' }], null));
+    await store.asked(1);
+    store.finish();
+    await Promise.all(writes);
+    expect(moved.filter((records) => records > 0)).toEqual([3 + 3]);
+  });
+
   it('stores with a commit no knowledge of records that come during it', async () => {
     const { driver, store, core } = make();
     const writing = driver.write([{ key: 'k', value: '1' }], null);
@@ -503,7 +514,7 @@ interface MakeOptions {
   readonly keeper?: Keeper;
   /** that it knows from an earlier life; the first is that of `linkPeer`. Default 1: to meet one takes a commit. */
   readonly members?: number;
-  readonly stepped?: () => void;
+  readonly stepped?: (seconds: number, records: number) => void;
 }
 
 function make(options: MakeOptions = {}) {
@@ -562,9 +573,9 @@ function make(options: MakeOptions = {}) {
       logger: quiet,
       emit: () => {},
       lungs: { http: lung },
-      stepped: () => {
+      stepped: (seconds, records) => {
         steps += 1;
-        stepped?.();
+        stepped?.(seconds, records);
       },
     },
     DRIVER_DEFAULTS,

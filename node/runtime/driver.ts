@@ -43,8 +43,8 @@ export interface DriverModules {
   readonly lungs: Readonly<Partial<Record<LungName, Lung>>>;
   /** every event of the core, in order */
   readonly emit: (event: LatticeEvent) => void;
-  /** duration of a step */
-  readonly stepped?: (seconds: number) => void;
+  /** duration of a step, and how many records it stores, or sends to single members */
+  readonly stepped?: (seconds: number, records: number) => void;
   /** duration of a commit */
   readonly committed?: (seconds: number) => void;
   /** see `CommitterModules` */
@@ -114,7 +114,7 @@ export class Driver {
     const startedAt = performance.now();
     if (input.type === 'asked' && recordsOf(input.message).length > 0) this.#offers.add(input.exchange);
     const effects = this.#modules.core.step(input, this.now());
-    this.#modules.stepped?.((performance.now() - startedAt) / 1000);
+    this.#modules.stepped?.((performance.now() - startedAt) / 1000, recordsMovedBy(effects));
     let changes: Extract<Effect, { readonly type: 'persist' }> | null = null;
     for (const effect of effects) {
       if (effect.type === 'persist') changes = effect;
@@ -320,4 +320,13 @@ export class Driver {
     });
     this.#timers.set(timer, cancel);
   }
+}
+
+function recordsMovedBy(effects: readonly Effect[]): number {
+  let records = 0;
+  for (const effect of effects) {
+    if (effect.type === 'persist') records += effect.put.length;
+    else if (effect.type === 'ask' || effect.type === 'answer') records += recordsOf(effect.message).length;
+  }
+  return records;
 }

@@ -1,0 +1,57 @@
+/**
+ * Chooses how far V8's heap may grow between two full garbage collections (ADR 75). A small heap limits the garbage
+ * that strangers can cause. But a full collection takes about 80 ms of processor time, and a node that moves many
+ * records would run one every few megabytes. Strangers cannot move records, so their number decides.
+ */
+export interface HeapGrowthModules {
+  readonly monotonicMs: () => number;
+  /** the resident memory of the process, as a share of its limit */
+  readonly memoryShare: () => number;
+  /** V8 applies the value at the end of its next full collection */
+  readonly setPercent: (percent: number) => void;
+}
+
+export const HEAP_GROWTH = {
+  /** What V8 chooses by itself in a container of 512 MB. With 70, a flood of strangers takes 20 MiB more. */
+  calmPercent: 30,
+  /** Full collections then take 4 % of a snapshot's processor time instead of 22 %. Raising it costs memory. */
+  busyPercent: 150,
+  /** A node is busy from this many records in a window. A guess: fewer rarely cause a full collection. */
+  busyRecords: 1_000,
+  /** The heap stays small above this share of the memory limit. A guess. */
+  memoryShareMax: 0.5,
+  /** A guess: longer than the time between two pages of a snapshot. */
+  windowMs: 1_000,
+} as const;
+
+export class HeapGrowth {
+  readonly #modules: HeapGrowthModules;
+  #percent: number = HEAP_GROWTH.calmPercent;
+  #sinceMs: number;
+  #records = 0;
+
+  constructor(modules: HeapGrowthModules) {
+    this.#modules = modules;
+    this.#sinceMs = modules.monotonicMs();
+    modules.setPercent(this.#percent);
+  }
+
+  /**
+   * Call it after each step of the core. An idle core ticks too, so no timer is needed.
+   *
+   * @param records how many the step stores or sends
+   */
+  stepped(records: number): void {
+    const { monotonicMs, memoryShare, setPercent } = this.#modules;
+    const { calmPercent, busyPercent, busyRecords, memoryShareMax, windowMs } = HEAP_GROWTH;
+    const nowMs = monotonicMs();
+    this.#records += records;
+    const isBusy = this.#records >= busyRecords;
+    if (!isBusy && nowMs - this.#sinceMs < windowMs) return;
+    const percent = isBusy && memoryShare() <= memoryShareMax ? busyPercent : calmPercent;
+    if (percent !== this.#percent) setPercent(percent);
+    this.#percent = percent;
+    this.#sinceMs = nowMs;
+    this.#records = 0;
+  }
+}
