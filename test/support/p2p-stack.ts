@@ -5,6 +5,7 @@ import { Arrivals, type ArrivalsModules } from '../../node/lungs/p2p/arrivals.ts
 import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
 import { assembleStack, startStack } from '../../node/lungs/p2p/stack.ts';
 import type { Connection, Muxer, SecuredConnection, Stack } from '../../node/lungs/p2p/types.ts';
+import type { Clock } from '../../node/ports.ts';
 import { identityFrom, realClock, until } from '../contract/lung-kit.ts';
 
 /** @param running gets the stack. The test stops all that are in it */
@@ -12,11 +13,12 @@ export async function startTestStack(
   running: Stack[],
   seedByte: number,
   turns: Pick<ArrivalsModules, 'atOnce' | 'turnMs'> = { atOnce: () => 16, turnMs: () => 500 },
+  clock: Clock = realClock,
 ): Promise<Stack> {
   const stack = await assembleStack(
     {
       identity: identityFrom(seedByte),
-      clock: realClock,
+      clock,
       gater: {},
       arrivals: new Arrivals({ clock: realClock, ...turns, silentMax: 16 }),
       onRefusedMessage: () => undefined,
@@ -34,9 +36,10 @@ export async function startTestStack(
   return stack;
 }
 
-/** Two stacks that have identified each other, and both ends of their connection. */
-export async function connectedPair(running: Stack[]) {
-  const [listener, dialler] = [await startTestStack(running, 1), await startTestStack(running, 2)];
+/** Two stacks that have identified each other, and both ends of their connection. @param clock the listener's */
+export async function connectedPair(running: Stack[], clock: Clock = realClock) {
+  const listener = await startTestStack(running, 1, undefined, clock);
+  const dialler = await startTestStack(running, 2);
   const gossips = [listener.services.gossip, dialler.services.gossip];
   for (const gossip of gossips) gossip.subscribe('test');
   const dialled = await dialler.dial(listener.getMultiaddrs());

@@ -1,10 +1,11 @@
 /** A member writes yamux frames by hand to a real stack. */
 import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
+import { HandClock } from '../../../test/support/hand-clock.ts';
 import { connectedPair, layersOf, stopAll } from '../../../test/support/p2p-stack.ts';
 import type { Stack } from './types.ts';
 
 const [DATA, WINDOW_UPDATE, PING] = [0, 1, 2];
-const SYN = 1;
+const [SYN, RST] = [1, 8];
 const MIB = 1_048_576;
 const PINGS = Buffer.concat(Array.from({ length: 5000 }, () => header(PING, SYN, 0, 1)));
 
@@ -82,6 +83,65 @@ it('accepts a frame as large as the window, whose last byte comes alone', async 
   noise.send(Buffer.alloc(1));
   await until('the frame has arrived', () => received > 0);
   expect(received).toBe(MIB / 4);
+});
+
+it('closes a connection whose streams together hold too much unread data', async () => {
+  const { listener, dialled, accepted, reason } = await connectedPair(running);
+  await listener.handle('/test', () => undefined);
+  const streams = await Promise.all(Array.from({ length: 12 }, () => dialled.newStream('/test')));
+  for (const stream of streams) stream.send(Buffer.alloc(3 * MIB));
+  await until('closed', () => accepted.status !== 'open');
+  expect(reason()).toBe('too much data is unread');
+});
+
+it.each([
+  ['empty window updates', 60_000, () => header(WINDOW_UPDATE, 0, 1001, 0)],
+  ['empty data', 60_000, () => header(DATA, 0, 1001, 0)],
+  ['new streams', 1_200, (n: number) => header(WINDOW_UPDATE, SYN | RST, 1001 + 2 * n, 0)],
+])('pauses during a flood of %s, and then reads the rest', async (_what, count, frame) => {
+  const clock = new HandClock();
+  const { listener, dialled, accepted } = await connectedPair(running, clock);
+  let isReached = false;
+  await listener.handle('/test', () => void (isReached = true));
+  // A long silence must not allow a longer burst.
+  clock.pass(3_600_000);
+  layersOf(dialled).noise.send(Buffer.concat(Array.from({ length: count }, (_, n) => frame(n))));
+  await until('paused', () => layersOf(accepted).socket.isPaused());
+  const opened = dialled.newStream('/test');
+  await until('the rest is read', () => {
+    clock.pass(500);
+    return isReached;
+  });
+  expect((await opened).status).toBe('open');
+});
+
+it('pauses during a flood of pings, and may close meanwhile', async () => {
+  const clock = new HandClock();
+  const { dialled, accepted } = await connectedPair(running, clock);
+  layersOf(dialled).socket.removeAllListeners('data');
+  for (let i = 0; i < 9; i++) layersOf(dialled).noise.send(PINGS);
+  await until('paused', () => layersOf(accepted).socket.isPaused());
+  accepted.abort(new Error('no heartbeats'));
+  expect(() => clock.pass(60_000)).not.toThrow();
+});
+
+it('keeps 256 streams of a peer open, and counts the refused ones too', async () => {
+  const { dialled, accepted } = await connectedPair(running, new HandClock());
+  const opens = Array.from({ length: 1_200 }, (_, n) => header(WINDOW_UPDATE, SYN, 1001 + 2 * n, 0));
+  layersOf(dialled).noise.send(Buffer.concat(opens));
+  await until('paused', () => layersOf(accepted).socket.isPaused());
+  expect(accepted.streams.filter(({ direction }) => direction === 'inbound').length).toBeLessThanOrEqual(256);
+});
+
+it('does not pause for a burst of 500 exchanges', async () => {
+  const { listener, dialled, accepted } = await connectedPair(running, new HandClock());
+  await listener.handle('/test', () => undefined);
+  for (let i = 0; i < 500; i++) {
+    const stream = await dialled.newStream('/test');
+    stream.send(Buffer.alloc(100));
+    stream.abort(new Error('exchange over'));
+  }
+  expect(layersOf(accepted).socket.isPaused()).toBe(false);
 });
 
 function header(type: number, flags: number, stream: number, length: number): Buffer {

@@ -1,15 +1,21 @@
 /**
- * Bounds what yamux buffers for one connection. Its windows protect us only from peers that follow the protocol.
+ * Bounds the memory and the work of yamux for one connection. Its windows protect us only from honest peers.
  *
  * @see @chainsafe/libp2p-yamux, `muxer.ts`; @libp2p/utils, `abstract-stream-muxer.ts`
  */
 import { FrameError } from '../../errors.ts';
+import type { Clock } from '../../ports.ts';
 import { guardNegotiation, type MuxedStream } from './negotiation.ts';
+import { FRAME_MS, ReadPace, STREAM_MS } from './read-pace.ts';
 import type { MakeMuxers, Muxer, SecuredConnection } from './types.ts';
 
 /** The receive window of a stream: yamux's initial one. yamux would grow it only after a ping, and we send none. */
 export const WINDOW_BYTES = 262_144;
+/** Open streams of the peer; yamux resets further ones. It searches them for each frame. Nodes need under 100. */
+export const INBOUND_STREAMS_MAX = 256;
 const HEADER_BYTES = 12;
+/** The flag of a frame that opens a stream, or asks for a ping on stream 0. */
+const SYN = 1;
 
 /**
  * Frames that may wait for the socket. Streams keep their data while the socket is full, so these are mostly window
@@ -20,23 +26,28 @@ const WAITING_FRAMES_MAX = 32_768;
 /** Bytes that may wait for the socket: the full windows of 128 streams. A peer can grant larger windows than ours. */
 const WAITING_BYTES_MAX = 32 * 1_048_576;
 
+/** Bytes that all streams together may hold without a reader: eight of the largest questions. */
+const UNREAD_BYTES_MAX = 32 * 1_048_576;
+
 /** The private members of yamux's muxer that the limits need. */
 interface Yamux extends Muxer {
   readonly decoder: { readonly buffer: { readonly byteLength: number } };
   /** handles one packet; an error closes the connection */
   onData(packet: unknown): void;
+  handleFrame(frame: { readonly header: { readonly flag: number; readonly streamID: number } }): void;
   onCreateStream(options: unknown): MuxedStream;
   onRemoteStream(stream: MuxedStream): void;
 }
 
-export function withLimits(make: MakeMuxers): MakeMuxers {
+export function withLimits(make: MakeMuxers, clock: Clock): MakeMuxers {
   return (components) => {
     const muxers = make(components);
     const create = muxers.createStreamMuxer.bind(muxers);
     muxers.createStreamMuxer = (connection) => {
       limitBacklog(connection);
       const muxer = create(connection) as Yamux;
-      limitFrames(muxer);
+      limitBuffers(muxer);
+      limitRates(muxer, new ReadPace(connection, clock));
       guardStreams(muxer, () => components.registrar.getProtocols());
       return muxer;
     };
@@ -64,13 +75,27 @@ function limitBacklog(connection: SecuredConnection): void {
   };
 }
 
-/** yamux compares a frame with the window only when all of it has arrived, which may be 4 GiB. */
-function limitFrames(muxer: Yamux): void {
+/**
+ * yamux compares a frame with the window only when all of it has arrived, which may be 4 GiB. It also renews the window
+ * of a stream that nobody reads, until that stream holds 4 MiB.
+ */
+function limitBuffers(muxer: Yamux): void {
   const onData = muxer.onData.bind(muxer);
   muxer.onData = (packet) => {
     onData(packet);
     if (muxer.decoder.buffer.byteLength > HEADER_BYTES + WINDOW_BYTES)
       throw new FrameError('a frame is larger than the window');
+    const unreadBytes = muxer.streams.reduce((sum, stream) => sum + stream.readBufferLength, 0);
+    if (unreadBytes > UNREAD_BYTES_MAX) throw new FrameError('too much data is unread');
+  };
+}
+
+function limitRates(muxer: Yamux, pace: ReadPace): void {
+  const handle = muxer.handleFrame.bind(muxer);
+  muxer.handleFrame = (frame) => {
+    const { flag, streamID } = frame.header;
+    pace.charge(streamID !== 0 && (flag & SYN) !== 0 ? STREAM_MS : FRAME_MS);
+    handle(frame);
   };
 }
 

@@ -17,7 +17,7 @@ import type { Arrivals } from './arrivals.ts';
 import { P2pStartError } from '../../errors.ts';
 import { isUnsupportedListenAddress, reasonOf } from './failures.ts';
 import { greeting } from './greeting.ts';
-import { WINDOW_BYTES, withLimits } from './muxer-limits.ts';
+import { INBOUND_STREAMS_MAX, WINDOW_BYTES, withLimits } from './muxer-limits.ts';
 import { withEarlyMuxer } from './negotiation.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 import type { P2pOptions } from './options.ts';
@@ -116,7 +116,14 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.arrivals),
     connectionEncrypters: [withEarlyMuxer(withQuickLengths(noise({ crypto: noiseCrypto })))],
     streamMuxers: [
-      withLimits(yamux({ enableKeepAlive: false, streamOptions: { maxStreamWindowSize: WINDOW_BYTES } })),
+      withLimits(
+        yamux({
+          enableKeepAlive: false,
+          maxInboundStreams: INBOUND_STREAMS_MAX,
+          streamOptions: { maxStreamWindowSize: WINDOW_BYTES },
+        }),
+        modules.clock,
+      ),
     ],
     connectionGater: modules.gater,
     connectionMonitor: { enabled: false },
