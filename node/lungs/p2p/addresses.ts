@@ -196,18 +196,21 @@ export class AddressBook {
 
   /**
    * A peer says where it listens. That replaces what it said before, so it cannot fill the book by reconnecting. A
-   * withdrawn place goes to another peer that has announced it too.
+   * withdrawn place stays if others have named it too, and goes to the other member that is said to be there.
    */
   announced(peer: NodeId, places: readonly string[], now: number): void {
     if (places.length === 0) return;
     for (const [place, entry] of this.#entries) {
       const isItsOwn = entry.announcer === peer && entry.peer === peer;
       if (!isItsOwn || entry.dialing || places.includes(place)) continue;
-      if (entry.rival?.isAnnouncer) {
-        entry.peer = entry.announcer = entry.rival.peer;
-        entry.rival = null;
-      } else this.#entries.delete(place);
+      const { rival, sources } = entry;
+      sources.remove(peer);
+      entry.peer = rival?.peer ?? peer;
+      entry.announcer = rival?.isAnnouncer ? rival.peer : null;
+      if (entry.proven === peer) entry.proven = null;
+      if (!rival?.hasOthers) entry.rival = null;
     }
+    this.#dropUnnamed();
     for (const place of places) {
       const added = this.add(place, 'found', now, peer, peer) === 'new' && this.#entries.get(place);
       if (added) added.announcer = peer;

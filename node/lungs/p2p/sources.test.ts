@@ -69,6 +69,14 @@ it.each<[string, (book: AddressBook) => void]>([
   expect(textsOf(book)).toContain(PLACE);
 });
 
+it.each([HONEST, null])('still dials a place that a liar withdraws if %s has named it too', (source) => {
+  const book = newBook();
+  book.announced(LIAR, [PLACE], 0);
+  book.add(`${PLACE}/p2p/${ABSENT}`, 'told', 1, source);
+  book.announced(LIAR, [junk(1)], 2);
+  expect(book.takeDue(3, 8, connected)).toMatchObject([{ text: PLACE, peer: ABSENT }]);
+});
+
 it('forgets hearsay about a connected member, and keeps what the member said itself', () => {
   const book = newBook();
   book.add(`${junk(1)}/p2p/${HONEST}`, 'told', 0, LIAR);

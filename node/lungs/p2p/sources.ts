@@ -23,6 +23,10 @@ export class Sources {
     this.#namedAt.set(source, now);
   }
 
+  remove(member: NodeId): void {
+    this.#namedAt.delete(member);
+  }
+
   /** Counts as a repetition if this member is a source; does nothing otherwise. */
   renew(member: NodeId, now: number): void {
     if (this.#namedAt.has(member)) this.add(member, now);

@@ -55,10 +55,10 @@ it('has the places of two members that swap them', () => {
   expect([one, other].map((id) => whereabouts.addressesOf(id))).toEqual([[placeOf(2)], [placeOf(1)]]);
 });
 
-it('drops a withdrawn place although somebody told that another member is there', () => {
+it('drops a withdrawn place although its announcer told that another member is there', () => {
   const { whereabouts, announce } = world();
   announce(LIAR, [placeOf(1)]);
-  whereabouts.add(`${placeOf(1)}/p2p/${HONEST}`, 'told');
+  whereabouts.add(`${placeOf(1)}/p2p/${HONEST}`, 'told', LIAR);
   announce(LIAR, [placeOf(2)]);
   expect(whereabouts.book.list().map(({ text }) => text)).toEqual([SEED, placeOf(2)]);
 });
