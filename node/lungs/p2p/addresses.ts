@@ -164,7 +164,7 @@ export class AddressBook {
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
-    if (isFull && (origin === 'told' || !this.#evict())) return 'full';
+    if (isFull && !this.#evictFor(origin, source)) return 'full';
     const isFixed = origin === 'fixed';
     const entry: Entry = {
       text,
@@ -451,16 +451,14 @@ export class AddressBook {
     return delayMs * (0.5 + 0.5 * this.#rng());
   }
 
-  #evict(): boolean {
-    let oldest: string | null = null;
-    let oldestAt = Infinity;
-    for (const [place, entry] of this.#entries) {
-      if (entry.origin !== 'fixed' && !entry.dialing && entry.sources.freshAt < oldestAt) {
-        oldest = place;
-        oldestAt = entry.sources.freshAt;
-      }
-    }
-    return oldest !== null && this.#entries.delete(oldest);
+  /** Drops the stalest address of the largest share. Hearsay gets room only if that makes the shares more equal. */
+  #evictFor(origin: AddressOrigin, source: Source): boolean {
+    const loose = [...this.#entries.values()].filter((entry) => entry.origin !== 'fixed' && !entry.dialing);
+    const shares = Sources.shares(loose);
+    const [largest = []] = [...shares.values()].sort((a, b) => b.length - a.length);
+    if (origin === 'told' && largest.length <= (shares.get(source)?.length ?? 0) + 1) return false;
+    const place = largest[0] && parseAddress(largest[0].text)?.place;
+    return place !== undefined && this.#entries.delete(place);
   }
 }
 

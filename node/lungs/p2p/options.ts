@@ -58,8 +58,8 @@ export interface P2pKnobs {
   /** addresses known at most, bootstrap included. Default 512 */
   readonly addressesMax: number;
   /**
-   * addresses kept on the word of one member; a further one replaces its oldest. Default 32: two full answers. It takes
-   * `addressesMax` / 32 liars to fill the book
+   * addresses kept on the word of one member; a further one replaces its oldest. Default 32: two full answers. In a
+   * full book, the member with the most addresses loses one
    */
   readonly addressesPerSourceMax: number;
   /** addresses accepted from what one peer announces about itself. Default 4 */

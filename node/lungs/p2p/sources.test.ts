@@ -94,6 +94,30 @@ it('still dials a member that is lost after a long time in which nothing was dia
   expect(book.takeDue(now, 8, connected)).toMatchObject([{ text: PLACE }]);
 });
 
+describe('a book that many liars have filled', () => {
+  it.each([16, 40])('takes what another member tells, with %i liars', (liars) => {
+    const book = newBook();
+    fill(book, liars);
+    expect(book.add(PLACE, 'told', 2, HONEST)).toBe('new');
+    expect(book.list()).toHaveLength(P2P_DEFAULTS.addressesMax);
+  });
+
+  it.each([HONEST, null])('keeps an older address that %s has named, also if a liar repeats it', (source) => {
+    const book = newBook();
+    book.add(PLACE, 'found', 0, identityFrom(10).id);
+    book.add(PLACE, 'found', 0, source);
+    fill(book, 20, 31);
+    expect(textsOf(book)).toContain(PLACE);
+  });
+
+  function fill(book: AddressBook, liars: number, each = P2P_DEFAULTS.addressesPerSourceMax): void {
+    for (let liar = 0; liar < liars; liar += 1) {
+      const { id } = identityFrom(10 + liar);
+      for (let n = 1; n <= each; n += 1) book.add(junk(liar * each + n), 'found', 1, id);
+    }
+  }
+});
+
 function newBook(): AddressBook {
   return new AddressBook(identityFrom(1).id, () => 1, P2P_DEFAULTS);
 }

@@ -37,6 +37,23 @@ export class Sources {
     for (const [source, at] of this.#namedAt) if (at < before) this.#namedAt.delete(source);
   }
 
+  /**
+   * Groups addresses by source, stalest first. An address with several sources counts for the one that has named the
+   * fewest, so a liar with a large share cannot endanger it by repeating it.
+   */
+  static shares<T extends { readonly sources: Sources }>(
+    all: readonly T[],
+  ): ReadonlyMap<Source, readonly T[]> {
+    const counts = new Map<Source, number>();
+    const countOf = (source: Source): number => counts.get(source) ?? 0;
+    for (const { sources } of all)
+      for (const source of sources.#namedAt.keys()) counts.set(source, countOf(source) + 1);
+    return Map.groupBy(
+      all.toSorted((a, b) => a.sources.freshAt - b.sources.freshAt),
+      ({ sources }) => [...sources.#namedAt.keys()].sort((a, b) => countOf(a) - countOf(b))[0] ?? null,
+    );
+  }
+
   /** Leaves this member as a source of only the `max` addresses that it named last. */
   static limit(all: readonly Sources[], member: NodeId, max: number): void {
     const named = all.filter((one) => one.#namedAt.has(member));
