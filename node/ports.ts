@@ -54,6 +54,8 @@ export interface ToldMember {
 /** Members in one message, and addresses of each. */
 export const TOLD_MEMBERS_MAX = 64;
 export const TOLD_ADDRESSES_MAX = 4;
+/** Both lungs forget an address where nobody answers after this time, unless it is named again. A guess. */
+export const ADDRESS_FORGET_MS = 600_000;
 
 export type LungSink = (event: LungEvent) => void;
 

@@ -5,7 +5,7 @@
  *
  * A member is asked at each new link and may lie, so only a limited number of its addresses are passed on.
  */
-import type { Clock } from '../ports.ts';
+import { ADDRESS_FORGET_MS, type Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
 export interface IntroductionsModules {
@@ -42,14 +42,12 @@ export const INTRODUCTIONS_DEFAULTS: IntroductionsOptions = { firstMs: 0, retryM
 export const INTRODUCTIONS_TO_HTTP: IntroductionsOptions = { firstMs: 1_000, retryMinMs: 1_000, triesMax: 3 };
 
 /**
- * Different addresses taken from one member within `WINDOW_MS`: two full answers. A guess; a liar with many more pushes
- * the addresses of others out of a lung.
+ * Different addresses taken from one member within `ADDRESS_FORGET_MS`: two full answers. A guess; a liar with many
+ * more pushes the addresses of others out of a lung.
  */
 const ADDRESSES_PER_MEMBER_MAX = 32;
-/** After this time the lungs forget an address where nobody answers (`addressForgetMs`). */
-const WINDOW_MS = 600_000;
 /** Members that the other lung lacks are asked again this often, so before it forgets their addresses. */
-const REFRESH_MS = WINDOW_MS / 2;
+const REFRESH_MS = ADDRESS_FORGET_MS / 2;
 
 export class Introductions {
   readonly #modules: IntroductionsModules;
@@ -108,7 +106,7 @@ export class Introductions {
 
   #mayTake(peer: NodeId, address: string): boolean {
     const now = this.#modules.clock.monotonicMs();
-    if (now - this.#takenSince >= WINDOW_MS) {
+    if (now - this.#takenSince >= ADDRESS_FORGET_MS) {
       this.#taken.clear();
       this.#takenSince = now;
     }

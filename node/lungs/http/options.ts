@@ -2,6 +2,7 @@
  * The knobs of the HTTP lung, for both its client and its server side. Settings that depend on the deployment have no
  * default.
  */
+import { ADDRESS_FORGET_MS } from '../../ports.ts';
 import type { Proxies } from './proxies.ts';
 
 export interface HttpLungSettings {
@@ -66,7 +67,7 @@ export const HTTP_LUNG_DEFAULTS: HttpLungKnobs = {
   probeFirstMs: 250,
   probeMaxMs: 10_000,
   failuresMax: 3,
-  addressForgetMs: 600_000,
+  addressForgetMs: ADDRESS_FORGET_MS,
   sitesMax: 1024,
   holding: HOLDING_DEFAULTS,
 };

@@ -1,6 +1,7 @@
 /**
  * The knobs of the P2P lung. `P2P_DEFAULTS` is the tuned set; settings that depend on the deployment have none.
  */
+import { ADDRESS_FORGET_MS } from '../../ports.ts';
 import type { PrivateNetwork } from './private-network.ts';
 
 export interface P2pSettings {
@@ -109,7 +110,7 @@ export const P2P_DEFAULTS: P2pKnobs = {
   dialTimeoutsMs: [500, 1000, 500, 2000],
   handshakeTimeoutMs: 3000,
   dialsMax: 16,
-  addressForgetMs: 600_000,
+  addressForgetMs: ADDRESS_FORGET_MS,
   addressesMax: 512,
   addressesPerSourceMax: 32,
   addressesPerPeerMax: 4,
