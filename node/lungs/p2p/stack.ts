@@ -16,6 +16,7 @@ import { identityFromSeed } from '../../protocol/state/signature.ts';
 import type { Arrivals } from './arrivals.ts';
 import { P2pStartError } from '../../errors.ts';
 import { isUnsupportedListenAddress, reasonOf } from './failures.ts';
+import { clearCachesWhenClockGoesBack } from './gossip-caches.ts';
 import { greeting } from './greeting.ts';
 import { INBOUND_STREAMS_MAX, WINDOW_BYTES, withLimits } from './muxer-limits.ts';
 import { withEarlyMuxer } from './negotiation.ts';
@@ -194,6 +195,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     return TopicValidatorResult.Reject;
   });
   forgetPastPeers(stack, 2 * options.connectionsMax);
+  clearCachesWhenClockGoesBack(stack);
   return stack;
 }
 
