@@ -1,7 +1,8 @@
 /** A member writes yamux frames by hand to a real stack. */
-import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
+import { realClock, timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../test/support/hand-clock.ts';
 import { connectedPair, layersOf, stopAll } from '../../../test/support/p2p-stack.ts';
+import type { Clock } from '../../ports.ts';
 import type { Stack } from './types.ts';
 
 const [DATA, WINDOW_UPDATE, PING] = [0, 1, 2];
@@ -15,7 +16,7 @@ afterEach(() => stopAll(running));
 afterAll(timersEnded);
 
 it('closes a connection whose peer sends pings and reads no answers', async () => {
-  const { dialled, accepted, reason } = await connectedPair(running);
+  const { dialled, accepted, reason } = await connectedPair(running, racingClock());
   layersOf(accepted).socket.cork();
   for (let i = 0; i < 10; i++) layersOf(dialled).noise.send(PINGS);
   await until('closed', () => accepted.status !== 'open');
@@ -34,7 +35,7 @@ it('closes a connection whose peer grants windows and reads no data', async () =
 });
 
 it('counts only the frames that wait now', async () => {
-  const { dialled, accepted } = await connectedPair(running);
+  const { dialled, accepted } = await connectedPair(running, racingClock());
   const [ours, theirs] = [layersOf(accepted), layersOf(dialled)];
   // The dialler's yamux would refuse answers to pings that it has not sent.
   theirs.socket.removeAllListeners('data');
@@ -119,7 +120,7 @@ it('pauses during a flood of pings, and may close meanwhile', async () => {
   const clock = new HandClock();
   const { dialled, accepted } = await connectedPair(running, clock);
   layersOf(dialled).socket.removeAllListeners('data');
-  for (let i = 0; i < 9; i++) layersOf(dialled).noise.send(PINGS);
+  layersOf(dialled).noise.send(PINGS);
   await until('paused', () => layersOf(accepted).socket.isPaused());
   accepted.abort(new Error('no heartbeats'));
   expect(() => clock.pass(60_000)).not.toThrow();
@@ -143,6 +144,12 @@ it('does not pause for a burst of 500 exchanges', async () => {
   }
   expect(layersOf(accepted).socket.isPaused()).toBe(false);
 });
+
+/** A second passes with each reading, so no rate is ever exceeded. */
+function racingClock(): Clock {
+  let now = 0;
+  return { ...realClock, monotonicMs: () => (now += 1_000) };
+}
 
 function header(type: number, flags: number, stream: number, length: number): Buffer {
   const bytes = Buffer.alloc(12);

@@ -14,7 +14,7 @@ export const WINDOW_BYTES = 262_144;
 /** Open streams of the peer; yamux resets further ones. It searches them for each frame. Nodes need under 100. */
 export const INBOUND_STREAMS_MAX = 256;
 const HEADER_BYTES = 12;
-/** The flag of a frame that opens a stream, or asks for a ping on stream 0. */
+/** The flag of a frame that opens a stream. A ping has it too, and counts the same. */
 const SYN = 1;
 
 /**
@@ -34,7 +34,7 @@ interface Yamux extends Muxer {
   readonly decoder: { readonly buffer: { readonly byteLength: number } };
   /** handles one packet; an error closes the connection */
   onData(packet: unknown): void;
-  handleFrame(frame: { readonly header: { readonly flag: number; readonly streamID: number } }): void;
+  handleFrame(frame: { readonly header: { readonly flag: number } }): void;
   onCreateStream(options: unknown): MuxedStream;
   onRemoteStream(stream: MuxedStream): void;
 }
@@ -93,8 +93,7 @@ function limitBuffers(muxer: Yamux): void {
 function limitRates(muxer: Yamux, pace: ReadPace): void {
   const handle = muxer.handleFrame.bind(muxer);
   muxer.handleFrame = (frame) => {
-    const { flag, streamID } = frame.header;
-    pace.charge(streamID !== 0 && (flag & SYN) !== 0 ? STREAM_MS : FRAME_MS);
+    pace.charge((frame.header.flag & SYN) === 0 ? FRAME_MS : STREAM_MS);
     handle(frame);
   };
 }
