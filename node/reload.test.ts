@@ -52,6 +52,14 @@ it('does not open writes because a token is gone', () => {
   expect(plan.needRestart).toEqual(['AETHEL_API_TOKEN']);
 });
 
+it('revokes what is no longer set, as long as clients still need some token', () => {
+  const single = read({ AETHEL_API_TOKEN: 'the-token-of-before' });
+  const listed = { ...single, api: { ...single.api, token: null, tokens: new Map(), tokensFile: 'tokens' } };
+  expect(planReload(single, listed).config.api).toEqual(listed.api);
+  expect(planReload(listed, single).config.api).toEqual(single.api);
+  expect(planReload(listed, read({})).config.api).toEqual(listed.api);
+});
+
 function read(env: Readonly<Record<string, string>>): Config {
   const none = (): Uint8Array => {
     throw Object.assign(new Error('none'), { code: 'ENOENT' });

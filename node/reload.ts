@@ -43,10 +43,10 @@ export function withSecretsOf(running: Config, read: Config): Config {
   };
 }
 
-/** Giving up tokens would open the node to more clients. That takes a restart, so that a slip cannot do it. */
+/** Giving up all tokens would open the node to more clients. That takes a restart, so that a slip cannot do it. */
 function withTokensOf(running: Config['api'], read: Config['api']): Config['api'] {
-  const { token, tokenFile } = running.token !== null && read.token === null ? running : read;
-  const { tokens, tokensFile } = running.tokens !== null && read.tokens === null ? running : read;
+  const { token, tokenFile, tokens, tokensFile } =
+    read.token === null && read.tokens === null ? running : read;
   return { ...running, token, tokenFile, tokens, tokensFile };
 }
 
