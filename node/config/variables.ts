@@ -62,7 +62,7 @@ export const Variables = z.object({
   AETHEL_STATE_DIR: path().default('./.aethel/state'),
   /** a directory that replicas share; each takes one slot of it */
   AETHEL_STATE_SLOTS: path().optional(),
-  /** default: half of the memory available to the machine or its container, see memory.ts */
+  /** the default follows from the memory of the machine or its container, see memory.ts */
   AETHEL_STATE_BYTES_MAX: integer(65_536, 10 ** 14).optional(),
   /** space that the records may take in the store; default: limited only by the disk */
   AETHEL_STORE_BYTES_MAX: integer(65_536, 10 ** 15).optional(),

@@ -1,6 +1,6 @@
 /**
  * The node's metrics for Prometheus, in a registry of their own. Counters follow events, gauges are read from the
- * status at each scrape, and durations are passed in. Labels have few fixed values: never a peer, a key or a reason.
+ * status at each scrape, and durations are passed in. Labels have few fixed values: never a peer, a key or free text.
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import type { CountBytes, LatticeApi, NodeStatus, OperatorAction, TrafficKind } from '../ports.ts';

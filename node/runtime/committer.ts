@@ -241,8 +241,8 @@ export class Committer {
       const hasWriters = group.held.some(({ type }) => type === 'reply');
       // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
       const committed = this.#commit(group, this.#knowledge.next(this.#modules.core.knowledge()));
-      // Computed while the disk works. Only writers need this root. In back-to-back commits, as during a snapshot,
-      // computing it would take longer than storing the records.
+      // Only writers need this root. In back-to-back commits, as during a snapshot, computing it would take longer
+      // than storing the records.
       const state = hasWriters ? this.#state() : null;
       if (!(await committed)) return this.#abandon();
       this.#durableState = state ?? (this.#gathering === null ? this.#state() : this.#durableState);
