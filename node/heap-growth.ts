@@ -17,11 +17,11 @@ export const HEAP_GROWTH = {
   /** Full collections then take 4 % of a snapshot's processor time instead of 22 %. Raising it costs memory. */
   busyPercent: 150,
   /** A node is busy from this many records in a window. A guess: fewer rarely cause a full collection. */
-  busyRecords: 1_000,
+  busyRecords: 2_000,
   /** The heap stays small above this share of the memory limit. A guess. */
   memoryShareMax: 0.5,
   /** A guess: longer than the time between two pages of a snapshot. */
-  windowMs: 1_000,
+  windowMs: 2_000,
 } as const;
 
 export class HeapGrowth {
