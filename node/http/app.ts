@@ -13,6 +13,7 @@ import { setSecurityHeaders } from './answer.ts';
 import { readerCheck, writerCheck } from './auth.ts';
 import { isOpen } from './calls.ts';
 import { docRoutes } from './doc-routes.ts';
+import { BACKPRESSURE_DEFAULTS, type BackpressureOptions } from './backpressure.ts';
 import { backupRoutes } from './backup-route.ts';
 import { keyRoutes } from './key-routes.ts';
 import { logRoutes } from './log-routes.ts';
@@ -73,6 +74,8 @@ export interface AppOptions {
   readonly waitMaxMs?: number;
   /** held requests at a time; any beyond are answered at once, like a short poll; default 1024 (a guess) */
   readonly parkedMax?: number;
+  /** limits of the memory for writes */
+  readonly backpressure?: Partial<BackpressureOptions>;
   /** limits of the memory for listings */
   readonly pages?: Partial<PagesOptions>;
   /** limits of the table for Idempotency-Key */
@@ -132,6 +135,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
       bodyBytesMax: options.bodyBytesMax ?? 1_048_576,
       waitMaxMs: Math.min(options.waitMaxMs ?? WAIT_SECONDS_MAX * 1000, WAIT_SECONDS_MAX * 1000),
       parkedMax: options.parkedMax ?? 1024,
+      backpressure: { ...BACKPRESSURE_DEFAULTS, ...options.backpressure },
       pages: { ...PAGES_DEFAULTS, ...options.pages },
       replays: { ...REPLAYS_DEFAULTS, ...options.replays },
       streamsMax: options.streamsMax ?? 64,

@@ -11,13 +11,19 @@ import { describeIssues } from './problems.ts';
 /** No two `*` can match the same spaces, which would make backtracking take quadratic time. */
 const JSON_TYPE = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
 
+/** This much of a body is read without asking for room. All connections together then hold 16 MiB. */
+const UNASKED_BYTES = 4_096;
+
+/** Resolves when there is memory for a body of this size. Rejects with HttpProblem when there is none. */
+type MakeRoom = (bytes: number) => Promise<void>;
+
 /** Reads a body that must fit the schema. Rejects with HttpProblem. */
 export async function readBody<S extends z.ZodType>(
   request: IncomingMessage,
   schema: S,
   bytesMax: number,
 ): Promise<z.infer<S>> {
-  return parseBody(await readJson(request, bytesMax), schema);
+  return parseBody(parseJsonBody(await readJsonBytes(request, bytesMax)), schema);
 }
 
 /** For routes that also need the exact text of the body. @throws HttpProblem */
@@ -27,8 +33,15 @@ export function parseBody<S extends z.ZodType>({ value }: ExactJson, schema: S):
   return body.data;
 }
 
-/** @throws HttpProblem, or rejects with it */
-export function readJson(request: IncomingMessage, bytesMax: number): Promise<ExactJson> {
+/**
+ * @param makeRoom called once for a large body. Reading pauses meanwhile, and the result never settles earlier
+ * @throws HttpProblem, or rejects with it
+ */
+export function readJsonBytes(
+  request: IncomingMessage,
+  bytesMax: number,
+  makeRoom?: MakeRoom,
+): Promise<Uint8Array> {
   const type = request.headers['content-type'] ?? '';
   if (type !== 'application/json' && !JSON_TYPE.test(type.trimEnd())) {
     throw new HttpProblem('unsupported-media-type', 'The body must be application/json in UTF-8.');
@@ -41,34 +54,56 @@ export function readJson(request: IncomingMessage, bytesMax: number): Promise<Ex
     );
   }
   if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw tooLarge(bytesMax);
-  return readBytes(request, bytesMax).then(parsed);
+  return readBytes(request, bytesMax, makeRoom);
 }
 
-function parsed(bytes: Uint8Array): ExactJson {
+/** @throws HttpProblem */
+export function parseJsonBody(bytes: Uint8Array): ExactJson {
   if (bytes.length === 0) throw new HttpProblem('bad-request', 'The body is empty.');
   return parseJsonExactly(bytes);
 }
 
-function readBytes(request: IncomingMessage, bytesMax: number): Promise<Uint8Array> {
+function readBytes(request: IncomingMessage, bytesMax: number, makeRoom?: MakeRoom): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
-  let chunks: Buffer[] = [];
+  /** null: the rest of the body is dropped */
+  let chunks: Buffer[] | null = [];
   let length = 0;
-  request.on('data', (chunk: Buffer) => {
+  let room: Promise<unknown> | null = null;
+  const afterRoom = (settle: () => void): void => (room === null ? settle() : void room.then(settle));
+  const fail = (problem: unknown): void => {
+    chunks = null;
+    reject(problem);
+  };
+  const onData = (chunk: Buffer): void => {
     length += chunk.length;
-    if (length <= bytesMax) chunks.push(chunk);
-    else {
-      chunks = [];
+    chunks?.push(chunk);
+    if (length > bytesMax) {
       request.pause();
-      reject(tooLarge(bytesMax));
+      fail(tooLarge(bytesMax));
+    } else if (length > UNASKED_BYTES && room === null && makeRoom !== undefined) {
+      request.pause();
+      // A refused body is read to its end too, so that its client gets the answer instead of a reset.
+      room = makeRoom(Number(request.headers['content-length'] ?? bytesMax))
+        .catch(fail)
+        .then(() => request.resume());
     }
-  });
-  request.on('end', () =>
-    resolve(chunks.length === 1 && chunks[0] !== undefined ? chunks[0] : Buffer.concat(chunks)),
-  );
-  request.on('error', () =>
-    reject(new HttpProblem('bad-request', 'The connection closed before the whole body had arrived.')),
-  );
+  };
+  const onEnd = (): void => {
+    // An idle connection keeps its last request, and these listeners would keep the body.
+    if (length > UNASKED_BYTES) request.off('data', onData).off('end', onEnd).off('error', onError);
+    afterRoom(() => resolve(joined(chunks?.splice(0) ?? [])));
+  };
+  const onError = (): void => afterRoom(() => fail(cutShort()));
+  request.on('data', onData).on('end', onEnd).on('error', onError);
   return promise;
+}
+
+function joined(chunks: readonly Buffer[]): Buffer {
+  return chunks.length === 1 && chunks[0] !== undefined ? chunks[0] : Buffer.concat(chunks);
+}
+
+function cutShort(): HttpProblem {
+  return new HttpProblem('bad-request', 'The connection closed before the whole body had arrived.');
 }
 
 /** The rest of the body is not read: the connection closes after the answer. */

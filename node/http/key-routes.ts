@@ -15,7 +15,8 @@ import {
   type Prepared,
 } from './answer.ts';
 import { assertCovered } from './auth.ts';
-import { parseBody, readJson } from './body.ts';
+import { Backpressure } from './backpressure.ts';
+import { parseBody } from './body.ts';
 import { etag, ifMatch, ifNoneMatch, includes, preconditionOf, weakTagsNote } from './etags.ts';
 import { Replays } from './idempotency.ts';
 import type { ExactJson } from './json.ts';
@@ -23,7 +24,7 @@ import { HttpProblem } from '../errors.ts';
 import { describeIssues, sendProblem } from './problems.ts';
 import { hasQuery, parseQuery } from './query.ts';
 import type { PlainHandler, RouteContext } from './route-context.ts';
-import { BatchRequest, EntryQuery, Key, PutRequest } from './schemas.ts';
+import { BATCH_ENTRIES_MAX, BatchRequest, EntryQuery, Key, PutRequest } from './schemas.ts';
 import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
 import { ackDemandOf, acksText, LOCAL, write, writtenOf } from './writes.ts';
 
@@ -37,6 +38,7 @@ export interface KeyRoutes {
 export function keyRoutes(context: RouteContext): KeyRoutes {
   const { api, assertWriter, limits } = context;
   const replays = new Replays(limits.replays);
+  const backpressure = new Backpressure(limits.bodyBytesMax, limits.backpressure);
 
   return {
     get(request, response, key) {
@@ -62,48 +64,61 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       return show(read, null);
     },
 
-    async put(request, response, key) {
+    put(request, response, key) {
       const writable = assertWriter(request);
       const acks = ackDemandOf(context, request);
       assertKey(key);
       assertCovered(writable, key);
       assertNoDots(key);
       const precondition = preconditionOf(request);
-      const json = await readJson(request, limits.bodyBytesMax);
-      const body = parseBody(json, PutRequest);
-      await writeOne(request, response, entryOf(key, json, body), precondition, acks);
+      return backpressure.withBody(request, 1, (json) =>
+        writeOne(request, response, entryOf(key, json, parseBody(json, PutRequest)), precondition, acks),
+      );
     },
 
-    async remove(request, response, key) {
+    remove(request, response, key) {
       const writable = assertWriter(request);
       const acks = ackDemandOf(context, request);
       assertKey(key);
       assertCovered(writable, key);
       const precondition = preconditionOf(request);
-      await writeOne(request, response, { key, value: null }, precondition, acks);
+      return backpressure.withoutBody(() =>
+        writeOne(request, response, { key, value: null }, precondition, acks),
+      );
     },
 
-    async batch(request, response) {
+    batch(request, response) {
       const writable = assertWriter(request);
       const acks = ackDemandOf(context, request);
       assertUnconditional(request);
-      const entries = readBatch(await readJson(request, limits.bodyBytesMax));
-      for (const { key } of entries) assertCovered(writable, key);
-      const reply = await replays.once(
-        request,
-        () => JSON.stringify(entries),
-        async () => {
-          const outcome = writtenOf(request, await write(context, request, entries, null, acks));
-          const { written, root } = outcome;
-          const text =
-            `{"success":true,"entries":[${written.map(writtenText).join(',')}],"count":${written.length},` +
-            `"merkle_root":"${root}",${acksText(outcome)}}`;
-          return { status: 200, text, headers: NO_HEADERS };
-        },
-      );
-      sendJson(response, reply.status, reply.text, reply.headers);
+      return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
+        const entries = readBatch(json);
+        for (const { key } of entries) assertCovered(writable, key);
+        return writeBatch(request, response, entries, acks);
+      });
     },
   };
+
+  async function writeBatch(
+    request: IncomingMessage,
+    response: ServerResponse,
+    entries: readonly WriteEntry[],
+    acks: AckDemand | null,
+  ): Promise<void> {
+    const reply = await replays.once(
+      request,
+      () => JSON.stringify(entries),
+      async () => {
+        const outcome = writtenOf(request, await write(context, request, entries, null, acks));
+        const { written, root } = outcome;
+        const text =
+          `{"success":true,"entries":[${written.map(writtenText).join(',')}],"count":${written.length},` +
+          `"merkle_root":"${root}",${acksText(outcome)}}`;
+        return { status: 200, text, headers: NO_HEADERS };
+      },
+    );
+    sendJson(response, reply.status, reply.text, reply.headers);
+  }
 
   async function writeOne(
     request: IncomingMessage,

@@ -89,8 +89,8 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'Um defeito no nó impediu a resposta. O log tem os detalhes; por favor, relate-os.',
   ],
   unavailable: [
-    'The node is busy: too many connections, listings or streams. Try again after `Retry-After`, or use another node.',
-    'O nó está ocupado: conexões, listagens ou fluxos demais. Tente de novo após `Retry-After`, ou use outro nó.',
+    'The node is busy: too many connections, writes, listings or streams. Wait for `Retry-After`, or use another node.',
+    'O nó está ocupado: conexões, escritas, listagens ou fluxos demais. Aguarde `Retry-After`, ou use outro nó.',
   ],
   'too-few-members': [
     'Too few members can be reached. Nothing was written. Check the other nodes, or use a smaller `w`.',

@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RequestHandler } from 'express';
 import type { LatticeApi, OperatorAction } from '../ports.ts';
+import type { BackpressureOptions } from './backpressure.ts';
 import type { ReplaysOptions } from './idempotency.ts';
 import type { PagesOptions } from './pages.ts';
 import type { ReaderCheck, WriterCheck } from './auth.ts';
@@ -29,6 +30,7 @@ interface RouteLimits {
   readonly bodyBytesMax: number;
   readonly waitMaxMs: number;
   readonly parkedMax: number;
+  readonly backpressure: BackpressureOptions;
   readonly pages: PagesOptions;
   readonly replays: ReplaysOptions;
   readonly streamsMax: number;

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { Digest, EpochMs, JsonValue, Key, KeyPart, PeerId } from './fields.ts';
 
 /** Entries of one batch. */
-const BATCH_ENTRIES_MAX = 1000;
+export const BATCH_ENTRIES_MAX = 1000;
 /** How long a write waits for acknowledgements by default, in ms. A guess: longer than two failovers. */
 export const ACK_TIMEOUT_MS = 5000;
 const ACK_TIMEOUT_MS_MAX = 60_000;

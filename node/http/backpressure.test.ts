@@ -1,0 +1,98 @@
+import type { IncomingMessage } from 'node:http';
+import { connect, type Socket } from 'node:net';
+import { useClosables } from '../../test/support/closables.ts';
+import { FakeLattice } from '../../test/support/fake-lattice.ts';
+import { call, eventually } from '../../test/support/http-client.ts';
+import { createApp } from './app.ts';
+import type { BackpressureOptions } from './backpressure.ts';
+import { HttpServer } from './server.ts';
+
+const ONE_AT_A_TIME = { weightMax: 1, waitingMax: 1, waitMsMax: 60_000 };
+const LARGE = 'v'.repeat(20_000);
+const servers = useClosables<HttpServer>();
+
+it.each(['receiving', 'largeWrites'])(
+  'delays a large write, and refuses the next, while %s is full',
+  async (room) => {
+    const { api, put } = await serve({ [room]: ONE_AT_A_TIME });
+    const answers = ['a', 'b', 'c'].map((key) => put(key, LARGE));
+    expect(await Promise.race(answers)).toMatchObject({ status: 503, headers: { 'retry-after': '1' } });
+    expect(api.begun).toBe(1);
+    answers.push(put('small', 'v'));
+    await eventually(() => api.begun === 2);
+    api.disk.resolve();
+    expect((await Promise.all(answers)).filter(({ status }) => status === 201)).toHaveLength(3);
+    expect(api.values.size).toBe(3);
+  },
+);
+
+it('counts a small write until it ends, also after its client has hung up', async () => {
+  const { api, put, port } = await serve({ smallWrites: { ...ONE_AT_A_TIME, waitingMax: 0 } });
+  const client = send(port, 11, '{"value":1}');
+  await eventually(() => api.begun === 1);
+  client.resetAndDestroy();
+  expect((await call(port, 'DELETE', '/api/lattice/state/k')).status).toBe(503);
+  api.disk.resolve();
+  expect((await put('later', 'v')).status).toBe(201);
+});
+
+it('gets back the room of clients that hang up while they send or wait', async () => {
+  const { api, put, port, requests } = await serve({ receiving: ONE_AT_A_TIME });
+  api.disk.resolve();
+  const sending = send(port, 50_000, LARGE);
+  await eventually(() => requests[0]?.readableDidRead === true);
+  const waiting = send(port, 50_000, LARGE);
+  await eventually(() => requests[1]?.isPaused() === true);
+  waiting.resetAndDestroy();
+  await eventually(() => requests[1]?.destroyed === true);
+  sending.resetAndDestroy();
+  await eventually(() => requests[0]?.destroyed === true);
+  expect((await put('k', LARGE)).status).toBe(201);
+});
+
+it('gets back the room of writes that fail', async () => {
+  const { api, put, port } = await serve({ receiving: ONE_AT_A_TIME, largeWrites: ONE_AT_A_TIME });
+  api.disk.resolve();
+  expect((await call(port, 'PUT', '/api/lattice/state/k', { body: LARGE })).status).toBe(400);
+  api.failure = new Error('broken');
+  expect((await put('k', LARGE)).status).toBe(500);
+  api.failure = null;
+  expect((await put('k', LARGE)).status).toBe(201);
+});
+
+class StalledLattice extends FakeLattice {
+  readonly disk = Promise.withResolvers<void>();
+  begun = 0;
+
+  override async write(...write: Parameters<FakeLattice['write']>): ReturnType<FakeLattice['write']> {
+    this.begun += 1;
+    await this.disk.promise;
+    return super.write(...write);
+  }
+}
+
+async function serve(backpressure: Partial<BackpressureOptions>) {
+  const api = new StalledLattice();
+  const requests: IncomingMessage[] = [];
+  const logger = { error() {}, warn() {}, info() {}, debug() {} };
+  const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+  servers.push(server);
+  server.serve(
+    createApp(
+      { api, logger, metricsText: async () => '', began: (request) => requests.push(request) },
+      { apiToken: null, insecure: false, backpressure },
+    ),
+  );
+  const port = await server.listen();
+  const put = (key: string, value: string) =>
+    call(port, 'PUT', `/api/lattice/state/${key}`, { body: { value } });
+  return { api, put, port, requests };
+}
+
+/** Sends a PUT whose body may be shorter than it announces. */
+function send(port: number, length: number, body: string): Socket {
+  const socket = connect(port, '127.0.0.1');
+  const headers = `Host: localhost\r\nContent-Type: application/json\r\nContent-Length: ${length}`;
+  socket.write(`PUT /api/lattice/state/k HTTP/1.1\r\n${headers}\r\n\r\n${body}`);
+  return socket;
+}
