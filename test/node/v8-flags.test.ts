@@ -28,7 +28,7 @@ it(
     const probe = join(newDirectory(), 'probe.cjs');
     writeFileSync(probe, PROBE);
     const { node } = await startedNode(nodes, { NODE_OPTIONS: `--require ${probe}` });
-    await node.says('--no-allocation-site-pretenuring before', BUDGET_MS);
+    await node.says('--invocation-count-for-turbofan=30000 before', BUDGET_MS);
     expect(node.output.match(/ before \[.*\]/g)).toEqual(Array.from({ length: 4 }, () => ' before []'));
   },
   2 * BUDGET_MS,

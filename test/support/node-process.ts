@@ -46,6 +46,10 @@ export class NodeProcess {
     this.#child = child;
   }
 
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
   /** How long its main thread has had work but no processor since its start, ms. Only Linux tells. */
   get starvedMs(): number {
     const file = `/proc/${this.#child?.pid}/schedstat`;
