@@ -52,6 +52,8 @@ export interface Outside {
   readonly tokens: () => Pick<Config['api'], 'token' | 'tokens'>;
   /** the paths of the files with secrets; a reload may change them */
   readonly secretFiles: readonly (() => string | null)[];
+  /** by path: the marks of these files when the settings were read */
+  readonly fileMarks: ReadonlyMap<string, string | null>;
   readonly onSecretChange: () => void;
   /** called after each step of the core, with the number of records that it stores or sends */
   readonly stepped?: (records: number) => void;
@@ -211,7 +213,8 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
   });
 
   const secretWatches = outside.secretFiles.map(
-    (file) => new SecretWatch({ clock, file, changed: outside.onSecretChange }),
+    (file) =>
+      new SecretWatch({ clock, file, changed: outside.onSecretChange }, outside.fileMarks.get(file() ?? '')),
   );
   const lifecycle = new Lifecycle(
     {

@@ -46,6 +46,7 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
       end: () => void stop(),
       tokens: () => config.api,
       secretFiles: [],
+      fileMarks: new Map(),
       onSecretChange: () => undefined,
     });
     let stopping: Promise<void> | null = null;

@@ -27,10 +27,12 @@ async function runNode(): Promise<void> {
   if (short !== null) return fail(EXIT.config, short);
   const { loadConfig } = await import('./config.ts');
   const { disk } = await import('./config/exposure.ts');
+  const { marking } = await import('./config/file-marks.ts');
+  const fileMarks = new Map<string, string | null>();
   const readConfig = (): Config => loadConfig(process.env, disk);
   let config: Config;
   try {
-    config = readConfig();
+    config = loadConfig(process.env, marking(disk, fileMarks));
   } catch (error) {
     if (error instanceof ConfigError) return fail(error.exitCode, error.message);
     throw error;
@@ -90,6 +92,7 @@ async function runNode(): Promise<void> {
         () => config.tls.keyFile,
         () => config.tls.clientCaFile,
       ],
+      fileMarks,
       onSecretChange: () => reload(() => withSecretsOf(config, readConfig())),
     });
   } catch (error) {

@@ -2,7 +2,7 @@
  * Checks about once a second whether a file with secrets has changed. A change counts when two checks in a row see the
  * same file, so that nobody reads a file that is still being written.
  */
-import { statSync } from 'node:fs';
+import { markOf } from '../config/file-marks.ts';
 import { lookAgain } from '../look-again.ts';
 import type { Clock } from '../ports.ts';
 
@@ -23,9 +23,11 @@ export class SecretWatch {
   #seen: string | null;
   #cancel: () => void = () => undefined;
 
-  constructor(modules: SecretWatchModules) {
+  /** @param known the mark of the file when the node read it; default: its mark now */
+  constructor(modules: SecretWatchModules, known = markOf(modules.file())) {
     this.#modules = modules;
-    this.#known = this.#seen = markOf(modules.file());
+    this.#known = known;
+    this.#seen = markOf(modules.file());
   }
 
   start(): void {
@@ -43,16 +45,5 @@ export class SecretWatch {
     if (mark === null || mark === this.#known || !isSettled) return;
     this.#known = mark;
     this.#modules.changed();
-  }
-}
-
-/** Changes whenever the file is written or replaced; null: there is no file, or `stat` failed. */
-function markOf(file: string | null): string | null {
-  if (file === null) return null;
-  try {
-    const { ino, mtimeMs, ctimeMs, size } = statSync(file);
-    return [ino, mtimeMs, ctimeMs, size].join();
-  } catch {
-    return null;
   }
 }

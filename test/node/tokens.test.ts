@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { runToken } from '../../node/token-command.ts';
 import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
-import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
+import { environment, freePort, NodeProcess, startedNode, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
 const BUDGET_MS = 60_000;
@@ -26,6 +26,25 @@ it(
     await until(async () => ((await put(second, 'b/1')) < 300 ? true : null), nodes, BUDGET_MS);
     // The node may have read the file between the two commands.
     await until(async () => ((await put(first, 'a/1')) === 401 ? true : null), nodes, BUDGET_MS);
+  },
+  2 * BUDGET_MS,
+);
+
+it(
+  'a node refuses a token that was revoked while it started',
+  async () => {
+    const file = join(newDirectory(), 'api.tokens');
+    const headers = { Authorization: `Bearer ${runToken(['add', 'leaked', 'write'], file)}` };
+    const [node, port] = [new NodeProcess(), await freePort()];
+    const url = `http://127.0.0.1:${port}`;
+    nodes.push(node);
+    node.start(environment(port, { AETHEL_API_TOKENS_FILE: file }));
+    // The node listens after it has read its settings, and before it loads its state.
+    await until(() => talk(`${url}/health`), nodes, BUDGET_MS);
+    runToken(['revoke', 'leaked'], file);
+    const put = async (): Promise<number> =>
+      (await talk(keyUrl(url, 'a'), 'PUT', { value: 1 }, headers)).status;
+    await until(async () => ((await put()) === 401 ? true : null), nodes, BUDGET_MS);
   },
   2 * BUDGET_MS,
 );
