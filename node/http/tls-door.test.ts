@@ -1,4 +1,4 @@
-import { request as requestHttps, type RequestOptions } from 'node:https';
+import { Agent, request as requestHttps, type RequestOptions } from 'node:https';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
@@ -51,6 +51,20 @@ const STATUS = '/api/lattice/p2p/status';
     // With TLS 1.3, the refusal may come before or after the client's request.
     await expect(ask(port, { ca: ca.pem })).rejects.toThrow(/certificate|ECONNRESET|hang up/);
     expect((await ask(port, { ca: ca.pem, ...ca.server })).status).toBe(200);
+  });
+
+  it('closes open connections when the authority of clients changes, and only then', async () => {
+    const clientCa = Buffer.from(ca.pem);
+    const { port, server } = await start({ clientCa });
+    const other = throwAwayCa(['IP:127.0.0.1']);
+    const client = { ca: ca.pem, ...ca.server, agent: new Agent({ keepAlive: true, maxSockets: 1 }) };
+    await ask(port, client);
+    // The client does not trust this certificate, so only its open connection can work.
+    await server.secure({ ...optionsOf(other), clientCa: Buffer.from(clientCa) });
+    expect((await ask(port, client)).status).toBe(200);
+    await server.secure({ ...optionsOf(ca), clientCa: Buffer.from(other.pem) });
+    other.end();
+    await expect(ask(port, client)).rejects.toThrow(/certificate|ECONNRESET|EPIPE|hang up/);
   });
 
   it('ends although somebody connected and says nothing, or half a handshake', async () => {

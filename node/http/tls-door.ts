@@ -8,6 +8,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { createServer, type Server as TlsServer, type TLSSocket } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
 import { HttpProblem } from '../errors.ts';
 import { isLoopbackAddress } from './loopback.ts';
 
@@ -28,6 +29,9 @@ const PROBES: ReadonlySet<string> = new Set(['/health', '/ready']);
 export class TlsDoor {
   readonly #onSecure: (socket: TLSSocket) => void;
   #tls: TlsServer;
+  #clientCa: TlsOptions['clientCa'];
+  /** open connections that have finished their handshake */
+  readonly #secured = new Set<TLSSocket>();
   /** connections that have not begun to speak HTTP, by address and port */
   readonly #arriving = new Map<string, Socket>();
 
@@ -45,18 +49,28 @@ export class TlsDoor {
       const raw = this.#arriving.get(name);
       this.#arriving.delete(name);
       if (raw === undefined) return void socket.destroy();
+      this.#secured.add(socket);
+      socket.once('close', () => this.#secured.delete(socket));
       secured(raw, socket);
       speak.call(server, socket);
     };
+    this.#clientCa = options.clientCa;
     this.#tls = this.#serverOf(options);
   }
 
   /**
    * Applies to new connections. It creates a new TLS server, because `setSecureContext` would reset the minimum TLS
    * version and cannot turn on client certificates.
+   *
+   * Only the handshake checks a client's certificate. So a change of the clients' CA closes all TLS connections,
+   * including those in the middle of a handshake.
    */
   renew(options: TlsOptions): void {
     this.#tls = this.#serverOf(options);
+    if (isDeepStrictEqual(options.clientCa, this.#clientCa)) return;
+    this.#clientCa = options.clientCa;
+    for (const socket of [...this.#arriving.values(), ...this.#secured]) socket.destroy();
+    this.#arriving.clear();
   }
 
   readonly problemOf = plainnessProblem;
