@@ -10,8 +10,12 @@ import { parserOf } from './program.ts';
  * @param start runs a node until it stops
  */
 export async function runCommand(words: readonly string[], start: () => Promise<void>): Promise<void> {
-  // `aethel list | head` ends quietly when the reader closes the pipe.
-  process.stdout.on('error', (error) => process.exit(codeOf(error) === 'EPIPE' ? EXIT.ok : EXIT.store));
+  process.stdout.on('error', (error) => {
+    // `aethel list | head` ends quietly when the reader closes the pipe. But a part of a backup is useless.
+    if (codeOf(error) === 'EPIPE' && words[0] !== 'backup') process.exit(EXIT.ok);
+    console.error(`aethel: cannot write to standard output (${codeOf(error)})`);
+    process.exit(EXIT.store);
+  });
   const parser = parserOf(commandsWith(start), (code) => {
     if (code !== undefined) process.exitCode = code;
   });
