@@ -7,6 +7,7 @@ import type { BatchEntry, Change, Entry, Json, Sibling, Written, WrittenBatch } 
 import { watch } from './watch.ts';
 
 const STATE = '/api/lattice/state';
+const NO_VALUE = 'urn:aethel:problem:not-found';
 
 interface Page {
   readonly entries?: readonly Entry[];
@@ -141,12 +142,12 @@ function newName(): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** Turns a 404 into a null body. */
+/** A key without a value gives a null body. Any other 404 comes from a wrong endpoint or a proxy. */
 async function orNull(call: ReturnType<Nodes['call']>): Promise<{ readonly body: unknown }> {
   try {
     return await call;
   } catch (error) {
-    if (error instanceof LatticeError && error.status === 404) return { body: null };
+    if (error instanceof LatticeError && error.type === NO_VALUE) return { body: null };
     throw error;
   }
 }

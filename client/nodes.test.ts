@@ -73,6 +73,16 @@ it('does not take the page of a proxy for a key without a value', async () => {
   await expect(client.get('k')).rejects.toThrow(LatticeError);
 });
 
+it.each<[string, Answering]>([
+  ['an unknown route', problem(404, 'unknown-route')],
+  ['the JSON of a gateway', async () => Response.json({ message: 'no route' }, { status: 404 })],
+  ['an empty 404', async () => new Response(null, { status: 404 })],
+])('does not take %s for a key without a value', async (_what, a) => {
+  const { client } = scripted({ a });
+  await expect(client.get('k')).rejects.toThrow(LatticeError);
+  await expect(client.delete('k')).rejects.toThrow(LatticeError);
+});
+
 /** @param nodes by host name, in the order of the endpoints */
 function scripted(nodes: Readonly<Record<string, Answering>>, options: Partial<ClientOptions> = {}) {
   const asked: string[] = [];

@@ -24,6 +24,8 @@ export interface Question {
 
 /** A write may wait for up to 60 s for other members. */
 const SILENCE_MAX_MS = 65_000;
+const STATUS_NOT_FOUND = 404;
+const NO_VALUE = 'urn:aethel:problem:not-found';
 
 export class NodeClient {
   /** without a slash at the end */
@@ -45,7 +47,10 @@ export class NodeClient {
     const response = await this.open(path, { ...question, expected: null });
     const status = response.statusCode ?? 0;
     const text = await this.#textOf(response);
-    if (isSuccess(status) || question.expected?.includes(status) === true) return { status, text };
+    // A wrong path or a proxy also gives 404, which says nothing about a key.
+    const isMisrouted = status === STATUS_NOT_FOUND && !text.includes(NO_VALUE);
+    if (isSuccess(status) || (question.expected?.includes(status) === true && !isMisrouted))
+      return { status, text };
     throw this.#refused(status, text);
   }
 

@@ -22,6 +22,18 @@ it(
   BUDGET_MS,
 );
 
+it(
+  'a wrong path in --at does not mean that a key has no value',
+  async () => {
+    const { url } = await startedNode(nodes, {});
+    for (const verb of ['get', 'del']) {
+      expect(await exitCodeOf(verb, 'k', '--at', `${url}/api`)).toBe(EXIT.refused);
+      expect(await exitCodeOf(verb, 'k', '--at', url)).toBe(EXIT.no);
+    }
+  },
+  BUDGET_MS,
+);
+
 /** Runs a command whose standard output has no reader. */
 async function exitCodeOf(...words: readonly string[]): Promise<number | null> {
   const child = spawn(process.execPath, [resolve('node/main.ts'), ...words], {
