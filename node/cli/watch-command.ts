@@ -4,7 +4,7 @@ import { eventsOf, type ServerSentEvent } from '../../client/server-sent-events.
 import type { Call, Command } from './command.ts';
 import { shown, visible } from './entries.ts';
 import { membersOf } from './raw-json.ts';
-import { CommandError } from '../errors.ts';
+import { CommandError, RefusedError } from '../errors.ts';
 
 export const WATCH_COMMAND: Command = {
   name: 'watch',
@@ -25,6 +25,8 @@ export const WATCH_COMMAND: Command = {
 const PAUSE_MS = 1_000;
 /** The node sends a keep-alive every 15 s. */
 const SILENCE_MAX_MS = 45_000;
+/** The token was revoked, or has lost its rights. */
+const DENIED: ReadonlySet<number> = new Set([401, 403]);
 
 async function watch(call: Call): Promise<undefined> {
   const { value, has, warn, node } = call;
@@ -43,6 +45,7 @@ async function watch(call: Call): Promise<undefined> {
       }
     } catch (error) {
       if (isFirst && error instanceof CommandError) throw error;
+      if (error instanceof RefusedError && DENIED.has(error.status)) throw error;
     }
     warn('the connection was lost; trying again');
     await sleep(PAUSE_MS);
