@@ -83,6 +83,15 @@ it.each<[string, Answering]>([
   await expect(client.delete('k')).rejects.toThrow(LatticeError);
 });
 
+it('ends a call and a watch although the token never comes', async () => {
+  const { client } = scripted({ a: written }, { callMs: 20, token: () => new Promise(() => {}) });
+  await expect(client.put('k', 1)).rejects.toMatchObject({ name: LatticeError.name, status: 0 });
+  const stop = new AbortController();
+  const next = client.watch({ signal: stop.signal }).next();
+  stop.abort();
+  expect((await next).done).toBe(true);
+});
+
 /** @param nodes by host name, in the order of the endpoints */
 function scripted(nodes: Readonly<Record<string, Answering>>, options: Partial<ClientOptions> = {}) {
   const asked: string[] = [];

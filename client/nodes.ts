@@ -174,7 +174,11 @@ export class Nodes {
   ): Promise<Response | Failed> {
     const url = `${this.#endpoints[at] ?? ''}${path}`;
     const { token } = this.#options;
-    const bearer = typeof token === 'function' ? await token() : token;
+    const bearer = typeof token === 'function' ? await unlessAborted(token(), signal) : token;
+    if (signal.aborted) {
+      if (!isTimeout(signal.reason)) throw signal.reason;
+      return { failure: 'not done', error: new LatticeError('The token did not come in time.', 0) };
+    }
     try {
       return await this.#fetch(url, {
         method,
@@ -192,6 +196,18 @@ export class Nodes {
       return { failure: isUnreached(error) ? 'not done' : 'unknown', error: unreached(url, error) };
     }
   }
+}
+
+/** @returns undefined if the signal aborts first */
+function unlessAborted<T>(value: T | Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const end = (): void => resolve(undefined);
+    if (signal.aborted) end();
+    signal.addEventListener('abort', end);
+    void Promise.resolve(value)
+      .then(resolve, reject)
+      .finally(() => signal.removeEventListener('abort', end));
+  });
 }
 
 /** @throws when the answer breaks off, or a successful one is not JSON */
