@@ -64,7 +64,10 @@ export function write(
   precondition: Precondition | null,
   acks: AckDemand | null,
 ): Promise<WriteAnswer> {
-  if (closing.aborted) throw new HttpProblem('stopping', 'The node is stopping. Use another node.');
+  if (closing.aborted)
+    throw new HttpProblem('stopping', 'The node is stopping. Use another node.', {
+      extra: { accepted: false },
+    });
   return api.write(entries, precondition, acks, deadlineOf(request));
 }
 
