@@ -321,6 +321,7 @@ export const ENGLISH = {
   'target.retried': '{key}: {node} returned to {value}, whose write may have been sent twice',
   'target.reads': '{count} reads with a value',
   'target.few-reads': 'only {count} reads with a value',
+  'target.no-late-read': 'no read succeeded after the last fault',
   'target.few-writes': 'only {count} acknowledged keys were read in the end',
   'target.unread': '{count} keys could not be read in the end',
   'target.lost': '{node} acknowledged {key}, but no node has it',

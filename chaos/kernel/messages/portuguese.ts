@@ -310,6 +310,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'target.retried': '{key}: {node} voltou a {value}, cuja escrita pode ter sido enviada duas vezes',
   'target.reads': '{count} leituras com valor',
   'target.few-reads': 'apenas {count} leituras com valor',
+  'target.no-late-read': 'nenhuma leitura teve sucesso após a última falha',
   'target.few-writes': 'apenas {count} chaves confirmadas foram lidas ao final',
   'target.unread': '{count} chaves não puderam ser lidas ao final',
   'target.lost': '{node} confirmou {key}, mas nenhum nó a tem',

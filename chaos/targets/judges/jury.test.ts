@@ -32,7 +32,7 @@ function final(node: string, more: Partial<LineOf<'final'>> = {}): Line {
   return { type: 'final', node, at: 3_000, shown: KEYS, missing: [], registers: { r: 'v19' }, ...more };
 }
 
-function fault(recoveredAt: number | null): Line {
+function fault(recoveredAt: number | null): LineOf<'fault'> {
   return { type: 'fault', id: 0, kind: 'kill', nodes: ['b'], begunAt: 500, liftedAt: 1_000, recoveredAt };
 }
 
@@ -201,6 +201,24 @@ describe('the reads of one node, after overlapping writes of A and B', () => {
     const { checks } = judgeHistory(honest({ more: [write('A', ofA), write('B'), ...seen] }));
     expect(checks.find(({ checker }) => checker === 'monotonic-reads')?.verdict).toBe(verdict);
   });
+});
+
+it.each([
+  ['pass', 1_000],
+  ['unknown', 1_990],
+])('says %s about reads that succeed until 1,950 ms, if a fault ends at %d ms', (verdict, liftedAt) => {
+  const names = ['no-stale-reads', 'monotonic-reads', 'linearizable', 'conservation', 'linearizable-bank'];
+  const claims = Object.fromEntries(names.map((name) => [name, true]));
+  const more = [
+    operation('transfer', 'own', null, 0),
+    ...KEYS.map((_, i) => operation('balances', '', null, 100 * i + 40, { balances: { bank: -1, own: 1 } })),
+    operation('read', 'r', null, 1_995, { outcome: 'fail' }),
+    operation('balances', '', null, 1_995, { outcome: 'fail' }),
+    { ...fault(2_000), liftedAt },
+  ];
+  const lines = honest({ more }).map((line) => (line.type === 'experiment' ? { ...line, claims } : line));
+  const checks = judgeHistory(lines).checks.filter(({ checker }) => names.includes(checker));
+  expect(checks.map((check) => check.verdict)).toEqual(names.map(() => verdict));
 });
 
 it('passes no claim when nothing was seen', () => {

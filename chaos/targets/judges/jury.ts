@@ -1,5 +1,5 @@
 /** Everything that results.json says about a history. It depends on nothing else, so anybody can compute it again. */
-import { judged } from '../../checkers/checker.ts';
+import { judged, unknown } from '../../checkers/checker.ts';
 import type { CheckResult, Finding } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Spoken } from '../../kernel/messages/message.ts';
@@ -7,7 +7,7 @@ import type { Measurement } from '../../player/stage.ts';
 import { ABOUT_BANK, ClaimName } from '../experiment.ts';
 import type { Claims } from '../experiment.ts';
 import { isWrite, linesOf } from '../history.ts';
-import type { Line } from '../history.ts';
+import type { Line, Operation } from '../history.ts';
 import { conservation, linearizableBank } from './bank.ts';
 import { convergence, noLostWrites } from './finals.ts';
 import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
@@ -20,12 +20,15 @@ interface TargetJudge {
 
 const JUDGES: Readonly<Record<ClaimName, TargetJudge>> = {
   'no-lost-writes': { claim: say('claim.lost-writes'), judge: noLostWrites },
-  'no-stale-reads': { claim: say('claim.no-stale-reads'), judge: noStaleReads },
-  'monotonic-reads': { claim: say('claim.monotonic-reads'), judge: monotonicReads },
-  linearizable: { claim: say('claim.linearizable'), judge: linearizable },
+  'no-stale-reads': { claim: say('claim.no-stale-reads'), judge: afterFaults('read', noStaleReads) },
+  'monotonic-reads': { claim: say('claim.monotonic-reads'), judge: afterFaults('read', monotonicReads) },
+  linearizable: { claim: say('claim.linearizable'), judge: afterFaults('read', linearizable) },
   convergence: { claim: say('claim.same-data'), judge: convergence },
-  conservation: { claim: say('claim.conservation'), judge: conservation },
-  'linearizable-bank': { claim: say('claim.linearizable-bank'), judge: linearizableBank },
+  conservation: { claim: say('claim.conservation'), judge: afterFaults('balances', conservation) },
+  'linearizable-bank': {
+    claim: say('claim.linearizable-bank'),
+    judge: afterFaults('balances', linearizableBank),
+  },
   availability: { claim: say('claim.serves'), judge: (...all) => withinBudget(gapsOf(...all)) },
   recovery: { claim: say('claim.recovers'), judge: (...all) => withinBudget(recoveriesOf(...all)) },
 };
@@ -62,6 +65,18 @@ export function judgeHistory(lines: readonly Line[]): Judgement {
 export function brokenEarly(checks: readonly CheckResult[]): readonly CheckResult[] {
   const provable = ['no-stale-reads', 'monotonic-reads', 'linearizable', ...ABOUT_BANK, 'stays-up'];
   return checks.filter(({ checker, verdict }) => verdict === 'fail' && provable.includes(checker));
+}
+
+/** A claim about reads passes only if one succeeded after the last fault. Earlier reads cannot show what it broke. */
+function afterFaults(kind: Operation['f'], judge: TargetJudge['judge']): TargetJudge['judge'] {
+  return (lines, claims) => {
+    const finding = judge(lines, claims);
+    const liftedAt = linesOf(lines, 'fault').at(-1)?.liftedAt ?? -Infinity;
+    const hasRead = linesOf(lines, 'operation').some(
+      ({ f, outcome, invokedAt }) => f === kind && outcome === 'ok' && invokedAt >= liftedAt,
+    );
+    return finding.verdict === 'pass' && !hasRead ? unknown(say('target.no-late-read')) : finding;
+  };
 }
 
 /** Always checked: no node exits by itself, and all come back after each fault. */
