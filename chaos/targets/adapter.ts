@@ -81,8 +81,10 @@ async function change(probe: Operations['write'], call: Call, values: Variables)
     if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') return false;
     throw error;
   }
-  if (isOk(probe, answer)) return true;
+  // The user's patterns come before the default, which accepts any answer over TCP.
+  if (probe.ok?.test(answer) === true) return true;
   if (probe.refused?.test(answer) === true) return false;
+  if (isOk(probe, answer)) return true;
   throw notUnderstood(answer);
 }
 

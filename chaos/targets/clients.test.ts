@@ -169,6 +169,20 @@ describe('a probe', () => {
     server.close();
   });
 
+  it.each([
+    ['the default of ok', { refused: 'READONLY' }],
+    ['an ok that it overlaps', { ok: 'OK', refused: '^0 ' }],
+  ])('recognises a refusal beside %s', async (_name, patterns) => {
+    const command = ['{{value}}'];
+    const adapter = adapterOf(
+      Operations.parse({ read: { command, value: '', missing: '' }, write: { command, ...patterns } }),
+    );
+    const execute: Server['execute'] = async ([output = '']) => ({ exitCode: 0, output });
+    const call = { node: { name: 'a', execute } as Server, key: 'k', variables: {}, signal: NEVER };
+    expect(await adapter.write(call, 'OK')).toBe(true);
+    expect(await adapter.write(call, 'READONLY')).toBe(false);
+  });
+
   it('counts a write as refused only if it was certainly not done', async () => {
     const server = http.createServer(({ url = '' }, response) =>
       response.writeHead(Number(url.slice(1))).end(),
