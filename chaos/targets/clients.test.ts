@@ -183,6 +183,13 @@ describe('a probe', () => {
     expect(await adapter.write(call, 'READONLY')).toBe(false);
   });
 
+  it.each(['GET', 'DELETE', 'POST'])('sends its body with %s', async (method) => {
+    const server = http.createServer((request, response) => request.pipe(response));
+    const probe = Probe.parse({ http: `${method} /`, body: 'é' });
+    expect(await ask(await serving(server), probe, {}, NEVER)).toBe('200 é');
+    server.close();
+  });
+
   it('counts a write as refused only if it was certainly not done', async () => {
     const server = http.createServer(({ url = '' }, response) =>
       response.writeHead(Number(url.slice(1))).end(),

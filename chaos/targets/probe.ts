@@ -72,7 +72,11 @@ export async function ask(node: Asked, probe: Probe, given: Variables, signal: A
   const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
     // No keep-alive: on a reused connection, an unsent request looks the same as a lost answer.
     const options = { ...endpoint, method, path, headers: Object.fromEntries(headers), agent: false, signal };
-    http.request(options, resolve).on('error', reject).end(body);
+    const request = http.request(options, resolve).on('error', reject);
+    // Node adds no length to the body of a GET or a DELETE.
+    if (body !== '' && !request.headersSent && !request.hasHeader('transfer-encoding'))
+      request.setHeader('content-length', Buffer.byteLength(body));
+    request.end(body);
   });
   return `${response.statusCode} ${await textOf(response)}`;
 }
