@@ -56,6 +56,7 @@ describe('the verdict', () => {
     ],
     ['inconclusive', { troubles: [trouble('inconclusive', 'a rule could not be lifted')] }],
     ['unsupported', { checks: [], proofs: [], troubles: [trouble('unsupported', 'no disk to fill')] }],
+    ['fail', { checks: broken, troubles: [trouble('unsupported', 'no disk to fill')] }],
     ['error', { troubles: [trouble('harness', 'no disk')] }],
     ['error', { leftovers: ['container x'] }],
     ['interrupted', { interrupted: true, checks: [] }],

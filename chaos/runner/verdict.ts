@@ -42,8 +42,8 @@ export function verdictOf(findings: Findings): {
   const reasons = [...errors, ...broken, ...unproven];
   if (errors.length > 0) return { verdict: 'error', reasons };
   const unsupported = of('unsupported');
+  if (broken.length > 0) return { verdict: 'fail', reasons: [...reasons, ...unsupported] };
   if (unsupported.length > 0) return { verdict: 'unsupported', reasons: unsupported };
-  if (broken.length > 0) return { verdict: 'fail', reasons };
   return unproven.length > 0 ? { verdict: 'inconclusive', reasons } : { verdict: 'pass', reasons: [] };
 }
 
