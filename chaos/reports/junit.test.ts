@@ -1,4 +1,6 @@
+import { english } from '../kernel/messages/message.ts';
 import { renderJunit } from './junit.ts';
+import { trouble } from './trouble.ts';
 import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
 
 const HOSTILE = '</testcase><script>alert(1)</script> & "\'\u0000\ud800 ]]>';
@@ -29,6 +31,15 @@ describe('junit.xml', () => {
     };
     expect(renderJunit([{ results, proofs: [] }])).toContain('tests="1" failures="0" errors="1"');
     expect(renderJunit([{ results: { ...results, verdict: 'pass' }, proofs: [] }])).toContain('tests="0"');
+  });
+
+  it.each([
+    ['unsupported', 0],
+    ['inconclusive', 1],
+  ] as const)('gives a skipped run that counts as %s %d errors', (verdict, errors) => {
+    const troubles = [english(trouble('unsupported', 'no disk').said)];
+    const results = { ...sampleResults(), checks: [], troubles, verdict };
+    expect(renderJunit([{ results, proofs: [] }])).toContain(`errors="${errors}" skipped="1"`);
   });
 
   it('escapes whatever a node or a run calls itself', () => {

@@ -73,7 +73,9 @@ function casesOfProof({ what, evidence }: Proof): readonly Case[] {
 /** Adds cases for problems outside of any claim, so that a suite is never greener than its verdict. */
 function casesOfRun(results: Results, others: readonly Case[]): readonly Case[] {
   const cases = casesOfLab(results);
-  const isGreen = [...others, ...cases].every(({ outcome }) => outcome === 'passed');
+  // CI systems accept skipped cases, but the gate of a target counts a skipped experiment as inconclusive.
+  const green: readonly Outcome[] = results.verdict === 'inconclusive' ? ['passed', 'skipped'] : ['passed'];
+  const isGreen = [...others, ...cases].every(({ outcome }) => green.includes(outcome));
   return isGreen && results.verdict !== 'pass'
     ? [
         ...cases,
