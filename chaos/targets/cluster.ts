@@ -13,9 +13,8 @@ import { TargetNode } from './node.ts';
 import { ask, isOk } from './probe.ts';
 import type { Probe } from './probe.ts';
 import { compose, copyOf, readProject } from './project.ts';
-import { nodeNameOf, servesClients } from './target.ts';
+import { environmentOf, nodeNameOf, servesClients } from './target.ts';
 import type { Target } from './target.ts';
-import { fill } from './template.ts';
 import type { Variables } from './template.ts';
 
 export interface TargetClusterOptions {
@@ -141,13 +140,10 @@ export class TargetCluster {
   }
 
   async #environment(): Promise<Readonly<Record<string, string>>> {
-    const { services, env } = this.target;
     const base = await localBaseImage(this.#engine);
-    const serving = Object.values(services).find((service) => servesClients(service, this.target));
     return {
       ...(base !== null && { AETHEL_BASE_IMAGE: base }),
-      LAB_REPLICAS: String(serving?.replicas),
-      ...Object.fromEntries(Object.entries(env).map(([name, text]) => [name, fill(text, this.variables)])),
+      ...environmentOf(this.target, this.variables),
     };
   }
 

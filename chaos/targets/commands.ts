@@ -23,7 +23,7 @@ import type { ExperimentOptions } from './run.ts';
 import { scaffold } from './scaffold.ts';
 import { shrinkExperiment } from './shrink.ts';
 import type { ShrinkOptions } from './shrink.ts';
-import { readExperiment, readTarget, scaled, TargetFile } from './target.ts';
+import { environmentOf, readExperiment, readTarget, scaled, TargetFile } from './target.ts';
 import type { Target } from './target.ts';
 
 type Common = Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'>;
@@ -94,7 +94,8 @@ export async function performShrink(
 /** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */
 export async function checkTarget(file: string): Promise<number> {
   const target = await readTarget(file);
-  copyOf(await readProject(target.compose, 'check', { env: target.env }), target, {});
+  const env = environmentOf(target, { ...target.variables, secret: 'secret' });
+  copyOf(await readProject(target.compose, 'check', { env }), target, {});
   const names = target.gate.map(({ experiment }) => experiment.name);
   console.log(`${file} is valid. Its experiments: ${names.join(', ') || 'none'}`);
   return EXIT_CODES.pass;

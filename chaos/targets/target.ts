@@ -20,7 +20,8 @@ import {
 } from './experiment.ts';
 import { BadFileError, Duration, Name, readFile } from '../kernel/files.ts';
 import { Probe, templatesOf } from './probe.ts';
-import { problemsOf } from './template.ts';
+import { fill, problemsOf } from './template.ts';
+import type { Variables } from './template.ts';
 
 const NODES_MAX = 20;
 const File = z.string().min(1).max(1_000);
@@ -151,6 +152,16 @@ export function scaled(target: Target, replicas: number | null): Target {
       ] as const,
   );
   return { ...target, services: Object.fromEntries(services) };
+}
+
+/** The environment variables for the compose files. */
+export function environmentOf(target: Target, variables: Variables): Variables {
+  const { services, env } = target;
+  const serving = Object.values(services).find((service) => servesClients(service, target));
+  return {
+    LAB_REPLICAS: String(serving?.replicas),
+    ...Object.fromEntries(Object.entries(env).map(([name, text]) => [name, fill(text, variables)])),
+  };
 }
 
 export function servesClients({ ports }: Service, { clients }: Pick<Fields, 'clients'>): boolean {
