@@ -50,6 +50,12 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 // The reader of our output may leave early (`| head`).
 process.stdout.on('error', () => interruption.abort(new Error('nobody reads the output')));
 
+// An adapter module may throw in a callback. Node would exit with 1, which here means that a claim is broken.
+process.on('uncaughtException', (error) => {
+  console.error(prefixed('chaos: ', `${inspect(error)}\n\`${PROGRAM} clean\` removes what is left`));
+  endProcess(EXIT_CODES.error);
+});
+
 try {
   const command = parseCommand(process.argv.slice(2), [...SCENARIOS.keys()], () => randomInt(0x1_0000_0000));
   endProcess(await perform(command, interruption.signal));

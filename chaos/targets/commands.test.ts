@@ -24,6 +24,18 @@ it(
   LIMIT_MS,
 );
 
+it.each(['throw new Error("reset")', 'Promise.reject(new Error("reset"))'])(
+  'exits with 3 if a callback of the adapter runs %s',
+  (code) => {
+    const files = { 'a.mjs': `await new Promise(() => setImmediate(() => { ${code}; }));` };
+    expect(checked({ 'adapter-module': 'a.mjs' }, files)).toMatchObject({
+      status: 3,
+      stderr: expect.stringContaining('Error: reset'),
+    });
+  },
+  LIMIT_MS,
+);
+
 function checked(fields: object, files: Readonly<Record<string, string>>) {
   const cwd = newDirectory();
   for (const [name, text] of Object.entries({ ...files, 't.yml': JSON.stringify({ ...SHOP, ...fields }) }))
