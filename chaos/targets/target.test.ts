@@ -39,6 +39,7 @@ describe('the file of a target', () => {
     ['recovery: 1.5s', 'linearizable: true', 't.yml:10: claims.linearizable: needs an adapter'],
     ['http: GET /', 'http: GET /, tcp: x', 't.yml:9: steady: needs exactly one of http, tcp and command'],
     ['http: GET /', "http: 'GET /{{key}}'", 't.yml:9: steady: {{key}}: the variables here are'],
+    ['http: GET /', "tcp: '{{ node }}'", 't.yml:9: steady: {{ node }}: write {{node}}'],
     ['http: GET /', "http: GET /, ok: '('", 't.yml:9: steady.ok: Invalid regular expression'],
     ['http: GET /', 'http: GET /, port: sql', 't.yml:9: steady: there is no port sql here'],
     ['name: shop', 'name: shop\nname: again', 't.yml:2: Map keys must be unique'],
