@@ -1,5 +1,5 @@
 /** The calls of the HTTP API, as methods. */
-import { LatticeError } from './errors.ts';
+import { LatticeError, UnknownOutcomeError } from './errors.ts';
 import { Nodes } from './nodes.ts';
 import type { ClientOptions, PutOptions, Range, WriteOptions } from './options.ts';
 import { queryOf } from './query.ts';
@@ -43,7 +43,7 @@ export class LatticeClient {
 
   /** @returns null when there was nothing to delete */
   async delete(key: string, options: WriteOptions = {}): Promise<Written | null> {
-    const { body } = await orNull(this.#write('DELETE', pathOf(key), undefined, options));
+    const { body } = await orNull(this.#write('DELETE', pathOf(key), undefined, options), options);
     return body as Written | null;
   }
 
@@ -143,10 +143,15 @@ function newName(): string {
 }
 
 /** A key without a value gives a null body. Any other 404 comes from a wrong endpoint or a proxy. */
-async function orNull(call: ReturnType<Nodes['call']>): Promise<{ readonly body: unknown }> {
+async function orNull(
+  call: ReturnType<Nodes['call']>,
+  { w = 1 }: WriteOptions = {},
+): Promise<{ readonly body: unknown }> {
   try {
     return await call;
   } catch (error) {
+    // A lost try may have deleted the key, and nobody knows how many members have that delete.
+    if (error instanceof UnknownOutcomeError && w !== 1) throw error;
     if (error instanceof LatticeError && error.type === NO_VALUE) return { body: null };
     throw error;
   }

@@ -32,6 +32,12 @@ it('does not call a batch refused that an earlier try may have written', async (
   await expect(client.batch([{ key: 'k', delete: true }])).rejects.toThrow(UnknownOutcomeError);
 });
 
+it('does not call a delete with w done when only a lost try may have done it', async () => {
+  const { client } = scripted({ a: lost, b: problem(404, 'not-found') });
+  await expect(client.delete('k', { w: 'majority' })).rejects.toThrow(UnknownOutcomeError);
+  expect(await scripted({ a: lost, b: problem(404, 'not-found') }).client.delete('k')).toBeNull();
+});
+
 it('knows that a full node wrote nothing', async () => {
   const full = problem(507, 'storage-full', { accepted: false });
   const alone = await scripted({ a: full }, { callMs: 50 })
