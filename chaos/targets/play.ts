@@ -48,6 +48,8 @@ const READ_LIMIT_MS = 60_000;
 const SETTLE_LIMIT_MS = 15_000;
 /** How long clients continue after the last recovery. */
 const AFTERMATH_MS = 2_000;
+/** How much longer they continue while no read has succeeded since the last fault. The jury needs one. */
+const LATE_READ_LIMIT_MS = 10_000;
 const LOOK_EVERY_MS = 200;
 
 export class Play {
@@ -57,6 +59,10 @@ export class Play {
   readonly #random: () => number;
   /** start time of the newest successful request */
   #servedAt = -Infinity;
+  /** the same for each kind of read that has ever succeeded */
+  readonly #readAt = new Map<Operation['f'], number>();
+  /** when the last fault ended */
+  #liftedAt = -Infinity;
   #lastTrouble = '';
 
   constructor(modules: PlayModules) {
@@ -84,7 +90,10 @@ export class Play {
         if (!(hasRecovered = await this.#strike(step, id, limitMs))) break;
       }
       await delay(AFTERMATH_MS, null, { signal });
-      if (hasRecovered) await this.#awaitRestarts(limitMs);
+      if (hasRecovered) {
+        await this.#awaitRestarts(limitMs);
+        await this.#awaitLateReads();
+      }
       await this.#mark('end');
     } finally {
       await this.#clients.stop();
@@ -113,6 +122,12 @@ export class Play {
       cluster.nodes.filter(({ state, service }) => state === 'stopped' && service['may-restart'] === true);
     await this.#until(limitMs, async () => (missing().length === 0 ? null : 'not restarted'));
     for (const { name } of missing()) record({ type: 'death', node: name, at: now() });
+  }
+
+  async #awaitLateReads(): Promise<void> {
+    await this.#until(LATE_READ_LIMIT_MS, async () =>
+      Math.min(...this.#readAt.values()) >= this.#liftedAt ? null : 'no read',
+    );
   }
 
   async #mark(mark: 'steady' | 'end'): Promise<void> {
@@ -150,6 +165,7 @@ export class Play {
       lifted: async (at) => {
         progress(`#${id} lifted`);
         const liftedAt = at - epoch;
+        this.#liftedAt = liftedAt;
         const whyNotServing = this.#whyNotServing(liftedAt);
         const trouble = await this.#until(
           recoveryLimitMs,
@@ -206,7 +222,10 @@ export class Play {
   }
 
   #record(operation: Operation): void {
-    if (isService(operation)) this.#servedAt = Math.max(this.#servedAt, operation.invokedAt);
+    const { f, outcome, invokedAt } = operation;
+    if (outcome === 'ok' && (f === 'read' || f === 'balances'))
+      this.#readAt.set(f, Math.max(this.#readAt.get(f) ?? invokedAt, invokedAt));
+    if (isService(operation)) this.#servedAt = Math.max(this.#servedAt, invokedAt);
     else if (operation.reason !== undefined) this.#lastTrouble = `${operation.node}: ${operation.reason}`;
     this.#modules.record(operation);
   }
