@@ -6,9 +6,10 @@
  * records.
  */
 import { createWriteStream, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { flushDirectory } from '../flush-directory.ts';
 import { BackupWriter, HELD_AUTHORS_MAX, type BackupPart, type Held } from '../protocol/backup/format.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { NodeId, RecordId } from '../protocol/ids.ts';
@@ -73,6 +74,7 @@ export class BackupDraft {
       return error;
     }
     renameSync(whole, this.#file);
+    flushDirectory(dirname(this.#file));
     this.clear();
     return null;
   }
