@@ -55,7 +55,7 @@ export async function changeKey(step: KeyStep, file: string, pauseMs = STEP_PAUS
 const ADVICE = {
   add: 'Next: key use. To cancel the change: key remove.',
   use: 'Next: key remove. To go back: key use.',
-  remove: 'The change is complete.',
+  remove: 'Only the key in use is left.',
 } as const;
 
 function keysOf(file: string): ClusterKeys {
