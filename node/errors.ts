@@ -180,9 +180,12 @@ export class NodeDamagedError extends StartError {
 export class NodeStoppingError extends Error {
   override readonly name = 'NodeStoppingError';
   readonly code = 'node_stopping';
+  /** false: the write was refused before it changed anything */
+  readonly mayBeWritten: boolean;
 
-  constructor() {
+  constructor({ mayBeWritten }: { readonly mayBeWritten: boolean }) {
     super('the node is stopping');
+    this.mayBeWritten = mayBeWritten;
   }
 }
 

@@ -657,7 +657,7 @@ describe('internal failures', () => {
   it.each([
     ['a full disk', new StorageFailedError({ code: 'ENOSPC', detail: '' }), 507],
     ['a failing disk', new StorageFailedError({ code: 'EIO', detail: '' }), 503],
-    ['a stopping node', new NodeStoppingError(), 503],
+    ['a stopping node', new NodeStoppingError({ mayBeWritten: true }), 503],
     ['a bug', new TypeError('secret inside'), 500],
   ])('answers %s with a problem that leaks nothing', async (_name, failure, status) => {
     const { send, lattice, logged } = await start();
@@ -666,6 +666,16 @@ describe('internal failures', () => {
     expectProblem(answer, status);
     expect(answer.text).not.toContain('secret inside');
     expect(logged).toHaveLength(status === 500 ? 1 : 0);
+  });
+
+  it.each([
+    [false, false],
+    [true, undefined],
+  ])('says that a stopping node wrote nothing only if that is certain', async (mayBeWritten, accepted) => {
+    const { send, lattice } = await start();
+    lattice.failure = new NodeStoppingError({ mayBeWritten });
+    const { text } = await send('PUT', '/api/lattice/state/k', { body: { value: 1 } });
+    expect((JSON.parse(text) as { accepted?: boolean }).accepted).toBe(accepted);
   });
 
   it('finds ENOSPC in the cause of an error', async () => {

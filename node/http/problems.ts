@@ -79,6 +79,7 @@ function problemOf(error: unknown): HttpProblem {
   if (error instanceof NodeStoppingError) {
     return new HttpProblem('stopping', 'The node is stopping. Use another node.', {
       headers: { Connection: 'close', 'Retry-After': '1' },
+      extra: error.mayBeWritten ? {} : { accepted: false },
     });
   }
   if (error instanceof NodeHealingError) {

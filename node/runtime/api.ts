@@ -88,7 +88,7 @@ export class Api implements LatticeApi {
     const refusal =
       healing.refusal() ??
       surroundings.storeFailure() ??
-      (leaving.isUnderWay ? new NodeStoppingError() : null);
+      (leaving.isUnderWay ? new NodeStoppingError({ mayBeWritten: false }) : null);
     if (refusal !== null) return Promise.reject(refusal);
     return reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
   }

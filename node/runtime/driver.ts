@@ -199,7 +199,7 @@ export class Driver {
     cancel();
     for (const stop of this.#timers.values()) stop();
     this.#timers.clear();
-    for (const write of this.#writes.takeAll()) write.reject(new NodeStoppingError());
+    for (const write of this.#writes.takeAll()) write.reject(new NodeStoppingError({ mayBeWritten: true }));
     for (const told of this.#answers.values()) told(null);
     this.#answers.clear();
     this.#offers.clear();
@@ -207,7 +207,7 @@ export class Driver {
 
   #write(write: Omit<WriteRequest, 'request'>): Promise<WriteAnswer> {
     return new Promise((resolve, reject) => {
-      if (this.#isStopping) throw new NodeStoppingError();
+      if (this.#isStopping) throw new NodeStoppingError({ mayBeWritten: false });
       if (this.failure !== null) throw this.failure;
       const request = this.#writes.add({ resolve, reject });
       this.#committer.write({ request, ...write });
