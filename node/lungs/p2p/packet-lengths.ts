@@ -5,6 +5,7 @@
  *
  * @see @chainsafe/libp2p-noise, `utils.ts`: `EncryptedMessageStream`; @libp2p/utils, `length-prefixed-decoder.ts`
  */
+import { afterHandshake } from './after-handshake.ts';
 import type { MakeEncrypter } from './types.ts';
 
 interface Bytes {
@@ -13,23 +14,14 @@ interface Bytes {
 }
 
 export function withQuickLengths(make: MakeEncrypter): MakeEncrypter {
-  return (components) => {
-    const encrypter = make(components);
-    const inbound = encrypter.secureInbound.bind(encrypter);
-    const outbound = encrypter.secureOutbound.bind(encrypter);
-    return Object.assign(encrypter, {
-      secureInbound: async (...args: Parameters<typeof inbound>) => hasten(await inbound(...args)),
-      secureOutbound: async (...args: Parameters<typeof outbound>) => hasten(await outbound(...args)),
-    });
-  };
+  return afterHandshake(make, hasten);
 }
 
 /** Another version of Noise may have no such decoder. In that case nothing is patched. */
-function hasten<T extends { readonly connection: object }>(secured: T): T {
+function hasten(secured: { readonly connection: object }): void {
   const decoder = 'decoder' in secured.connection ? secured.connection.decoder : null;
   if (typeof decoder === 'object' && decoder !== null && 'lengthDecoder' in decoder)
     decoder.lengthDecoder = lengthIn;
-  return secured;
 }
 
 /** @returns bytes of the next packet; 1 where the length has not arrived: then the decoder waits for more */
