@@ -23,6 +23,8 @@ interface Asked {
 interface Lane {
   waiting: Asked[];
   underWay: readonly Asked[] | null;
+  /** queued since the last sweep */
+  unsweptBytes: number;
   notBefore: number;
   /** the next pause, ms */
   restMs: number;
@@ -42,9 +44,11 @@ export class AckQuestions {
   /** Queues a request that this member acknowledge the records of this write. */
   offer(member: NodeId, request: number, records: readonly SignedRecord[]): void {
     const lane = this.#lane(member);
+    if (lane.unsweptBytes > this.#options.sweepBytes) this.#sweep(lane);
     if (lane.waiting.length + records.length > this.#options.waitingMax) return;
     records.forEach((record, i) => {
       lane.waiting.push({ record, completes: i === records.length - 1 ? request : null });
+      lane.unsweptBytes += record.bytes.length;
     });
   }
 
@@ -88,8 +92,8 @@ export class AckQuestions {
   failed(member: NodeId, now: number): void {
     const lane = this.#lanes.get(member);
     if (lane === undefined || lane.underWay === null) return;
-    const again = [...lane.underWay, ...lane.waiting];
-    lane.waiting = again.filter((_asked, i) => this.#isOfWaiting(again, i));
+    lane.waiting = [...lane.underWay, ...lane.waiting];
+    this.#sweep(lane);
     lane.underWay = null;
     lane.notBefore = now + lane.restMs;
     lane.restMs = Math.min(2 * lane.restMs, this.#options.restMaxMs);
@@ -99,20 +103,26 @@ export class AckQuestions {
     this.#lanes.delete(member);
   }
 
-  /** Whether the write of this record still waits. The write is the one in the next non-null `completes`. */
-  #isOfWaiting(asked: readonly Asked[], i: number): boolean {
-    for (let j = i; j < asked.length; j += 1) {
-      const completes = asked[j]?.completes ?? null;
-      if (completes !== null) return this.#isWaited(completes);
+  /** Drops the records of ended writes. It walks backwards, because only a write's last record names the write. */
+  #sweep(lane: Lane): void {
+    const kept: Asked[] = [];
+    let isWaited = false;
+    for (const asked of lane.waiting.toReversed()) {
+      if (asked.completes !== null) isWaited = this.#isWaited(asked.completes);
+      if (isWaited) kept.push(asked);
     }
-    return false;
+    lane.waiting = kept.toReversed();
+    lane.unsweptBytes = 0;
   }
 
   #lane(member: NodeId): Lane {
     let lane = this.#lanes.get(member);
     const { restMs } = this.#options;
     if (lane === undefined)
-      this.#lanes.set(member, (lane = { waiting: [], underWay: null, notBefore: 0, restMs }));
+      this.#lanes.set(
+        member,
+        (lane = { waiting: [], underWay: null, unsweptBytes: 0, notBefore: 0, restMs }),
+      );
     return lane;
   }
 }

@@ -1,6 +1,7 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
+import { AckQuestions } from './ack-questions.ts';
 import { Acks } from './acks.ts';
-import { ACK_PATIENCE_MS } from './knobs.ts';
+import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './knobs.ts';
 
 const [author, near, far] = [1, 2, 3].map(testIdentity) as [Identity, Identity, Identity];
 const SELF = author.id;
@@ -72,6 +73,16 @@ it('wants a signature for every question of a write that needs several', () => {
     acks.answered(near.id);
   }
   expect(acks.isIdle).toBe(true);
+});
+
+it('drops the records of ended writes while a member does not answer', () => {
+  const { write } = make();
+  const options = { ...ACK_QUESTIONS_DEFAULTS, sweepBytes: 1 };
+  const questions = new AckQuestions((request) => request % 2 === 1, options);
+  const writes = [0, 1, 2, 3].map((request) => write(request, 2, 3));
+  writes.forEach((records, request) => questions.offer(far.id, request, records));
+  expect(questions.next(far.id, 0, ROOMY)).toEqual([writes[1], writes[3]].flat());
+  expect(questions.answered(far.id)).toEqual([1, 3]);
 });
 
 it('gives no number to a batch that nobody waits for', () => {

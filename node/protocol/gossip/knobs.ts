@@ -117,6 +117,11 @@ export interface AckQuestionsOptions {
   readonly batchBytesMax: number;
   /** Records waiting per member. Default 20000. Beyond that the member is not asked, and the write may time out. */
   readonly waitingMax: number;
+  /**
+   * Each time that this many bytes were queued for a member, its records of ended writes are dropped. Default 4 MiB, as
+   * for pushes. A member that does not answer costs this much memory.
+   */
+  readonly sweepBytes: number;
   /** Pause after a failed question, in ms. Default 100, doubling to `restMaxMs`, default 2000. */
   readonly restMs: number;
   readonly restMaxMs: number;
@@ -125,6 +130,7 @@ export interface AckQuestionsOptions {
 export const ACK_QUESTIONS_DEFAULTS: AckQuestionsOptions = {
   batchBytesMax: 524_288,
   waitingMax: 20_000,
+  sweepBytes: 4_194_304,
   restMs: 100,
   restMaxMs: 2_000,
 };
