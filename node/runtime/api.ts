@@ -1,17 +1,18 @@
 /**
- * Answers the HTTP API from the driver and the core. A read is taken at once but returned only when everything stepped
- * before it is durable, so that no reader sees what a crash could undo. While the store refuses commits, reads show
- * what the disk has. A healing node answers neither reads nor writes.
+ * Answers the HTTP API from the driver and the core. A read is taken at once but returned only when what it shows is
+ * durable, so that no reader sees what a crash could undo. While the store refuses commits, reads show what the disk
+ * has. A healing node answers neither reads nor writes.
  */
 import { NodeStoppingError } from '../errors.ts';
 import type { ChangeLog } from './change-log.ts';
 import { writeBackup } from './backup.ts';
 import type { DiskReserve } from './disk-reserve.ts';
 import type { Driver } from './driver.ts';
-import { assertWhole, entryIn, entryOf } from './entry.ts';
+import { assertWhole } from './entry.ts';
 import type { Healing } from './healing.ts';
 import type { Leaving } from './leaving.ts';
 import { Listing } from './listing.ts';
+import { Reads } from './reads.ts';
 import { Watcher } from './watcher.ts';
 import type {
   Clock,
@@ -72,10 +73,12 @@ export interface ApiModules {
 export class Api implements LatticeApi {
   readonly #modules: ApiModules;
   readonly #listing: Listing;
+  readonly #reads: Reads;
 
   constructor(modules: ApiModules) {
     this.#modules = modules;
     this.#listing = new Listing(modules);
+    this.#reads = new Reads(modules);
   }
 
   write(
@@ -94,13 +97,8 @@ export class Api implements LatticeApi {
   }
 
   read(key: string): ReadEntry | null | Promise<ReadEntry | null> {
-    const { healing, driver, core } = this.#modules;
-    healing.assertOver();
-    const entry = entryIn(key, core.state.live(key));
-    const settled = driver.settled();
-    if (settled === true) return entry;
-    const durable = (): ReadEntry | null => entryOf(driver.durable(key));
-    return settled === false ? durable() : settled.then((isSettled) => (isSettled ? entry : durable()));
+    this.#modules.healing.assertOver();
+    return this.#reads.read(key);
   }
 
   async proof(key: string): Promise<ProofDocument> {

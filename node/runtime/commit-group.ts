@@ -22,7 +22,7 @@ export class CommitGroup {
   readonly #repaired = new Set<number>();
   /** records that were put and then removed again. Their signatures are not durable either */
   readonly #dropped: RecordId[] = [];
-  /** Only watchers and the readers of a failing store need this map, so it is filled when they ask. */
+  /** Only watchers and readers need this map, so it is filled when they ask. */
   readonly #before = new Map<string, readonly FormerRecord[]>();
   /** of the steps that are not in that map yet */
   readonly #unread: Persist['before'][] = [];

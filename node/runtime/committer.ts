@@ -209,8 +209,12 @@ export class Committer {
    * has just removed it from the store.
    */
   durable(key: string): readonly SignedRecord[] {
-    const before = this.#committing?.before(key) ?? this.#gathering?.before(key);
-    return before?.map(recalled) ?? this.#modules.core.state.live(key);
+    return this.#before(key)?.map(recalled) ?? this.#modules.core.state.live(key);
+  }
+
+  /** Whether the last change of this key is durable. */
+  isSettled(key: string): boolean {
+    return this.#before(key) === undefined;
   }
 
   /** Keys whose last change is not durable. */
@@ -341,6 +345,10 @@ export class Committer {
       group.held = [];
       for (const resolve of group.waiting.splice(0)) resolve(false);
     }
+  }
+
+  #before(key: string): ReturnType<CommitGroup['before']> {
+    return this.#committing?.before(key) ?? this.#gathering?.before(key);
   }
 
   #groups(): readonly CommitGroup[] {

@@ -13,6 +13,7 @@ import { decodeRequest } from '../protocol/sync/codec.ts';
 import type { SyncReply, SyncRequest } from '../protocol/sync/messages.ts';
 import { COMMITTER_DEFAULTS } from './committer.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
+import { Reads } from './reads.ts';
 
 describe('the driver', () => {
   it('tells nobody of a record before it is durable: neither the writer nor a member', async () => {
@@ -277,6 +278,26 @@ describe('the driver', () => {
     store.finish();
     await Promise.all([writing, settling]);
     await driver.settled();
+  });
+
+  it('lets only reads of the changed key wait for a commit, and only a limited number', async () => {
+    const { driver, core, store } = make();
+    const reads = new Reads({ driver, core });
+    const first = driver.write(
+      ['changed', 'other'].map((key) => ({ key, value: '1' })),
+      null,
+    );
+    await store.asked(1);
+    store.finish();
+    await first;
+    void driver.write([{ key: 'changed', value: '2' }], null);
+    await store.asked(2);
+    expect(reads.read('other')).toMatchObject({ value: '1' });
+    const answers = Array.from({ length: 3_000 }, () => reads.read('changed'));
+    expect(await Promise.race([answers[0], turn().then(() => 'waits')])).toBe('waits');
+    expect(answers.at(-1)).toMatchObject({ value: '1' });
+    store.finish();
+    expect(await answers[0]).toMatchObject({ value: '2' });
   });
 
   it('refuses writes while commits fail, retries, and accepts writes once a commit succeeds', async () => {

@@ -172,6 +172,11 @@ export class Driver {
     return seenOf(key, this.#committer.durable(key));
   }
 
+  /** Whether the last change of this key is durable. */
+  isSettled(key: string): boolean {
+    return this.#committer.isSettled(key);
+  }
+
   /** Keys whose last change is not durable. */
   unsettledKeys(): readonly string[] {
     return this.#committer.unsettledKeys();

@@ -1,0 +1,43 @@
+/** Reads of single keys. A read waits for the disk only if the last change of its own key is not durable (ADR 77). */
+import type { ReadEntry } from '../ports.ts';
+import type { ReadView } from '../protocol/read-view.ts';
+import type { Driver } from './driver.ts';
+import { entryIn, entryOf } from './entry.ts';
+
+/** When the waiting reads hold this much, further ones show what the disk has. Chosen for a container of 512 MB. */
+const WAITING_BYTES_MAX = 8_388_608;
+/** An estimate of what a waiting read holds beside its records. */
+const REQUEST_BYTES = 4_096;
+
+export interface ReadsModules {
+  readonly driver: Driver;
+  readonly core: ReadView;
+}
+
+export class Reads {
+  readonly #modules: ReadsModules;
+  #waitingBytes = 0;
+
+  constructor(modules: ReadsModules) {
+    this.#modules = modules;
+  }
+
+  /** @returns a promise only if the read has to wait */
+  read(key: string): ReadEntry | null | Promise<ReadEntry | null> {
+    const { driver, core } = this.#modules;
+    if (driver.isSettled(key)) return entryIn(key, core.state.live(key));
+    const mayWait = driver.failure === null && this.#waitingBytes < WAITING_BYTES_MAX;
+    return mayWait ? this.#readWhenSettled(key) : entryOf(driver.durable(key));
+  }
+
+  async #readWhenSettled(key: string): Promise<ReadEntry | null> {
+    const { driver, core } = this.#modules;
+    const live = core.state.live(key);
+    const entry = entryIn(key, live);
+    const bytes = live.reduce((sum, record) => sum + record.bytes.length, REQUEST_BYTES);
+    this.#waitingBytes += bytes;
+    const isSettled = await driver.settled();
+    this.#waitingBytes -= bytes;
+    return isSettled ? entry : entryOf(driver.durable(key));
+  }
+}
