@@ -54,7 +54,7 @@ export function readJsonBytes(
     );
   }
   if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw tooLarge(bytesMax);
-  return readBytes(request, bytesMax, makeRoom);
+  return request.readableEnded ? Promise.resolve(new Uint8Array()) : readBytes(request, bytesMax, makeRoom);
 }
 
 /** @throws HttpProblem */

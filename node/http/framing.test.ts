@@ -22,6 +22,42 @@ afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => server.close()));
 });
 
+it('refuses a write that announces no body', async () => {
+  const { say } = await start();
+  const client = say(PUT.replace(/Content-Length.*/s, '\r\n'), 'and ends');
+  await eventually(() => client.isClosed);
+  expect(client.heard).toContain('The body is empty.');
+});
+
+it.each([
+  [100, '201'],
+  [101, '431'],
+  [900, '431'],
+])('answers a request with %i headers with %s', async (count, status) => {
+  const { say } = await start();
+  const client = say(PUT.replace('\r\n\r\n', `${'\r\na: b'.repeat(count - 3)}\r\n\r\n`), 'and ends');
+  await eventually(() => client.isClosed);
+  expect(statuses(client.heard)).toEqual([status]);
+});
+
+it('stores the same value however its body is cut into chunks', async () => {
+  const { say, lattice } = await start();
+  const value = JSON.stringify(Array.from({ length: 9_000 }, (_, i) => i));
+  const body = `{"value":${value}}`;
+  for (const sizes of [[1], [2_047], [2_048], [1, 2_047, 3, 5_000]]) {
+    let request = PUT.replace(/Content-Length.*/s, 'Transfer-Encoding: chunked\r\n\r\n');
+    for (let at = 0, i = 0; at < body.length; i += 1) {
+      const chunk = body.slice(at, at + (sizes[i % sizes.length] ?? 1));
+      request += `${chunk.length.toString(16)}\r\n${chunk}\r\n`;
+      at += chunk.length;
+    }
+    lattice.values.clear();
+    const client = say(`${request}0\r\n\r\n`, 'and ends');
+    await eventually(() => client.isClosed);
+    expect(lattice.values.get('k')?.value).toBe(value);
+  }
+});
+
 describe('a client that half-closes after its request', () => {
   it('gets its answer, and the connection ends', async () => {
     const { say, lattice } = await start();

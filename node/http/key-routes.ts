@@ -25,6 +25,7 @@ import { describeIssues, sendProblem } from './problems.ts';
 import { hasQuery, parseQuery } from './query.ts';
 import type { PlainHandler, RouteContext } from './route-context.ts';
 import { BATCH_ENTRIES_MAX, BatchRequest, EntryQuery, Key, PutRequest } from './schemas.ts';
+import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
 import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
 import { ackDemandOf, acksText, LOCAL, write, writtenOf } from './writes.ts';
 
@@ -35,10 +36,14 @@ export interface KeyRoutes {
   readonly batch: PlainHandler;
 }
 
+/** A proof waits for the commit under way. With sixteen large siblings it holds 3 MB meanwhile (ADR 77). */
+const PROOFS: SemaphoreOptions = { weightMax: 16, waitingMax: 4_096, waitMsMax: 10_000 };
+
 export function keyRoutes(context: RouteContext): KeyRoutes {
   const { api, assertWriter, limits } = context;
   const replays = new Replays(limits.replays);
   const backpressure = new Backpressure(limits.bodyBytesMax, limits.backpressure);
+  const proofs = new Semaphore(PROOFS);
 
   return {
     get(request, response, key) {
@@ -56,10 +61,8 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
         if (includes(noneMatch, entry.version)) sendNotModified(response, tagged(entry));
         else sendPrepared(response, 200, answerOf(entry));
       };
+      if (isProofWanted) return prove(key, show);
       const read = api.read(key);
-      // Both start in this turn, so they read the same state.
-      if (isProofWanted)
-        return Promise.all([read, api.proof(key)]).then(([entry, proof]) => show(entry, proof));
       if (read instanceof Promise) return read.then((entry) => show(entry, null));
       return show(read, null);
     },
@@ -98,6 +101,24 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       });
     },
   };
+
+  async function prove(
+    key: string,
+    show: (entry: ReadEntry | null, proof: ProofDocument) => void,
+  ): Promise<void> {
+    if (!(await proofs.acquire(1))) {
+      throw new HttpProblem('unavailable', 'Too many proofs are under way.', {
+        headers: { 'Retry-After': '1' },
+      });
+    }
+    try {
+      // Both start in this turn, so they read the same state.
+      show(...(await Promise.all([api.read(key), api.proof(key)])));
+    } finally {
+      // Other requests run first, and the connections of slow readers close (unsent-answers.ts).
+      setImmediate(() => proofs.release(1));
+    }
+  }
 
   async function writeBatch(
     request: IncomingMessage,

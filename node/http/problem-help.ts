@@ -81,8 +81,8 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'Esta `Idempotency-Key` já veio com uma requisição diferente. Use uma nova para cada escrita.',
   ],
   'headers-too-large': [
-    'The headers are larger than 16 KiB. Remove some, such as cookies.',
-    'Os cabeçalhos passam de 16 KiB. Remova alguns, como cookies.',
+    'A request may have 100 headers, of 16 KiB in all. Remove some, such as cookies.',
+    'Uma requisição pode ter 100 cabeçalhos, com 16 KiB no total. Remova alguns, como cookies.',
   ],
   internal: [
     'A bug in the node prevented an answer. Its log has the details; please report them.',

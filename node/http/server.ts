@@ -5,18 +5,21 @@
  *
  * This file is loaded before the rest of the node, so it imports nothing heavy.
  */
-import { IncomingMessage, ServerResponse, createServer } from 'node:http';
-import type { Server } from 'node:http';
-import type { AddressInfo, Socket } from 'node:net';
+import { createServer } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Express } from 'express';
 import { addressGroup, Connections, limitsFor, type ConnectionsOptions } from './connections.ts';
 import { HttpProblem } from '../errors.ts';
 import { BACKLOG, withLobby } from '../lobby.ts';
+import { requestClass, responseClass } from './messages.ts';
+import { Pipelining } from './pipelining.ts';
 import { rawProblem, sendProblem } from './problems.ts';
 import type { ShortWay } from './short-way.ts';
 import { answerStarting } from './starting.ts';
 import type { TlsDoor, TlsOptions } from './tls-door.ts';
+import { UnsentAnswers } from './unsent-answers.ts';
 
 /**
  * An Express app. `shortWay` answers hot routes without Express, and `isMembers` tells which requests claim to come
@@ -53,18 +56,18 @@ const KEEP_ALIVE_MS = 65_000;
 const REFUSED_TOLD_MS = 60_000;
 /** Served however many connections there are, so that monitoring does not take a busy node for dead. */
 const VITAL: ReadonlySet<string> = new Set(['/health', '/ready', '/api/lattice/p2p/status']);
-/** Per connection, about 4 KB each. A client that sends more is disconnected. */
-const PIPELINED_MAX = 256;
+/** Header fields of one request; the default of Apache and Envoy. Each takes about 150 bytes beside its text. */
+const HEADERS_MAX = 100;
 
 type Partially<T> = { readonly [Name in keyof T]: T[Name] | null };
 
 export class HttpServer {
   readonly #options: HttpServerOptions;
   readonly #server: Server;
-  readonly #Request = messageClass(IncomingMessage);
-  readonly #Response = messageClass(ServerResponse);
-  /** requests that wait for earlier answers on their connection */
-  readonly #pipelined = new WeakMap<Socket, number>();
+  readonly #Request = requestClass();
+  readonly #Response = responseClass();
+  readonly #pipelining = new Pipelining();
+  readonly #unsent = new UnsentAnswers();
   /** the last answer on each connection; it may still be in progress */
   readonly #lastAnswers = new WeakMap<Duplex, ServerResponse>();
   readonly #connections: Connections;
@@ -93,14 +96,13 @@ export class HttpServer {
         joinDuplicateHeaders: true,
         // Node would refuse such a request with an empty answer.
         requireHostHeader: false,
+        // A request without a body skips the life cycle of a stream. It emits neither `end` nor `close`.
+        optimizeEmptyRequests: true,
       },
-      (request, response) => {
-        this.#lastAnswers.set(request.socket, response);
-        // A response has no socket while an earlier answer is still being sent on its connection.
-        if (response.socket !== null) this.#answer(request, response);
-        else this.#queue(request, response);
-      },
+      (request, response) => this.#receive(request, response, null),
     );
+    // Node drops further headers silently. One more than the limit shows that the request must be refused.
+    this.#server.maxHeadersCount = HEADERS_MAX + 1;
     const connections = { ...limitsFor(options.connectionsMax ?? Infinity), ...options.connections };
     this.#connections = new Connections(connections, {
       isVital: ({ url }) => VITAL.has(url ?? ''),
@@ -115,29 +117,18 @@ export class HttpServer {
     this.#server.on('connection', (socket) => this.#connections.opened(socket));
     answerHalfClosed(this.#server);
     this.#server.on('clientError', (error, socket) => this.#refuseBroken(error, socket));
-    this.#server.on('checkExpectation', (_request, response: ServerResponse) => {
+    this.#server.on('checkExpectation', (request: IncomingMessage, response: ServerResponse) => {
       const problem = new HttpProblem('expectation-failed', 'Only "Expect: 100-continue" is supported.');
-      response.writeHead(problem.status, { 'Content-Type': 'application/problem+json' });
-      response.end(JSON.stringify(problem.body()));
+      this.#receive(request, response, problem);
     });
   }
 
-  /**
-   * Pipelined requests wait until the previous answer is sent, so that a read after a write sees it (RFC 9112, 9.3.2).
-   * Node alone would handle them at once.
-   */
-  #queue(request: IncomingMessage, response: ServerResponse): void {
-    const { socket } = request;
-    const waiting = (this.#pipelined.get(socket) ?? 0) + 1;
-    if (waiting > PIPELINED_MAX) {
-      socket.destroy();
-      return;
-    }
-    this.#pipelined.set(socket, waiting);
-    response.once('socket', () => {
-      this.#pipelined.set(socket, (this.#pipelined.get(socket) ?? 1) - 1);
-      this.#answer(request, response);
-    });
+  /** @param refusal the answer, if it is known already */
+  #receive(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
+    this.#lastAnswers.set(request.socket, response);
+    // A response has no socket while an earlier answer is still being sent on its connection.
+    if (response.socket !== null) this.#answer(request, response, refusal);
+    else this.#pipelining.wait(request, response, () => this.#answer(request, response, refusal));
   }
 
   /** Complete requests before the broken one are answered first, so that an applied write never gets a 400. */
@@ -148,18 +139,34 @@ export class HttpServer {
     else refuseBrokenRequest(error, socket);
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
-    const app = this.#app;
+  #answer(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
     if (this.#closing !== null) response.setHeader('Connection', 'close');
-    const problem = this.#connections.admits(request, response) ? this.#problemOf(request) : crowded();
+    const problem = this.#connections.admits(request, response)
+      ? (refusal ?? this.#problemOf(request))
+      : crowded();
     if (problem !== null) sendProblem(response, problem);
-    else if (app === null) answerStarting(request, response);
-    else if (app.shortWay?.(request, response) !== true) app(request, response);
+    else if (this.#app === null) answerStarting(request, response);
+    else this.#route(this.#app, request, response);
+  }
+
+  #route(app: ServedApp, request: IncomingMessage, response: ServerResponse): void {
+    if (request.method !== 'PUT' && request.method !== 'POST' && app.isMembers?.(request) !== true) {
+      // No route reads such a body, and Node would keep 128 KiB of it while the request waits.
+      if (!request.readableEnded) request.resume();
+      if (this.#unsent.isFull) {
+        setImmediate(() => request.socket.destroyed || this.#route(app, request, response));
+        return;
+      }
+    }
+    this.#unsent.watch(response);
+    if (app.shortWay?.(request, response) !== true) app(request, response);
   }
 
   #problemOf(request: IncomingMessage): HttpProblem | null {
     const isMembers = (one: IncomingMessage): boolean => this.#app?.isMembers?.(one) ?? false;
-    return hostProblem(request) ?? this.#door?.problemOf(request, isMembers) ?? null;
+    return (
+      headersProblem(request) ?? hostProblem(request) ?? this.#door?.problemOf(request, isMembers) ?? null
+    );
   }
 
   /**
@@ -240,6 +247,20 @@ function answerHalfClosed(server: Server & { httpAllowHalfOpen?: boolean }): voi
   server.httpAllowHalfOpen = true;
 }
 
+function headersProblem({ rawHeaders }: IncomingMessage): HttpProblem | null {
+  return rawHeaders.length <= 2 * HEADERS_MAX ? null : headersTooLarge();
+}
+
+function headersTooLarge(): HttpProblem {
+  return new HttpProblem(
+    'headers-too-large',
+    `A request may have ${HEADERS_MAX} headers, of 16 KiB in all.`,
+    {
+      headers: { Connection: 'close' },
+    },
+  );
+}
+
 /** RFC 9112, 3.2: exactly one Host header, or a proxy and the node may understand different hosts. */
 function hostProblem({ headers: { host }, httpVersion }: IncomingMessage): HttpProblem | null {
   const isMissing = host === undefined && httpVersion === '1.1';
@@ -262,15 +283,6 @@ function crowded(): HttpProblem {
   );
 }
 
-/** A subclass whose prototype can be replaced later. */
-function messageClass<C extends typeof IncomingMessage | typeof ServerResponse>(base: C): C {
-  function Message(...args: unknown[]): object {
-    return Reflect.construct(base, args, Message) as object;
-  }
-  Message.prototype = base.prototype;
-  return Message as unknown as C;
-}
-
 /** Answers broken framing, oversized headers and slow senders with a problem, if the socket is still writable. */
 function refuseBrokenRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
@@ -281,8 +293,7 @@ function refuseBrokenRequest(error: NodeJS.ErrnoException, socket: Duplex): void
 }
 
 function problemOfFraming(code: string | undefined): HttpProblem {
-  if (code === 'HPE_HEADER_OVERFLOW')
-    return new HttpProblem('headers-too-large', 'The headers are larger than 16 KiB.');
+  if (code === 'HPE_HEADER_OVERFLOW') return headersTooLarge();
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
     return new HttpProblem('request-timeout', 'The request did not arrive in time.');
   return new HttpProblem('bad-request', 'The request is not valid HTTP/1.1.');

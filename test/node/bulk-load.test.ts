@@ -1,16 +1,13 @@
 /** Each of these loads took a node beyond the 512 MB of its container (ADR 76). */
 import { Agent } from 'node:http';
 import axios from 'axios';
-import { anonymousBytesOf } from '../../bench/proc.ts';
 import { useClosables } from '../support/closables.ts';
+import { AS_IN_THE_CONTAINER, MEMORY_MIB_MAX, peakMibDuring } from '../support/memory.ts';
 import { startedNode, type NodeProcess } from '../support/node-process.ts';
 import { talk } from '../support/talk.ts';
 import { itInFull } from '../support/volume.ts';
 
 const MIB = 1_048_576;
-/** The rest of the container is for the program's code and the kernel's buffers. */
-const MEMORY_MIB_MAX = 400;
-const AS_IN_THE_CONTAINER = { AETHEL_MEMORY_MAX: String(512 * MIB), NODE_OPTIONS: '--max-semi-space-size=4' };
 
 const nodes = useClosables<NodeProcess>();
 
@@ -25,7 +22,6 @@ itInFull.each([
     const value = 'v'.repeat(valueChars);
     let keys = 0;
     let acknowledged = 0;
-    let peakBytes = 0;
     const post = async (): Promise<void> => {
       const batch = { entries: Array.from({ length: entries }, () => ({ key: `k${keys++}`, value })) };
       const body = Buffer.from(JSON.stringify(batch).padEnd(bodyChars));
@@ -37,10 +33,12 @@ itInFull.each([
         validateStatus: (one) => one === 200 || one === 503,
       });
       if (status === 200) acknowledged += entries;
-      peakBytes = Math.max(peakBytes, anonymousBytesOf(node.pid));
     };
-    for (let round = 0; round < rounds; round += 1) await Promise.all(Array.from({ length: clients }, post));
-    expect(peakBytes / MIB).toBeLessThan(MEMORY_MIB_MAX);
+    const peakMib = await peakMibDuring(node, async () => {
+      for (let round = 0; round < rounds; round += 1)
+        await Promise.all(Array.from({ length: clients }, post));
+    });
+    expect(peakMib).toBeLessThan(MEMORY_MIB_MAX);
     expect(acknowledged).toBeGreaterThan(0);
     expect((await talk(`${url}/api/lattice/state`)).body['state_size']).toBe(acknowledged);
   },

@@ -13,7 +13,7 @@ export async function readBody(
 ): Promise<Uint8Array | Refusal> {
   if (request.headers['content-type'] !== 'application/octet-stream') return 'unsupported-media-type';
   if (Number(request.headers['content-length'] ?? 0) > EXCHANGE_BYTES_MAX) return 'too-large';
-  const body = await allOf(request, clock, timeLimitMs);
+  const body = request.readableEnded ? new Uint8Array() : await allOf(request, clock, timeLimitMs);
   if (typeof body === 'string' || digestOf(body) === digest) return body;
   sink({ type: 'refused', peer: member, what: 'message', reason: 'a body that is not the signed one' });
   return 'other-body';

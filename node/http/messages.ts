@@ -1,0 +1,56 @@
+/**
+ * The classes of one server's requests and responses. They are functions, because the prototype of a `class` cannot be
+ * replaced later. They call their base as Node's own subclasses do: V8 has no fast path for `Reflect.construct` here.
+ */
+import { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+
+/** The first pieces of a body are passed on as they arrive. Most bodies have one. */
+const UNJOINED_PIECES = 8;
+/** Later pieces are joined up to this size. A Buffer takes about 200 bytes beside its content. */
+const BLOCK_BYTES = 2_048;
+
+interface JoiningRequest extends IncomingMessage {
+  pieces: number;
+  block: { readonly bytes: Buffer; length: number } | null;
+}
+
+export function requestClass(): typeof IncomingMessage {
+  function Request(this: JoiningRequest, socket: Socket): void {
+    IncomingMessage.call(this, socket);
+    this.pieces = 0;
+    this.block = null;
+    this.push = pushJoined;
+  }
+  Request.prototype = IncomingMessage.prototype;
+  return Request as unknown as typeof IncomingMessage;
+}
+
+export function responseClass(): typeof ServerResponse {
+  function Response(this: ServerResponse, ...args: ConstructorParameters<typeof ServerResponse>): void {
+    ServerResponse.apply(this, args);
+  }
+  Response.prototype = ServerResponse.prototype;
+  return Response as unknown as typeof ServerResponse;
+}
+
+/** All limits of bodies count bytes. Without this, a body in chunks of one byte would take 200 times its size. */
+function pushJoined(this: JoiningRequest, piece: Buffer | null): boolean {
+  this.pieces += 1;
+  if (piece === null || piece.length >= BLOCK_BYTES || this.pieces <= UNJOINED_PIECES) {
+    pushBlock(this);
+    return IncomingMessage.prototype.push.call(this, piece);
+  }
+  const wantsMore = (this.block?.length ?? 0) + piece.length <= BLOCK_BYTES || pushBlock(this);
+  this.block ??= { bytes: Buffer.alloc(BLOCK_BYTES), length: 0 };
+  this.block.length += piece.copy(this.block.bytes, this.block.length);
+  return wantsMore;
+}
+
+function pushBlock(request: JoiningRequest): boolean {
+  const { block } = request;
+  request.block = null;
+  return (
+    block === null || IncomingMessage.prototype.push.call(request, block.bytes.subarray(0, block.length))
+  );
+}
