@@ -25,7 +25,7 @@ import {
   TooFewAcksProblem,
   WriteResponse,
 } from './schemas.ts';
-import { HttpServer } from './server.ts';
+import { CLOSING, HttpServer } from './server.ts';
 
 const servers = useClosables<HttpServer>();
 
@@ -703,6 +703,24 @@ describe('the server', () => {
     await idleClosed;
     await expect(get('/health')).rejects.toThrow(/ECONNREFUSED/);
     await server.close();
+  });
+
+  it.each([
+    ['PUT', '/api/lattice/state/k', { value: 1 }],
+    ['GET', '/api/lattice/backup', undefined],
+    ['GET', '/api/lattice/events', undefined],
+  ])('refuses %s %s in the same way while it stops', async (method, path, body) => {
+    const app = createApp(
+      { api: new FakeLattice(), metricsText: async () => '', logger: quiet([]) },
+      { apiToken: null, insecure: false },
+    );
+    const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+    server.serve(app);
+    servers.push(server);
+    app.emit(CLOSING);
+    const { headers, text } = await call(await server.listen(), method, path, { body });
+    expect(headers).toMatchObject({ connection: 'close', 'retry-after': '1' });
+    expect(JSON.parse(text)).toMatchObject({ type: 'urn:aethel:problem:stopping', accepted: false });
   });
 
   it('cuts requests that outlast the drain time', async () => {

@@ -10,6 +10,7 @@ import type { Held } from '../protocol/backup/format.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { readBody } from './body.ts';
 import { PATIENCE_BEATS } from './event-streams.ts';
+import { stoppingProblem } from './problems.ts';
 import { parseQuery } from './query.ts';
 import { onlyMethods } from './route-context.ts';
 import type { RouteContext } from './route-context.ts';
@@ -28,7 +29,7 @@ export function backupRoutes(
     .get(async (request, response) => {
       const by = assertOperator(request);
       const held = heldIn(parseQuery(request, BackupQuery).held);
-      if (closing.aborted) throw new HttpProblem('stopping', 'The node is stopping. Use another node.');
+      if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
       if (isTaken) {
         throw new HttpProblem('unavailable', 'Another backup of this node is under way.', {
           headers: { 'Retry-After': '5' },

@@ -8,6 +8,7 @@ import type { Request, Response } from 'express';
 import { HttpProblem } from '../errors.ts';
 import { addressGroup } from './connections.ts';
 import { Places } from './places.ts';
+import { stoppingProblem } from './problems.ts';
 import type { RouteContext } from './route-context.ts';
 
 /** A reader that reads nothing for this many heartbeats is disconnected. */
@@ -25,8 +26,7 @@ export class EventStreams {
 
   /** Holds a slot until the answer ends. @throws HttpProblem when no slot is free */
   admit(request: Request, response: Response): void {
-    if (this.#context.closing.aborted)
-      throw new HttpProblem('stopping', 'The node is stopping. Use another node.');
+    if (this.#context.closing.aborted) throw stoppingProblem({ mayBeWritten: false });
     const address = addressGroup(request.socket.remoteAddress ?? '');
     const mayOperate = succeeds(() => this.#context.assertOperator(request));
     const leave = this.#places.take(address, mayOperate);

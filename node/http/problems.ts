@@ -68,6 +68,13 @@ export function rawProblem(problem: HttpProblem): string {
   ].join('\r\n');
 }
 
+export function stoppingProblem({ mayBeWritten }: Pick<NodeStoppingError, 'mayBeWritten'>): HttpProblem {
+  return new HttpProblem('stopping', 'The node is stopping. Use another node.', {
+    headers: { Connection: 'close', 'Retry-After': '1' },
+    extra: mayBeWritten ? {} : { accepted: false },
+  });
+}
+
 function problemOf(error: unknown): HttpProblem {
   if (error instanceof HttpProblem) return error;
   if (!(error instanceof Error))
@@ -76,12 +83,7 @@ function problemOf(error: unknown): HttpProblem {
   if (error instanceof URIError) {
     return new HttpProblem('invalid-encoding', 'The path is not valid percent-encoded UTF-8.');
   }
-  if (error instanceof NodeStoppingError) {
-    return new HttpProblem('stopping', 'The node is stopping. Use another node.', {
-      headers: { Connection: 'close', 'Retry-After': '1' },
-      extra: error.mayBeWritten ? {} : { accepted: false },
-    });
-  }
+  if (error instanceof NodeStoppingError) return stoppingProblem(error);
   if (error instanceof NodeHealingError) {
     return new HttpProblem('healing', `${error.message}. Use another node.`, {
       headers: { 'Retry-After': '1' },

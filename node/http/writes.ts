@@ -7,6 +7,7 @@ import type { WriteAnswer } from '../ports.ts';
 import type { AckDemand, Precondition, WriteEntry } from '../protocol/border.ts';
 import { weakTagsNote } from './etags.ts';
 import { HttpProblem } from '../errors.ts';
+import { stoppingProblem } from './problems.ts';
 import { hasQuery, parseQuery } from './query.ts';
 import type { RouteContext } from './route-context.ts';
 import { ACK_TIMEOUT_MS, WriteQuery } from './schemas.ts';
@@ -64,10 +65,7 @@ export function write(
   precondition: Precondition | null,
   acks: AckDemand | null,
 ): Promise<WriteAnswer> {
-  if (closing.aborted)
-    throw new HttpProblem('stopping', 'The node is stopping. Use another node.', {
-      extra: { accepted: false },
-    });
+  if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
   return api.write(entries, precondition, acks, deadlineOf(request));
 }
 
