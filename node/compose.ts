@@ -227,6 +227,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
           server.serve(app);
           return server.port;
         },
+        awaitLull: (limitMs) => server.awaitLull(limitMs),
         close: () => server.close(),
       },
       http,

@@ -73,6 +73,7 @@ export const PATIENT = [
   'test/node/startup.test.ts',
   'test/node/state-bound.test.ts',
   'test/node/state-directories.test.ts',
+  'test/node/stop-under-load.test.ts',
   'test/node/strangers.test.ts',
   'test/node/streams.test.ts',
   'test/node/tls.test.ts',

@@ -19,6 +19,22 @@ it('opens at most a quarter more connections than its limit, to leave descriptor
   expect(most).toBeLessThanOrEqual(1.25 * 96);
 });
 
+it('waits for a lull only after a write, and not beyond the limit', async () => {
+  const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+  const url = `http://127.0.0.1:${await server.listen()}/health`;
+  const waitsAfter = async (method: string, limitMs: number): Promise<boolean> => {
+    await (await fetch(url, { method })).text();
+    const tenTurns = async (): Promise<true> => {
+      for (let n = 0; n < 10; n += 1) await new Promise(setImmediate);
+      return true;
+    };
+    return Promise.race([server.awaitLull(limitMs).then(() => false), tenTurns()]);
+  };
+  const waits = [await waitsAfter('GET', 100), await waitsAfter('PUT', 100), await waitsAfter('PUT', 0)];
+  await server.close();
+  expect(waits).toEqual([false, true, false]);
+});
+
 /** Node's own server on this port, to emit failed accepts that a test cannot provoke. */
 function socketOf(port: number): Server {
   const handles = (Reflect.get(process, '_getActiveHandles') as () => readonly object[]).call(process);

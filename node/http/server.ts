@@ -9,10 +9,11 @@ import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Express } from 'express';
 import { addressGroup, Connections, limitsFor, type ConnectionsOptions } from './connections.ts';
 import { HttpProblem } from '../errors.ts';
-import { BACKLOG, withLobby } from '../lobby.ts';
+import { afterArrivals, BACKLOG, withLobby } from '../lobby.ts';
 import { requestClass, responseClass } from './messages.ts';
 import { Pipelining } from './pipelining.ts';
 import { rawProblem, sendProblem } from './problems.ts';
@@ -51,6 +52,8 @@ export interface HttpServerOptions {
 export const CLOSING = 'closing';
 
 const DRAIN_MS = 2000;
+/** Clients have left when none has written for this long. A guess: above the round trip of a distant one. */
+const LULL_MS = 250;
 const REQUEST_TIMEOUT_MS = 30_000;
 const KEEP_ALIVE_MS = 65_000;
 const REFUSED_TOLD_MS = 60_000;
@@ -79,6 +82,7 @@ export class HttpServer {
   #refused = 0;
   #refusedTold = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | null = null;
+  #lastWriteAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: HttpServerOptions) {
     this.#options = options;
@@ -140,6 +144,7 @@ export class HttpServer {
   }
 
   #answer(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
+    if (isWrite(request) && this.#app?.isMembers?.(request) !== true) this.#lastWriteAt = performance.now();
     if (this.#closing !== null) response.setHeader('Connection', 'close');
     const problem = this.#connections.admits(request, response)
       ? (refusal ?? this.#problemOf(request))
@@ -219,6 +224,22 @@ export class HttpServer {
     return this.#port;
   }
 
+  /**
+   * Resolves when clients have stopped writing, or after `limitMs`. `close` resets idle connections and those not yet
+   * accepted, and a client whose write is on its way cannot tell that from a crash. So a node first refuses writes,
+   * which sends its clients elsewhere, and waits here.
+   */
+  async awaitLull(limitMs: number): Promise<void> {
+    const endsAt = performance.now() + limitMs;
+    for (;;) {
+      // After a long turn of the event loop, requests may be waiting unread.
+      await new Promise<void>(afterArrivals);
+      const leftMs = Math.min(this.#lastWriteAt + LULL_MS, endsAt) - performance.now();
+      if (leftMs <= 0) return;
+      await sleep(leftMs);
+    }
+  }
+
   /** Idempotent. Resolves when no socket is left. */
   close(): Promise<void> {
     this.#closing ??= this.#drain();
@@ -237,6 +258,10 @@ export class HttpServer {
     clearInterval(sweep);
     clearTimeout(cut);
   }
+}
+
+function isWrite({ method }: IncomingMessage): boolean {
+  return method === 'PUT' || method === 'POST' || method === 'DELETE';
 }
 
 /**

@@ -83,6 +83,9 @@ export class Driver {
   readonly #offers = new Set<number>();
   readonly #changeListeners = new Set<(keys: Iterable<string>) => void>();
   #nextExchange = 1;
+  #takesWrites = true;
+  /** called whenever the last waiting write gets its answer */
+  #onWritesAnswered = (): void => undefined;
   #isStopping = false;
 
   constructor(modules: DriverModules, options: DriverOptions) {
@@ -94,7 +97,7 @@ export class Driver {
         step: (writes) => this.dispatch({ type: 'write', writes }),
         perform: (effect) => this.#tell(effect),
         performDurable: (effect) => this.#tellDurable(effect),
-        refuse: (request, failure) => this.#writes.take(request)?.reject(failure),
+        refuse: (request, failure) => this.#takeWrite(request)?.reject(failure),
       },
       options.committer,
     );
@@ -191,8 +194,18 @@ export class Driver {
     return () => this.#changeListeners.delete(listener);
   }
 
+  /** Accepts no more writes, and waits up to `limitMs` for the answers of the others. Timers go on: `w=` needs them. */
+  async finishWrites(limitMs: number): Promise<void> {
+    this.#takesWrites = false;
+    if (this.#writes.isEmpty) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onWritesAnswered = resolve;
+    await promise.finally(this.#modules.clock.after(limitMs, resolve));
+  }
+
   /** Accepts no more writes, makes durable what was stepped and performs its effects, then ends the timers. */
   async stop(drainMs: number): Promise<void> {
+    this.#takesWrites = false;
     this.#isStopping = true;
     this.#committer.stop();
     this.dispatch({ type: 'timer', timer: 'gossip' });
@@ -212,11 +225,17 @@ export class Driver {
 
   #write(write: Omit<WriteRequest, 'request'>): Promise<WriteAnswer> {
     return new Promise((resolve, reject) => {
-      if (this.#isStopping) throw new NodeStoppingError({ mayBeWritten: false });
+      if (!this.#takesWrites) throw new NodeStoppingError({ mayBeWritten: false });
       if (this.failure !== null) throw this.failure;
       const request = this.#writes.add({ resolve, reject });
       this.#committer.write({ request, ...write });
     });
+  }
+
+  #takeWrite(request: number): Write | null {
+    const write = this.#writes.take(request);
+    if (this.#writes.isEmpty) this.#onWritesAnswered();
+    return write;
   }
 
   #perform(effect: Effect): void {
@@ -253,7 +272,7 @@ export class Driver {
   #tell(effect: HeldEffect): void {
     switch (effect.type) {
       case 'reply':
-        this.#writes.take(effect.request)?.resolve({ ...effect.outcome, root: this.durableState.root });
+        this.#takeWrite(effect.request)?.resolve({ ...effect.outcome, root: this.durableState.root });
         return;
       case 'answer':
         return this.#answer(effect.exchange, effect.message);

@@ -14,6 +14,8 @@ import type { Intake } from './intake.ts';
 
 /** Longest wait until the others have heard that this node stops, ms. Usually a few ms. */
 const REST_TOLD_MS = 1_000;
+/** Longest wait for the acknowledgements of running writes, ms. It runs beside the wait above. */
+const WRITES_ANSWERED_MS = REST_TOLD_MS;
 /** Minimum time for commits, ms, even if notifying the members used up `drainMs`. A commit takes a few ms. */
 const DRAIN_MS_MIN = 1_000;
 
@@ -22,7 +24,7 @@ export interface LifecycleModules {
   readonly intake: Intake;
   readonly storage: Storage;
   /** It listens already. `serve` connects it to this node and returns the port. */
-  readonly server: { serve(): number; close(): Promise<void> };
+  readonly server: { serve(): number; awaitLull(limitMs: number): Promise<void>; close(): Promise<void> };
   readonly http: Lung;
   /** null where P2P is disabled */
   readonly p2p: Lung | null;
@@ -43,8 +45,8 @@ export interface LifecycleOptions {
   readonly httpPeers: number;
   readonly discoveryName: string | null;
   /**
-   * How long a stop waits for other members, commits and their effects, in ms. Default 2000, within the five seconds of
-   * the contract.
+   * How long a stop waits for other members, commits, their effects and clients that still write, in ms. Default 2000,
+   * within the five seconds of the contract.
    */
   readonly drainMs: number;
 }
@@ -111,9 +113,11 @@ export class Lifecycle {
     healing.stop();
     secondLung.stop();
     for (const watch of watches) watch.stop();
-    const beganAt = performance.now();
-    await this.#rest();
-    await driver.stop(Math.max(DRAIN_MS_MIN, this.#options.drainMs - (performance.now() - beganAt)));
+    const endsAt = performance.now() + this.#options.drainMs;
+    // In this order, because telling the members is the last write.
+    await Promise.all([this.#rest(), driver.finishWrites(WRITES_ANSWERED_MS)]);
+    await driver.stop(Math.max(DRAIN_MS_MIN, endsAt - performance.now()));
+    await server.awaitLull(endsAt - performance.now());
     await Promise.allSettled([server.close(), http.stop(), p2p?.stop()]);
     await storage.close();
     this.#say('STARTUP', 'Stopped');

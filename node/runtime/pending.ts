@@ -16,6 +16,10 @@ export class Pending<T> {
   /** places where nothing waits */
   readonly #free: number[] = [];
 
+  get isEmpty(): boolean {
+    return this.#free.length === this.#places.length;
+  }
+
   add(item: T): number {
     const at = this.#free.pop() ?? this.#places.length;
     if (at >= PLACES_MAX) throw new RangeError(`more than ${PLACES_MAX} items are pending`);
