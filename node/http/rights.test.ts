@@ -97,6 +97,22 @@ it('ends a watch when its token is revoked', async () => {
   await once(socket.resume(), 'close');
 });
 
+it('cuts a backup off when its token is revoked', async () => {
+  const hash = saltedHash('', `aethel_00000001_${SECRET}`);
+  const apiTokens = new Map([['00000001', { salt: '', hash, rights: OPERATOR }]]);
+  const { port, lattice } = await start(OPERATOR, true, { apiTokens, closedReads: false });
+  const { promise: revoked, resolve } = Promise.withResolvers<void>();
+  lattice.backup = async function* () {
+    yield Buffer.from('before');
+    await revoked;
+    yield Buffer.from('after');
+  };
+  const response = await fetch(`http://127.0.0.1:${port}/api/lattice/backup`, { headers: BEARER });
+  apiTokens.clear();
+  resolve();
+  await expect(response.text()).rejects.toThrow('terminated');
+});
+
 it('gives up on a backup that nobody reads, so that the next one can run', async () => {
   const { port, lattice } = await start(OPERATOR, true, { closedReads: false, streamHeartbeatMs: 10 });
   const { promise: ended, resolve } = Promise.withResolvers<void>();
