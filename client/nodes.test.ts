@@ -98,6 +98,13 @@ it('ends a call and a watch although the token never comes', async () => {
   expect((await next).done).toBe(true);
 });
 
+it('ends a call and a watch with the error of the token function', async () => {
+  const error = new Error('the vault is sealed');
+  const { client } = scripted({ a: written }, { token: () => Promise.reject(error) });
+  await expect(client.put('k', 1)).rejects.toBe(error);
+  await expect(client.watch({ signal: AbortSignal.timeout(2_000) }).next()).rejects.toBe(error);
+});
+
 /** @param nodes by host name, in the order of the endpoints */
 function scripted(nodes: Readonly<Record<string, Answering>>, options: Partial<ClientOptions> = {}) {
   const asked: string[] = [];

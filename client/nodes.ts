@@ -121,13 +121,21 @@ export class Nodes {
     }
   }
 
-  /** Opens a stream at the next node that has one. @returns null when none has. @throws LatticeError when refused */
+  /**
+   * Opens a stream at the next node that has one.
+   *
+   * @returns null when none has
+   * @throws LatticeError when refused, the error of the token function, or the signal's reason
+   */
   async open(path: string, signal: AbortSignal): Promise<Response | null> {
     let at = this.#preferred;
     for (let tries = 0; ; tries += 1) {
       const outcome = await this.#send(at, { method: 'GET', path }, signal);
       if (outcome instanceof Response && outcome.ok) return outcome;
-      const failed = outcome instanceof Response ? await read(outcome) : outcome;
+      const failed =
+        outcome instanceof Response
+          ? await read(outcome).catch((error: unknown) => brokenOff(outcome, error))
+          : outcome;
       if (!('failure' in failed))
         throw new LatticeError('The node answered without a stream.', failed.status);
       if (failed.failure === 'refused') throw failed.error;
@@ -163,7 +171,7 @@ export class Nodes {
       return outcome;
     } catch (error) {
       request.signal?.throwIfAborted();
-      return { failure: 'unknown', error: unreached(response.url, error), isSilent: late.aborted };
+      return { ...brokenOff(response, error), isSilent: late.aborted };
     }
   }
 
@@ -227,6 +235,10 @@ async function read(response: Response): Promise<Answer | Failed> {
   if (NOT_DONE.has(error.type) || body['accepted'] === false) return { failure: 'not done', error };
   // `accepted`: the write is durable and spreads, but too few members had it in time.
   return { failure: status < 500 || body['accepted'] === true ? 'refused' : 'unknown', error };
+}
+
+function brokenOff({ url }: Response, cause: unknown): Failed {
+  return { failure: 'unknown', error: unreached(url, cause) };
 }
 
 /** @returns null when the text is not a JSON object */

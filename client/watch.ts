@@ -1,5 +1,4 @@
 /** A watch that reconnects when its connection is lost. */
-import { LatticeError } from './errors.ts';
 import { pause, pauseAfter, type Nodes } from './nodes.ts';
 import { queryOf } from './query.ts';
 import { eventsOf } from './server-sent-events.ts';
@@ -30,17 +29,19 @@ export async function* watch<T = Json>(
       }, silenceMs);
       return arrival.finally(() => clearTimeout(silence));
     };
+    let isOpen = false;
     try {
       const path = `/api/lattice/watch${queryOf({ prefix, from: cursor })}`;
       const response = await patience(nodes.open(path, connection.signal));
+      isOpen = true;
       for await (const { id, event, data } of eventsOf(response?.body ?? null, patience)) {
         failures = 0;
         cursor = id;
         if (data !== '') yield { type: event, cursor, ...(JSON.parse(data) as object) } as Change<T>;
       }
     } catch (error) {
-      // Anything else is a connection that broke.
-      if (error instanceof LatticeError || error instanceof SyntaxError) throw error;
+      const isConnectionLost = isOpen ? !(error instanceof SyntaxError) : connection.signal.aborted;
+      if (!isConnectionLost) throw error;
     } finally {
       signal?.removeEventListener('abort', end);
       connection.abort();
