@@ -24,6 +24,8 @@ export interface Command {
   readonly asksNode?: boolean;
   /** `--json` has no meaning for it */
   readonly isPlain?: boolean;
+  /** a part of its output is useless, so it fails if the reader closes the pipe */
+  readonly needsWholeOutput?: boolean;
   /** resolves with the exit code when the command is done; undefined: 0 */
   readonly run: (call: Call) => Promise<number | undefined>;
 }

@@ -10,13 +10,16 @@ import { parserOf } from './program.ts';
  * @param start runs a node until it stops
  */
 export async function runCommand(words: readonly string[], start: () => Promise<void>): Promise<void> {
+  let needsWholeOutput = false;
   process.stdout.on('error', (error) => {
-    // `aethel list | head` ends quietly when the reader closes the pipe. But a part of a backup is useless.
-    if (codeOf(error) === 'EPIPE' && words[0] !== 'backup') process.exit(EXIT.ok);
+    // `aethel list | head` ends quietly when the reader closes the pipe.
+    if (codeOf(error) === 'EPIPE' && !needsWholeOutput) process.exit(EXIT.ok);
     console.error(`aethel: cannot write to standard output (${codeOf(error)})`);
     process.exit(EXIT.store);
   });
-  const parser = parserOf(commandsWith(start), (code) => {
+  const parser = parserOf(commandsWith(start), async (command, call) => {
+    needsWholeOutput = command.needsWholeOutput ?? false;
+    const code = await command.run(call);
     if (code !== undefined) process.exitCode = code;
   });
   try {

@@ -13,8 +13,11 @@ Exit codes:
   2  arguments or settings      6  the node refused
   3  a file, store or identity  7  the answer is no: no value, not ready`;
 
-/** @param told takes the exit code of the command that ran */
-export function parserOf(commands: readonly Command[], told: (code: number | undefined) => void): Parser {
+/** @param run runs the command that the arguments name */
+export function parserOf(
+  commands: readonly Command[],
+  run: (command: Command, call: Call) => Promise<void>,
+): Parser {
   const top = strict(new Parser('aethel'))
     .description('A node of Aethel Lattice, and the commands to use and operate it.')
     .addHelpText('after', `${EXIT_CODES}\n\n\`aethel <command> --help\` has details and examples.`);
@@ -31,7 +34,7 @@ export function parserOf(commands: readonly Command[], told: (code: number | und
     if (help !== undefined) parser.addHelpText('after', `\n${help}`);
     if (examples.length > 0)
       parser.addHelpText('after', `\nExamples:\n${examples.map((line) => `  ${line}`).join('\n')}`);
-    parser.action(async () => told(await command.run(callOf(parser))));
+    parser.action(() => run(command, callOf(parser)));
   }
   return top;
 }
