@@ -454,10 +454,8 @@ export class AddressBook {
   /** Drops the stalest address of the largest share. Hearsay gets room only if that makes the shares more equal. */
   #evictFor(origin: AddressOrigin, source: Source): boolean {
     const loose = [...this.#entries.values()].filter((entry) => entry.origin !== 'fixed' && !entry.dialing);
-    const shares = Sources.shares(loose);
-    const [largest = []] = [...shares.values()].sort((a, b) => b.length - a.length);
-    if (origin === 'told' && largest.length <= (shares.get(source)?.length ?? 0) + 1) return false;
-    const place = largest[0] && parseAddress(largest[0].text)?.place;
+    const evicted = Sources.toEvict(loose, origin === 'told' ? source : undefined);
+    const place = evicted && parseAddress(evicted.text)?.place;
     return place !== undefined && this.#entries.delete(place);
   }
 }

@@ -38,20 +38,30 @@ export class Sources {
   }
 
   /**
-   * Groups addresses by source, stalest first. An address with several sources counts for the one that has named the
+   * The stalest address of the largest shares.
+   *
+   * @param teller if given, there is none unless replacing it by an address of this source makes the shares more equal
+   */
+  static toEvict<T extends { readonly sources: Sources }>(all: readonly T[], teller?: Source): T | undefined {
+    const shares = Sources.#shares(all);
+    const most = Math.max(...[...shares.values()].map(({ length }) => length));
+    if (teller !== undefined && most <= (shares.get(teller)?.length ?? 0) + 1) return undefined;
+    const candidates = [...shares.values()].flatMap((share) => (share.length === most ? share : []));
+    return leastBy(candidates, ({ sources }) => sources.freshAt);
+  }
+
+  /**
+   * Groups addresses by source. An address with several sources counts for the one that has named the
    * fewest, so a liar with a large share cannot endanger it by repeating it.
    */
-  static shares<T extends { readonly sources: Sources }>(
+  static #shares<T extends { readonly sources: Sources }>(
     all: readonly T[],
   ): ReadonlyMap<Source, readonly T[]> {
     const counts = new Map<Source, number>();
     const countOf = (source: Source): number => counts.get(source) ?? 0;
     for (const { sources } of all)
       for (const source of sources.#namedAt.keys()) counts.set(source, countOf(source) + 1);
-    return Map.groupBy(
-      all.toSorted((a, b) => a.sources.freshAt - b.sources.freshAt),
-      ({ sources }) => [...sources.#namedAt.keys()].sort((a, b) => countOf(a) - countOf(b))[0] ?? null,
-    );
+    return Map.groupBy(all, ({ sources }) => leastBy(sources.#namedAt.keys(), countOf) ?? null);
   }
 
   /** Leaves this member as a source of only the `max` addresses that it named last. */
@@ -60,4 +70,17 @@ export class Sources {
     named.sort((a, b) => (a.#namedAt.get(member) ?? 0) - (b.#namedAt.get(member) ?? 0));
     for (const one of named.slice(0, -max)) one.#namedAt.delete(member);
   }
+}
+
+/** The first item with the lowest rank. */
+function leastBy<T>(items: Iterable<T>, rankOf: (item: T) => number): T | undefined {
+  let least: T | undefined;
+  let lowest = Infinity;
+  for (const item of items) {
+    const rank = rankOf(item);
+    if (rank >= lowest) continue;
+    least = item;
+    lowest = rank;
+  }
+  return least;
 }
