@@ -173,15 +173,15 @@ describe('a place that a liar holds and an honest member announces', () => {
   }
 });
 
+/** A lung checks a claim only after three real seconds, so these tests wait together. */
 describe('a real lung', () => {
   const lungs: P2pLung[] = [];
   const servers: Server[] = [];
-  const slowDials = new Set<Socket>();
-  afterEach(() => Promise.all(lungs.splice(0).map((lung) => lung.stop())));
-  afterEach(() => servers.splice(0).forEach((server) => server.close()));
+  afterAll(() => Promise.all(lungs.splice(0).map((lung) => lung.stop())));
+  afterAll(() => servers.splice(0).forEach((server) => server.close()));
   afterAll(timersEnded);
 
-  it('links with a seed that starts after a connected member has claimed its address', async () => {
+  it.concurrent('links with a seed that starts after a connected member has claimed its address', async () => {
     const seed = await freePlace();
     const liar = await started(2, []);
     const node = await started(1, [seed, ...liar.lung.listenMultiaddrs()]);
@@ -190,7 +190,7 @@ describe('a real lung', () => {
     await linked(node, await started(3, [], seed));
   }, 30_000);
 
-  it.each([
+  it.concurrent.each([
     [0, 0],
     [1_300, 0],
     [0, 600],
@@ -199,7 +199,8 @@ describe('a real lung', () => {
     async (ms, rttMs) => {
       const listen = await freePlace();
       const member = await started(3, [], listen);
-      const seed = ms + rttMs === 0 ? listen : await slowWayTo(listen, ms, rttMs);
+      const slowDials = new Set<Socket>();
+      const seed = ms + rttMs === 0 ? listen : await slowWayTo(listen, ms, rttMs, slowDials);
       const failed: unknown[] = [];
       const node = await started(1, [], undefined, (_message, fields) => failed.push(fields?.['address']));
       member.lung.addAddress(node.lung.listenMultiaddrs()[0] ?? '');
@@ -223,14 +224,14 @@ describe('a real lung', () => {
     30_000,
   );
 
-  it('keeps only the last addresses that one member has named', async () => {
+  it.concurrent('keeps only the last addresses that one member has named', async () => {
     const { lung } = await started(1, []);
     lung.perform({ type: 'view', peers: [] });
     for (let port = 1; port <= 100; port += 1) lung.addAddress(`/ip4/127.0.0.1/tcp/${port}`, true, LIAR);
     expect(lung.knownAddresses()).toHaveLength(P2P_DEFAULTS.addressesPerSourceMax);
   });
 
-  it('sends no heartbeats for checks that nobody answers', async () => {
+  it.concurrent('sends no heartbeats for checks that nobody answers', async () => {
     const seed = await freePlace();
     const member = await started(3, []);
     const failed: unknown[] = [];
@@ -249,7 +250,12 @@ describe('a real lung', () => {
   }, 30_000);
 
   /** @returns another place of the same member, where it answers this much later */
-  async function slowWayTo(place: string, lateMs: number, rttMs: number): Promise<string> {
+  async function slowWayTo(
+    place: string,
+    lateMs: number,
+    rttMs: number,
+    slowDials: Set<Socket>,
+  ): Promise<string> {
     const server = createServer((near) => {
       near.on('error', () => undefined);
       realClock.after(lateMs, () => {

@@ -59,8 +59,7 @@ export async function dialOnce(
   stop.addEventListener('abort', giveUp);
   abandoned.addEventListener('abort', giveUp);
   try {
-    const { multiaddr } = await import('@multiformats/multiaddr');
-    const connection = await stack.dial(multiaddr(address.text), {
+    const connection = await stack.dial(stack.multiaddr(address.text), {
       signal: abort.signal,
       onProgress: (event) => {
         const type: string = event.type;

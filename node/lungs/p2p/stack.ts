@@ -196,7 +196,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
   });
   forgetPastPeers(stack, 2 * options.connectionsMax);
   clearCachesWhenClockGoesBack(stack);
-  return stack;
+  return Object.assign(stack, { multiaddr });
 }
 
 /** libp2p spends a millisecond on each connection that it accepts. Its listener keeps the server in a private field. */

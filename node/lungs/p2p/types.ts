@@ -4,6 +4,7 @@
  */
 import type { GossipSub, TopicValidatorResult } from '@chainsafe/libp2p-gossipsub';
 import type { Identify } from '@libp2p/identify';
+import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Libp2p, Libp2pOptions } from 'libp2p';
 
 /** Public members of gossipsub's class that its exported type leaves out. */
@@ -15,7 +16,10 @@ interface Forwarding {
   reportMessageValidationResult(message: string, from: string, result: TopicValidatorResult): void;
 }
 
-export type Stack = Libp2p<{ identify: Identify; gossip: GossipSub & Forwarding }>;
+export type Stack = Libp2p<{ identify: Identify; gossip: GossipSub & Forwarding }> & {
+  /** parses an address; it is loaded together with libp2p */
+  readonly multiaddr: (text: string) => Multiaddr;
+};
 export type Connection = Awaited<ReturnType<Stack['dial']>>;
 export type Stream = Awaited<ReturnType<Connection['newStream']>>;
 export type PeerId = Stack['peerId'];
