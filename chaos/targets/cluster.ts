@@ -13,6 +13,7 @@ import { TargetNode } from './node.ts';
 import { ask, isOk } from './probe.ts';
 import type { Probe } from './probe.ts';
 import { compose, copyOf, readProject } from './project.ts';
+import type { Project } from './project.ts';
 import { environmentOf, nodeNameOf, servesClients } from './target.ts';
 import type { Target } from './target.ts';
 import type { Variables } from './template.ts';
@@ -24,6 +25,8 @@ export interface TargetClusterOptions {
   readonly progress: (line: string) => void;
   /** The services that name a disk get one that the lab can fill up or cut the power of. */
   readonly hasDisks: boolean;
+  /** Gets the project's settings before anything is built or started. */
+  readonly onProject: (project: Project) => void;
   readonly onDeath: (node: string, isAllowed: boolean) => void;
 }
 
@@ -68,6 +71,7 @@ export class TargetCluster {
     const { runId, hasDisks, signal, progress } = this.#options;
     const name = `aethel-lab-${runId}`;
     const project = await readProject(this.target.compose, name, { env: await this.#environment(), signal });
+    this.#options.onProject(project);
     const input = JSON.stringify(
       copyOf(hasDisks ? withDisks(project, this.target) : project, this.target, labelsOf(runId)),
     );

@@ -17,9 +17,12 @@ import type { Line } from './history.ts';
 import { brokenEarly, judgeHistory } from './judges/jury.ts';
 import { NotSteadyError, Play } from './play.ts';
 import type { PlayModules } from './play.ts';
+import { mapValues } from './project.ts';
 import { bandsOf, renderTargetReport } from './report.ts';
+import { REDACTED, Secrets } from './secrets.ts';
 import { scaled } from './target.ts';
 import type { Target } from './target.ts';
+import type { Variables } from './template.ts';
 import type { Run } from '../reports/results.ts';
 import { trouble, type Trouble } from '../reports/trouble.ts';
 
@@ -50,22 +53,38 @@ type ExperimentOrder = z.infer<typeof ExperimentOrder>;
 
 /** @throws WorldUnavailableError, ResultsUnwritableError */
 export async function runExperiment(options: ExperimentOptions): Promise<Run> {
-  const { experiment, nodes, seed, planted, signal, progress } = options;
+  const { experiment, nodes, seed, planted, signal } = options;
+  const secrets = new Secrets();
+  const progress = (line: string): void => options.progress(secrets.redact(line));
+  const variables = variablesOf(options);
   const target = scaled(options.target, nodes);
+  secrets.learn([target, variables], variables);
   const engine = await connectEngine();
   await ensureFaultsImage(engine, progress, signal);
   const [epoch, clock, runId] = [Date.now(), performance.now(), newRunId()];
   const now = (): number => Math.round(10 * (performance.now() - clock)) / 10;
   const directory = makeRunDirectory(options.resultsIn, runId);
-  const order: ExperimentOrder = { version: 1, target: target.file, nodes, seed, experiment, planted };
-  writeJson(directory, FILES.schedule, order);
+  const writeOrder = (): void => {
+    const shown = { ...experiment, variables: secrets.redactVariables(variables) };
+    const order: ExperimentOrder = {
+      version: 1,
+      target: target.file,
+      nodes,
+      seed,
+      experiment: shown,
+      planted,
+    };
+    writeJson(directory, FILES.schedule, order);
+  };
+  writeOrder();
 
   const file = createWriteStream(path.join(directory, FILES.history));
   const written = finished(file);
   written.catch(() => undefined);
   const lines: Line[] = [];
   const proofs: Proven[] = [];
-  const record = (line: Line): void => {
+  const record = (seen: Line): void => {
+    const line = secrets.redactLine(seen);
     lines.push(line);
     file.write(`${JSON.stringify(line)}\n`);
   };
@@ -73,11 +92,16 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     record({ type: 'death', node, at: now(), ...(isAllowed && { isAllowed }) });
   const cluster = new TargetCluster(engine, target, {
     runId,
-    variables: experiment.variables,
+    variables,
     hasDisks: experiment.steps.some(needsDisk),
     signal,
     progress,
     onDeath,
+    onProject: ({ services }) => {
+      secrets.learn(services);
+      // The project may use a variable with a harmless name as a password.
+      writeOrder();
+    },
   });
   const scenario = { name: `${target.name}/${experiment.name}`, says: experiment.hypothesis };
   const names = (): readonly string[] => cluster.nodes.map(({ name }) => name);
@@ -106,12 +130,12 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     });
     await new Play(modules).play(experiment);
   } catch (error) {
-    if (!signal.aborted) troubles.push(troubleOf(error));
+    if (!signal.aborted) troubles.push(troubleOf(error, secrets));
   }
   progress('cleaning up');
   await Promise.allSettled(
     cluster.nodes.map(async (node) =>
-      writeFileSync(path.join(directory, `${node.name}.log`), await node.logs()),
+      writeFileSync(path.join(directory, `${node.name}.log`), secrets.redact(await node.logs())),
     ),
   );
   const cleanUp = await cluster.close();
@@ -149,10 +173,20 @@ export function readExperimentOrder(directory: string): ExperimentOrder {
   return order;
 }
 
-function troubleOf(error: unknown): Trouble {
-  if (error instanceof FaultUnsupportedError) return trouble('unsupported', error.message);
+/** The schedule of an earlier run lacks the variables with secrets, so a replay takes those from the target. */
+function variablesOf({ experiment, target, progress }: ExperimentOptions): Variables {
+  return mapValues(experiment.variables, (value, name) => {
+    if (value !== REDACTED) return value;
+    progress(`the variable ${name} was redacted; using its value from the target`);
+    return target.variables[name] ?? '';
+  });
+}
+
+function troubleOf(error: unknown, secrets: Secrets): Trouble {
+  const of = (kind: Trouble['kind'], text: string): Trouble => trouble(kind, secrets.redact(text));
+  if (error instanceof FaultUnsupportedError) return of('unsupported', error.message);
   if (error instanceof FaultError || error instanceof NotSteadyError)
-    return trouble('inconclusive', error.message);
-  if (error instanceof BadFileError) return trouble('harness', error.message);
-  return trouble('harness', error instanceof Error ? (error.stack ?? error.message) : String(error));
+    return of('inconclusive', error.message);
+  if (error instanceof BadFileError) return of('harness', error.message);
+  return of('harness', error instanceof Error ? (error.stack ?? error.message) : String(error));
 }

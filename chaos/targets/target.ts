@@ -82,6 +82,8 @@ export const TargetFile = Fields.superRefine(
 );
 
 export interface Target extends Omit<Fields, 'adapter' | 'adapter-module' | 'gate'> {
+  /** the probes that `adapter` is made of, unless it is a module */
+  readonly operations?: Operations | undefined;
   /** absolute, like the files in `compose` */
   readonly file: string;
   readonly adapter: Adapter | null;
@@ -105,6 +107,7 @@ export async function readTarget(given: string): Promise<Target> {
     file: path.resolve(given),
     compose: fields.compose.map((name) => path.resolve(beside(name))),
     adapter: module === undefined ? probed : await importAdapter(path.resolve(beside(module))),
+    operations: adapter,
     gate: [],
   };
   const trials = gate.map(({ experiment: file, breaks, nodes = null, ...more }) => {

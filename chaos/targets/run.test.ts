@@ -1,0 +1,73 @@
+/** The files that a run leaves. The modules that need a container engine are replaced. */
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { newDirectory } from '../../test/support/directory.ts';
+import { BRIEF_KILL, fakeCluster, fakeTarget } from '../../test/support/lab/fake-target.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
+import type { TargetClusterOptions } from './cluster.ts';
+import { Project } from './project.ts';
+import type { Target } from './target.ts';
+
+const SECRETS = ['in-a-variable', 'of-the-project', 'header-word', 'url-word'];
+const BLURTED = 'denied: in-a-variable, of-the-project, header-word, pg://shop:url-word@db';
+const PROJECT = Project.parse({
+  name: 'shop',
+  services: { db: { environment: { PGPASSWORD: 'of-the-project' } } },
+});
+const FIELDS = {
+  variables: { password: 'in-a-variable', start: 'works' },
+  leader: { http: 'GET /', headers: { authorization: 'Bearer header-word' } },
+};
+
+const passwordsUsed: unknown[] = [];
+const { unstable_mockModule: replace } = import.meta.jest as unknown as {
+  readonly unstable_mockModule: (name: string, make: () => object) => void;
+};
+replace('../worlds/containers/engine.ts', () => ({ connectEngine: async () => null }));
+replace('../worlds/containers/image.ts', () => ({ ensureFaultsImage: async () => null }));
+replace('../runner/environment.ts', () => ({ describeEnvironment: async () => sampleResults().environment }));
+replace('./cluster.ts', () => ({ TargetCluster: blurtingCluster }));
+const { readExperimentOrder, runExperiment } = await import('./run.ts');
+
+it.each(['works', 'fails'])('have no secrets if the start %s', async (start) => {
+  const { directory } = await run({ ...FIELDS.variables, start });
+  const having = (words: readonly string[]): readonly string[] =>
+    readdirSync(directory).filter((name) =>
+      words.some((word) => readFileSync(path.join(directory, name), 'utf8').includes(word)),
+    );
+  expect(having(SECRETS)).toEqual([]);
+  expect(having(['denied']).length).toBeGreaterThan(1);
+});
+
+it('can be replayed with the secret variables of the target', async () => {
+  const { directory } = await run({ ...FIELDS.variables, start: 'fails' });
+  const { variables } = readExperimentOrder(directory).experiment;
+  await run(variables);
+  expect(variables).toEqual({ password: '[redacted]', start: 'fails' });
+  expect(passwordsUsed.at(-1)).toBe('in-a-variable');
+});
+
+function run(variables: Record<string, string>) {
+  let reads = 0;
+  const failOnce = (): void => {
+    if ((reads += 1) === 1) throw new Error(BLURTED);
+  };
+  return runExperiment({
+    target: fakeTarget(failOnce, FIELDS),
+    experiment: { ...BRIEF_KILL, variables },
+    nodes: null,
+    seed: 1,
+    resultsIn: newDirectory(),
+    signal: new AbortController().signal,
+    progress: () => undefined,
+  });
+}
+
+function blurtingCluster(_engine: unknown, target: Target, { variables, onProject }: TargetClusterOptions) {
+  passwordsUsed.push(variables['password']);
+  const open = async (): Promise<void> => {
+    onProject(PROJECT);
+    if (variables['start'] === 'fails') throw new Error(BLURTED);
+  };
+  return Object.assign(fakeCluster(target, BLURTED), { open });
+}

@@ -1,0 +1,31 @@
+import { Secrets } from './secrets.ts';
+
+it.each([
+  [{}, 'redis://:p@ss@db:6379/0', 'redis://:[redacted]@db:6379/0'],
+  [{}, '{"Authorization":"Basic YTpi"}', '{"Authorization":"Basic [redacted]"}'],
+  [{}, 'GET /?access_token=abc&x=1', 'GET /?access_token=[redacted]&x=1'],
+  [{ DB_URL: 'pg://a:hunter2@db' }, 'hunter2 or aHVudGVyMg==', '[redacted] or [redacted]'],
+  [{ command: ['redis-server', '--requirepass', 'hunter2'] }, 'AUTH hunter2', 'AUTH [redacted]'],
+  [{ API_KEY: '0123456789abcdef' }, 'cut: 012345678 …', 'cut: [redacted] …'],
+  [{ DB_PASS: 'ab$$cd' }, 'not ab$cd', 'not [redacted]'],
+  [
+    { ALLOW_EMPTY_PASSWORD: 'true', TOKEN_TTL: '3600' },
+    'true 3600 http://db:80/a@b',
+    'true 3600 http://db:80/a@b',
+  ],
+])('with %j, shows %s as %s', (settings, text, shown) => {
+  const secrets = new Secrets();
+  secrets.learn(settings);
+  expect(secrets.redact(text)).toBe(shown);
+});
+
+it('keeps the values of the lab, and the differences between other values', () => {
+  const secrets = new Secrets();
+  secrets.learn({ password: '1234', token: '5678' });
+  const registers = { a: 'v1234', b: '1234', c: '5678', d: '1234', e: null };
+  expect(
+    secrets.redactLine({ type: 'final', node: 'a', at: 0, shown: [], missing: [], registers }),
+  ).toMatchObject({
+    registers: { a: 'v1234', b: '[redacted] 1', c: '[redacted] 2', d: '[redacted] 1', e: null },
+  });
+});

@@ -1,0 +1,108 @@
+/**
+ * Keeps a target's secrets out of the files of a run, which users share. A target may repeat a secret in a log or an
+ * answer. Secrets are recognised by the name of their setting, or by their place in a URL, a header or an option.
+ */
+import type { Line } from './history.ts';
+import { mapValues } from './project.ts';
+import { fill } from './template.ts';
+import type { Variables } from './template.ts';
+
+export const REDACTED = '[redacted]';
+
+const NAME = 'password|passwd|passphrase|requirepass|masterauth|secret|token|api[_-]?key';
+const SECRET_NAME = new RegExp(
+  `(${NAME}|authorization|cookie|credentials|(^|[_.-])(pass|pwd|auth)|[_.-]key)$`,
+  'i',
+);
+/** The first group of each is a secret. */
+const PLACES = [
+  /:\/\/[^\s:/@]*:([^\s/"]+)@/dg,
+  /\b(?:Bearer|Basic) +([\w.~+/=-]{16,})/dg,
+  /authorization["']?[:=] *["']?(?:\w+ +)?([^\s"']+)/dgi,
+  new RegExp(`(?:${NAME})(?:=["']?|": *")([^\\s"'&;]+)`, 'dgi'),
+  new RegExp(`--[a-z-]{0,30}(?:${NAME}) +["']?([^\\s"'-][^\\s"']*)`, 'dgi'),
+];
+/** Values such as that of ALLOW_EMPTY_PASSWORD. Hiding them everywhere would ruin the logs. */
+const TRIVIAL = /^(.{0,3}|true|false|none)$/i;
+/** The lab shortens answers, also in the middle of a secret. So every part of this length is hidden. */
+const PART_LENGTH = 8;
+/** The values that the lab's clients write. */
+const OWN_VALUE = /^(v|key-)\d+$/;
+
+export class Secrets {
+  /** by length */
+  readonly #parts = new Map<number, Set<string>>();
+  /** what stands in the history for each value with a secret */
+  readonly #aliases = new Map<string, string>();
+
+  /** Finds the secrets in settings of any shape. @param variables fill the placeholders in their texts */
+  learn(settings: unknown, variables: Variables = {}, name = ''): void {
+    if (typeof settings === 'string') {
+      const text = fill(settings, variables);
+      if (SECRET_NAME.test(name)) this.#add(text.replace(/^(Bearer|Basic) +/i, ''));
+      for (const [start, end] of placesIn(text)) this.#add(text.slice(start, end));
+    } else if (Array.isArray(settings)) {
+      // In a command, an option names the word after it.
+      for (const [i, one] of settings.entries()) this.learn(one, variables, String(settings[i - 1]));
+    } else if (typeof settings === 'object' && settings !== null) {
+      for (const [field, one] of Object.entries(settings)) this.learn(one, variables, field);
+    }
+  }
+
+  redact(text: string): string {
+    const spans = placesIn(text);
+    for (const [length, parts] of this.#parts)
+      for (let at = 0; at + length <= text.length; at += 1)
+        if (parts.has(text.slice(at, at + length))) spans.push([at, at + length]);
+    let shown = '';
+    let hiddenTo = 0;
+    for (const [start, end] of spans.sort(([a], [b]) => a - b)) {
+      if (shown === '' || start > hiddenTo) shown += text.slice(hiddenTo, start) + REDACTED;
+      hiddenTo = Math.max(hiddenTo, end);
+    }
+    return shown + text.slice(hiddenTo);
+  }
+
+  /** Replaces the whole value of each variable that contains a secret. */
+  redactVariables(variables: Variables): Variables {
+    return mapValues(variables, (value) => (this.redact(value) === value ? value : REDACTED));
+  }
+
+  /** Equal values stay equal and different ones stay different, so the judges decide as they would have. */
+  redactLine(line: Line): Line {
+    if (line.type === 'final' && line.registers !== null)
+      return { ...line, registers: mapValues(line.registers, (value) => value && this.#aliasOf(value)) };
+    if (line.type !== 'operation') return line;
+    const { value, from, reason } = line;
+    return {
+      ...line,
+      value: value && this.#aliasOf(value),
+      ...(from !== undefined && { from: this.#aliasOf(from) }),
+      ...(reason !== undefined && { reason: this.redact(reason) }),
+    };
+  }
+
+  #add(secret: string): void {
+    if (TRIVIAL.test(secret)) return;
+    // `docker compose config` prints each dollar sign twice.
+    const plain = Buffer.from(secret.replaceAll('$$', '$'));
+    for (const form of [secret, String(plain), encodeURIComponent(String(plain)), plain.toString('base64')]) {
+      const length = Math.min(form.length, PART_LENGTH);
+      const parts = this.#parts.get(length) ?? new Set();
+      for (let at = 0; at + length <= form.length; at += 1) parts.add(form.slice(at, at + length));
+      this.#parts.set(length, parts);
+    }
+  }
+
+  #aliasOf(value: string): string {
+    if (OWN_VALUE.test(value) || this.redact(value) === value) return value;
+    const alias = this.#aliases.get(value) ?? `${REDACTED} ${this.#aliases.size + 1}`;
+    this.#aliases.set(value, alias);
+    return alias;
+  }
+}
+
+function placesIn(text: string): (readonly [start: number, end: number])[] {
+  const matches = PLACES.flatMap((place) => [...text.matchAll(place)]);
+  return matches.map(({ indices }) => indices?.[1]).filter((span) => span !== undefined);
+}
