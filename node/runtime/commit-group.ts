@@ -15,6 +15,9 @@ export type HeldEffect = Extract<
   { readonly type: 'reply' | 'publish' | 'acknowledge' | 'relay' | 'ask' | 'answer' }
 >;
 
+/** What a waiting record takes in memory beside its encoded bytes. A guess. */
+const RECORD_BYTES = 512;
+
 export class CommitGroup {
   readonly #put = new Map<number, SignedRecord>();
   readonly #remove = new Set<number>();
@@ -28,6 +31,7 @@ export class CommitGroup {
   readonly #unread: Persist['before'][] = [];
   readonly #commits: LogEntry[] = [];
   #meta: Omit<StoreMeta, 'knowledge'> = { sequence: 0, wallMs: 0, counter: 0 };
+  #bytes = 0;
   /** in the order of the steps */
   held: HeldEffect[] = [];
   /** called at the end of the commit */
@@ -38,12 +42,18 @@ export class CommitGroup {
     return this.#put.size;
   }
 
+  /** The approximate size of all added records. Replaced ones count too, because `before` may still hold them. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Adds what one step changed. */
   add({ put, remove, before, commits, sequence, wallMs, counter }: Persist): void {
     this.#meta = { sequence, wallMs, counter };
     this.#commits.push(...commits);
     for (const { slot, record, isRepair } of put) {
       this.#put.set(slot, record);
+      this.#bytes += RECORD_BYTES + record.bytes.length;
       if (isRepair) this.#repaired.add(slot);
     }
     this.#unread.push(before);

@@ -112,6 +112,11 @@ export class Committer {
     return this.#durableState;
   }
 
+  /** The approximate size of the records that wait for the next commit. */
+  get backlogBytes(): number {
+    return this.#gathering?.bytes ?? 0;
+  }
+
   /** Steps a write within this turn, after the commit under way, or a little later together with other writes. */
   write(request: WriteRequest): void {
     this.#writes.push(request);

@@ -36,6 +36,18 @@ describe('the driver', () => {
     expect(sent.filter(({ type }) => type === 'ask')).toHaveLength(1);
   });
 
+  it('counts the records that wait behind a stalled commit', async () => {
+    const { driver, store } = make();
+    void driver.write([{ key: 'other', value: '1' }], null);
+    await store.asked(1);
+    const entries = [{ key: 'hot', value: `"${'v'.repeat(10_000)}"` }];
+    for (let n = 0; n < COMMITTER_DEFAULTS.stepEntries; n += 1) void driver.write(entries, null);
+    expect(driver.backlogBytes).toBeGreaterThan(10_000);
+    store.finish();
+    await store.asked(2);
+    expect(driver.backlogBytes).toBe(0);
+  });
+
   it('drops a write whose deadline passes while it waits behind a stalled commit', async () => {
     const { driver, store, time } = make();
     const stalled = driver.write([{ key: 'other', value: '1' }], null, null, time.wallMs);

@@ -108,6 +108,11 @@ export class Driver {
     return this.#committer.failure;
   }
 
+  /** See `Committer.backlogBytes`. */
+  get backlogBytes(): number {
+    return this.#committer.backlogBytes;
+  }
+
   now(): Now {
     const { clock } = this.#modules;
     return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), lagMs: clock.lagMs?.() ?? 0 };

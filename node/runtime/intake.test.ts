@@ -20,6 +20,7 @@ const OPTIONS = {
   unaskedPartRecords: 12,
   waitingMax: 20,
   waitingBytesMax: 1_000_000,
+  backlogBytesMax: 1_000,
   signatureMs: 0,
 };
 
@@ -93,6 +94,18 @@ describe('the intake', () => {
     const made = make(records);
     made.sink({ type: 'gossip', peer, bytes: encodeBatch(records) });
     expect(keysIn(made.inputs)).toEqual([records.map(({ key }) => key)]);
+  });
+
+  it('takes only the records that it asked for while its disk is behind', () => {
+    const records = recordsOf(3);
+    const made = make(records, OPTIONS.backlogBytesMax + 1);
+    const answers: unknown[] = [];
+    made.sink({ type: 'gossip', peer, bytes: encodeBatch(records) });
+    made.sink({ type: 'asked', peer, bytes: question(records), answer: (bytes) => answers.push(bytes) });
+    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
+    expect(made.inputs.map(({ type }) => type)).toEqual(['asking', 'answered']);
+    expect(answers).toEqual([null]);
+    expect(made.events).toMatchObject([{ reason: 'disk_behind' }, { reason: 'disk_behind' }]);
   });
 
   it('reports that a member is asking before its records are verified', async () => {
@@ -196,14 +209,14 @@ class HeldVerifier implements Verifier {
 }
 
 /** @param known records that live here */
-function make(known: readonly SignedRecord[] = []) {
+function make(known: readonly SignedRecord[] = [], backlogBytes = 0) {
   const inputs: Input[] = [];
   const events: LatticeEvent[] = [];
   const payers: Payer[] = [];
   const verifier = new HeldVerifier();
   const intake = new Intake(
     {
-      driver: { failure: null, expectAnswer: () => 1, dispatch: (input) => inputs.push(input) },
+      driver: { failure: null, backlogBytes, expectAnswer: () => 1, dispatch: (input) => inputs.push(input) },
       core: { state: { record: (id) => known.find((record) => record.id === id) ?? null } },
       verifier,
       emit: (event) => events.push(event),

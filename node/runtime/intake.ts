@@ -24,7 +24,7 @@ import type { Payer, Turns } from './turns.ts';
 import { Verification, type VerificationModules, type VerificationOptions } from './verification.ts';
 
 export interface IntakeModules extends VerificationModules, AnswersModules {
-  readonly driver: Pick<Driver, 'dispatch' | 'expectAnswer' | 'failure'>;
+  readonly driver: Pick<Driver, 'backlogBytes' | 'dispatch' | 'expectAnswer' | 'failure'>;
   readonly turns: Pick<Turns, 'charge' | 'inPieces' | 'mayBeHeard' | 'soon' | 'spend' | 'take' | 'taken'>;
   /** a member was met over this lung */
   readonly met: (peer: NodeId, lung: LungName) => void;

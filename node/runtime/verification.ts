@@ -11,7 +11,7 @@ import type { Driver } from './driver.ts';
 import type { Payer, Turns } from './turns.ts';
 
 export interface VerificationModules {
-  readonly driver: Pick<Driver, 'failure'>;
+  readonly driver: Pick<Driver, 'backlogBytes' | 'failure'>;
   readonly core: { readonly state: Pick<StateView, 'record'> };
   readonly verifier: Verifier;
   readonly turns: Pick<Turns, 'charge' | 'spend'>;
@@ -38,6 +38,12 @@ export interface VerificationOptions {
   readonly waitingMax: number;
   /** Bytes of the records that may wait. Default 32 MiB. */
   readonly waitingBytesMax: number;
+  /**
+   * While more bytes than this wait for the next commit, unsolicited records are refused in the same way. Requested
+   * ones need no limit, because the next request waits for the disk. Default 16 MiB, a guess. Committing a backlog
+   * takes four times its size in memory.
+   */
+  readonly backlogBytesMax: number;
   /** What the sender is charged for an unsolicited signature, in ms of processor time. Default 0.07, measured. */
   readonly signatureMs: number;
 }
@@ -48,6 +54,7 @@ export const VERIFICATION_DEFAULTS: VerificationOptions = {
   unaskedPartRecords: 128,
   waitingMax: 50_000,
   waitingBytesMax: 33_554_432,
+  backlogBytesMax: 16_777_216,
   signatureMs: 0.07,
 };
 
@@ -91,9 +98,9 @@ export class Verification {
     const { driver, turns, emit, verifier } = this.#modules;
     if (driver.failure !== null) return done(null);
     const bytes = records.reduce((sum, record) => sum + record.bytes.length, 0);
-    const { waitingMax, waitingBytesMax } = this.#options;
-    if (this.#waiting + records.length > waitingMax || this.#waitingBytes + bytes > waitingBytesMax) {
-      emit({ type: 'refused', peer, lung, what: 'message', reason: 'too_many_records_waiting' });
+    const reason = this.#refusal(payer, records.length, bytes);
+    if (reason !== null) {
+      emit({ type: 'refused', peer, lung, what: 'message', reason });
       return done(null);
     }
     if (payer !== null) turns.charge(payer, signaturesIn(records) * this.#options.signatureMs);
@@ -139,6 +146,14 @@ export class Verification {
       );
     };
     slice(0);
+  }
+
+  /** @returns why there is no room for these records now; null: there is */
+  #refusal(payer: Payer | null, count: number, bytes: number): string | null {
+    const { waitingMax, waitingBytesMax, backlogBytesMax } = this.#options;
+    if (payer !== null && this.#modules.driver.backlogBytes > backlogBytesMax) return 'disk_behind';
+    const isFull = this.#waiting + count > waitingMax || this.#waitingBytes + bytes > waitingBytesMax;
+    return isFull ? 'too_many_records_waiting' : null;
   }
 
   /** @param judge called for those that are known @returns the others, which must be verified */
