@@ -198,7 +198,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     policy,
   );
   const tombstones = new Tombstones(
-    { step, replica, members, view, equalSlotOf: (id) => reconciler.equalSlotOf(id) },
+    { step, replica, members, view, stableSlotOf: (id) => reconciler.stableSlotOf(id) },
     policy,
   );
   const expiries = new Expiries({

@@ -93,6 +93,11 @@ export const SESSION_JITTER = 0.3;
  * bytes with five.
  */
 export const BEACON_RANGES_MAX = 64;
+/**
+ * After roots have differed for this long, version vectors decide which tombstones a member has (stability.ts), in ms.
+ * No tombstone is collected earlier anyway (`collectAfterMs`). Raising it keeps more tombstones under steady writes.
+ */
+export const EQUAL_ROOTS_WAIT_MS = 10_000;
 
 // ── answer.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 

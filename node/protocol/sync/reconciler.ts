@@ -18,10 +18,17 @@ import { Settled } from './delta.ts';
 import { Disputes } from './disputes.ts';
 import type { Exchanges } from './exchanges.ts';
 import { Flow } from './flow.ts';
-import { BEACON_RANGES_MAX, SESSION_DEFAULTS, SESSION_JITTER, type SyncKnobs } from './knobs.ts';
+import {
+  BEACON_RANGES_MAX,
+  EQUAL_ROOTS_WAIT_MS,
+  SESSION_DEFAULTS,
+  SESSION_JITTER,
+  type SyncKnobs,
+} from './knobs.ts';
 import type { SyncReply } from './messages.ts';
 import { Session } from './session.ts';
 import { Shares, type Task } from './shares.ts';
+import { Stability } from './stability.ts';
 
 /** A member's state as it told us, and our schedule with it. Times are ms, monotonic. */
 interface Counterpart {
@@ -31,6 +38,8 @@ interface Counterpart {
   isHealing: boolean | null;
   /** it has what was stored here at or before this slot, as equal roots have shown; 0: nothing is known */
   equalSlot: number;
+  /** the same, as equal roots or version vectors have shown */
+  readonly stability: Stability;
   /** what its version vector says, and what was settled by it */
   readonly settled: Settled;
   /** whether gossip keeps both up to date */
@@ -63,8 +72,12 @@ export interface ReconcilerModules {
   readonly isNeighbour: (id: NodeId) => boolean;
   /** the usual round trip, 0 if none was measured */
   readonly rttMs: (id: NodeId, lung: LungName) => number;
-  /** records that there was no room for */
-  readonly refusals: { readonly hasCrowdedOut: boolean; forgetCrowdedOut(): void };
+  /** records that were refused, for example for lack of room */
+  readonly refusals: {
+    readonly dots: VersionVector;
+    readonly hasCrowdedOut: boolean;
+    forgetCrowdedOut(): void;
+  };
   /** others may lack what a session taught us */
   readonly announce: (records: readonly SignedRecord[], from: NodeId) => void;
   /** this member's root has differed from ours for so long, in ms */
@@ -99,6 +112,7 @@ export class Reconciler {
       root: null,
       isHealing: null,
       equalSlot: 0,
+      stability: new Stability(),
       settled: new Settled(),
       flow: new Flow(),
       disputes: new Disputes(this.#modules.step),
@@ -162,8 +176,8 @@ export class Reconciler {
   }
 
   /** The slot up to which this member has everything stored here. */
-  equalSlotOf(id: NodeId): number {
-    return this.#counterparts.get(id)?.equalSlot ?? 0;
+  stableSlotOf(id: NodeId): number {
+    return this.#counterparts.get(id)?.stability.slot ?? 0;
   }
 
   /** Whether a member may lack this record, by its root and by what it last said it has seen. */
@@ -195,14 +209,22 @@ export class Reconciler {
     if (peer === undefined) return;
     peer.root = root;
     const { replica, refusals } = this.#modules;
-    if (root !== replica.root()) return;
+    if (root !== replica.root()) return this.#noteUnlikeRoot(peer);
     // A member that is just as full has our root too, so one equal root does not show that nothing is missing.
     if (refusals.hasCrowdedOut && this.#areAllEqual(root)) refusals.forgetCrowdedOut();
     if (peer.equalSlot < replica.lastSlot) peer.settled.hearEqual(replica.vector);
     peer.equalSlot = replica.lastSlot;
+    peer.stability.hearEqual(replica.lastSlot);
     peer.isUrgent = false;
     peer.unlikeSince = null;
     peer.backoffMs = this.#knobs.sessionBackoffMinMs;
+  }
+
+  #noteUnlikeRoot({ unlikeSince, stability, settled }: Counterpart): void {
+    const { step, replica, refusals } = this.#modules;
+    if (unlikeSince === null || step.now - unlikeSince < EQUAL_ROOTS_WAIT_MS) return;
+    // Refused records count as pulled until `retryAll`, and one of them may conflict with a tombstone.
+    if (replica.tombstoneCount > 0 && refusals.dots.size === 0) stability.hearUnlike(replica, settled);
   }
 
   /** Whether every member that a lung reaches has this root. */
@@ -258,6 +280,7 @@ export class Reconciler {
   retryAll(): void {
     for (const peer of this.#counterparts.values()) {
       peer.stuck = null;
+      peer.settled.pulled = new VersionVector();
       peer.isUrgent = true;
     }
   }

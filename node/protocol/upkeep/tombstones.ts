@@ -20,7 +20,7 @@ export interface TombstonesModules {
   /** members that hold back a collection: all that were heard within the grace time */
   readonly members: { graced(): Iterable<NodeId> };
   /** the member has what was stored here at or before this slot */
-  readonly equalSlotOf: (id: NodeId) => number;
+  readonly stableSlotOf: (id: NodeId) => number;
   /** `active` null: the cluster is small. `wholeMs`: for how long no member has been down */
   readonly view: { readonly active: object | null; readonly wholeMs: number };
 }
@@ -42,12 +42,12 @@ export class Tombstones {
 
   /** Called in every tick, and by its own timer while there is a backlog. */
   collect(): void {
-    const { step, replica, members, equalSlotOf, view } = this.#modules;
+    const { step, replica, members, stableSlotOf, view } = this.#modules;
     if (replica.tombstoneCount === 0) return;
     let stableSlot = replica.lastSlot;
     const awaited = view.active === null ? members.graced() : [];
     // seam: tombstones-wait-for-members
-    for (const member of awaited) stableSlot = Math.min(stableSlot, equalSlotOf(member));
+    for (const member of awaited) stableSlot = Math.min(stableSlot, stableSlotOf(member));
     const { collectEveryMs, collectMax, collectPauseMs } = this.#knobs;
     const halves = Math.floor((2 * step.wallMs) / collectEveryMs);
     const isFirstHalf = halves % 2 === 0;

@@ -1,0 +1,28 @@
+import { testIdentity } from '../../../test/support/records.ts';
+import type { Digest } from '../ids.ts';
+import { VersionVector } from '../state/version-vector.ts';
+import { Settled } from './delta.ts';
+import { Stability } from './stability.ts';
+
+it('waits until the member has our records, and then until we have its concurrent ones', () => {
+  const stability = new Stability();
+  const settled = new Settled();
+  const slotAfter = (vector: VersionVector, theirs: VersionVector | null): number => {
+    settled.hear(theirs, '0'.repeat(64) as Digest);
+    stability.hearUnlike({ lastSlot: vector.count, vector }, settled);
+    return stability.slot;
+  };
+  expect(slotAfter(seen(2, 0), null)).toBe(0);
+  expect(slotAfter(seen(2, 0), seen(1, 0))).toBe(0);
+  expect(slotAfter(seen(3, 0), seen(2, 1))).toBe(0);
+  expect(slotAfter(seen(4, 1), seen(3, 2))).toBe(2);
+});
+
+/** @param counts how many writes of each author */
+function seen(...counts: readonly number[]): VersionVector {
+  const vector = new VersionVector();
+  for (const [at, count] of counts.entries())
+    for (let sequence = 1; sequence <= count; sequence += 1)
+      vector.add({ author: testIdentity(at + 1).id, sequence });
+  return vector;
+}

@@ -1,0 +1,52 @@
+/** A queue or a session store writes and deletes without a pause, so its members never see equal roots. */
+import { itInFull } from '../test/support/volume.ts';
+import { haveEqualRoots, startHosts } from './cluster.ts';
+import type { Host } from './host.ts';
+import { World, WORLD_DEFAULTS } from './world.ts';
+
+const ROUNDS = 1_000;
+const ROUND_MS = 60;
+
+itInFull(
+  'collects tombstones while writes go on',
+  () => {
+    const { world, hosts } = steady();
+    churn(world, hosts);
+    for (const { core } of hosts) expect(core.state.tombstoneCount).toBeLessThan((ROUNDS * hosts.length) / 2);
+    expect(world.runUntil(() => haveEqualRoots(hosts), world.now + 10_000)).toBe(true);
+    expect(hosts.map(({ core }) => core.state.size())).toEqual([3, 3, 3]);
+  },
+  120_000,
+);
+
+itInFull(
+  'keeps them for a member that is away',
+  () => {
+    const { world, hosts } = steady();
+    const [away, ...others] = hosts;
+    away?.kill();
+    churn(world, others);
+    for (const { core } of others) expect(core.state.tombstoneCount).toBeGreaterThan(1.99 * ROUNDS);
+  },
+  120_000,
+);
+
+function steady(): { readonly world: World; readonly hosts: readonly Host[] } {
+  // A write is still under way when the next one is made.
+  const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [ROUND_MS, ROUND_MS + 10] } as const;
+  const world = new World({ quality: { p2p: far, http: far }, seed: 23 });
+  const hosts = startHosts(world, 23, 3);
+  world.runTo(10_000);
+  return { world, hosts };
+}
+
+/** In each round, every host writes a new key and deletes its previous one. */
+function churn(world: World, hosts: readonly Host[]): void {
+  for (let round = 0; round < ROUNDS; round += 1) {
+    for (const [at, host] of hosts.entries()) {
+      const deletes = round === 0 ? [] : [{ key: `${at}/${round - 1}`, value: null }];
+      host.write([{ key: `${at}/${round}`, value: '1' }, ...deletes], () => {});
+    }
+    world.runTo(world.now + ROUND_MS);
+  }
+}
