@@ -4,9 +4,9 @@
  */
 import type { RecordId } from '../ids.ts';
 
+/** It has no key: that could take 1 KiB, and the quota counts a fixed size (`DEADLINE_BYTES`). */
 export interface Deadline {
   readonly id: RecordId;
-  readonly key: string;
   /** ms since the epoch */
   readonly atMs: number;
 }

@@ -52,7 +52,7 @@ function put(replica: Replica, value: string, wallMs: number): SignedRecord {
 }
 
 function expire(replica: Replica, { id }: SignedRecord, wallMs: number): SignedRecord {
-  const tombstone = replica.expire({ id, key: KEY, atMs: wallMs }, wallMs);
+  const tombstone = replica.expire({ id, atMs: wallMs }, wallMs);
   replica.seal();
   if (tombstone === null) throw new Error('it is gone already');
   return tombstone;

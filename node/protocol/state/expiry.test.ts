@@ -47,7 +47,7 @@ it('returns the deadlines that are due and were not removed, earliest first', ()
         deadlines.remove(id);
         model.delete(n);
         if (atMs === null) continue;
-        deadlines.add({ id, key: '', atMs });
+        deadlines.add({ id, atMs });
         model.set(n, atMs);
       }
       const taken: number[] = [];

@@ -69,6 +69,7 @@ type Records = Pick<
   | 'ofDot'
   | 'ofShort'
   | 'record'
+  | 'recordOrStub'
   | 'slotOf'
   | 'storeBytes'
 >;
@@ -356,7 +357,7 @@ export class LiveRecords {
     const { id, key, dot, stamp } = record;
     if (isReserved(key)) return;
     const deadlines = dot.author === this.#self ? this.deadlines.own : this.deadlines.others;
-    deadlines.add({ id, key, atMs: Math.max(expiresAt, stamp.wallMs + 1) });
+    deadlines.add({ id, atMs: Math.max(expiresAt, stamp.wallMs + 1) });
   }
 
   #dropDeadline(id: RecordId): void {

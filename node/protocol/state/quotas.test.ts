@@ -40,6 +40,14 @@ it('counts the deadlines of values that expire', () => {
   expect(expiring.quotas.memory.bytes - plain.quotas.memory.bytes).toBeGreaterThanOrEqual(DEADLINE_BYTES);
 });
 
+it('keeps no more for the deadline of a long key than it counts', () => {
+  const replica = replicaOf(ada);
+  replica.write([{ key: 'k'.repeat(500), value: withExpiry('1', 9_000) }], null, 1_000);
+  const deadline = replica.deadlines.own.takeDue(9_000);
+  expect(deadline).not.toBeNull();
+  expect(Object.values(deadline ?? {}).join('').length).toBeLessThan(DEADLINE_BYTES);
+});
+
 /** Two equal replicas at their limit. Records of one commit share their seal, so each takes little memory. */
 function filled() {
   const [full, member] = [replicaOf(ada), replicaOf(bob)];

@@ -219,11 +219,11 @@ export class Replica {
   }
 
   /** Writes the tombstone that replaces this record and no other one of its key. @returns null when it is gone */
-  expire({ key, id }: Deadline, wallMs: number): SignedRecord | null {
-    const live = this.live(key);
-    const record = live.find((one) => one.id === id);
-    if (record === undefined) return null;
-    const replaced = replacedByExpiry(record, [...live, ...this.evidence.known(key)]);
+  expire({ id }: Deadline, wallMs: number): SignedRecord | null {
+    const record = this.#live.records.recordOrStub(id);
+    if (record === null) return null;
+    const { key } = record;
+    const replaced = replacedByExpiry(record, [...this.live(key), ...this.evidence.known(key)]);
     return this.#replace(replaced, { key, value: null, stamp: expiryStampAfter(record.stamp) }, wallMs);
   }
 

@@ -249,10 +249,14 @@ export class RecordStore {
 
   /** Null also when its bytes are lost. */
   record(id: RecordId): SignedRecord | null {
+    const record = this.recordOrStub(id);
+    return record !== null && isWhole(record) ? record : null;
+  }
+
+  /** Like `record`, but also returns one whose bytes are lost. */
+  recordOrStub(id: RecordId): SignedRecord | null {
     const found = this.#find(id);
-    if (found === null) return null;
-    const record = found.record ?? this.#read(found.position).record;
-    return isWhole(record) ? record : null;
+    return found === null ? null : (found.record ?? this.#read(found.position).record);
   }
 
   has(id: RecordId): boolean {
