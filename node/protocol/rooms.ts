@@ -198,7 +198,14 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     policy,
   );
   const tombstones = new Tombstones(
-    { step, replica, members, view, stableSlotOf: (id) => reconciler.stableSlotOf(id) },
+    {
+      step,
+      replica,
+      members,
+      view,
+      concessions: reconciler.concessions,
+      stableSlotOf: (id) => reconciler.stableSlotOf(id),
+    },
     policy,
   );
   const expiries = new Expiries({

@@ -98,6 +98,8 @@ export const BEACON_RANGES_MAX = 64;
  * No tombstone is collected earlier anyway (`collectAfterMs`). Raising it keeps more tombstones under steady writes.
  */
 export const EQUAL_ROOTS_WAIT_MS = 10_000;
+/** Tombstones that go in one step because a member has collected them (concessions.ts). As `collectMax`: 10 ms. */
+export const CONCEDED_MAX = 500;
 
 // ── answer.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 

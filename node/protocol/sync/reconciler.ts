@@ -14,6 +14,7 @@ import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { jitter, type Step } from '../step.ts';
+import { Concessions } from './concessions.ts';
 import { Settled } from './delta.ts';
 import { Disputes } from './disputes.ts';
 import type { Exchanges } from './exchanges.ts';
@@ -99,10 +100,12 @@ export class Reconciler {
   readonly #sessions = new Map<NodeId, Session>();
   #loss: Loss | null = null;
   readonly #shares: Shares;
+  readonly concessions: Concessions;
 
   constructor(modules: ReconcilerModules, knobs: SyncKnobs) {
     this.#modules = modules;
     this.#knobs = knobs;
+    this.concessions = new Concessions(modules.replica);
     this.#shares = new Shares({ ...modules, sessions: () => this.#sessions.values() }, knobs);
   }
 
@@ -440,12 +443,7 @@ export class Reconciler {
 
   /** Drops the records that the peer has replaced, if there is signed proof. */
   #letGo({ start, transfers }: Session): void {
-    const { replica } = this.#modules;
-    const disputed: string[] = [];
-    for (const id of transfers.absent) {
-      const record = replica.record(id);
-      if (record !== null && !replica.evidence.concede(id)) disputed.push(record.key);
-    }
+    const disputed = this.concessions.concede(transfers.absent);
     this.#counterparts.get(start.peer)?.disputes.hear(start.peer, disputed);
   }
 }

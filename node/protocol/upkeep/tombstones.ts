@@ -21,6 +21,8 @@ export interface TombstonesModules {
   readonly members: { graced(): Iterable<NodeId> };
   /** the member has what was stored here at or before this slot */
   readonly stableSlotOf: (id: NodeId) => number;
+  /** tombstones that a member has collected already; `resume` says whether more are waiting */
+  readonly concessions: { resume(): boolean };
   /** `active` null: the cluster is small. `wholeMs`: for how long no member has been down */
   readonly view: { readonly active: object | null; readonly wholeMs: number };
 }
@@ -42,7 +44,8 @@ export class Tombstones {
 
   /** Called in every tick, and by its own timer while there is a backlog. */
   collect(): void {
-    const { step, replica, members, stableSlotOf, view } = this.#modules;
+    const { step, replica, members, stableSlotOf, view, concessions } = this.#modules;
+    if (concessions.resume()) step.setTimer('collect', this.#knobs.collectPauseMs);
     if (replica.tombstoneCount === 0) return;
     let stableSlot = replica.lastSlot;
     const awaited = view.active === null ? members.graced() : [];

@@ -1,0 +1,33 @@
+import { CONCEDED_MAX } from '../node/protocol/sync/knobs.ts';
+import { itInFull } from '../test/support/volume.ts';
+import { haveEqualRoots, startHosts } from './cluster.ts';
+import { World, WORLD_DEFAULTS } from './world.ts';
+
+const KEYS = 4 * CONCEDED_MAX;
+
+itInFull(
+  'drops in several steps the tombstones that were collected while it was away',
+  () => {
+    const world = new World({ ...WORLD_DEFAULTS, seed: 23 });
+    const hosts = startHosts(world, 23, 2);
+    const [writer, away] = hosts;
+    if (writer === undefined || away === undefined) throw new RangeError('two hosts were started');
+    world.runTo(10_000);
+    for (const value of ['1', null]) {
+      for (let first = 0; first < KEYS; first += 500)
+        writer.write(
+          Array.from({ length: 500 }, (_, n) => ({ key: `k${first + n}`, value })),
+          () => {},
+        );
+      world.runTo(world.now + 3_000);
+    }
+    away.kill();
+    world.runTo(world.now + 20_000);
+    away.start();
+    const counts = new Set<number>();
+    world.runUntil(() => counts.add(away.core.state.tombstoneCount).has(0), world.now + 10_000);
+    expect([...counts]).toEqual([4, 3, 2, 1, 0].map((steps) => steps * CONCEDED_MAX));
+    expect(haveEqualRoots(hosts)).toBe(true);
+  },
+  120_000,
+);
