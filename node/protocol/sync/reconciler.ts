@@ -281,6 +281,7 @@ export class Reconciler {
 
   /** Records that were refused may be accepted now, so all members are asked again. */
   retryAll(): void {
+    for (const session of this.#sessions.values()) session.noteWantedAgain();
     for (const peer of this.#counterparts.values()) {
       peer.stuck = null;
       peer.settled.pulled = new VersionVector();

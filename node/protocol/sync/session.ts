@@ -123,6 +123,11 @@ export class Session {
     this.#delta.hasGaps = true;
   }
 
+  /** Records that this session leaves out are wanted again, so they must not count as pulled when it ends. */
+  noteWantedAgain(): void {
+    this.#delta.hasGaps = true;
+  }
+
   /** Notes records that were new here. @param now ms, monotonic */
   learn(records: readonly SignedRecord[], now: number): void {
     this.haul.add(records, now);
