@@ -202,6 +202,17 @@ describe('the rung of version vectors', () => {
     expect(rungs).toContain('sketch');
   });
 
+  it.each([false, true])('counts a refused record as pulled unless it is wanted again (%s)', (isWanted) => {
+    const [ours, theirs] = twoReplicas([], ['refused'], []);
+    const start = startOf({ freight: { ...ALL_FREIGHT, unwanted: theirs.vector.clone() } });
+    const session = new Session(start, SESSION_DEFAULTS);
+    const question = session.next(ours);
+    if (question === null) throw new Error('a session asks at least once');
+    if (isWanted) session.noteWantedAgain();
+    session.take(answer(question, { refused: 0, covered: [] }, VECTOR, theirs, ANSWER_DEFAULTS), ours);
+    expect(start.settled.pulled.count).toBe(isWanted ? 0 : 1);
+  });
+
   it('ends although both sides go on writing', () => {
     const [ours, theirs] = twoReplicas(range('a', 5), range('b', 5), []);
     let n = 0;
