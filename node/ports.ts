@@ -425,7 +425,7 @@ export interface LatticeApi {
     deadlineMs?: number,
   ): Promise<WriteAnswer>;
   /** Returns the entry itself when no commit is under way, which is the usual case. */
-  read(key: string): ReadEntry | null | Promise<ReadEntry | null>;
+  read(key: string, options?: { readonly isForProof: boolean }): ReadEntry | null | Promise<ReadEntry | null>;
   /** A proof of inclusion or non-inclusion in the state at the time of the call. */
   proof(key: string): Promise<ProofDocument>;
   /** The node's own commits that a checkpoint may cover, valid in the turn in which it resolves; null: none. */

@@ -113,7 +113,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
     }
     try {
       // Both start in this turn, so they read the same state.
-      show(...(await Promise.all([api.read(key), api.proof(key)])));
+      show(...(await Promise.all([api.read(key, { isForProof: true }), api.proof(key)])));
     } finally {
       // Other requests run first, and the connections of slow readers close (unsent-answers.ts).
       setImmediate(() => proofs.release(1));

@@ -96,9 +96,12 @@ export class Api implements LatticeApi {
     return reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
   }
 
-  read(key: string): ReadEntry | null | Promise<ReadEntry | null> {
+  read(
+    key: string,
+    options?: { readonly isForProof: boolean },
+  ): ReadEntry | null | Promise<ReadEntry | null> {
     this.#modules.healing.assertOver();
-    return this.#reads.read(key);
+    return this.#reads.read(key, options?.isForProof);
   }
 
   async proof(key: string): Promise<ProofDocument> {

@@ -308,7 +308,9 @@ describe('the driver', () => {
     const answers = Array.from({ length: 3_000 }, () => reads.read('changed'));
     expect(await Promise.race([answers[0], turn().then(() => 'waits')])).toBe('waits');
     expect(answers.at(-1)).toMatchObject({ value: '1' });
+    const forProof = reads.read('changed', true);
     store.finish();
+    expect(await forProof).toMatchObject({ value: '2' });
     expect(await answers[0]).toMatchObject({ value: '2' });
   });
 

@@ -22,11 +22,14 @@ export class Reads {
     this.#modules = modules;
   }
 
-  /** @returns a promise only if the read has to wait */
-  read(key: string): ReadEntry | null | Promise<ReadEntry | null> {
+  /**
+   * @param isForProof it waits beyond the limit, to show the same state as its proof. The caller limits these
+   * @returns a promise only if the read has to wait
+   */
+  read(key: string, isForProof = false): ReadEntry | null | Promise<ReadEntry | null> {
     const { driver, core } = this.#modules;
     if (driver.isSettled(key)) return entryIn(key, core.state.live(key));
-    const mayWait = driver.failure === null && this.#waitingBytes < WAITING_BYTES_MAX;
+    const mayWait = driver.failure === null && (isForProof || this.#waitingBytes < WAITING_BYTES_MAX);
     return mayWait ? this.#readWhenSettled(key) : entryOf(driver.durable(key));
   }
 
