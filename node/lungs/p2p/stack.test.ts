@@ -21,6 +21,8 @@ afterAll(timersEnded);
 
 it('keeps only 32 bytes of a message id that a peer names', async () => {
   const { listener, dialler } = await connectedPair(running);
+  // A heartbeat forgets such ids, possibly before the test has seen them.
+  inside(listener).heartbeat = () => Promise.resolve();
   const idontwant = [{ messageIDs: [new Uint8Array(100_000)] }];
   const control = { ihave: [], iwant: [], graft: [], prune: [], idontwant };
   inside(dialler).sendRpc(listener.peerId.toString(), { subscriptions: [], messages: [], control });
