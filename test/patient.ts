@@ -46,6 +46,7 @@ export const PATIENT = [
   'test/node/dear-questions.test.ts',
   'test/node/discovery.test.ts',
   'test/node/disk-full.test.ts',
+  'test/node/disk-stall.test.ts',
   'test/node/double-damage.test.ts',
   'test/node/durability.test.ts',
   'test/node/eavesdropper.test.ts',

@@ -8,8 +8,9 @@
  *
  * A commit that fails is tried again until it succeeds. Meanwhile its writers and all later ones are refused, and
  * members are told nothing that is not durable. A writer that was refused cannot know whether its write will take
- * effect.
+ * effect. A commit that takes too long counts as failed until it ends.
  */
+import { StorageFailedError } from '../errors.ts';
 import type { Clock, Keeper, Logger } from '../ports.ts';
 import type { Effect, WriteRequest } from '../protocol/border.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
@@ -19,6 +20,7 @@ import { KnowledgeLog, type KnowledgePiece } from '../protocol/state/knowledge-l
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { CommitGroup, type HeldEffect } from './commit-group.ts';
 import { Company, COMPANY_DEFAULTS, type CompanyOptions } from './company.ts';
+import { Watchdog } from './watchdog.ts';
 
 export interface CommitterOptions {
   /**
@@ -36,6 +38,8 @@ export interface CommitterOptions {
   readonly gatherMsMax: number;
   /** Pause before a failed commit is tried again. Default 500 ms. */
   readonly retryMs: number;
+  /** A commit that takes longer counts as failed. Default 10 s, a guess; CockroachDB ends its process after 20 s. */
+  readonly stallMs: number;
   readonly company: CompanyOptions;
 }
 
@@ -44,6 +48,7 @@ export const COMMITTER_DEFAULTS: CommitterOptions = {
   commitRecords: 32,
   gatherMsMax: 2,
   retryMs: 500,
+  stallMs: 10_000,
   company: COMPANY_DEFAULTS,
 };
 
@@ -78,6 +83,7 @@ export class Committer {
   /** writes that were stepped since the last commit began */
   #stepped = 0;
   readonly #company: Company;
+  readonly #watchdog: Watchdog;
   readonly #knowledge = new KnowledgeLog();
   /** a step is scheduled for the end of this turn */
   #isStepDue = false;
@@ -96,6 +102,10 @@ export class Committer {
     this.#modules = modules;
     this.#options = options;
     this.#company = new Company(options.company);
+    this.#watchdog = new Watchdog(modules.clock, options.stallMs, () => {
+      const detail = `a write to the disk has not ended within ${options.stallMs} ms`;
+      this.#fail(new StorageFailedError({ code: 'STALLED', detail }));
+    });
     this.#durableState = this.#state();
   }
 
@@ -235,6 +245,7 @@ export class Committer {
   /** Steps the last writes. From now on a commit that fails is not tried again. */
   stop(): void {
     this.#isStopping = true;
+    this.#watchdog.stop();
     this.stepWrites();
   }
 
@@ -304,12 +315,15 @@ export class Committer {
     for (;;) {
       const startedAt = performance.now();
       try {
+        this.#watchdog.begin();
         await keeper.keep(batch);
+        this.#watchdog.end();
         committed?.((performance.now() - startedAt) / 1000);
         if (this.#failure !== null) logger.info('the store accepts commits again');
         this.#failure = null;
         return true;
       } catch (error) {
+        this.#watchdog.end();
         this.#fail(error instanceof Error ? error : new Error(String(error)));
         if (this.#isStopping) return false;
         await new Promise<void>((resolve) => clock.after(this.#options.retryMs, resolve));
