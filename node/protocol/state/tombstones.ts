@@ -1,5 +1,6 @@
 /** The live tombstones, oldest first, and the search for those that may be collected. */
 import type { RecordId } from '../ids.ts';
+import { TombstoneList } from './memory/tombstone-list.ts';
 import type { SignedRecord } from './record.ts';
 
 /** Which tombstones may go. */
@@ -13,7 +14,7 @@ export interface CollectLimits {
 }
 
 export class Tombstones {
-  readonly #bySlot = new Map<number, { readonly id: RecordId; readonly wallMs: number }>();
+  readonly #list = new TombstoneList();
   /** slots of those that conflict with a value. Looking at thousands of them in every tick would stall the node */
   readonly #held = new Set<number>();
   /**
@@ -24,17 +25,17 @@ export class Tombstones {
     null;
 
   get count(): number {
-    return this.#bySlot.size;
+    return this.#list.count;
   }
 
   add(slot: number, { id, stamp }: Pick<SignedRecord, 'id' | 'stamp'>): void {
-    this.#bySlot.set(slot, { id, wallMs: stamp.wallMs });
+    this.#list.add(slot, stamp.wallMs, id);
   }
 
   /** A record is gone, whether or not it was a tombstone: its sibling tombstones may be collectable now. */
   removed(slot: number): void {
     this.#fruitless = null;
-    this.#bySlot.delete(slot);
+    this.#list.remove(slot);
     this.#held.delete(slot);
   }
 
@@ -61,12 +62,15 @@ export class Tombstones {
     if (last?.lastSlot === lastSlot && last.stableSlot === stableSlot && beforeMs <= last.untilMs) return 0;
     let collected = 0;
     let untilMs = Infinity;
-    for (const [slot, { id, wallMs }] of this.#bySlot) {
+    for (const at of this.#list.places()) {
+      const slot = this.#list.slotAt(at);
       if (slot > stableSlot || collected >= max) break;
       if (this.#held.has(slot)) continue;
+      const wallMs = this.#list.wallMsAt(at);
       if (wallMs >= beforeMs) untilMs = Math.min(untilMs, wallMs);
-      else collected += collect(id);
+      else collected += collect(this.#list.idAt(at));
     }
+    this.#list.trim();
     this.#fruitless = collected > 0 ? null : { lastSlot, stableSlot, untilMs };
     return collected;
   }
