@@ -61,6 +61,9 @@ export type LungSink = (event: LungEvent) => void;
 
 /** The largest message of gossip. Larger ones are never sent, and refused when they arrive. */
 export const MESSAGE_BYTES_MAX = 1_048_576;
+
+/** An estimate of the memory that a client's waiting request holds, without its headers, body and answer. */
+export const REQUEST_BYTES = 4_096;
 /** The largest question or answer of anti-entropy. A larger one ends its stream. */
 export { EXCHANGE_BYTES_MAX } from './protocol/sync/messages.ts';
 
@@ -424,7 +427,10 @@ export interface LatticeApi {
     acks: AckDemand | null,
     deadlineMs?: number,
   ): Promise<WriteAnswer>;
-  /** Returns the entry itself when no commit is under way, which is the usual case. */
+  /**
+   * Returns a promise only if it waits until the key's last change is durable. When too many reads wait, it shows the
+   * older, durable entry instead. With `isForProof` it always waits, to show the same state as `proof`.
+   */
   read(key: string, options?: { readonly isForProof: boolean }): ReadEntry | null | Promise<ReadEntry | null>;
   /** A proof of inclusion or non-inclusion in the state at the time of the call. */
   proof(key: string): Promise<ProofDocument>;

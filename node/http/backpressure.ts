@@ -9,6 +9,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { HttpProblem } from '../errors.ts';
+import { REQUEST_BYTES } from '../ports.ts';
 import { parseJsonBody, readJsonBytes } from './body.ts';
 import type { ExactJson } from './json.ts';
 import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
@@ -29,8 +30,7 @@ export const BACKPRESSURE_DEFAULTS: BackpressureOptions = {
   smallWrites: { weightMax: 64 * MIB, waitingMax: 0, waitMsMax: 0 },
 };
 
-/** Estimates of what a write takes: for the request, for each entry, and for each byte of its body. */
-const REQUEST_BYTES = 4_096;
+/** Estimates of what a write takes for each entry, and for each byte of its body. */
 const ENTRY_BYTES = 3_072;
 const BODY_COPIES = 8;
 const SHORTEST_ENTRY = '{"key":"k","value":0},';

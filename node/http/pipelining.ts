@@ -4,13 +4,13 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { REQUEST_BYTES } from '../ports.ts';
 
 /** Waiting requests of one connection; a guess. */
 const WAITING_MAX = 256;
 /** Memory of the waiting requests of all connections. Chosen for a container of 512 MB (ADR 77). */
 const ALL_BYTES_MAX = 16 * 1_048_576;
-/** Estimates: Node's objects for a request, the same for a header, and what Node reads of a body that nobody takes. */
-const REQUEST_BYTES = 4_096;
+/** Estimates: Node's objects for a header, and what Node reads of a body that nobody takes. */
 const HEADER_BYTES = 64;
 const BODY_BYTES_MAX = 131_072;
 

@@ -76,6 +76,7 @@ export class HttpServer {
   readonly #connections: Connections;
   #door: TlsDoor | null = null;
   #app: ServedApp | null = null;
+  readonly #isMembers = (request: IncomingMessage): boolean => this.#app?.isMembers?.(request) ?? false;
   #port = 0;
   /** called at most once a minute, with the number of connections that the system refused since the last call */
   onRefused: (error: Error, connections: number) => void = () => undefined;
@@ -110,7 +111,7 @@ export class HttpServer {
     const connections = { ...limitsFor(options.connectionsMax ?? Infinity), ...options.connections };
     this.#connections = new Connections(connections, {
       isVital: ({ url }) => VITAL.has(url ?? ''),
-      isMembers: (request) => this.#app?.isMembers?.(request) ?? false,
+      isMembers: this.#isMembers,
     });
     // Connections that are being replaced still exist for a moment.
     this.#server.maxConnections = Math.ceil(1.25 * (connections.max + connections.reserve));
@@ -144,7 +145,7 @@ export class HttpServer {
   }
 
   #answer(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
-    if (isWrite(request) && this.#app?.isMembers?.(request) !== true) this.#lastWriteAt = performance.now();
+    if (isWrite(request) && !this.#isMembers(request)) this.#lastWriteAt = performance.now();
     if (this.#closing !== null) response.setHeader('Connection', 'close');
     const problem = this.#connections.admits(request, response)
       ? (refusal ?? this.#problemOf(request))
@@ -155,7 +156,7 @@ export class HttpServer {
   }
 
   #route(app: ServedApp, request: IncomingMessage, response: ServerResponse): void {
-    if (request.method !== 'PUT' && request.method !== 'POST' && app.isMembers?.(request) !== true) {
+    if (request.method !== 'PUT' && request.method !== 'POST' && !this.#isMembers(request)) {
       // No route reads such a body, and Node would keep 128 KiB of it while the request waits.
       if (!request.readableEnded) request.resume();
       if (this.#unsent.isFull) {
@@ -168,9 +169,11 @@ export class HttpServer {
   }
 
   #problemOf(request: IncomingMessage): HttpProblem | null {
-    const isMembers = (one: IncomingMessage): boolean => this.#app?.isMembers?.(one) ?? false;
     return (
-      headersProblem(request) ?? hostProblem(request) ?? this.#door?.problemOf(request, isMembers) ?? null
+      headersProblem(request) ??
+      hostProblem(request) ??
+      this.#door?.problemOf(request, this.#isMembers) ??
+      null
     );
   }
 

@@ -1,13 +1,11 @@
 /** Reads of single keys. A read waits for the disk only if the last change of its own key is not durable (ADR 77). */
-import type { ReadEntry } from '../ports.ts';
+import { REQUEST_BYTES, type ReadEntry } from '../ports.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import type { Driver } from './driver.ts';
 import { entryIn, entryOf } from './entry.ts';
 
 /** When the waiting reads hold this much, further ones show what the disk has. Chosen for a container of 512 MB. */
 const WAITING_BYTES_MAX = 8_388_608;
-/** An estimate of what a waiting read holds beside its records. */
-const REQUEST_BYTES = 4_096;
 
 export interface ReadsModules {
   readonly driver: Driver;
