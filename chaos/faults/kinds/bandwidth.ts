@@ -31,7 +31,7 @@ const RATE_SLACK = 1.1;
 export const bandwidth: FaultKind<typeof schema> = {
   schema,
   effect: 'blurred',
-  proof: 'A transfer is as slow as it should be. Packets were dropped, or data was delayed.',
+  proof: 'A test download exceeds the rate by at most 10 %. Packets were dropped, or data was delayed.',
   trials: ([first = '']) => [
     { name: 'bandwidth: 50 kB/s', spec: { kind: 'bandwidth', nodes: [first], kBps: 50 } },
   ],

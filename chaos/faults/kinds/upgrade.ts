@@ -31,7 +31,7 @@ export const upgrade: FaultKind<typeof schema> = {
   schema,
   effect: 'restarted',
   startsOld: ({ image }) => image === undefined,
-  proof: 'The nodes run the other image, or their logs show the change of version. They answer.',
+  proof: 'Each node answers. It runs the requested image, or its log shows the change of version.',
   trials: (names) => [{ name: 'upgrade', spec: { kind: 'upgrade', nodes: names, image: NEXT_IMAGE } }],
   worlds: {
     containers: {
@@ -44,7 +44,7 @@ export const upgrade: FaultKind<typeof schema> = {
       },
     },
     processes: {
-      by: 'The same, but you cannot name an image.',
+      by: 'The same, but the new version is always your checkout.',
       whyNot: ({ image }) => (image === undefined ? null : say('unsupported.upgrade')),
       make: (spec, site) => fromPrevious(site.nodes.filter(({ name }) => spec.nodes.includes(name))),
     },
