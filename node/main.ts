@@ -7,7 +7,7 @@
  *   0 stopped as asked   1 crashed   2 configuration, or too few file descriptors   3 store or identity
  *   4 HTTP port taken    130 stopped by a second signal
  */
-import { handleSignals } from './signals.ts';
+import { exitOnStop, handleSignals } from './signals.ts';
 import './quick-ticks.ts';
 import { enableCompileCache } from 'node:module';
 import { afterAwakeMs } from './awake-timer.ts';
@@ -177,4 +177,7 @@ function exitCodeOf(error: unknown): number {
 // A node starts without loading the parser of commands.
 const words = process.argv.slice(2);
 if (words.length === 0 || words.join(' ') === 'start') await runNode();
-else await (await import('./cli/main.ts')).runCommand(words, runNode);
+else {
+  exitOnStop(EXIT.interrupted);
+  await (await import('./cli/main.ts')).runCommand(words, runNode);
+}

@@ -29,6 +29,11 @@ export function handleSignals(next: SignalHandlers): void {
   handlers = next;
 }
 
+/** From now on a stop ends the process at once, with this code. */
+export function exitOnStop(code: number): void {
+  handlers = { ...handlers, stop: () => endProcess(code) };
+}
+
 const isWindows = process.platform === 'win32';
 
 listen(['SIGTERM', 'SIGINT', 'SIGQUIT'], (signal) => handlers.stop(signal));

@@ -41,6 +41,7 @@ export const PATIENT = [
   'test/node/client-package.test.ts',
   'test/node/cluster-key.test.ts',
   'test/node/command-line.test.ts',
+  'test/node/command-mishaps.test.ts',
   'test/node/conflict.test.ts',
   'test/node/damage.test.ts',
   'test/node/dear-questions.test.ts',

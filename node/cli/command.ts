@@ -26,6 +26,8 @@ export interface Command {
   readonly isPlain?: boolean;
   /** a part of its output is useless, so it fails if the reader closes the pipe */
   readonly needsWholeOutput?: boolean;
+  /** Ctrl-C is its normal end, so it then exits with 0 */
+  readonly runsUntilStopped?: boolean;
   /** resolves with the exit code when the command is done; undefined: 0 */
   readonly run: (call: Call) => Promise<number | undefined>;
 }

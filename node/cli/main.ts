@@ -2,6 +2,7 @@
 import { CommanderError } from 'commander';
 import { codeOf } from '../config/values.ts';
 import { CommandError, EXIT, messageOf, StartError } from '../errors.ts';
+import { exitOnStop } from '../signals.ts';
 import { commandsWith } from './commands.ts';
 import { parserOf } from './program.ts';
 
@@ -19,6 +20,7 @@ export async function runCommand(words: readonly string[], start: () => Promise<
   });
   const parser = parserOf(commandsWith(start), async (command, call) => {
     needsWholeOutput = command.needsWholeOutput ?? false;
+    if (command.runsUntilStopped === true) exitOnStop(EXIT.ok);
     const code = await command.run(call);
     if (code !== undefined) process.exitCode = code;
   });

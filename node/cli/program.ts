@@ -11,7 +11,8 @@ Exit codes:
   0  done, or yes               4  start: the HTTP port is taken
   1  crashed                    5  the node does not answer
   2  arguments or settings      6  the node refused
-  3  a file, store or identity  7  the answer is no: no value, not ready`;
+  3  a file, store or identity  7  the answer is no: no value, not ready
+  130  interrupted by a signal`;
 
 /** @param run runs the command that the arguments name */
 export function parserOf(

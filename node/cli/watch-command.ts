@@ -10,6 +10,7 @@ export const WATCH_COMMAND: Command = {
   name: 'watch',
   summary: 'print changes of keys as they come, until Ctrl-C',
   asksNode: true,
+  runsUntilStopped: true,
   options: [
     ['--prefix <text>', 'only keys that begin with this'],
     ['--all', 'first print what is there already'],

@@ -1,0 +1,28 @@
+/** Commands that are interrupted, or get pipes and wrong settings. None of them needs a real node. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer, type AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { EXIT } from '../../node/errors.ts';
+import { newDirectory } from '../support/directory.ts';
+
+it.each([
+  ['backup file', 'SIGINT', EXIT.interrupted],
+  ['put k v', 'SIGTERM', EXIT.interrupted],
+  ['watch', 'SIGINT', EXIT.ok],
+] as const)('`%s` ends on %s with %i', async (line, signal, code) => {
+  const silent = createServer((socket) => socket.resume().on('error', () => undefined));
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  const { child, ended } = aethel(`${line} --at http://127.0.0.1:${(silent.address() as AddressInfo).port}`);
+  await once(silent, 'connection');
+  silent.close();
+  child.kill(signal);
+  expect(await ended).toMatchObject({ code });
+});
+
+/** Starts a command in a directory of its own. */
+function aethel(line: string, env: NodeJS.ProcessEnv = {}, cwd = newDirectory()) {
+  const child = spawn(process.execPath, [process.env['BUILT_NODE'] ?? '', ...line.split(' ')], { cwd, env });
+  const ended = Promise.all([text(child.stderr), once(child, 'exit')]);
+  return { child, ended: ended.then(([stderr]) => ({ code: child.exitCode, stderr })) };
+}
