@@ -23,7 +23,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     summary: 'write everything that a running node has to one file',
     args: '<file>',
     asksNode: true,
-    needsWholeOutput: true,
+    onClosedPipe: 'fail',
     help:
       'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
       'file is replaced when the new one is verified. Until then, <file>.part has what was received: the command ' +

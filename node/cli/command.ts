@@ -24,8 +24,11 @@ export interface Command {
   readonly asksNode?: boolean;
   /** `--json` has no meaning for it */
   readonly isPlain?: boolean;
-  /** a part of its output is useless, so it fails if the reader closes the pipe */
-  readonly needsWholeOutput?: boolean;
+  /**
+   * What it does if the reader closes the pipe. By default it finishes, and keeps its exit code. `stop`: it exits with
+   * 0 at once, as in `aethel list | head`. `fail`: its output must not be lost.
+   */
+  readonly onClosedPipe?: 'stop' | 'fail';
   /** Ctrl-C is its normal end, so it then exits with 0 */
   readonly runsUntilStopped?: boolean;
   /** resolves with the exit code when the command is done; undefined: 0 */

@@ -68,6 +68,7 @@ export const ENTRY_COMMANDS: readonly Command[] = [
   {
     name: 'list',
     summary: 'print keys with their values, in the order of the keys',
+    onClosedPipe: 'stop',
     asksNode: true,
     options: [
       ['--prefix <text>', 'only keys that begin with this'],

@@ -3,6 +3,7 @@ import { CommanderError } from 'commander';
 import { codeOf } from '../config/values.ts';
 import { CommandError, EXIT, messageOf, StartError } from '../errors.ts';
 import { exitOnStop } from '../signals.ts';
+import type { Command } from './command.ts';
 import { commandsWith } from './commands.ts';
 import { parserOf } from './program.ts';
 
@@ -11,15 +12,17 @@ import { parserOf } from './program.ts';
  * @param start runs a node until it stops
  */
 export async function runCommand(words: readonly string[], start: () => Promise<void>): Promise<void> {
-  let needsWholeOutput = false;
+  let onClosedPipe: Command['onClosedPipe'];
   process.stdout.on('error', (error) => {
-    // `aethel list | head` ends quietly when the reader closes the pipe.
-    if (codeOf(error) === 'EPIPE' && !needsWholeOutput) process.exit(EXIT.ok);
+    if (codeOf(error) === 'EPIPE') {
+      if (onClosedPipe === undefined) return;
+      if (onClosedPipe === 'stop') process.exit(EXIT.ok);
+    }
     console.error(`aethel: cannot write to standard output (${codeOf(error)})`);
     process.exit(EXIT.store);
   });
   const parser = parserOf(commandsWith(start), async (command, call) => {
-    needsWholeOutput = command.needsWholeOutput ?? false;
+    onClosedPipe = command.onClosedPipe;
     if (command.runsUntilStopped === true) exitOnStop(EXIT.ok);
     const code = await command.run(call);
     if (code !== undefined) process.exitCode = code;

@@ -1,5 +1,4 @@
 /** Makes the argument parser from the table of commands, and gives each command its arguments as a `Call`. */
-import { once } from 'node:events';
 import { Command as Parser } from 'commander';
 import type { Call, Command } from './command.ts';
 import { clientOf, TARGET_OPTIONS } from './target.ts';
@@ -82,9 +81,8 @@ function callOf(parser: Parser): Call {
     has: (option) => valueOf(option) === true,
     node: () => clientOf(value('at'), value('token-file')),
     say: (text, json) => console.log(isJson ? JSON.stringify(json, null, 2) : text),
-    write: async (bytes) => {
-      if (!process.stdout.write(bytes)) await once(process.stdout, 'drain');
-    },
+    // main.ts handles the errors of standard output.
+    write: (bytes) => new Promise((resolve) => process.stdout.write(bytes, () => resolve())),
     warn: (line) => console.error(`aethel: ${line}`),
   };
 }

@@ -90,6 +90,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     summary: 'print a certificate for a client, with its private key',
     args: '<name>',
     options: [AUTHORITY],
+    onClosedPipe: 'fail',
     help: 'To give it roles, run `token add NAME ROLE… --certificate` with the same name.',
     examples: ['(umask 077; aethel tls client billing --authority ~/aethel-authority > billing.pem)'],
     run: async (call) => {
@@ -157,6 +158,7 @@ function tokenStep(verb: 'add' | 'list' | 'revoke', args: string | undefined, su
         : []),
     ],
     ...(verb === 'add' && {
+      onClosedPipe: 'fail',
       help: 'Roles: read, write, operate, read:PREFIX, write:PREFIX.',
       examples: ['aethel token add billing read write:bills/'],
     }),

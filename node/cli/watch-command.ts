@@ -10,6 +10,7 @@ export const WATCH_COMMAND: Command = {
   name: 'watch',
   summary: 'print changes of keys as they come, until Ctrl-C',
   asksNode: true,
+  onClosedPipe: 'stop',
   runsUntilStopped: true,
   options: [
     ['--prefix <text>', 'only keys that begin with this'],

@@ -1,7 +1,9 @@
 /** Commands that are interrupted, or get pipes and wrong settings. None of them needs a real node. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { EXIT } from '../../node/errors.ts';
 import { newDirectory } from '../support/directory.ts';
@@ -17,6 +19,19 @@ it.each([
   await once(silent, 'connection');
   silent.close();
   child.kill(signal);
+  expect(await ended).toMatchObject({ code });
+});
+
+it.each([
+  ['verify junk', EXIT.no],
+  ['audit junk', EXIT.no],
+  ['config check', EXIT.config],
+  ['token add lost read --file tokens', EXIT.store],
+])('`%s` exits with %i if nobody reads its output', async (line, code) => {
+  const directory = newDirectory();
+  writeFileSync(join(directory, 'junk'), 'junk\n');
+  const { child, ended } = aethel(line, {}, directory);
+  child.stdout.destroy();
   expect(await ended).toMatchObject({ code });
 });
 
