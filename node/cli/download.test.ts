@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { BACKED_UP, readBackup, testBackup } from '../../test/support/backup.ts';
@@ -39,6 +39,15 @@ it('saves and prints a good backup', async () => {
   await printBackup(callOf(GOOD, printed));
   for (const bytes of [readFileSync(file), Buffer.concat(printed)])
     expect(readBackup(bytes).note).toEqual(readBackup(GOOD).note);
+});
+
+it('replaces nothing but a regular file', async () => {
+  const directory = newDirectory();
+  const link = join(directory, 'stdout');
+  symlinkSync('elsewhere', link);
+  for (const file of [link, directory, `${directory}/new/`, ''])
+    await expect(saveBackup(callOf(GOOD), file)).rejects.toThrow('is not a regular file');
+  expect(readdirSync(directory)).toEqual(['stdout']);
 });
 
 /** As from a node whose memory is damaged: it computes the checksum from the wrong bytes. */

@@ -1,5 +1,5 @@
 /** Fetches a backup from a node: to standard output in one try, or into a file in as many tries as it takes. */
-import { statSync } from 'node:fs';
+import { lstatSync, statSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -41,6 +41,11 @@ export async function printBackup({ node, write }: Call): Promise<number> {
  * @returns the size of the backup in bytes
  */
 export async function saveBackup({ node, warn }: Call, file: string): Promise<number> {
+  if (!isReplaceable(file))
+    throw new CommandError(
+      `"${file}" is not a regular file; name one, or "-" for standard output`,
+      EXIT.store,
+    );
   const draft = new BackupDraft(file);
   for (let tries = 1; ; tries++) {
     const held = Array.from(await draft.held(), ([author, sequence]) => `${author}:${sequence}`).join();
@@ -64,6 +69,12 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
       await sleep(tries * PAUSE_MS);
     }
   }
+}
+
+/** The finished backup is renamed to `file`. That would destroy a device, a named pipe or a symbolic link. */
+function isReplaceable(file: string): boolean {
+  if (file === '' || file.endsWith('/')) return false;
+  return lstatSync(file, { throwIfNoEntry: false })?.isFile() ?? true;
 }
 
 /** Checks the form and the checksum. @throws when the backup is cut off */
