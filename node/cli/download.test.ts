@@ -1,9 +1,11 @@
+import { jest } from '@jest/globals';
 import { hash } from 'node:crypto';
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { Readable } from 'node:stream';
+import { Readable, Writable } from 'node:stream';
 import { BACKED_UP, readBackup, testBackup } from '../../test/support/backup.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import { BackupDraft } from '../backup/draft.ts';
 import { EXIT } from '../errors.ts';
 import type { Call } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
@@ -49,6 +51,18 @@ it('replaces nothing but a regular file', async () => {
     await expect(saveBackup(callOf(GOOD), file)).rejects.toThrow('is not a regular file');
   expect(readdirSync(directory)).toEqual(['stdout']);
 });
+
+it.each(['ENOSPC', 'EDQUOT', 'EFBIG'])(
+  'reports %s as an error of the file, without another try',
+  async (code) => {
+    const full = new Writable({
+      write: (_piece, _encoding, done) => done(Object.assign(new Error(code), { code })),
+    });
+    jest.spyOn(BackupDraft.prototype, 'next').mockReturnValueOnce(full);
+    const saved = saveBackup(callOf(GOOD), join(newDirectory(), 'backup'));
+    await expect(saved).rejects.toMatchObject({ exitCode: EXIT.store });
+  },
+);
 
 /** As from a node whose memory is damaged: it computes the checksum from the wrong bytes. */
 function withChangedValue(): Buffer {

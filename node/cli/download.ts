@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BackupDraft } from '../backup/draft.ts';
+import { codeOf } from '../config/values.ts';
 import { CommandError, DamagedBackupError, EXIT, messageOf, RefusedError } from '../errors.ts';
 import { BackupReader } from '../protocol/backup/format.ts';
 import type { Call } from './command.ts';
@@ -14,6 +15,7 @@ const TRIES_MAX = 8;
 const PAUSE_MS = 1_000;
 const STATUS_BAD_REQUEST = 400;
 const STATUS_SERVER_ERROR = 500;
+const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
 /**
  * Does not verify the records. This command usually runs in the node's container: verifying would take the node's
@@ -89,11 +91,10 @@ async function* checked(response: IncomingMessage): AsyncGenerator<Buffer, void,
 
 /** Whether it is a local file error, which a retry would not fix. */
 function isOfFile(error: unknown): boolean {
-  return error instanceof Error && ('path' in error || ('code' in error && error.code === 'ENOSPC'));
+  return error instanceof Error && ('path' in error || NO_ROOM.has(codeOf(error)));
 }
 
 function incomplete(cause: unknown, advice: string): CommandError {
-  return new CommandError(`the backup is not complete: ${messageOf(cause)}${advice}`, EXIT.refused, {
-    cause,
-  });
+  const exitCode = isOfFile(cause) ? EXIT.store : EXIT.refused;
+  return new CommandError(`the backup is not complete: ${messageOf(cause)}${advice}`, exitCode, { cause });
 }
