@@ -13,7 +13,7 @@ import { compareRecords } from '../protocol/state/merge.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import type { StateNote } from '../protocol/state/state-note.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
-import { partsOf, verifyBackup } from './file.ts';
+import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
 export interface Entry {
   readonly key: string;
@@ -49,7 +49,7 @@ const BATCH_BYTES = 400_000;
 
 /** @throws CodecError before anything is written when the backup is not genuine */
 export async function restoreCluster(
-  file: string,
+  file: BackupFile,
   cluster: Cluster,
   options: { readonly deletesOthers: boolean },
 ): Promise<ClusterRestored> {

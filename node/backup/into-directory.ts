@@ -13,7 +13,7 @@ import { keptForm } from '../protocol/state/kept-record.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { markStore, STORE_DIR } from '../storage/past.ts';
-import { partsOf, verifyBackup } from './file.ts';
+import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
 /** Names with this prefix are leftovers of a restore, and are ignored. */
 export const DRAFT = 'restoring';
@@ -26,7 +26,7 @@ function isState(name: string): boolean {
 }
 
 /** @returns how many records there are @throws BackupError, CodecError and errors of the store */
-export async function restoreInto(stateDir: string, file: string): Promise<number> {
+export async function restoreInto(stateDir: string, file: BackupFile): Promise<number> {
   const others = existsSync(stateDir) ? readdirSync(stateDir).filter(isState) : [];
   if (others.length > 0)
     throw new BackupError(`${stateDir} is not empty; a backup is restored into an empty directory only`);
@@ -46,7 +46,7 @@ export async function restoreInto(stateDir: string, file: string): Promise<numbe
   } finally {
     await storage.close();
   }
-  if (content.keyCount > 0) throw new BackupError(`${file} was changed while it was read`);
+  if (content.keyCount > 0) throw new BackupError('the backup was changed while it was read');
   renameSync(draft, join(stateDir, STORE_DIR));
   flushDirectory(stateDir);
   await loadOrCreateIdentity(stateDir);

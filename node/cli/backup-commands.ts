@@ -1,11 +1,11 @@
 /** `backup`, `verify`, `restore`: the whole state of a cluster as one file (ADR 46). */
-import { createWriteStream, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { createReadStream, existsSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
+import { open, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { restoreCluster, type Cluster } from '../backup/into-cluster.ts';
 import { DRAFT, restoreInto } from '../backup/into-directory.ts';
-import { verifyBackup } from '../backup/file.ts';
+import { verifyBackup, type BackupFile } from '../backup/file.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { Call, Command } from './command.ts';
@@ -70,30 +70,28 @@ async function backup(call: Call): Promise<undefined> {
 }
 
 async function verify({ args: [file = ''], say }: Call): Promise<number> {
-  return withFile(file, async (path) => {
-    try {
-      const { note, keyCount } = await verifyBackup(path);
-      const { size, root, timestamp, peerId } = note;
-      const text = [
-        `valid: ${size} keys with a value, as of ${dateOf(timestamp)}`,
-        `root: ${root}`,
-        `signed by ${peerId} (make sure that you trust this node)`,
-      ];
-      say(text.join('\n'), { valid: true, keys: size, paths: keyCount, root, timestamp, peer_id: peerId });
-      return EXIT.ok;
-    } catch (error) {
-      if (!(error instanceof CodecError)) throw error;
-      say(`invalid: ${error.reason}`, { valid: false, reason: error.reason });
-      return EXIT.no;
-    }
-  });
+  try {
+    const { note, keyCount } = await verifyBackup(() => bytesOf(file));
+    const { size, root, timestamp, peerId } = note;
+    const text = [
+      `valid: ${size} keys with a value, as of ${dateOf(timestamp)}`,
+      `root: ${root}`,
+      `signed by ${peerId} (make sure that you trust this node)`,
+    ];
+    say(text.join('\n'), { valid: true, keys: size, paths: keyCount, root, timestamp, peer_id: peerId });
+    return EXIT.ok;
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error;
+    say(`invalid: ${error.reason}`, { valid: false, reason: error.reason });
+    return EXIT.no;
+  }
 }
 
 async function restore(call: Call): Promise<undefined> {
   const { args, has, say } = call;
   const isCluster = has('cluster');
   if (!isCluster && has('delete-others')) throw new CommandError('--delete-others works only with --cluster');
-  const run = async (file: string): Promise<void> => {
+  const run = async (file: BackupFile): Promise<void> => {
     if (isCluster) {
       const done = await restoreCluster(file, clusterOf(call), { deletesOthers: has('delete-others') });
       const { written, deleted, unchanged, others, refused } = done;
@@ -136,20 +134,27 @@ function stateDirectory(): string {
   );
 }
 
-/** A backup is read twice, so one from standard input is kept in a file meanwhile. */
-async function withFile<T>(file: string, run: (path: string) => Promise<T>): Promise<T> {
-  if (file !== '-') {
-    if (!existsSync(file)) throw new CommandError(`${file} does not exist`, EXIT.store);
-    return run(file);
-  }
+/** A restore reads the backup twice, so one from a pipe is kept in a file meanwhile. */
+async function withFile<T>(file: string, run: (file: BackupFile) => Promise<T>): Promise<T> {
+  if (file !== '-' && existsSync(file) && statSync(file).isFile()) return run(file);
   // A container has little disk space outside its volume.
   const volume = settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
   const directory = mkdtempSync(join(existsSync(volume) ? volume : tmpdir(), `${DRAFT}-`));
+  const remove = (): Promise<void> => rm(directory, { recursive: true, force: true });
+  const copy = await open(join(directory, 'backup'), 'wx+', 0o600);
   try {
-    const path = join(directory, 'backup');
-    await pipeline(process.stdin, createWriteStream(path, { mode: 0o600 }));
-    return await run(path);
+    // The open file stays readable, and a killed command leaves no data behind. NFS refuses until the file is closed.
+    await remove().catch(() => undefined);
+    await writeFile(copy, bytesOf(file));
+    return await run(() => copy.createReadStream({ start: 0, autoClose: false }));
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    await copy.close();
+    await remove();
   }
+}
+
+function bytesOf(file: string): AsyncIterable<Buffer> {
+  if (file === '-') return process.stdin;
+  if (!existsSync(file)) throw new CommandError(`${file} does not exist`, EXIT.store);
+  return createReadStream(file);
 }

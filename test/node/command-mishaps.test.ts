@@ -1,12 +1,16 @@
 /** Commands that are interrupted, or get pipes and wrong settings. None of them needs a real node. */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { EXIT } from '../../node/errors.ts';
+import { testBackup } from '../support/backup.ts';
 import { newDirectory } from '../support/directory.ts';
+
+const MORE_THAN_A_PIPE_HOLDS = ' '.repeat(1_000_000);
 
 it.each([
   ['backup file', 'SIGINT', EXIT.interrupted],
@@ -35,9 +39,37 @@ it.each([
   expect(await ended).toMatchObject({ code });
 });
 
+it('restores from a named pipe', async () => {
+  const directory = newDirectory();
+  execFileSync('mkfifo', [join(directory, 'pipe')]);
+  const { ended } = aethel('restore pipe', {}, directory);
+  await writeFile(join(directory, 'pipe'), testBackup());
+  expect(await ended).toEqual({ code: EXIT.ok, stderr: '' });
+});
+
+it('leaves no copy of standard input when a restore is killed', async () => {
+  const directory = newDirectory();
+  const { child, ended } = aethel('restore -', { AETHEL_STATE_DIR: directory });
+  await new Promise((resolve) => child.stdin.write(MORE_THAN_A_PIPE_HOLDS, resolve));
+  child.kill('SIGKILL');
+  await ended;
+  expect(readdirSync(directory)).toEqual([]);
+});
+
+it('verifies standard input without a place for a copy', async () => {
+  const { child, ended } = aethel('verify -', { TMPDIR: '/dev/null' });
+  child.stdin.end(testBackup());
+  expect(await ended).toEqual({ code: EXIT.ok, stderr: '' });
+});
+
 /** Starts a command in a directory of its own. */
 function aethel(line: string, env: NodeJS.ProcessEnv = {}, cwd = newDirectory()) {
-  const child = spawn(process.execPath, [process.env['BUILT_NODE'] ?? '', ...line.split(' ')], { cwd, env });
+  const child = spawn(process.execPath, [process.env['BUILT_NODE'] ?? '', ...line.split(' ')], {
+    cwd,
+    env,
+    timeout: 20_000,
+    killSignal: 'SIGKILL',
+  });
   const ended = Promise.all([text(child.stderr), once(child, 'exit')]);
   return { child, ended: ended.then(([stderr]) => ({ code: child.exitCode, stderr })) };
 }
