@@ -7,7 +7,9 @@
  *   base64   any bytes, which are stored as a string in base64
  */
 import { isUtf8 } from 'node:buffer';
-import { readFileSync } from 'node:fs';
+import { fstatSync, readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { codeOf } from '../config/values.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import type { Call, Command } from './command.ts';
@@ -106,7 +108,7 @@ async function put({ args, value, node, say }: Call): Promise<undefined> {
   const [key, given] = args;
   const file = value('file');
   if ((given === undefined) === (file === undefined)) throw new CommandError('put needs a value or --file');
-  const bytes = given === undefined ? readInput(file ?? '-') : Buffer.from(unbroken(given));
+  const bytes = given === undefined ? await readInput(file ?? '-') : Buffer.from(unbroken(given));
   const body = `{"value":${jsonOf(bytes, formOf(value('as')))}${ttlOf(value('ttl'))}}`;
   const { text } = await node().ask(`${pathOf(key)}${demand(value('w'))}`, { method: 'PUT', body });
   tellWrite(say, text);
@@ -208,9 +210,12 @@ function demand(w: string | undefined): string {
   return w === undefined ? '' : `?w=${encodeURIComponent(w)}`;
 }
 
-function readInput(file: string): Buffer {
+/** Standard input may be non-blocking. A synchronous read would then fail whenever the pipe is empty. */
+async function readInput(file: string): Promise<Buffer> {
   try {
-    return readFileSync(file === '-' ? 0 : file);
+    // The stream of a directory is empty, but a read fails.
+    if (file === '-' && fstatSync(0).isDirectory()) return readFileSync(0);
+    return await (file === '-' ? buffer(process.stdin) : readFile(file));
   } catch (error) {
     throw new CommandError(`${file} cannot be read (${codeOf(error)})`, EXIT.store);
   }

@@ -62,6 +62,16 @@ it('verifies standard input without a place for a copy', async () => {
   expect(await ended).toEqual({ code: EXIT.ok, stderr: '' });
 });
 
+it('waits for a value that comes slowly on standard input', async () => {
+  const { child, ended } = aethel('put k --file - --as json');
+  child.stdin.on('error', () => undefined);
+  await new Promise((resolve) => child.stdin.write(MORE_THAN_A_PIPE_HOLDS, resolve));
+  // The pipe runs empty while another command runs.
+  await aethel('--help').ended;
+  child.stdin.end('?');
+  expect((await ended).stderr).toContain("not JSON: Unexpected token '?'");
+});
+
 /** Starts a command in a directory of its own. */
 function aethel(line: string, env: NodeJS.ProcessEnv = {}, cwd = newDirectory()) {
   const child = spawn(process.execPath, [process.env['BUILT_NODE'] ?? '', ...line.split(' ')], {
