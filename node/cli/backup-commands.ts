@@ -16,6 +16,7 @@ import { dateOf } from './node-commands.ts';
 import { settingOf } from './settings.ts';
 
 const REFUSED_SHOWN_MAX = 10;
+const CLUSTER_OPTIONS = ['delete-others', 'at', 'token-file'];
 
 export const BACKUP_COMMANDS: readonly Command[] = [
   {
@@ -88,9 +89,10 @@ async function verify({ args: [file = ''], say }: Call): Promise<number> {
 }
 
 async function restore(call: Call): Promise<undefined> {
-  const { args, has, say } = call;
+  const { args, has, value, say } = call;
   const isCluster = has('cluster');
-  if (!isCluster && has('delete-others')) throw new CommandError('--delete-others works only with --cluster');
+  const stray = CLUSTER_OPTIONS.find((option) => has(option) || value(option) !== undefined);
+  if (!isCluster && stray !== undefined) throw new CommandError(`--${stray} works only with --cluster`);
   const run = async (file: BackupFile): Promise<void> => {
     if (isCluster) {
       const done = await restoreCluster(file, clusterOf(call), { deletesOthers: has('delete-others') });

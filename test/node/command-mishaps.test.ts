@@ -72,6 +72,18 @@ it('waits for a value that comes slowly on standard input', async () => {
   expect((await ended).stderr).toContain("not JSON: Unexpected token '?'");
 });
 
+it.each(['--at http://127.0.0.1:1', '--token-file token'])(
+  'refuses `restore %s` without --cluster',
+  async (option) => {
+    const { child, ended } = aethel(`restore - ${option}`);
+    child.stdin.end(testBackup());
+    expect(await ended).toEqual({
+      code: EXIT.config,
+      stderr: expect.stringContaining('only with --cluster'),
+    });
+  },
+);
+
 /** Starts a command in a directory of its own. */
 function aethel(line: string, env: NodeJS.ProcessEnv = {}, cwd = newDirectory()) {
   const child = spawn(process.execPath, [process.env['BUILT_NODE'] ?? '', ...line.split(' ')], {
