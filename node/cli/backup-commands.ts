@@ -13,7 +13,7 @@ import { printBackup, saveBackup } from './download.ts';
 import { shown } from './entries.ts';
 import { entriesOf, writeEntries } from './whole-state.ts';
 import { dateOf } from './node-commands.ts';
-import { settingOf } from './settings.ts';
+import { checkSettings, settingOf } from './settings.ts';
 
 const REFUSED_SHOWN_MAX = 10;
 const CLUSTER_OPTIONS = ['delete-others', 'at', 'token-file'];
@@ -126,6 +126,7 @@ function clusterOf({ node, has }: Call): Cluster {
 
 /** On a shared volume, the backup goes into the first slot. The other replicas fetch the data from that one. */
 function stateDirectory(): string {
+  checkSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
   const slots = settingOf('AETHEL_STATE_SLOTS');
   if (slots === null) return settingOf('AETHEL_STATE_DIR') ?? '';
   const taken = existsSync(slots) ? readdirSync(slots).find((name) => /^slot-[1-9]/.test(name)) : undefined;

@@ -45,7 +45,7 @@ export const DOCTOR: Command = {
     'problem.',
   examples: ['docker compose exec node aethel doctor'],
   run: async ({ node, say }) => {
-    const findings = await examine(node());
+    const findings = await examine(node);
     const lines = findings.map(
       ({ isFine, about, text, advice }) =>
         `${isFine ? 'ok     ' : 'PROBLEM'}  ${about}: ${text}${advice === null ? '' : `\n         -> ${advice}`}`,
@@ -56,11 +56,13 @@ export const DOCTOR: Command = {
   },
 };
 
-async function examine(node: NodeClient): Promise<readonly Finding[]> {
+async function examine(nodeOf: () => NodeClient): Promise<readonly Finding[]> {
   const settings = ofSettings();
+  let node: NodeClient;
   let status: StatusResponse;
   let ready: ReadyResponse;
   try {
+    node = nodeOf();
     status = await statusOf(node);
     ready = JSON.parse((await node.ask('/ready', { expected: [STATUS_UNAVAILABLE] })).text) as ReadyResponse;
   } catch (error) {

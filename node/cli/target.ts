@@ -11,6 +11,7 @@ import { clip, unreadable } from '../config/values.ts';
 import { CommandError, EXIT, lineOf } from '../errors.ts';
 import type { Command } from './command.ts';
 import { NodeClient } from './node-client.ts';
+import { checkSettings } from './settings.ts';
 
 export const TARGET_OPTIONS: NonNullable<Command['options']> = [
   ['--at <url>', 'the node to ask; default: the node that the settings here describe'],
@@ -23,6 +24,7 @@ export function clientOf(at: string | undefined, tokenFile: string | undefined):
   if (tokenFile === undefined && problem !== undefined) throw new CommandError(lineOf(problem));
   const token = tokenFile === undefined ? apiToken : readToken(tokenFile);
   if (at !== undefined) return new NodeClient(baseUrl(at), token);
+  checkSettings('AETHEL_HTTP_HOST', 'AETHEL_HTTP_PORT');
   const valueOf = (name: string): string =>
     String(settings.find((setting) => setting.name === name)?.value ?? '');
   return new NodeClient(`http://${near(valueOf('AETHEL_HTTP_HOST'))}:${valueOf('AETHEL_HTTP_PORT')}`, token);

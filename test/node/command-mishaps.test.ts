@@ -84,6 +84,18 @@ it.each(['--at http://127.0.0.1:1', '--token-file token'])(
   },
 );
 
+it.each([
+  ['status', 'AETHEL_ENV_FILE', 'missing.env'],
+  ['status', 'AETHEL_HTTP_PORT', '80o1'],
+  ['status', 'AETHEL_HTTP_PROT', '8001'],
+  ['restore -', 'AETHEL_ENV_FILE', 'missing.env'],
+  ['restore -', 'AETHEL_STATE_DIRS', 'state'],
+])('`%s` does not fall back to a default with %s=%s', async (line, name, value) => {
+  const { child, ended } = aethel(line, { [name]: value });
+  child.stdin.end(testBackup());
+  expect(await ended).toEqual({ code: EXIT.config, stderr: expect.stringContaining(name) });
+});
+
 /** Starts a command in a directory of its own. */
 function aethel(line: string, env: NodeJS.ProcessEnv = {}, cwd = newDirectory()) {
   const child = spawn(process.execPath, [process.env['BUILT_NODE'] ?? '', ...line.split(' ')], {
