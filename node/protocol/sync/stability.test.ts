@@ -5,18 +5,30 @@ import { Settled } from './delta.ts';
 import { Stability } from './stability.ts';
 
 it('waits until the member has our records, and then until we have its concurrent ones', () => {
-  const stability = new Stability();
-  const settled = new Settled();
-  const slotAfter = (vector: VersionVector, theirs: VersionVector | null): number => {
-    settled.hear(theirs, '0'.repeat(64) as Digest);
-    stability.hearUnlike({ lastSlot: vector.count, vector }, settled);
-    return stability.slot;
-  };
+  const slotAfter = listener();
   expect(slotAfter(seen(2, 0), null)).toBe(0);
   expect(slotAfter(seen(2, 0), seen(1, 0))).toBe(0);
   expect(slotAfter(seen(3, 0), seen(2, 1))).toBe(0);
   expect(slotAfter(seen(4, 1), seen(3, 2))).toBe(2);
 });
+
+it('does not wait for records that the member has lost', () => {
+  const slotAfter = listener();
+  expect(slotAfter(seen(2, 0), seen(2, 5))).toBe(0);
+  expect(slotAfter(seen(3, 0), seen(3, 1))).toBe(0);
+  expect(slotAfter(seen(3, 1), seen(3, 1))).toBe(2);
+});
+
+/** @returns a function that takes both vectors, and returns the stable slot */
+function listener(): (vector: VersionVector, theirs: VersionVector | null) => number {
+  const stability = new Stability();
+  const settled = new Settled();
+  return (vector, theirs) => {
+    settled.hear(theirs, '0'.repeat(64) as Digest);
+    stability.hearUnlike({ lastSlot: vector.count, vector }, settled);
+    return stability.slot;
+  };
+}
 
 /** @param counts how many writes of each author */
 function seen(...counts: readonly number[]): VersionVector {

@@ -39,7 +39,8 @@ export class Stability {
     if (settled.seen === null) return;
     const mark = (this.#mark ??= { slot: lastSlot, own: vector.clone(), theirs: null });
     if (settled.lackingThere(mark.own).count > 0) return;
-    mark.theirs ??= settled.seen.clone();
+    // A member that crashed or was restored may have lost records, and those never arrive.
+    if (mark.theirs?.isWithin(settled.seen) !== true) mark.theirs = settled.seen.clone();
     if (!mark.theirs.without(settled.pulled).isWithin(vector)) return;
     this.#slot = mark.slot;
     this.#mark = null;
