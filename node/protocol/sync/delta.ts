@@ -196,10 +196,17 @@ export class Delta {
     return this.#seen?.without(this.#told) ?? null;
   }
 
-  /** Dots of the records in the pending request; empty when there is none. */
-  get onTheirWay(): VersionVector {
+  /**
+   * Dots of the records in the pending request, which our answers leave out. Records that conflict with a tombstone are
+   * not among them: the request may be lost, and the peer must know of them before it collects (stability.ts).
+   */
+  onTheirWay(replica: Replica): VersionVector {
     const dots = new VersionVector();
-    for (const { dot } of this.#pushing) dots.add(dot);
+    const mayConflict = replica.tombstoneCount > 0 && replica.siblingCount() > 0;
+    for (const { dot, key } of this.#pushing) {
+      const live = mayConflict ? replica.live(key) : [];
+      if (live.length < 2 || live.every(({ value }) => value !== null)) dots.add(dot);
+    }
     return dots;
   }
 

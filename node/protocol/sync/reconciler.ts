@@ -193,7 +193,7 @@ export class Reconciler {
 
   /** Dots of records that our session with this member is sending now. */
   onTheirWayTo(id: NodeId): VersionVector {
-    return this.#sessions.get(id)?.onTheirWay ?? NO_DOTS;
+    return this.#sessions.get(id)?.onTheirWay(this.#modules.replica) ?? NO_DOTS;
   }
 
   hear(id: NodeId, { root, vector, isHealing }: Beacon): void {

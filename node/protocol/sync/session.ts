@@ -93,8 +93,8 @@ export class Session {
   }
 
   /** Dots of records that the question under way carries, so that nobody sends them twice. */
-  get onTheirWay(): VersionVector {
-    return this.#delta.onTheirWay;
+  onTheirWay(replica: Replica): VersionVector {
+    return this.#delta.onTheirWay(replica);
   }
 
   /** Dots that the peer is bringing; null while we do not know what it has. */

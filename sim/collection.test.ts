@@ -1,0 +1,66 @@
+/** When tombstones may be collected although roots differ, and when they must be (ADR 6). */
+import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import { makeHosts } from './cluster.ts';
+import type { Host } from './host.ts';
+import { topologyOf } from './topology.ts';
+import { World, WORLD_DEFAULTS } from './world.ts';
+
+const SEED = 1;
+
+it('keeps a tombstone while the value that lost against it is on its way', () => {
+  const { world, a, b, run, isolate } = cluster(Infinity, Infinity);
+  run(1_000, b, { other: '1' });
+  isolate(b);
+  run(3_000, b, { k: '1' });
+  run(100, a, { k: '2' });
+  run(40_000, a, { k: null });
+  // The link returns for a moment, and loses what `b` pushes.
+  const [askOfA, askOfB] = [a.exchanges.ask.bind(a.exchanges), b.exchanges.ask.bind(b.exchanges)];
+  a.exchanges.ask = (peer, lung, exchange, message) => {
+    if (message.type === 'sketch') isolate(b);
+    a.later(200, () => askOfA(peer, lung, exchange, message));
+  };
+  b.exchanges.ask = (peer, lung, exchange, message) => {
+    if (!('records' in message) || message.records.length === 0) askOfB(peer, lung, exchange, message);
+  };
+  world.rule = (_from, _to, lung) => (lung === 'http' ? 'pass' : 'drop');
+  run(20_000);
+  a.exchanges.ask = askOfA;
+  b.exchanges.ask = askOfB;
+  isolate(null);
+  run(15_000);
+  expect([a, b].map(({ core }) => core.state.get('k')?.winner.value)).toEqual([null, null]);
+});
+
+/** @param quotas of each host's store, in bytes */
+function cluster(...quotas: readonly number[]) {
+  const world = new World({ ...WORLD_DEFAULTS, seed: SEED });
+  const core = { ...CORE_DEFAULTS, storeBytesMax: Infinity };
+  const hosts = makeHosts(world, {
+    seed: SEED,
+    hosts: quotas.map(() => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    topology: topologyOf(SEED, quotas.length, null),
+    wire: false,
+    core,
+    sabotage: {},
+    watch: null,
+    keepsEvents: false,
+  });
+  for (const host of hosts) {
+    core.storeBytesMax = quotas[host.number] ?? Infinity;
+    host.start();
+  }
+  const [a, b] = hosts;
+  if (a === undefined || b === undefined) throw new RangeError('two hosts are needed');
+  /** Writes the values, if any, and lets the time pass. */
+  const run = (ms: number, writer?: Host, values: Readonly<Record<string, string | null>> = {}): void => {
+    const entries = Object.entries(values).map(([key, value]) => ({ key, value }));
+    writer?.write(entries, () => {});
+    world.runTo(world.now + ms);
+  };
+  const isolate = (host: Host | null): void => {
+    world.rule = (from, to) => (from === host?.number || to === host?.number ? 'drop' : 'pass');
+  };
+  run(3_000);
+  return { world, a, b, run, isolate };
+}
