@@ -6,6 +6,7 @@ import { topologyOf } from './topology.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const SEED = 1;
+const QUOTA = 20_000;
 
 it('keeps a tombstone while the value that lost against it is on its way', () => {
   const { world, a, b, run, isolate } = cluster(Infinity, Infinity);
@@ -30,6 +31,23 @@ it('keeps a tombstone while the value that lost against it is on its way', () =>
   isolate(null);
   run(15_000);
   expect([a, b].map(({ core }) => core.state.get('k')?.winner.value)).toEqual([null, null]);
+});
+
+it('keeps a tombstone while there is no room for the value that lost against it', () => {
+  const { a, b, run, isolate } = cluster(QUOTA, Infinity, QUOTA);
+  run(100, a, { filler: `"${'x'.repeat(0.94 * QUOTA)}"` });
+  isolate(b);
+  run(3_000, b, { k: `"${'x'.repeat(0.2 * QUOTA)}"` });
+  run(100, a, { k: '2' });
+  run(100, a, { k: null });
+  isolate(null);
+  run(5_000);
+  // The other two now have equal roots, so they forget what they refused.
+  isolate(b);
+  run(5_000, b, { other: '1' });
+  isolate(null);
+  run(10_000);
+  expect([a, b].map(({ core }) => core.state.tombstoneCount)).toEqual([1, 1]);
 });
 
 /** @param quotas of each host's store, in bytes */

@@ -214,7 +214,10 @@ export class Reconciler {
     const { replica, refusals } = this.#modules;
     if (root !== replica.root()) return this.#noteUnlikeRoot(peer);
     // A member that is just as full has our root too, so one equal root does not show that nothing is missing.
-    if (refusals.hasCrowdedOut && this.#areAllEqual(root)) refusals.forgetCrowdedOut();
+    if (refusals.hasCrowdedOut && this.#areAllEqual(root)) {
+      refusals.forgetCrowdedOut();
+      this.retryAll();
+    }
     if (peer.equalSlot < replica.lastSlot) peer.settled.hearEqual(replica.vector);
     peer.equalSlot = replica.lastSlot;
     peer.stability.hearEqual(replica.lastSlot);
