@@ -1,6 +1,7 @@
 import { CONCEDED_MAX } from '../node/protocol/sync/knobs.ts';
 import { itInFull } from '../test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
+import type { Host } from './host.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const KEYS = 4 * CONCEDED_MAX;
@@ -13,14 +14,7 @@ itInFull(
     const [writer, away] = hosts;
     if (writer === undefined || away === undefined) throw new RangeError('two hosts were started');
     world.runTo(10_000);
-    for (const value of ['1', null]) {
-      for (let first = 0; first < KEYS; first += 500)
-        writer.write(
-          Array.from({ length: 500 }, (_, n) => ({ key: `k${first + n}`, value })),
-          () => {},
-        );
-      world.runTo(world.now + 3_000);
-    }
+    writeAndDelete(world, writer);
     away.kill();
     world.runTo(world.now + 20_000);
     away.start();
@@ -31,3 +25,38 @@ itInFull(
   },
   120_000,
 );
+
+itInFull(
+  'sends no tombstones while members collect them at different speeds',
+  () => {
+    const world = new World({ ...WORLD_DEFAULTS, seed: 23 });
+    const hosts = startHosts(world, 23, 2);
+    const [fast, slow] = hosts;
+    if (fast === undefined || slow === undefined) throw new RangeError('two hosts were started');
+    world.runTo(10_000);
+    writeAndDelete(world, fast);
+    const step = slow.step.bind(slow);
+    slow.step = (input) => {
+      const before = slow.core.state.tombstoneCount;
+      step(input);
+      if (slow.core.state.tombstoneCount < before) slow.stall(700);
+    };
+    const { ask, answer } = world.traffic.counts;
+    const bytesBefore = ask.bytes + answer.bytes;
+    world.runTo(world.now + 20_000);
+    expect(hosts.map(({ core }) => core.state.tombstoneCount)).toEqual([0, 0]);
+    expect(ask.bytes + answer.bytes - bytesBefore).toBeLessThan(5_000);
+  },
+  120_000,
+);
+
+function writeAndDelete(world: World, writer: Host): void {
+  for (const value of ['1', null]) {
+    for (let first = 0; first < KEYS; first += 500)
+      writer.write(
+        Array.from({ length: 500 }, (_, n) => ({ key: `k${first + n}`, value })),
+        () => {},
+      );
+    world.runTo(world.now + 3_000);
+  }
+}

@@ -101,6 +101,15 @@ export const EQUAL_ROOTS_WAIT_MS = 10_000;
 /** Tombstones that go in one step because a member has collected them (concessions.ts). As `collectMax`: 10 ms. */
 export const CONCEDED_MAX = 500;
 
+// ── shrinkage.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** A state that loses this many records between two heartbeats is being collected. Half of `collectMax`, a guess. */
+export const SHRINK_RECORDS_MIN = 250;
+/** Sketches and descents wait this long afterwards. As `collectEveryMs`: the collection pauses for half a round. */
+export const SHRINK_HOLD_MS = 4_000;
+/** They wait no longer in all. A guess. Raising it delays the repair of what version vectors do not show. */
+export const SHRINK_HOLD_MAX_MS = 60_000;
+
 // ── answer.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface AnswerOptions {

@@ -29,6 +29,7 @@ import {
 import type { SyncReply } from './messages.ts';
 import { Session } from './session.ts';
 import { Shares, type Task } from './shares.ts';
+import { Shrinkage } from './shrinkage.ts';
 import { Stability } from './stability.ts';
 
 /** A member's state as it told us, and our schedule with it. Times are ms, monotonic. */
@@ -45,6 +46,7 @@ interface Counterpart {
   readonly settled: Settled;
   /** whether gossip keeps both up to date */
   readonly flow: Flow;
+  readonly shrinkage: Shrinkage;
   /** records that it claims to have replaced, without proof */
   readonly disputes: Disputes;
   /** since when its root and ours have differed without a break */
@@ -118,6 +120,7 @@ export class Reconciler {
       stability: new Stability(),
       settled: new Settled(),
       flow: new Flow(),
+      shrinkage: new Shrinkage(),
       disputes: new Disputes(this.#modules.step),
       unlikeSince: null,
       dueSince: null,
@@ -196,10 +199,11 @@ export class Reconciler {
     return this.#sessions.get(id)?.onTheirWay(this.#modules.replica) ?? NO_DOTS;
   }
 
-  hear(id: NodeId, { root, vector, isHealing }: Beacon): void {
+  hear(id: NodeId, { root, records, vector, isHealing }: Beacon): void {
     const peer = this.#counterparts.get(id);
     if (peer === undefined) return;
     peer.isHealing = isHealing ?? false;
+    peer.shrinkage.hear(records, this.#modules.replica, this.#modules.step.now);
     if (vector !== null) {
       peer.settled.hear(vector, root);
       this.noteOwn(id, vector);
@@ -322,8 +326,10 @@ export class Reconciler {
     const isStuck = stuck !== null && stuck.local === local && stuck.remote === remote;
     const freight = exchanges.freight(id, lung);
     const share = this.#shares.shareOf(peer, task, this.#counterparts.size === 1);
+    const isShrinking = (): boolean => peer.shrinkage.isUnderWay(replica, step.now);
+    const roots = { local, remote };
     const session = new Session(
-      { peer: id, lung, at: step.now, roots: { local, remote }, settled, freight, share, isStuck },
+      { peer: id, lung, at: step.now, roots, settled, freight, share, isStuck, isShrinking },
       SESSION_DEFAULTS,
     );
     this.#sessions.set(id, session);
@@ -421,7 +427,8 @@ export class Reconciler {
       if (failure === null) peer.flow.reconciled(step.now);
       // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
-      peer.stuck = hasMoved || isEqual || remote === null ? null : { local, remote };
+      const isWaiting = session.start.isShrinking?.() === true;
+      peer.stuck = hasMoved || isWaiting || isEqual || remote === null ? null : { local, remote };
     }
     step.emit({
       type: 'reconciliation',

@@ -37,6 +37,8 @@ export interface SessionStart {
   readonly share: Share;
   /** the last session moved nothing between the same two roots: neither vectors nor symbols explain the difference */
   readonly isStuck: boolean;
+  /** Whether either side is collecting many tombstones now (shrinkage.ts). Default: never. */
+  readonly isShrinking?: () => boolean;
 }
 
 const NO_DOTS = new VersionVector();
@@ -203,7 +205,7 @@ export class Session {
       if (question !== null) return question;
       // Records moved and the roots still differ: most likely both sides wrote meanwhile, which the next session
       // settles.
-      if (!this.#delta.isExhausted(replica)) return null;
+      if (!this.#delta.isExhausted(replica) || this.start.isShrinking?.() === true) return null;
       this.#explain('vectors_do_not_explain');
     }
     const question = this.#symbols?.next(replica) ?? null;
@@ -214,7 +216,8 @@ export class Session {
   }
 
   #begin(replica: Replica): void {
-    if (this.#delta.isSettled(replica)) this.#explain('vectors_settled');
+    if (this.#delta.isSettled(replica) && this.start.isShrinking?.() !== true)
+      this.#explain('vectors_settled');
     else if (this.#delta.isTooLong(replica)) this.#explain('vector_too_long');
     else this.#take('delta', 'roots_unlike');
   }
