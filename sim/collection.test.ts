@@ -1,6 +1,6 @@
 /** When tombstones may be collected although roots differ, and when they must be (ADR 6). */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
-import { makeHosts } from './cluster.ts';
+import { haveEqualRoots, makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { topologyOf } from './topology.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
@@ -48,6 +48,21 @@ it('keeps a tombstone while there is no room for the value that lost against it'
   isolate(null);
   run(10_000);
   expect([a, b].map(({ core }) => core.state.tombstoneCount)).toEqual([1, 1]);
+});
+
+it('recovers after both sides of a partition filled up with tombstones', () => {
+  const { a, b, run, isolate } = cluster(QUOTA, QUOTA);
+  isolate(b);
+  for (const host of [a, b]) {
+    for (let n = 0; host.core.room().store.bytes < 0.7 * QUOTA; n += 1)
+      for (const value of ['1', null]) run(20, host, { [`${host.number}/${n}`]: value });
+    run(20, host, { [host.number]: '1' });
+  }
+  run(10_000);
+  isolate(null);
+  run(20_000);
+  expect(haveEqualRoots([a, b])).toBe(true);
+  expect([a.core.state.size(), a.core.state.tombstoneCount]).toEqual([2, 0]);
 });
 
 /** @param quotas of each host's store, in bytes */

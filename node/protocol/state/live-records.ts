@@ -72,6 +72,7 @@ type Records = Pick<
   | 'recordOrStub'
   | 'slotOf'
   | 'storeBytes'
+  | 'tombstoneBytes'
 >;
 
 export class LiveRecords {

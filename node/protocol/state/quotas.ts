@@ -62,18 +62,20 @@ export class Quotas {
   }
 
   mayMerge(record: SignedRecord, liveOf: LiveOf): boolean {
+    const { memory, store } = this.#records.tombstoneBytes;
     return (
-      this.#memory.mayMerge(this.memory.bytes, record, liveOf) &&
-      this.#store.mayMerge(this.store.bytes, record, liveOf) &&
+      this.#memory.mayMerge(this.memory.bytes, record, liveOf, memory) &&
+      this.#store.mayMerge(this.store.bytes, record, liveOf, store) &&
       (record.value === null || (this.#disk?.take(record) ?? true))
     );
   }
 
   /** Whether records that were refused may be requested again. */
   isRoomy(): boolean {
+    const { memory, store } = this.#records.tombstoneBytes;
     return (
-      this.#memory.isRoomy(this.memory.bytes) &&
-      this.#store.isRoomy(this.store.bytes) &&
+      this.#memory.isRoomy(this.memory.bytes, memory) &&
+      this.#store.isRoomy(this.store.bytes, store) &&
       (this.#disk?.isRoomy() ?? true)
     );
   }

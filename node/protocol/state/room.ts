@@ -36,17 +36,27 @@ export class Room {
     return this.mayGrow(bytes, growth, extraShare);
   }
 
-  /** @param bytes taken now */
-  mayMerge(bytes: number, record: SignedRecord, liveOf: LiveOf): boolean {
+  /**
+   * Tombstones do not keep a member's record out, up to `DELETING_SHARE`. A node collects none while it refuses
+   * records, so it would stay full for ever.
+   *
+   * @param bytes taken now
+   * @param tombstoneBytes the part of that which tombstones take
+   */
+  mayMerge(bytes: number, record: SignedRecord, liveOf: LiveOf, tombstoneBytes = 0): boolean {
     const cost = this.#recordCost(record);
     if (this.mayGrow(bytes, cost, 0)) return true;
     const { removed } = mergeKey(liveOf(record.key), record);
-    return this.mayGrow(bytes, cost - this.#costOf(removed), extraShareOf(record, removed));
+    const extraShare = Math.min(
+      DELETING_SHARE,
+      extraShareOf(record, removed) + this.#shareOf(tombstoneBytes),
+    );
+    return this.mayGrow(bytes, cost - this.#costOf(removed), extraShare);
   }
 
-  /** Whether refused records may be requested again. @param bytes taken now */
-  isRoomy(bytes: number): boolean {
-    return bytes <= this.bytesMax * (1 - ROOMY_SHARE);
+  /** Whether refused records may be requested again. The parameters are those of `mayMerge`. */
+  isRoomy(bytes: number, tombstoneBytes = 0): boolean {
+    return bytes <= this.bytesMax * (1 + this.#shareOf(tombstoneBytes) - ROOMY_SHARE);
   }
 
   /**
@@ -56,6 +66,10 @@ export class Room {
   mayGrow(bytes: number, growth: number, extraShare: number): boolean {
     if (growth <= 0) return true;
     return bytes + growth <= this.bytesMax * (1 + extraShare);
+  }
+
+  #shareOf(tombstoneBytes: number): number {
+    return Math.min(DELETING_SHARE, tombstoneBytes / this.bytesMax);
   }
 
   #costOf(records: readonly SignedRecord[]): number {

@@ -53,6 +53,7 @@ export class PackedRecords {
   readonly #bodies: Bodies;
   /** of the records whose bodies are in the store */
   #elsewhereBytes = 0;
+  readonly #tombstones = { count: 0, bytes: 0 };
   #scratch = Buffer.alloc(0);
 
   /**
@@ -82,6 +83,18 @@ export class PackedRecords {
   /** About what the records take in the store. */
   get storeBytes(): number {
     return this.liveBytes + this.#elsewhereBytes;
+  }
+
+  /**
+   * About what the tombstones take. Seals are divided evenly among all records.
+   *
+   * @param records how many there are in all
+   * @param indexBytes what each takes in memory besides
+   */
+  tombstoneBytes(records: number, indexBytes: number): { readonly memory: number; readonly store: number } {
+    const { count, bytes } = this.#tombstones;
+    const store = count === 0 ? 0 : bytes + (this.#seals.liveBytes * count) / records;
+    return { memory: store + count * indexBytes, store };
   }
 
   /** Whether the body of any record is in the store. */
@@ -133,6 +146,7 @@ export class PackedRecords {
       const link = packedSealLink(this.#blocks.bytesOf(position), this.#endOf(position));
       if (link !== null) this.#seals.remove(link);
     }
+    this.#countTombstone(position, -1);
     this.#blocks.release(position);
   }
 
@@ -198,7 +212,14 @@ export class PackedRecords {
     const position = this.#blocks.allocate(length);
     if (record.id !== null) this.#elsewhereBytes += record.bytes.length - record.from;
     packed.copy(this.#blocks.bytesOf(position), this.#blocks.startOf(position), 0, length);
+    this.#countTombstone(position, 1);
     return position;
+  }
+
+  #countTombstone(position: Position, change: 1 | -1): void {
+    if (!this.isTombstone(position)) return;
+    this.#tombstones.count += change;
+    this.#tombstones.bytes += change * this.#blocks.lengthOf(position);
   }
 
   #endOf(position: Position): number {

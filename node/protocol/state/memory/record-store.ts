@@ -128,6 +128,11 @@ export class RecordStore {
     return this.#packed.storeBytes;
   }
 
+  /** About how much of `bytes` and `storeBytes` the tombstones take. */
+  get tombstoneBytes(): { readonly memory: number; readonly store: number } {
+    return this.#packed.tombstoneBytes(this.count, INDEX_BYTES);
+  }
+
   memory(): MemoryUse {
     const { heldBytes, liveBytes } = this.#packed;
     return { records: this.count, heldBytes, liveBytes, indexBytes: this.#index.bytes + this.#cells.bytes };
