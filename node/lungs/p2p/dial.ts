@@ -12,6 +12,7 @@ import { isHandshakeFailure, reasonOf } from './failures.ts';
 import { afterPatience } from '../pace.ts';
 import type { Strain } from '../pace.ts';
 import { ACCEPTED, UNGREETED } from './stack.ts';
+import type { Strangers } from './strangers.ts';
 import type { Stack } from './types.ts';
 
 export interface DialModules {
@@ -21,8 +22,7 @@ export interface DialModules {
   readonly stop: AbortSignal;
   /** the other process has answered, and the handshake begins */
   readonly onHandshake: (address: DueAddress) => void;
-  /** the other side failed to prove that it is a member, or rejected our proof */
-  readonly onStranger: (address: string, reason: string) => void;
+  readonly strangers: Strangers;
   readonly strain: () => Strain;
 }
 
@@ -45,7 +45,7 @@ export async function dialOnce(
   accepted: () => void,
   abandoned: AbortSignal,
 ): Promise<DialOutcome> {
-  const { stack, clock, stop, onHandshake, onStranger, strain } = modules;
+  const { stack, clock, stop, onHandshake, strangers, strain } = modules;
   const abort = new AbortController();
   const giveUp = (): void => abort.abort(new Error('dial timed out'));
   const startedAt = clock.monotonicMs();
@@ -79,7 +79,8 @@ export async function dialOnce(
   } catch (error) {
     const reason = ungreeted === null ? reasonOf(error) : whyUngreeted(ungreeted, error);
     if (/dial self/i.test(reason)) return { kind: 'self' };
-    if (isHandshakeFailure(error)) onStranger(address.text, reason);
+    if (isHandshakeFailure(ungreeted)) strangers.seen(address.text, reason);
+    else if (isHandshakeFailure(error)) strangers.brokeOff(address.text, reason);
     return { kind: 'failed', reason, isTimeout };
   } finally {
     cancel();

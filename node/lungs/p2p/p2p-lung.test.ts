@@ -106,6 +106,20 @@ describe('membership', () => {
     expect([...a.all('link'), ...b.all('link')]).toEqual([]);
   });
 
+  it('does not call a member a stranger when it stops during a handshake', async () => {
+    let dials = 0;
+    const server = net.createServer((socket) => {
+      socket.on('error', () => undefined);
+      dials += 1;
+      if (dials > 1) return void socket.resume();
+      socket.write(Buffer.alloc(24));
+      socket.on('data', () => socket.bytesRead > 24 && socket.resetAndDestroy());
+    });
+    const a = await dialling(server);
+    await until('a dials again', () => dials > 1);
+    expect(a.all('refused')).toEqual([]);
+  });
+
   it.each<[string, (socket: net.Socket) => void, RegExp]>([
     [
       'a wrong greeting with its nonce',
@@ -122,10 +136,7 @@ describe('membership', () => {
     ],
   ])('names the cluster key when the dialled side sends %s', async (_what, answer, reason) => {
     const server = net.createServer((socket) => answer(socket.on('error', () => undefined).resume()));
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    cleanups.push(async () => void server.close());
-    const bootstrap = [`/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`];
-    const a = await started(1, { bootstrap, dialTimeoutsMs: [30_000], handshakeTimeoutMs: 30_000 });
+    const a = await dialling(server);
     await until('a was refused', () => a.all('refused').length > 0);
     expect(a.all('refused')[0]?.reason).toMatch(reason);
   });
@@ -495,3 +506,11 @@ describe('healing', () => {
     await linked(a, b);
   });
 });
+
+/** A lung that dials this server. */
+async function dialling(server: net.Server) {
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  cleanups.push(async () => void server.close());
+  const bootstrap = [`/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`];
+  return started(1, { bootstrap, dialTimeoutsMs: [30_000], handshakeTimeoutMs: 30_000 });
+}

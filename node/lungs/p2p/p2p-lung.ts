@@ -340,7 +340,7 @@ export class P2pLung implements Lung {
       clock,
       stop: this.#stop.signal,
       onHandshake: ({ peer }) => beats.repeat(peer),
-      onStranger: (address, reason) => this.#strangers.seen(address, reason),
+      strangers: this.#strangers,
       strain: () => this.#strain(),
     };
     const dialer = new Dialer(
