@@ -12,17 +12,15 @@ import type { StoreMeta } from '../ports.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
-import { markStore, STORE_DIR } from '../storage/past.ts';
+import { markStore, RESTORE_DRAFT, STORE_DIR } from '../storage/past.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
-/** Names with this prefix are leftovers of a restore, and are ignored. */
-export const DRAFT = 'restoring';
 /** The new node has written nothing. It learns the greatest stamp from the records. */
 const META: StoreMeta = { sequence: 0, wallMs: 0, counter: 0, knowledge: null };
 
 /** A new file system has an empty directory lost+found. */
 function isState(name: string): boolean {
-  return !name.startsWith(DRAFT) && name !== 'lost+found';
+  return !name.startsWith(RESTORE_DRAFT) && name !== 'lost+found';
 }
 
 /** @returns how many records there are @throws BackupError, CodecError and errors of the store */
@@ -32,7 +30,7 @@ export async function restoreInto(stateDir: string, file: BackupFile): Promise<n
     throw new BackupError(`${stateDir} is not empty; a backup is restored into an empty directory only`);
   const content = await verifyBackup(file);
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
-  const draft = join(stateDir, DRAFT);
+  const draft = join(stateDir, RESTORE_DRAFT);
   rmSync(draft, { recursive: true, force: true });
   const storage = await LmdbStorage.open(draft);
   let slot = 0;

@@ -4,10 +4,11 @@ import { open, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { restoreCluster, type Cluster } from '../backup/into-cluster.ts';
-import { DRAFT, restoreInto } from '../backup/into-directory.ts';
+import { restoreInto } from '../backup/into-directory.ts';
 import { verifyBackup, type BackupFile } from '../backup/file.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import { CodecError } from '../protocol/codec.ts';
+import { RESTORE_DRAFT, RESTORED_SLOT } from '../storage/past.ts';
 import type { Call, Command } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
 import { shown } from './entries.ts';
@@ -130,7 +131,7 @@ function stateDirectory(): string {
   const slots = settingOf('AETHEL_STATE_SLOTS');
   if (slots === null) return settingOf('AETHEL_STATE_DIR') ?? '';
   const taken = existsSync(slots) ? readdirSync(slots).find((name) => /^slot-[1-9]/.test(name)) : undefined;
-  if (taken === undefined) return join(slots, 'slot-0');
+  if (taken === undefined) return join(slots, RESTORED_SLOT);
   throw new CommandError(
     `${slots} already holds the slots of a cluster; use --cluster to roll back a running one`,
     EXIT.store,
@@ -142,7 +143,7 @@ async function withFile<T>(file: string, run: (file: BackupFile) => Promise<T>):
   if (file !== '-' && existsSync(file) && statSync(file).isFile()) return run(file);
   // A container has little disk space outside its volume.
   const volume = settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
-  const directory = mkdtempSync(join(existsSync(volume) ? volume : tmpdir(), `${DRAFT}-`));
+  const directory = mkdtempSync(join(existsSync(volume) ? volume : tmpdir(), `${RESTORE_DRAFT}-`));
   const remove = (): Promise<void> => rm(directory, { recursive: true, force: true });
   const copy = await open(join(directory, 'backup'), 'wx+', 0o600);
   try {

@@ -16,7 +16,15 @@ import { replicaNumber } from '../runtime/replica-number.ts';
 import { describeFault, describeLoss, restore, type Restored } from '../runtime/restore.ts';
 import { IDENTITY_FILE, loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
-import { markStore, readPast, recordAcceptedLoss, STORE_DIR, removeAcceptance } from '../storage/past.ts';
+import {
+  assertNoRestore,
+  markStore,
+  readPast,
+  recordAcceptedLoss,
+  RESTORED_SLOT,
+  STORE_DIR,
+  removeAcceptance,
+} from '../storage/past.ts';
 import { logSlot } from '../storage/slot-report.ts';
 import { StateWatch } from '../storage/state-watch.ts';
 import { letAnswer } from '../turns.ts';
@@ -40,6 +48,7 @@ export interface OpenState {
 
 /** @throws StartError, and the system's own errors */
 export async function openState(given: Config, logger: Logger): Promise<OpenState> {
+  assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
   const { config, slot } = await takeDirectory(given, logger);
   const { stateDir } = config;
   const { hadStore, hadIdentity, acceptsLoss } = readPast(stateDir);

@@ -16,12 +16,17 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
 import { flushDirectory } from '../flush-directory.ts';
 import { FILE_NAME } from './lmdb-salvage.ts';
 
 /** In the state directory. */
 export const STORE_DIR = 'store';
+/** A restore builds its store under this name. A later restore ignores all names with this prefix. */
+export const RESTORE_DRAFT = 'restoring';
+/** The slot of a shared volume that a restore fills. */
+export const RESTORED_SLOT = 'slot-0';
 const MARK_FILE = 'store.made';
 const MARK_TEXT =
   'This directory has a store. The files identity.key and store/data.mdb belong to it.\n' +
@@ -42,6 +47,13 @@ export function readPast(stateDir: string): Past {
   const hadStore = isThere(MARK_FILE);
   const hadIdentity = hadStore || isThere(STORE_DIR, FILE_NAME);
   return { hadStore, hadIdentity, acceptsLoss: isThere(ACCEPT_LOSS_FILE) };
+}
+
+/** @throws BackupError if a restore into this directory has begun and not ended: the node would start empty */
+export function assertNoRestore(stateDir: string): void {
+  const draft = join(stateDir, RESTORE_DRAFT);
+  if (!existsSync(draft) || readPast(stateDir).hadIdentity) return;
+  throw new BackupError(`a restore has not finished; run it again, or remove ${draft} to start without data`);
 }
 
 /** Writes the mark unless it exists. Durable when it returns. @throws the system's error */

@@ -1,7 +1,7 @@
 /** Commands that are interrupted, or get pipes and wrong settings. None of them needs a real node. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { EXIT } from '../../node/errors.ts';
 import { testBackup } from '../support/backup.ts';
 import { newDirectory } from '../support/directory.ts';
+import { environment, freePort } from '../support/node-process.ts';
 
 const MORE_THAN_A_PIPE_HOLDS = ' '.repeat(1_000_000);
 
@@ -54,6 +55,21 @@ it('leaves no copy of standard input when a restore is killed', async () => {
   child.kill('SIGKILL');
   await ended;
   expect(readdirSync(directory)).toEqual([]);
+});
+
+it.each([
+  ['AETHEL_STATE_DIR', 'restoring'],
+  ['AETHEL_STATE_SLOTS', 'slot-0/restoring'],
+])('starts no empty node after an unfinished restore into %s, and can repeat it', async (name, draft) => {
+  const directory = newDirectory();
+  mkdirSync(join(directory, draft), { recursive: true });
+  const env = environment(await freePort(), { [name]: directory });
+  const node = aethel('start', env);
+  expect(await text(node.child.stdout)).toContain('a restore has not finished');
+  expect(await node.ended).toMatchObject({ code: EXIT.store });
+  const again = aethel('restore -', env);
+  again.child.stdin.end(testBackup());
+  expect(await again.ended).toEqual({ code: EXIT.ok, stderr: '' });
 });
 
 it('verifies standard input without a place for a copy', async () => {
