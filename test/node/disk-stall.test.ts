@@ -1,6 +1,6 @@
 /**
- * A disk that neither answers nor fails: a loop device whose image lies on a frozen file system. Only root can make one;
- * elsewhere the test says that it was skipped.
+ * A disk that neither answers nor fails: a loop device whose image lies on a frozen file system. Only root can make
+ * one; elsewhere the test says that it was skipped.
  */
 import assert from 'node:assert';
 import { spawn } from 'node:child_process';
