@@ -127,6 +127,12 @@ it('includes the metrics of the process', async () => {
   expect(text).toContain('nodejs_eventloop_lag_seconds');
 });
 
+it('passes on the options of a read', () => {
+  const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
+  const echo = { read: (...given: unknown[]) => given } as unknown as LatticeApi;
+  expect(meteredApi(echo, metrics).read('k', { isForProof: true })).toEqual(['k', { isForProof: true }]);
+});
+
 it('counts writes by outcome, and passes them on unchanged', async () => {
   const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
   const outcomes: (WriteAnswer | Error)[] = [
