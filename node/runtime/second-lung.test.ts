@@ -17,6 +17,15 @@ describe('the second lung', () => {
     expect(world.told).toHaveLength(2);
   });
 
+  it.each([0, 1])('has not recovered when the other lung fails and it reaches %i members', (http) => {
+    const world = new World();
+    world.reached = { p2p: 2, http: 0 };
+    world.pass(60_000);
+    world.reached = { p2p: 0, http };
+    world.pass(10_000);
+    expect(world.told).toEqual([expect.stringMatching(/^warn HTTP reaches no member/)]);
+  });
+
   it('may be P2P, and then no proxy is named', () => {
     const world = new World();
     world.reached = { p2p: 0, http: 2 };

@@ -51,7 +51,8 @@ export class SecondLung {
     const now = clock.monotonicMs();
     if (this.#dead?.lung !== lung) this.#dead = lung === null ? null : { lung, since: now };
     if (this.#told !== null && this.#told !== lung) {
-      logger.info('both lungs reach members again', { tag: 'HTTP_SYNC' });
+      if (lung === null && httpReached() > 0)
+        logger.info('both lungs reach members again', { tag: 'HTTP_SYNC' });
       this.#told = null;
     }
     if (lung === null || this.#told === lung || now - (this.#dead?.since ?? now) < PATIENCE_MS) return;
