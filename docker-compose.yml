@@ -52,9 +52,9 @@ services:
       AETHEL_STATE_SLOTS: /var/lib/aethel
       AETHEL_CLUSTER_KEY_FILE: /run/aethel/cluster.key
       # The ports are published on 127.0.0.1 only, but other containers can reach the nodes too. Without the token they
-      # can read. AETHEL_API_READS=token closes reads.
+      # can read. AETHEL_API_READS=token closes reads, and so does a tokens file.
       AETHEL_API_TOKEN_FILE: /run/aethel/api.token
-      AETHEL_API_READS: ${AETHEL_API_READS:-open}
+      AETHEL_API_READS: ${AETHEL_API_READS:-}
       AETHEL_LOG_LEVEL: ${AETHEL_LOG_LEVEL:-info}
       AETHEL_LOG_FORMAT: ${AETHEL_LOG_FORMAT:-pretty}
     ports:
