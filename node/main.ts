@@ -121,6 +121,9 @@ async function runNode(): Promise<void> {
   const reload = (read: () => Config): void => {
     try {
       const { config: next, changed, needRestart } = planReload(config, read());
+      const newFile = next.log.file === config.log.file ? null : next.log.file;
+      const problem = newFile === null ? null : prepareLogFile(newFile);
+      if (problem !== null) throw new ConfigError([{ name: 'AETHEL_LOG_FILE', problem }]);
       config = next;
       logger.reload(config.log);
       logger.info('Reloaded', { tag: 'STARTUP', changed });

@@ -82,6 +82,18 @@ describe('signals of a node', () => {
     expect((await put(NEW_TOKEN)).status).toBe(401);
   });
 
+  it('SIGHUP keeps the old log file if the new one cannot be written', async () => {
+    const file = join(node.directory, 'node.log');
+    node.start({ ...env, AETHEL_LOG_FILE: file });
+    await node.says('LATTICE READY', BUDGET_MS);
+    writeFileSync(join(node.directory, '.env'), `AETHEL_LOG_FILE=${node.directory}\n`);
+    node.kill('SIGHUP');
+    await node.says('Reload', BUDGET_MS);
+    node.kill('SIGTERM');
+    await node.ended(BUDGET_MS);
+    expect(readFileSync(file, 'utf8')).toMatch(/Reload failed.*AETHEL_LOG_FILE.*EISDIR.*Shutdown/s);
+  });
+
   it('SIGUSR1 opens no debugger, and SIGUSR2 does not end it', async () => {
     const wasOpen = await isOpen(INSPECTOR_PORT);
     node.start(env);
