@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, lstatSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
@@ -7,8 +7,9 @@ import { newDirectory } from '../test/support/directory.ts';
 const BUILD = fileURLToPath(new URL('build.ts', import.meta.url));
 
 it.each([
-  ['.', 2, 'holds no earlier build'],
+  ['.', 2, 'notes.txt'],
   ['--wrong', 2, 'usage:'],
+  ['--library=yes', 2, 'usage:'],
   ['--help', 0, 'usage:'],
 ])('build %s changes nothing in a directory with other files', (argument, exitCode, text) => {
   const cwd = newDirectory();
@@ -20,6 +21,23 @@ it.each([
   expect([status, stdout + stderr]).toEqual([exitCode, expect.stringContaining(text)]);
   expect(readdirSync(cwd)).toEqual(['notes.txt']);
 });
+
+it('keeps the data of a node that was started in an earlier build', () => {
+  const dist = newDirectory();
+  writeFileSync(join(dist, 'aethel-node.mjs'), '');
+  mkdirSync(join(dist, '.aethel'));
+  expect(spawnSync(process.execPath, [BUILD, dist]).status).toBe(2);
+  expect(readdirSync(dist)).toEqual(['.aethel', 'aethel-node.mjs']);
+});
+
+it('replaces an earlier build behind a symbolic link, and keeps the link', () => {
+  const [real, link] = [newDirectory(), join(newDirectory(), 'current')];
+  symlinkSync(real, link, 'junction');
+  expect(spawnSync(process.execPath, [BUILD, real, '--library']).status).toBe(0);
+  expect(spawnSync(process.execPath, [BUILD, link]).status).toBe(0);
+  expect(lstatSync(link).isSymbolicLink()).toBe(true);
+  expect(readdirSync(real)).not.toContain('create-node.mjs');
+}, 120_000);
 
 it("builds into the project's own dist/ although that holds only the demo's page", () => {
   // A project with the real script and an empty node, so that the test leaves the real dist/ alone.

@@ -17,6 +17,7 @@ import {
   mkdirSync,
   readFileSync,
   readdirSync,
+  realpathSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -31,6 +32,9 @@ import { noticeOf } from './licences.ts';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const USAGE = 'usage: npm run build -- [DIRECTORY] [--library]';
 const EXIT_USAGE = 2;
+/** The names that a build writes. esbuild ends the name of a chunk with a hash. */
+const BUILT =
+  /^(NOTICE|node_modules|(aethel-node|create-node|(verifying|writing)-worker|.+-[A-Z2-7]{8})\.mjs(\.map)?)$/;
 const { dist: DIST, isLibrary } = readArguments();
 const NATIVE = ['fs-native-extensions', 'lmdb', 'sodium-native'];
 /** The folder of this platform's prebuilt binaries, as prebuildify names it. */
@@ -204,14 +208,16 @@ function readArguments(): { readonly dist: string; readonly isLibrary: boolean }
     console.log(USAGE);
     process.exit(0);
   }
-  if (positionals.length > 1 || Object.keys(unknown).length > 0) refuse(USAGE);
+  if (positionals.length > 1 || Object.keys(unknown).length > 0 || typeof library === 'string') refuse(USAGE);
   // The project's own dist/ holds only generated files, such as the demo's page.
   const own = path.join(ROOT, 'dist');
   const dist = path.resolve(positionals[0] ?? own);
-  const found = existsSync(dist) ? readdirSync(dist) : [];
-  if (dist !== own && found.length > 0 && !found.includes('aethel-node.mjs'))
-    refuse(`${dist} is not empty and holds no earlier build. Name another directory.`);
-  return { dist, isLibrary: library === true };
+  if (dist === own || !existsSync(dist)) return { dist, isLibrary: library === true };
+  const found = readdirSync(dist);
+  const foreign = found.includes('aethel-node.mjs') ? found.find((name) => !BUILT.test(name)) : found[0];
+  if (foreign !== undefined)
+    refuse(`${dist} holds ${foreign}, which a build would delete. Name another directory.`);
+  return { dist: realpathSync(dist), isLibrary: library === true };
 }
 
 function refuse(message: string): never {

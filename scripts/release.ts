@@ -56,6 +56,8 @@ console.log(readFileSync(path.join(out, 'SHA256SUMS'), 'utf8').trimEnd());
 /** The bundle as an npm package. It includes its native packages, so installing it fetches nothing. */
 function packNode(): string {
   try {
+    // A killed release leaves files that the build refuses to delete.
+    rmSync(PACKAGE, { recursive: true, force: true });
     run(process.execPath, 'scripts/build.ts', PACKAGE, '--library');
     declareTypes();
     const { name, version, description, license, engines } = manifest;

@@ -20,6 +20,7 @@ export const PATIENT = [
   'node/lungs/p2p/pnet.test.ts',
   'node/lungs/p2p/p2p-lung.test.ts',
   'scripts/build-lab.test.ts',
+  'scripts/build.test.ts',
   'scripts/licences.test.ts',
   'scripts/release.test.ts',
   'scripts/twin.test.ts',
