@@ -5,12 +5,12 @@
 import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
 import { createPrivateKey, KeyObject, webcrypto } from 'node:crypto';
-import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { chmodSync, existsSync, lstatSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, join } from 'node:path';
 import { TokenName } from './config/token-file.ts';
 import { CertificateError } from './errors.ts';
-import { reasonOf, writeFlushed } from './keygen.ts';
+import { createFile, reasonOf } from './keygen.ts';
 import { replaceFile } from './replace-file.ts';
 
 /** All TLS libraries and browsers support this algorithm. Browsers do not support Ed25519. */
@@ -39,7 +39,8 @@ interface Authority {
 export async function initTls(directory: string, out: string, names: readonly string[]) {
   const wrong = names.find((name) => isIP(name) === 0 && !HOST_NAME.test(name));
   if (wrong !== undefined) throw new CertificateError(`${wrong} is not a host name or IP address`);
-  if (!existsSync(authorityFile(directory))) put(authorityFile(directory), await newAuthority());
+  // Another command may create the authority meanwhile. Both then use that one.
+  if (!existsSync(authorityFile(directory))) put(authorityFile(directory), await newAuthority(), 'keep');
   const authority = await readAuthority(directory);
   const all = [...new Set([...names, ...OWN_NAMES])];
   const alternatives = all.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
@@ -131,11 +132,13 @@ function pemOf(certificate: x509.X509Certificate, key: webcrypto.CryptoKey): str
   return `${certificate.toString('pem')}\n${String(KeyObject.from(key).export({ type: 'pkcs8', format: 'pem' }))}`;
 }
 
-function put(file: string, text: string): void {
+function put(file: string, text: string, ifExists: 'keep' | 'replace' = 'replace'): void {
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    if (existsSync(file)) replaceFile(file, text);
-    else writeFlushed(file, text);
+    if (createFile(file, text) || ifExists === 'keep') return;
+    // Following a link would let the owner of the directory make root overwrite any file.
+    if (!lstatSync(file).isFile()) throw new Error('it is not a regular file');
+    replaceFile(file, text);
   } catch (error) {
     throw new CertificateError(`cannot write ${file}: ${reasonOf(error)}`);
   }

@@ -26,24 +26,28 @@ export type KeygenOutcome = 'made' | 'kept';
 export function makeKeyFile(file: string): KeygenOutcome {
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    return existsSync(file) || !create(file) ? judge(file) : 'made';
+    const key = `${randomBytes(32).toString('hex')}\n`;
+    return existsSync(file) || !createFile(file, key) ? judge(file) : 'made';
   } catch (error) {
     if (error instanceof KeygenError) throw error;
     throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
   }
 }
 
-/** Writes a draft, flushes it, and links it to its name. Unlike a rename, a link never replaces an existing file. */
-function create(file: string): boolean {
-  const key = `${randomBytes(32).toString('hex')}\n`;
+/**
+ * Writes a draft, flushes it, and links it to its name. Unlike a rename, a link never replaces an existing file.
+ *
+ * @returns false if the file exists
+ */
+export function createFile(file: string, text: string): boolean {
   const draft = `${file}.${randomBytes(8).toString('hex')}.tmp`;
   try {
-    writeFlushed(draft, key);
+    writeFlushed(draft, text);
     linkSync(draft, file);
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false;
     if (!NO_LINKS.has(codeOf(error))) throw error;
-    if (!createInPlace(file, key)) return false;
+    if (!createInPlace(file, text)) return false;
   } finally {
     rmSync(draft, { force: true });
   }
@@ -55,9 +59,9 @@ function create(file: string): boolean {
 const NO_LINKS = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EINVAL']);
 
 /** For such file systems. A kill in between leaves a partial file, which the next run refuses. */
-function createInPlace(file: string, key: string): boolean {
+function createInPlace(file: string, text: string): boolean {
   try {
-    writeFlushed(file, key);
+    writeFlushed(file, text);
     return true;
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false;

@@ -9,7 +9,7 @@ import { parseTokenFile, Role, TokenName, tokenFileText, type TokenEntry } from 
 import { TokenError } from './errors.ts';
 import { lockFile } from './file-lock.ts';
 import { saltedHash } from './http/tokens.ts';
-import { reasonOf, writeFlushed } from './keygen.ts';
+import { createFile, reasonOf } from './keygen.ts';
 import { replaceFile } from './replace-file.ts';
 
 /** A guess. Another command needs the file for milliseconds, unless it is frozen. */
@@ -108,7 +108,9 @@ function write(file: string, tokens: readonly TokenEntry[]): void {
   // Never write a file that a node would refuse.
   const problem = parseTokenFile(text);
   if (typeof problem === 'string') throw new TokenError(problem);
-  writing(file, () => (existsSync(file) ? replaceFile(realpathSync(file), text) : writeFlushed(file, text)));
+  writing(file, () => {
+    if (existsSync(file) || !createFile(file, text)) replaceFile(realpathSync(file), text);
+  });
 }
 
 function writing<T>(file: string, run: () => T): T {
