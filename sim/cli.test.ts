@@ -62,6 +62,10 @@ describe('the command line', () => {
     [['swarm', '--seed', '1']],
     [['swarm', '--jobs', '0']],
     [['--seeds', '5']],
+    [['--schedule', 'a.json', '--nodes', '50']],
+    [['--schedule', 'a.json', '--seed', '9']],
+    [['shrink', '9', '--schedule', 'a.json']],
+    [['shrink', '9', '--seed', '8']],
   ])('refuses %j in one line', (args) => {
     const problem = parseCommand(args);
     expect(problem).toEqual(expect.stringMatching(/^[^\n]+$/));

@@ -27,7 +27,7 @@ The same seed and options give the same trace hash on every machine with the pin
                       every 250). The time limits of the failure detector scale with it
   --wire              encode, decode and verify every message; by default, one small run in five does
   --full-mesh-max N   a larger cluster keeps bounded views, as real nodes do above 16; 9 to 31. Default: never
-  --schedule FILE     runs (or shrinks) this schedule instead of drawing one
+  --schedule FILE     runs (or shrinks) this schedule instead of drawing one; not with the options above
   --save FILE         writes the schedule there as JSON; shrink writes the smallest one (default sim-S.json in the
                       temporary directory)
   --print             prints the schedule
@@ -69,6 +69,8 @@ export type Command =
     };
 
 const SEED_MAX = 2 ** 46;
+/** These options say how to draw a schedule, so they cannot change a saved one. */
+const DRAWING = ['seed', 'nodes', 'seconds', 'minutes', 'writes', 'beat', 'wire', 'full-mesh-max'] as const;
 
 /** @returns what to do, or what is wrong */
 export function parseCommand(args: readonly string[]): Command | string {
@@ -117,6 +119,9 @@ function commandOf(args: readonly string[]): Command {
   if (values.help === true || name === 'help') return { do: 'help' };
   if (values.seconds !== undefined && values.minutes !== undefined)
     throw new UsageError('--seconds and --minutes cannot be combined');
+  const drawing = DRAWING.find((option) => values[option] !== undefined);
+  if (values.schedule !== undefined && drawing !== undefined)
+    throw new UsageError(`--schedule and --${drawing} cannot be combined`);
   const minutes = integer('--minutes', values.minutes, 1, 60);
   const seconds = integer('--seconds', values.seconds, 5, 3_600) ?? (minutes === null ? null : minutes * 60);
   const wishes: Wishes = {
@@ -146,6 +151,8 @@ function commandOf(args: readonly string[]): Command {
     case 'shrink': {
       const [given, ...more] = rest;
       refuse(more, values, ['seeds', 'from', 'jobs', 'failures', 'print', 'json']);
+      if (given !== undefined && (values.seed ?? values.schedule) !== undefined)
+        throw new UsageError('shrink takes only one seed or schedule');
       const seed = integer('the seed', given ?? values.seed, 0, SEED_MAX);
       if (seed === null && common.schedule === null)
         throw new UsageError('shrink needs a seed, or --schedule FILE');
