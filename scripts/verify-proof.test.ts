@@ -50,6 +50,14 @@ describe('verify-proof', () => {
     expect(outputs).toHaveLength(5);
   });
 
+  it('refuses a second expected signer instead of forgetting the first', async () => {
+    const { code } = await verify(
+      ['--peer-id', STRANGER, '--peer-id', vectors.peer_id],
+      vectors.valid[0]?.document,
+    );
+    expect(code).toBe(2);
+  });
+
   it('takes the proof out of an answer of the API', async () => {
     const document = vectors.valid[0]?.document;
     const { code, stdout } = await verify([], { success: true, value: 'a lie', proof: document });

@@ -58,7 +58,11 @@ type ValidDocument = Extract<DocumentVerdict, { ok: true }>;
 
 async function main(args: readonly string[]): Promise<number> {
   try {
-    const { values, positionals } = parse(args);
+    const { values, positionals, tokens } = parse(args);
+    // parseArgs keeps only the last value, so the first demand would go unchecked.
+    const options = tokens.flatMap((token) => (token.kind === 'option' ? token.name : []));
+    const repeated = options.find((name, i) => options.indexOf(name) < i);
+    if (repeated !== undefined) throw new UsageError(`give --${repeated} only once`);
     if (values.help === true) {
       console.log(HELP);
       return EXIT_VALID;
@@ -150,6 +154,7 @@ function parse(args: readonly string[]) {
   try {
     return parseArgs({
       args: [...args],
+      tokens: true,
       allowPositionals: true,
       options: {
         help: { type: 'boolean', short: 'h' },
