@@ -7,6 +7,7 @@ export const PATIENT = [
   'chaos/clean.test.ts',
   'chaos/demo/room/room.test.ts',
   'chaos/main.test.ts',
+  'chaos/mishaps.test.ts',
   'chaos/pack/cosign.test.ts',
   'chaos/pack/time-stamp.test.ts',
   'chaos/player/workloads/workloads.test.ts',

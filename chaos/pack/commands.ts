@@ -1,6 +1,6 @@
 /** The commands of the lab that concern evidence packs. Each returns its exit code. */
 import { X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../sim/usage-error.ts';
 import type { CountersignCommand, PackCommand, VerifyCommand } from '../command-options.ts';
@@ -23,9 +23,10 @@ import { writePack } from './write.ts';
 export async function performPack(command: PackCommand, signal: AbortSignal): Promise<number> {
   const directory = findRun(command.run, command.results);
   const tsa = command.tsa && { url: command.tsa.url, authority: readAuthority(command.tsa.certificate) };
+  const file = command.out ?? `${directory}.evidence.tar.gz`;
+  checkPlaces(directory, realPlaceOf(command.key), realPlaceOf(file));
   const key = loadKey(command.key);
   if (key.isNew) console.log(`created a new key: ${command.key}`);
-  const file = command.out ?? `${directory}.evidence.tar.gz`;
   const { runs, ...packed } = readPackable(directory);
   for (const trouble of await describeImages(directory, runs)) console.log(oneLine(trouble));
   for (const stale of [envelopeFileOf(file), stampFileOf(file)]) rmSync(stale, { force: true });
@@ -77,6 +78,22 @@ export function performCountersign({ pack, trust, key: keyFile }: CountersignCom
 /** A run that ended early may be a failed run that the packer has cut. A script must not take that for a pass. */
 function exitCodeOf({ runs }: Verified): number {
   return runs.some(({ results }) => hasEndedEarly(results)) ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
+}
+
+/** A pack takes the files of the run's directory. It must hold neither the private key nor itself. */
+function checkPlaces(directory: string, key: string, out: string): void {
+  if (out === key) throw new UsageError('--out must not be the file of the key');
+  for (const [option, file] of Object.entries({ key, out })) {
+    if (file.startsWith(directory + path.sep))
+      throw new UsageError(`--${option} must not be in the directory that is packed: ${file}`);
+  }
+}
+
+/** Resolves links, also on the way to a file that does not exist yet. */
+function realPlaceOf(file: string): string {
+  if (existsSync(file)) return realpathSync(file);
+  const parent = path.dirname(file);
+  return parent === file ? file : path.join(realPlaceOf(parent), path.basename(file));
 }
 
 function readPackable(directory: string) {

@@ -1,0 +1,37 @@
+/** A slip on the lab's command line must not cost a file, and must not look like a pass. */
+import { spawnSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { newDirectory } from '../test/support/directory.ts';
+
+const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
+const RUN = 'run p2p-cut --cluster simulated --nodes 3 --seed 1';
+const LIMIT_MS = 120_000;
+
+let cwd = '';
+
+beforeAll(() => {
+  cwd = newDirectory();
+  chaos(RUN);
+}, LIMIT_MS);
+
+it.each([
+  '--key chaos-results/latest/key.pem',
+  '--out chaos-results/latest/pack.tar.gz',
+  '--key same --out ./same',
+])(
+  'refuses pack %s before it writes anything',
+  (options) => {
+    const before = readdirSync(cwd, { recursive: true });
+    expect(chaos(`pack latest ${options}`)).toMatchObject({
+      status: 3,
+      stderr: expect.stringContaining('must not'),
+    });
+    expect(readdirSync(cwd, { recursive: true })).toEqual(before);
+  },
+  LIMIT_MS,
+);
+
+function chaos(line: string) {
+  return spawnSync(process.execPath, [MAIN, ...line.split(' ')], { cwd, encoding: 'utf8' });
+}
