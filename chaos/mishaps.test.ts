@@ -1,6 +1,7 @@
 /** A slip on the lab's command line must not cost a file, and must not look like a pass. */
 import { spawnSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
 
@@ -28,6 +29,16 @@ it.each([
       stderr: expect.stringContaining('must not'),
     });
     expect(readdirSync(cwd, { recursive: true })).toEqual(before);
+  },
+  LIMIT_MS,
+);
+
+it(
+  'keeps a file named latest among the results',
+  () => {
+    writeFileSync(path.join(cwd, 'latest'), 'mine');
+    expect(chaos(`${RUN} --results .`).status).toBe(0);
+    expect(readFileSync(path.join(cwd, 'latest'), 'utf8')).toBe('mine');
   },
   LIMIT_MS,
 );

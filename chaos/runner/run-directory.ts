@@ -2,7 +2,16 @@
  * The directory of a run, `chaos-results/<run>/`, with everything needed to judge it again without the cluster.
  * `chaos-results/latest` points to the newest one.
  */
-import { mkdirSync, readFileSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import path from 'node:path';
 import { randomInt } from 'node:crypto';
 import { z } from 'zod';
@@ -46,7 +55,7 @@ export function makeRunDirectory(resultsIn: string, runId: string): string {
   }
   const link = path.join(resultsIn, LATEST);
   try {
-    rmSync(link, { force: true });
+    if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() === true) rmSync(link, { force: true });
     symlinkSync(runId, link, process.platform === 'win32' ? 'junction' : 'dir');
   } catch {
     // Links may be unsupported, and two runs may compete for this one. Only the directory itself matters.
