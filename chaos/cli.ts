@@ -52,7 +52,7 @@ const OPTIONS = {
   rounds: { type: 'string', says: 'N: how often the fault is injected, 1 to 100 (default 1)' },
   duration: {
     type: 'string',
-    says: '90s|20m|2h: how long faults are injected (default: as long as the scenario needs)',
+    says: '90s|20m|2h: how long the scenario random injects faults (default 60s)',
   },
   seed: { type: 'string', says: 'N: decides which nodes are hit, and when (default random; printed)' },
   results: { type: 'string', says: 'DIR: directory for reports (default chaos-results)' },

@@ -33,6 +33,7 @@ import { english } from './kernel/messages/message.ts';
 import { IS_PACKAGED } from './kernel/program.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
+import { random } from './scenarios/random.ts';
 import * as targets from './targets/commands.ts';
 
 /** Commands that build or start the lattice's node. */
@@ -134,6 +135,8 @@ async function performGate(command: GateCommand, signal: AbortSignal): Promise<n
 
 async function performRun(command: RunCommand, signal: AbortSignal): Promise<number> {
   const scenario = SCENARIOS.get(command.scenario) ?? readOwnScenario(command.scenario);
+  if (command.durationMs !== null && scenario !== random)
+    throw new UsageError(`only random takes --duration; use --rounds to make ${scenario.name} longer`);
   if (command.plan) {
     print(renderPlan({ ...command, scenario, schedule: null }));
     return 0;

@@ -43,6 +43,17 @@ it(
   LIMIT_MS,
 );
 
+it(
+  'refuses --duration for a scenario of fixed length',
+  () => {
+    expect(chaos(`${RUN} --duration 2h`)).toMatchObject({
+      status: 3,
+      stderr: expect.stringContaining('--rounds'),
+    });
+  },
+  LIMIT_MS,
+);
+
 function chaos(line: string) {
   return spawnSync(process.execPath, [MAIN, ...line.split(' ')], { cwd, encoding: 'utf8' });
 }
