@@ -58,7 +58,9 @@ process.on('uncaughtException', (error) => {
 
 try {
   const command = parseCommand(process.argv.slice(2), [...SCENARIOS.keys()], () => randomInt(0x1_0000_0000));
-  endProcess(await perform(command, interruption.signal));
+  const exitCode = await perform(command, interruption.signal);
+  // Some commands go on to their end after a signal. The script that called them must still stop.
+  endProcess(interruptedAt > 0 && exitCode === EXIT_CODES.pass ? EXIT_CODES.interrupted : exitCode);
 } catch (error) {
   const isKnown = KNOWN.some((kind) => error instanceof kind);
   // An error may quote the files of a stranger's run.

@@ -1,5 +1,6 @@
 /** A slip on the lab's command line must not cost a file, and must not look like a pass. */
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,6 +9,7 @@ import { newDirectory } from '../test/support/directory.ts';
 const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
 const RUN = 'run p2p-cut --cluster simulated --nodes 3 --seed 1';
 const LIMIT_MS = 120_000;
+const onUnix = process.platform === 'win32' ? it.skip : it;
 
 let cwd = '';
 
@@ -50,6 +52,18 @@ it(
       status: 3,
       stderr: expect.stringContaining('--rounds'),
     });
+  },
+  LIMIT_MS,
+);
+
+onUnix(
+  'exits with 130 on Ctrl-C although the command goes on to its end',
+  async () => {
+    const child = spawn(process.execPath, [MAIN, 'pack', 'chaos-results/latest', '--key', 'new.pem'], {
+      cwd,
+    });
+    child.stdout.once('data', () => child.kill('SIGINT'));
+    expect(await once(child, 'close')).toEqual([130, null]);
   },
   LIMIT_MS,
 );
