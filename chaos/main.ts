@@ -59,6 +59,10 @@ process.on('uncaughtException', (error) => {
 try {
   const command = parseCommand(process.argv.slice(2), [...SCENARIOS.keys()], () => randomInt(0x1_0000_0000));
   const exitCode = await perform(command, interruption.signal);
+  // An exit drops the output that a full pipe has not taken yet.
+  await new Promise((resolve) => {
+    process.stdout.write('', resolve);
+  });
   // Some commands go on to their end after a signal. The script that called them must still stop.
   endProcess(interruptedAt > 0 && exitCode === EXIT_CODES.pass ? EXIT_CODES.interrupted : exitCode);
 } catch (error) {

@@ -68,6 +68,20 @@ onUnix(
   LIMIT_MS,
 );
 
+onUnix(
+  'gives all its output to a slow reader',
+  () => {
+    const plan = '"$0" "$1" run random --duration 6h --cluster simulated --seed 1 --plan';
+    // The shell reads one byte at a time.
+    const script = `${plan} > plan; ${plan} | while IFS= read -r line; do printf '%s\\n' "$line"; done | cmp - plan`;
+    expect(spawnSync('sh', ['-c', script, process.execPath, MAIN], { cwd, encoding: 'utf8' })).toMatchObject({
+      status: 0,
+      stderr: '',
+    });
+  },
+  LIMIT_MS,
+);
+
 function chaos(line: string) {
   return spawnSync(process.execPath, [MAIN, ...line.split(' ')], { cwd, encoding: 'utf8' });
 }
