@@ -1,5 +1,8 @@
 /** When tombstones may be collected although roots differ, and when they must be (ADR 6). */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import type { Digest } from '../node/protocol/ids.ts';
+import type { VerifiedRecord } from '../node/protocol/state/record.ts';
+import type { VersionVector } from '../node/protocol/state/version-vector.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { topologyOf } from './topology.ts';
@@ -50,6 +53,23 @@ it('keeps a tombstone while there is no room for the value that lost against it'
   expect([a, b].map(({ core }) => core.state.tombstoneCount)).toEqual([1, 1]);
 });
 
+it('keeps a key deleted although a member says that it has collected the tombstone', () => {
+  const { a, b, run, isolate } = cluster(Infinity, Infinity);
+  isolate(b);
+  run(3_000, b, { k: '1' });
+  run(100, a, { k: '2' });
+  run(100, a, { k: null });
+  const tombstones = a.core.state.live('k');
+  b.plant(tombstones as VerifiedRecord[]);
+  // One false heartbeat makes `a` collect too early.
+  tellRoot(a, b, a.core.state.root(), null);
+  run(20_000);
+  expect(a.core.state.tombstoneCount).toBe(0);
+  isolate(null);
+  run(15_000);
+  expect([a, b].map(({ core }) => core.state.get('k')?.winner.value)).toEqual([null, null]);
+});
+
 it('recovers after both sides of a partition filled up with tombstones', () => {
   const { a, b, run, isolate } = cluster(QUOTA, QUOTA);
   isolate(b);
@@ -64,6 +84,12 @@ it('recovers after both sides of a partition filled up with tombstones', () => {
   expect(haveEqualRoots([a, b])).toBe(true);
   expect([a.core.state.size(), a.core.state.tombstoneCount]).toEqual([2, 0]);
 });
+
+/** Hands `to` a heartbeat in the name of `from`. */
+function tellRoot(to: Host, from: Host, root: Digest, vector: VersionVector | null): void {
+  const beacon = { root, vector, records: 1, wallMs: from.wallMs(), isWatching: false, isResting: false };
+  to.step({ type: 'heard', peer: from.id, lung: 'p2p', rttMs: null, beacon });
+}
 
 /** @param quotas of each host's store, in bytes */
 function cluster(...quotas: readonly number[]) {

@@ -5,7 +5,7 @@
 import type { RecordId } from '../ids.ts';
 import { KNOWN_CONTEXT_MAX } from './knobs.ts';
 import type { LiveRecords } from './live-records.ts';
-import { isCovered, knows } from './merge.ts';
+import { compareRecords, isCovered, knows } from './merge.ts';
 import type { SignedRecord } from './record.ts';
 import type { VersionVector } from './version-vector.ts';
 
@@ -22,7 +22,8 @@ export class Evidence {
 
   /**
    * Whether a record that is not live here was replaced, in the cases that `mergeKey` cannot see. If the proof is a
-   * collected tombstone, that tombstone becomes live again, because the record's sender needs it.
+   * collected tombstone, that tombstone becomes live again, because the record's sender needs it. So does a collected
+   * tombstone that is offered again and hides a live value: it was collected too early.
    *
    * @param isTwin another record with the same dot is live, so the version vector says nothing about this one
    */
@@ -35,9 +36,11 @@ export class Evidence {
     const grave = graves
       .of(record.key)
       .find((one) => one.id === record.id || isCovered(record, one) || (wasHere && knows(one, record)));
-    if (grave === undefined)
-      return wasHere && graves.forgottenMs > 0 && record.stamp.wallMs <= graves.forgottenMs;
-    if (grave.id === record.id) return true;
+    if (grave === undefined) {
+      const isForgotten = wasHere && graves.forgottenMs > 0 && record.stamp.wallMs <= graves.forgottenMs;
+      return isForgotten && !this.#hidesValue(record);
+    }
+    if (grave.id === record.id && !this.#hidesValue(record)) return true;
     this.#live.digUp(grave);
     // The vector may have forgotten its dot meanwhile (holes.ts).
     this.#vector.add(grave.dot);
@@ -52,7 +55,7 @@ export class Evidence {
 
   /**
    * Handles a member's claim that it has replaced this live record. A tombstone is collected, which is safe because it
-   * is still kept. A value is dropped only if a live record says that it replaces it.
+   * is still kept. A value, or a tombstone that hides one, is dropped only if a live record says that it replaces it.
    *
    * @returns whether the record is no longer live
    */
@@ -60,7 +63,8 @@ export class Evidence {
     const { records } = this.#live;
     const record = records.record(id);
     if (record === null) return true;
-    const isShown = record.value === null || records.live(record.key).some((one) => knows(one, record));
+    const isCollectable = record.value === null && !this.#hidesValue(record);
+    const isShown = isCollectable || records.live(record.key).some((one) => knows(one, record));
     // seam: drop-replaced
     if (isShown) this.#live.letGo(record);
     return isShown;
@@ -69,5 +73,14 @@ export class Evidence {
   /** Collected tombstones that a write replaces as well, except those with an overlong context. */
   known(key: string): readonly SignedRecord[] {
     return this.#live.graves.of(key).filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX);
+  }
+
+  /** Whether this is a tombstone that wins a conflict with a live value. Without it, the key would come back. */
+  #hidesValue(record: SignedRecord): boolean {
+    if (record.value !== null) return false;
+    const live = this.#live.records.live(record.key);
+    return live.some(
+      (one) => one.value !== null && compareRecords(record, one) > 0 && !isCovered(one, record),
+    );
   }
 }
