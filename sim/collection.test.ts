@@ -70,6 +70,24 @@ it('keeps a key deleted although a member says that it has collected the tombsto
   expect([a, b].map(({ core }) => core.state.get('k')?.winner.value)).toEqual([null, null]);
 });
 
+it('keeps a tombstone although an old root of a member arrives after its newer version vector', () => {
+  const { a, b, run, isolate } = cluster(Infinity, Infinity);
+  isolate(b);
+  run(100, a, { k: '0' });
+  b.plant(a.core.state.live('k') as VerifiedRecord[]);
+  const oldRoot = b.core.state.root();
+  run(100, b, { k: '1' });
+  tellRoot(a, b, b.core.state.root(), b.core.state.vector.clone());
+  tellRoot(a, b, oldRoot, null);
+  run(100, a, { k: null });
+  b.plant(a.core.state.live('k') as VerifiedRecord[]);
+  for (let second = 0; second < 20; second += 1) {
+    tellRoot(a, b, b.core.state.root(), b.core.state.vector.clone());
+    run(1_000);
+  }
+  expect(a.core.state.tombstoneCount).toBe(1);
+});
+
 it('recovers after both sides of a partition filled up with tombstones', () => {
   const { a, b, run, isolate } = cluster(QUOTA, QUOTA);
   isolate(b);

@@ -24,6 +24,8 @@ export class Settled {
   #root: Digest | null = null;
   /** dots that the peer has seen and whose live records it has sent us */
   pulled = new VersionVector();
+  /** the part of `pulled` that is wrong if an equal root was older than `seen`: messages can arrive out of order */
+  #assumed = new VersionVector();
   /** dots that we have seen and whose live records the peer has accepted */
   pushed = new VersionVector();
 
@@ -48,9 +50,20 @@ export class Settled {
   }
 
   /** Both roots are equal, so both sides have the same live records. @param vector what we have seen */
-  hearEqual(vector: VersionVector): void {
+  hearEqual(vector: VersionVector, root: Digest): void {
     this.pushed = vector.clone();
-    if (this.#seen !== null) this.pulled = this.#seen.clone();
+    if (this.#seen === null) return;
+    const certain = this.isCurrent(root) ? this.#seen : this.pulled.without(this.#assumed);
+    this.#assumed = this.#seen.without(vector).without(certain);
+    this.pulled = this.#seen.clone();
+  }
+
+  /** Keeps in `pulled` only what is certain. @returns whether anything was assumed */
+  forgetAssumed(): boolean {
+    if (this.#assumed.size === 0) return false;
+    this.pulled = this.pulled.without(this.#assumed);
+    this.#assumed = new VersionVector();
+    return true;
   }
 
   /**

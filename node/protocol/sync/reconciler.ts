@@ -222,7 +222,7 @@ export class Reconciler {
       refusals.forgetCrowdedOut();
       this.retryAll();
     }
-    if (peer.equalSlot < replica.lastSlot) peer.settled.hearEqual(replica.vector);
+    if (peer.equalSlot < replica.lastSlot) peer.settled.hearEqual(replica.vector, root);
     peer.equalSlot = replica.lastSlot;
     peer.stability.hearEqual(replica.lastSlot);
     peer.isUrgent = false;
@@ -230,11 +230,13 @@ export class Reconciler {
     peer.backoffMs = this.#knobs.sessionBackoffMinMs;
   }
 
-  #noteUnlikeRoot({ unlikeSince, stability, settled }: Counterpart): void {
+  #noteUnlikeRoot({ id, unlikeSince, stability, settled }: Counterpart): void {
     const { step, replica, refusals } = this.#modules;
     if (unlikeSince === null || step.now - unlikeSince < EQUAL_ROOTS_WAIT_MS) return;
     // Refused records count as pulled until `retryAll`, and one of them may conflict with a tombstone.
-    if (replica.tombstoneCount > 0 && refusals.dots.size === 0) stability.hearUnlike(replica, settled);
+    if (replica.tombstoneCount === 0 || refusals.dots.size > 0) return;
+    if (settled.forgetAssumed()) this.#sessions.get(id)?.noteWantedAgain();
+    stability.hearUnlike(replica, settled);
   }
 
   /** Whether every member that a lung reaches has this root. */
