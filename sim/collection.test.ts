@@ -1,7 +1,7 @@
 /** When tombstones may be collected although roots differ, and when they must be (ADR 6). */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import type { Digest } from '../node/protocol/ids.ts';
-import type { VerifiedRecord } from '../node/protocol/state/record.ts';
+import { signRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
 import type { VersionVector } from '../node/protocol/state/version-vector.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -86,6 +86,26 @@ it('keeps a tombstone although an old root of a member arrives after its newer v
     run(1_000);
   }
   expect(a.core.state.tombstoneCount).toBe(1);
+});
+
+it('collects without equal roots once no member has the record that was refused for its stamp', () => {
+  const { a, b, run } = cluster(Infinity, Infinity);
+  const stamp = { wallMs: a.wallMs() + 1e9, counter: 0 };
+  const fields = { key: 'ahead', value: '1', dot: { author: b.id, sequence: 1 }, context: [], stamp };
+  a.plant([signRecord(fields, (bytes) => b.signAs(bytes))]);
+  // As under steady writes, `a` never hears its own root.
+  const [step, root] = [a.step.bind(a), '1'.repeat(64) as Digest];
+  a.step = (input) => {
+    if (input.type === 'asked' || input.type === 'answered') return;
+    const beacon = input.type === 'heard' ? input.beacon : null;
+    if (input.type !== 'heard' || beacon === null) return step(input);
+    step({ ...input, beacon: { ...beacon, root, vector: b.core.state.vector.clone() } });
+  };
+  run(100, a, { k: '1' });
+  run(30_000, a, { k: null });
+  expect(a.core.state.tombstoneCount).toBe(1);
+  run(45_000);
+  expect(a.core.state.tombstoneCount).toBe(0);
 });
 
 it('recovers after both sides of a partition filled up with tombstones', () => {

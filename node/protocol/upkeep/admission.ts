@@ -8,7 +8,7 @@ import { isInPlace } from '../state/reserved.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
 import type { Crowds } from './crowds.ts';
-import { AUTHORS_MAX } from './knobs.ts';
+import { AUTHORS_MAX, REFUSED_RETRY_MS } from './knobs.ts';
 import type { Refusals } from './refusals.ts';
 
 export interface Admitted {
@@ -26,6 +26,8 @@ export class Admission {
   readonly #refusals: Refusals;
   readonly crowds: Crowds;
   readonly #isMet: (id: NodeId) => boolean;
+  /** since when there have been both tombstones and refused records; ms, monotonic */
+  #blockedSince: number | null = null;
 
   /** @param isMet this member was heard lately */
   constructor(
@@ -89,7 +91,18 @@ export class Admission {
   mayTakeMore(): boolean {
     const isRoomAgain = this.#refusals.hasCrowdedOut && this.#replica.quotas.isRoomy();
     if (isRoomAgain) this.#refusals.forgetCrowdedOut();
-    return this.#refusals.expire(this.#step.wallMs) || isRoomAgain;
+    const untilMs = this.#takeRetry() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
+    return this.#refusals.expire(untilMs) || isRoomAgain;
+  }
+
+  /** A refusal holds back the collection of tombstones. Only a new request shows whether its record still exists. */
+  #takeRetry(): boolean {
+    const { now } = this.#step;
+    const isBlocked = this.#replica.tombstoneCount > 0 && this.#refusals.dots.size > 0;
+    const since = this.#blockedSince ?? now;
+    const isDue = isBlocked && now - since >= REFUSED_RETRY_MS;
+    this.#blockedSince = isBlocked && !isDue ? since : null;
+    return isDue;
   }
 
   /** Emits what was found in this step: authors that signed two records under one dot, and crowded keys. */

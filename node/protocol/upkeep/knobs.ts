@@ -86,6 +86,11 @@ export const AUTHORS_MAX = 16_384;
 export const REFUSED_MAX = 100_000;
 /** Authors of such records, as far as they are remembered: a liar can invent any number. */
 export const REFUSED_AUTHORS_MAX = 4_096;
+/**
+ * While tombstones wait, records that were refused for their stamp or key are requested again this often. A guess.
+ * Raising it delays the collection. Lowering it makes a member with a wrong clock send its records more often.
+ */
+export const REFUSED_RETRY_MS = 60_000;
 
 // ── crowds.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 

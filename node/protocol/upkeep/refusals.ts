@@ -1,7 +1,7 @@
 /**
  * Remembers records that were refused, because their stamps are too far ahead of our clock or because there is no room.
  * They are not requested again until they can be accepted. Otherwise a member with a wrong clock, or with more room,
- * would send the same megabytes in every session.
+ * would send the same megabytes in every session. Waiting tombstones cause an earlier request (`REFUSED_RETRY_MS`).
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
