@@ -1,4 +1,3 @@
-import { jest } from '@jest/globals';
 import { hash } from 'node:crypto';
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -58,7 +57,7 @@ it.each(['ENOSPC', 'EDQUOT', 'EFBIG'])(
     const full = new Writable({
       write: (_piece, _encoding, done) => done(Object.assign(new Error(code), { code })),
     });
-    jest.spyOn(BackupDraft.prototype, 'next').mockReturnValueOnce(full);
+    import.meta.jest.spyOn(BackupDraft.prototype, 'next').mockReturnValueOnce(full);
     const saved = saveBackup(callOf(GOOD), join(newDirectory(), 'backup'));
     await expect(saved).rejects.toMatchObject({ exitCode: EXIT.store });
   },
