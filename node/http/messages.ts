@@ -1,9 +1,8 @@
 /**
- * The classes of one server's requests and responses. They are functions, because the prototype of a `class` cannot be
- * replaced later. They call their base as Node's own subclasses do: V8 has no fast path for `Reflect.construct` here.
+ * The classes of one server's requests and responses. They must be real subclasses. With a function that calls its base,
+ * V8 reserves no room for the base's fields and turns each message into a dictionary: 47 µs a request instead of 32.
  */
 import { IncomingMessage, ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
 
 /** The first pieces of a body are passed on as they arrive. Most bodies have one. */
 const UNJOINED_PIECES = 8;
@@ -16,22 +15,15 @@ interface JoiningRequest extends IncomingMessage {
 }
 
 export function requestClass(): typeof IncomingMessage {
-  function Request(this: JoiningRequest, socket: Socket): void {
-    IncomingMessage.call(this, socket);
-    this.pieces = 0;
-    this.block = null;
-    this.push = pushJoined;
-  }
-  Request.prototype = IncomingMessage.prototype;
-  return Request as unknown as typeof IncomingMessage;
+  return class Request extends IncomingMessage implements JoiningRequest {
+    pieces = 0;
+    block = null;
+    override push = pushJoined;
+  };
 }
 
 export function responseClass(): typeof ServerResponse {
-  function Response(this: ServerResponse, ...args: ConstructorParameters<typeof ServerResponse>): void {
-    ServerResponse.apply(this, args);
-  }
-  Response.prototype = ServerResponse.prototype;
-  return Response as unknown as typeof ServerResponse;
+  return class Response<Request extends IncomingMessage> extends ServerResponse<Request> {};
 }
 
 /** All limits of bodies count bytes. Without this, a body in chunks of one byte would take 200 times its size. */

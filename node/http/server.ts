@@ -195,8 +195,8 @@ export class HttpServer {
   /** Hands over to the app from the next request on. Call it once. */
   serve(app: ServedApp): void {
     // Express replaces the prototype of every message whose prototype is not its own. That would be half of its cost.
-    this.#Request.prototype = app.request;
-    this.#Response.prototype = app.response;
+    app.request = Object.setPrototypeOf(this.#Request.prototype, app.request) as Express['request'];
+    app.response = Object.setPrototypeOf(this.#Response.prototype, app.response) as Express['response'];
     this.#app = app;
   }
 
