@@ -136,8 +136,7 @@ export class LmdbFile {
       else overflows.push(one.overflow);
       fault(one);
     };
-    const rule = { isKey, isBefore: (one: Buffer, other: Buffer) => Buffer.compare(one, other) < 0 };
-    for (const entry of this.#walk(main, noted, rule)) {
+    for (const entry of this.#walk(main, noted, { isKey, isBefore })) {
       found += 1;
       yield entry;
     }
@@ -374,6 +373,13 @@ function nodeEnd(page: Buffer, node: number, depth: number): number {
   const flags = page.readUInt16LE(node + 4);
   if (flags === BIG_DATA) return keyEnd + 8;
   return flags === 0 ? keyEnd + page.readUInt16LE(node) + page.readUInt16LE(node + 2) * 65_536 : Infinity;
+}
+
+/** Compares bytes. For keys of at most ten bytes, a loop is faster than `Buffer.compare`. */
+function isBefore(one: Buffer, other: Buffer): boolean {
+  const common = Math.min(one.length, other.length);
+  for (let i = 0; i < common; i += 1) if (one[i] !== other[i]) return (one[i] ?? 0) < (other[i] ?? 0);
+  return one.length < other.length;
 }
 
 function copyOf(key: Buffer | null): Buffer | null {

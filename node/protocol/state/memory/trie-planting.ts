@@ -46,6 +46,7 @@ function* plantInner(
   for (let digit = 0; digit < WIDTH; digit++) {
     const start = end;
     while (end < to && digitOf(entries, end, depth) === digit) end += 1;
+    if (to - from > PIECE_ENTRIES && end - start <= PIECE_ENTRIES) prefetch(entries, start, end);
     const child =
       end - start > BUCKET_MAX
         ? yield* plantInner(nodes, digests, entries, start, end, depth + 1)
@@ -56,6 +57,20 @@ function* plantInner(
   if (to - from > PIECE_ENTRIES) yield;
   return tree;
 }
+
+/** The entries lie all over the memory. In a loop that does nothing else, the processor waits for many at once. */
+function prefetch(entries: SortedEntries, from: number, to: number): void {
+  let read = 0;
+  for (let rank = from; rank < to; rank++) {
+    const words = entries.words(rank);
+    const start = entries.word(rank);
+    read ^= (words[start] ?? 0) ^ (words[start + PAIR_WORDS - 1] ?? 0);
+  }
+  prefetched[0] = read;
+}
+
+/** Without a use for their result, the compiler would remove the reads. */
+const prefetched = new Int32Array(1);
 
 /** Builds a bucket, and leaves its preimage in bucket-hash.ts. */
 function plantBucket(nodes: TrieNodes, entries: SortedEntries, from: number, to: number): Subtree {
