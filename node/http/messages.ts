@@ -1,6 +1,6 @@
 /**
- * The classes of one server's requests and responses. They must be real subclasses. With a function that calls its base,
- * V8 reserves no room for the base's fields and turns each message into a dictionary: 47 µs a request instead of 32.
+ * The classes of one server's requests and responses. They must be real subclasses. If a function calls its base, V8
+ * reserves no room for the base's fields and turns each message into a dictionary: 47 µs a request instead of 32.
  */
 import { IncomingMessage, ServerResponse } from 'node:http';
 
