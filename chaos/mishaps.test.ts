@@ -1,6 +1,5 @@
 /** A slip on the lab's command line must not cost a file, and must not look like a pass. */
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -58,12 +57,11 @@ it(
 
 onUnix(
   'exits with 130 on Ctrl-C although the command goes on to its end',
-  async () => {
-    const child = spawn(process.execPath, [MAIN, 'pack', 'chaos-results/latest', '--key', 'new.pem'], {
-      cwd,
-    });
-    child.stdout.once('data', () => child.kill('SIGINT'));
-    expect(await once(child, 'close')).toEqual([130, null]);
+  () => {
+    // The command signals itself at its first line of output. A signal from this process could come too late.
+    const interrupt = 'console.log = () => { console.log = () => {}; process.kill(process.pid, "SIGINT"); }';
+    const args = ['--import', `data:text/javascript,${interrupt}`, MAIN, 'pack', 'chaos-results/latest'];
+    expect(spawnSync(process.execPath, [...args, '--key', 'new.pem'], { cwd }).status).toBe(130);
   },
   LIMIT_MS,
 );
