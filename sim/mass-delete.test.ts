@@ -1,7 +1,6 @@
 import { CONCEDED_MAX } from '../node/protocol/sync/knobs.ts';
 import { itInFull } from '../test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
-import type { Host } from './host.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const KEYS = 4 * CONCEDED_MAX;
@@ -9,12 +8,7 @@ const KEYS = 4 * CONCEDED_MAX;
 itInFull(
   'drops in several steps the tombstones that were collected while it was away',
   () => {
-    const world = new World({ ...WORLD_DEFAULTS, seed: 23 });
-    const hosts = startHosts(world, 23, 2);
-    const [writer, away] = hosts;
-    if (writer === undefined || away === undefined) throw new RangeError('two hosts were started');
-    world.runTo(10_000);
-    writeAndDelete(world, writer);
+    const { world, hosts, other: away } = afterMassDelete();
     away.kill();
     world.runTo(world.now + 20_000);
     away.start();
@@ -29,12 +23,7 @@ itInFull(
 itInFull(
   'sends no tombstones while members collect them at different speeds',
   () => {
-    const world = new World({ ...WORLD_DEFAULTS, seed: 23 });
-    const hosts = startHosts(world, 23, 2);
-    const [fast, slow] = hosts;
-    if (fast === undefined || slow === undefined) throw new RangeError('two hosts were started');
-    world.runTo(10_000);
-    writeAndDelete(world, fast);
+    const { world, hosts, other: slow } = afterMassDelete();
     const step = slow.step.bind(slow);
     slow.step = (input) => {
       const before = slow.core.state.tombstoneCount;
@@ -50,7 +39,13 @@ itInFull(
   120_000,
 );
 
-function writeAndDelete(world: World, writer: Host): void {
+/** Two hosts. The first has written and deleted all keys. */
+function afterMassDelete() {
+  const world = new World({ ...WORLD_DEFAULTS, seed: 23 });
+  const hosts = startHosts(world, 23, 2);
+  const [writer, other] = hosts;
+  if (writer === undefined || other === undefined) throw new RangeError('two hosts were started');
+  world.runTo(10_000);
   for (const value of ['1', null]) {
     for (let first = 0; first < KEYS; first += 500)
       writer.write(
@@ -59,4 +54,5 @@ function writeAndDelete(world: World, writer: Host): void {
       );
     world.runTo(world.now + 3_000);
   }
+  return { world, hosts, other };
 }
