@@ -1,4 +1,5 @@
 import type { Server } from 'node:http';
+import { jest } from '@jest/globals';
 import { HttpServer } from './server.ts';
 
 it('survives failed accepts and reports them once a minute', async () => {
@@ -19,20 +20,27 @@ it('opens at most a quarter more connections than its limit, to leave descriptor
   expect(most).toBeLessThanOrEqual(1.25 * 96);
 });
 
-it('waits for a lull only after a write, and not beyond the limit', async () => {
+it.each([
+  ['GET', 100, false],
+  ['PUT', 100, true],
+  ['PUT', 0, false],
+])('after a %s and with a limit of %i ms, waits for a lull: %s', async (method, limitMs, waits) => {
   const server = new HttpServer({ host: '127.0.0.1', port: 0 });
   const url = `http://127.0.0.1:${await server.listen()}/health`;
-  const waitsAfter = async (method: string, limitMs: number): Promise<boolean> => {
+  // The clock stands still, so that a slow machine cannot end the wait.
+  const clock = jest.spyOn(performance, 'now').mockReturnValue(0);
+  try {
     await (await fetch(url, { method })).text();
-    const tenTurns = async (): Promise<true> => {
-      for (let n = 0; n < 10; n += 1) await new Promise(setImmediate);
-      return true;
-    };
-    return Promise.race([server.awaitLull(limitMs).then(() => false), tenTurns()]);
-  };
-  const waits = [await waitsAfter('GET', 100), await waitsAfter('PUT', 100), await waitsAfter('PUT', 0)];
-  await server.close();
-  expect(waits).toEqual([false, true, false]);
+    let isWaiting = true;
+    const lull = server.awaitLull(limitMs).then(() => (isWaiting = false));
+    for (let turn = 0; turn < 10; turn += 1) await new Promise(setImmediate);
+    expect(isWaiting).toBe(waits);
+    clock.mockReturnValue(limitMs);
+    await lull;
+  } finally {
+    clock.mockRestore();
+    await server.close();
+  }
 });
 
 /** Node's own server on this port, to emit failed accepts that a test cannot provoke. */

@@ -14,6 +14,7 @@ import type { Express } from 'express';
 import { addressGroup, Connections, limitsFor, type ConnectionsOptions } from './connections.ts';
 import { HttpProblem } from '../errors.ts';
 import { afterArrivals, BACKLOG, withLobby } from '../lobby.ts';
+import { Lull } from './lull.ts';
 import { requestClass, responseClass } from './messages.ts';
 import { Pipelining } from './pipelining.ts';
 import { rawProblem, sendProblem } from './problems.ts';
@@ -52,8 +53,6 @@ export interface HttpServerOptions {
 export const CLOSING = 'closing';
 
 const DRAIN_MS = 2000;
-/** Clients have left when none has written for this long. A guess: above the round trip of a distant one. */
-const LULL_MS = 250;
 const REQUEST_TIMEOUT_MS = 30_000;
 const KEEP_ALIVE_MS = 65_000;
 const REFUSED_TOLD_MS = 60_000;
@@ -70,6 +69,7 @@ export class HttpServer {
   readonly #Request = requestClass();
   readonly #Response = responseClass();
   readonly #pipelining = new Pipelining();
+  readonly #lull = new Lull();
   readonly #unsent = new UnsentAnswers();
   /** the last answer on each connection; it may still be in progress */
   readonly #lastAnswers = new WeakMap<Duplex, ServerResponse>();
@@ -83,7 +83,6 @@ export class HttpServer {
   #refused = 0;
   #refusedTold = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | null = null;
-  #lastWriteAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: HttpServerOptions) {
     this.#options = options;
@@ -145,7 +144,7 @@ export class HttpServer {
   }
 
   #answer(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
-    if (isWrite(request) && !this.#isMembers(request)) this.#lastWriteAt = performance.now();
+    if (isWrite(request) && !this.#isMembers(request)) this.#lull.noteWrite(performance.now());
     if (this.#closing !== null) response.setHeader('Connection', 'close');
     const problem = this.#connections.admits(request, response)
       ? (refusal ?? this.#problemOf(request))
@@ -237,7 +236,7 @@ export class HttpServer {
     for (;;) {
       // After a long turn of the event loop, requests may be waiting unread.
       await new Promise<void>(afterArrivals);
-      const leftMs = Math.min(this.#lastWriteAt + LULL_MS, endsAt) - performance.now();
+      const leftMs = Math.min(this.#lull.beginsAt, endsAt) - performance.now();
       if (leftMs <= 0) return;
       await sleep(leftMs);
     }

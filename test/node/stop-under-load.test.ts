@@ -1,41 +1,33 @@
 /** A node that is stopped tells each client whether its write was done. */
-import { LatticeClient, type WriteOptions } from '../../client/index.ts';
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
+import type { Orders } from '../support/stopping-writers.ts';
 import { talk } from '../support/talk.ts';
 
 const BUDGET_MS = 30_000;
-const CLIENTS = 40;
+const WRITERS = fileURLToPath(new URL('../support/stopping-writers.ts', import.meta.url));
 
 const running = useClosables<NodeProcess>();
 
-it.each<WriteOptions>([{}, { w: 2 }])(
+it.each([
+  { options: {}, pauseMs: 0 },
+  { options: { w: 2 }, pauseMs: 0 },
+  { options: {}, pauseMs: 600 },
+])(
   'fails no conditional write with %j',
-  async (options) => {
+  async (load) => {
     const { nodes, endpoints } = await startedCluster();
-    const failures: string[] = [];
-    let written = 0;
-    const over = new AbortController();
-    const clients = Array.from({ length: CLIENTS }, async (_, i) => {
-      const client = new LatticeClient({ endpoints, callMs: 8_000 });
-      try {
-        for (let n = 0; !over.signal.aborted; n += 1) {
-          await client.put(`${i}/${n}`, n, { ...options, ifNoneMatch: '*' });
-          written += 1;
-        }
-      } catch (error) {
-        failures.push(String(error));
-      }
+    const [node] = nodes;
+    if (node?.pid === undefined) throw new Error('the first node has no process');
+    const orders: Orders = { ...load, endpoints, pid: node.pid };
+    const { stdout } = await promisify(execFile)(process.execPath, [WRITERS, JSON.stringify(orders)], {
+      timeout: BUDGET_MS,
     });
-    try {
-      await until(async () => (written > 10 * CLIENTS ? true : null), nodes, BUDGET_MS);
-      nodes[0]?.kill('SIGTERM');
-      expect(await nodes[0]?.ended(BUDGET_MS)).toBe(0);
-    } finally {
-      over.abort();
-      await Promise.all(clients);
-    }
-    expect(failures).toEqual([]);
+    expect(JSON.parse(stdout)).toEqual([]);
+    expect(await node.ended(BUDGET_MS)).toBe(0);
   },
   3 * BUDGET_MS,
 );

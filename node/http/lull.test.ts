@@ -1,0 +1,15 @@
+import { Lull } from './lull.ts';
+
+const times = (count: number, gapMs: number): number[] => Array.from({ length: count }, (_, i) => i * gapMs);
+
+it.each([
+  ['no write', [], Number.NEGATIVE_INFINITY],
+  ['one write', [500], 510],
+  ['a distant client that keeps writing', times(51, 200), 10_510],
+  ['a burst', times(1_001, 1), 3_000],
+  ['one write long after a burst', [...times(1_001, 1), 5_000], 5_010],
+])('begins at the right time after %s', (_what, writes, beginsAt) => {
+  const lull = new Lull();
+  for (const at of writes) lull.noteWrite(at);
+  expect(lull.beginsAt).toBe(beginsAt);
+});

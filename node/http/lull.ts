@@ -1,0 +1,27 @@
+/**
+ * Decides when the clients of a stopping node have left. HTTP/1.1 cannot ask them, so the node goes by their silence.
+ * A client that has written a lot and falls silent has probably just paused, for example to collect garbage. So the
+ * more writes came in a row, the longer the silence must last.
+ */
+
+/** A guess. After a single write, a stop is hardly delayed. */
+const SILENCE_MS_PER_WRITE = 10;
+/** As long as a stop waits by default. A longer gap between two writes starts the count anew. */
+const SILENCE_MS_MAX = 2_000;
+
+export class Lull {
+  #lastWriteAt = Number.NEGATIVE_INFINITY;
+  #silenceMs = 0;
+
+  /** When the clients count as gone, unless another write arrives. On the clock of `noteWrite`. */
+  get beginsAt(): number {
+    return this.#lastWriteAt + this.#silenceMs;
+  }
+
+  /** @param now monotonic, ms */
+  noteWrite(now: number): void {
+    const earlierMs = now - this.#lastWriteAt > SILENCE_MS_MAX ? 0 : this.#silenceMs;
+    this.#silenceMs = Math.min(earlierMs + SILENCE_MS_PER_WRITE, SILENCE_MS_MAX);
+    this.#lastWriteAt = now;
+  }
+}
