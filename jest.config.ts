@@ -9,7 +9,7 @@ const isPatternGiven = process.argv.slice(2).some((arg) => !arg.startsWith('-'))
  * Container scenarios are not unit tests: they run by `npm run chaos`.
  */
 const config: Config = {
-  testEnvironment: 'node',
+  testEnvironment: '<rootDir>/test/support/environment.ts',
   globalSetup: '<rootDir>/test/support/build-node.ts',
   extensionsToTreatAsEsm: ['.ts'],
   transform: {
