@@ -67,6 +67,7 @@ describe('the command line', () => {
     [['run', 'p2p-cut', '--duration', '25h'], '--duration must be like 90s, 20m or 2h, up to 24h, not 25h'],
     [['--cluster', 'swarm'], '--cluster must be containers, processes or simulated, not swarm'],
     [['--frobnicate'], "Unknown option '--frobnicate'"],
+    [['verify', 'pack', '--trust', 'a'.repeat(64), '--trust', 'b'.repeat(64)], 'only once'],
     [['list', 'more'], 'list takes no more'],
     [['list', '--nodes', '3'], 'list has no option --nodes'],
     [['compare', 'one'], 'compare needs <run> <run>'],

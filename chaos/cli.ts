@@ -74,6 +74,7 @@ const OPTIONS = {
   },
   trust: {
     type: 'string',
+    multiple: true,
     says: 'FINGERPRINT: refuse packs that this key has neither packed nor countersigned',
   },
   tsa: { type: 'string', says: 'URL: get an RFC 3161 time stamp from this authority; needs --tsa-cert' },
@@ -390,7 +391,8 @@ function checkArguments(
 }
 
 /** Accepts upper case, colons and spaces, as `openssl` prints them or a person types them. */
-function fingerprintOf(text: string): string {
+function fingerprintOf([text = '', ...others]: readonly string[]): string {
+  if (others.length > 0) throw new UsageError('--trust may be given only once');
   const fingerprint = text.toLowerCase().replaceAll(/[:\s]/g, '');
   if (!/^[0-9a-f]{64}$/.test(fingerprint))
     throw new UsageError('--trust must be a fingerprint of 64 hexadecimal digits');
