@@ -33,6 +33,10 @@ it('makes tokens that nodes accept, until they are revoked', () => {
   expect(read()).toEqual(new Map());
 });
 
+it('refuses to list a file that does not exist', () => {
+  expect(() => runToken(['list'], file)).toThrow(`cannot read ${file}`);
+});
+
 it.each([
   [['add'], 'the name of a token'],
   [['add', 'a b', 'read'], 'must be 1–64 letters'],

@@ -32,7 +32,7 @@ export function runToken(words: readonly string[], file: string, isCertificate =
     return lockFile(file, PATIENCE_MS);
   });
   try {
-    const tokens = tokensIn(file);
+    const tokens = existsSync(file) ? tokensIn(file) : [];
     return verb === 'add' ? add(tokens, names, file, isCertificate) : revoke(tokens, names, file);
   } finally {
     release();
@@ -93,7 +93,6 @@ function lineOf({ id, name, roles, created, certificate }: TokenEntry): string {
 function tokensIn(file: string): readonly TokenEntry[] {
   let text: string;
   try {
-    if (!existsSync(file)) return [];
     text = readFileSync(file, 'utf8');
   } catch (error) {
     throw new TokenError(`cannot read ${file}: ${reasonOf(error)}`);
