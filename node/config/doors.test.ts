@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs';
+import { parse } from 'yaml';
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { loadConfig } from '../config.ts';
 import { doorsOf } from './doors.ts';
@@ -22,6 +24,16 @@ it.each<[string, Env, readonly (string | undefined)[]]>([
 
 it.each(['AETHEL_API_READS', 'AETHEL_API_METRICS'])('refuses %s=token where nobody has one', (name) => {
   expect(() => load({ [name]: 'token' })).toThrow(`${name}: is token, which needs`);
+});
+
+it('closes reads under docker-compose.yml once there is a list of tokens', () => {
+  const text = readFileSync(new URL('../../docker-compose.yml', import.meta.url), 'utf8');
+  const { services } = parse(text) as { services: { node: { environment: Env } } };
+  // Compose replaces an unset variable with its default.
+  const reads = services.node.environment['AETHEL_API_READS']?.replace(/^\$\{\w+:-(.*)\}$/, '$1');
+  const env = { ...ONE, AETHEL_API_READS: reads };
+  expect(doorsOf(load(env)).reads).toBe(all);
+  expect(doorsOf(load({ ...env, ...LIST })).reads).toBe(some);
 });
 
 it('says how to make the list of tokens that is missing', () => {
