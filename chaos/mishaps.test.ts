@@ -21,6 +21,7 @@ it.each([
   '--key chaos-results/latest/key.pem',
   '--out chaos-results/latest/pack.tar.gz',
   '--key same --out ./same',
+  '--out chaos-results',
 ])(
   'refuses pack %s before it writes anything',
   (options) => {
@@ -51,6 +52,23 @@ it(
       status: 3,
       stderr: expect.stringContaining('--rounds'),
     });
+  },
+  LIMIT_MS,
+);
+
+onUnix(
+  'keeps the earlier pack if the new one cannot be written',
+  () => {
+    const out = newDirectory();
+    const names = ['pack', 'pack.dsse.json', 'pack.tsr'];
+    for (const name of names) writeFileSync(path.join(out, name), 'earlier');
+    // With a listener for the signal, a write beyond the limit fails as it does on a full disk.
+    const node = `"$0" --import 'data:text/javascript,process.on("SIGXFSZ", () => {})'`;
+    const script = `ulimit -f 1; exec ${node} "$1" pack chaos-results/latest --key small.pem --out "$2/pack"`;
+    const ended = spawnSync('sh', ['-c', script, process.execPath, MAIN, out], { cwd, encoding: 'utf8' });
+    expect(ended).toMatchObject({ status: 3, stderr: expect.stringContaining('EFBIG') });
+    expect(readdirSync(out).toSorted()).toEqual(names);
+    for (const name of names) expect(readFileSync(path.join(out, name), 'utf8')).toBe('earlier');
   },
   LIMIT_MS,
 );

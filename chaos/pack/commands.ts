@@ -1,6 +1,6 @@
 /** The commands of the lab that concern evidence packs. Each returns its exit code. */
-import { X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { randomUUID, X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../sim/usage-error.ts';
 import type { CountersignCommand, PackCommand, VerifyCommand } from '../command-options.ts';
@@ -29,9 +29,11 @@ export async function performPack(command: PackCommand, signal: AbortSignal): Pr
   if (key.isNew) console.log(`created a new key: ${command.key}`);
   const { runs, ...packed } = readPackable(directory);
   for (const trouble of await describeImages(directory, runs)) console.log(oneLine(trouble));
-  for (const stale of [envelopeFileOf(file), stampFileOf(file)]) rmSync(stale, { force: true });
-  const { manifest, sha256 } = await writePack(directory, packed, key, file);
-  attest(file, { manifest, sha256, runs }, null, key);
+  const { manifest, sha256 } = await replacePack(file, async (draft, beside) => {
+    const written = await writePack(directory, packed, key, draft);
+    attest(beside, { ...written, runs }, null, key);
+    return written;
+  });
   console.log(`${oneLine(envelopeFileOf(file))}: its in-toto statement`);
   console.log(`${oneLine(file)}: ${manifest.files.length} files, signed by\n${key.fingerprint}`);
   if (tsa === null) return EXIT_CODES.pass;
@@ -83,6 +85,8 @@ function exitCodeOf({ runs }: Verified): number {
 /** A pack takes the files of the run's directory. It must hold neither the private key nor itself. */
 function checkPlaces(directory: string, key: string, out: string): void {
   if (out === key) throw new UsageError('--out must not be the file of the key');
+  if (existsSync(out) && !statSync(out).isFile())
+    throw new UsageError('--out must not be a directory, a pipe or a device');
   for (const [option, file] of Object.entries({ key, out })) {
     if (file.startsWith(directory + path.sep))
       throw new UsageError(`--${option} must not be in the directory that is packed: ${file}`);
@@ -94,6 +98,26 @@ function realPlaceOf(file: string): string {
   if (existsSync(file)) return realpathSync(file);
   const parent = path.dirname(file);
   return parent === file ? file : path.join(realPlaceOf(parent), path.basename(file));
+}
+
+/** An earlier pack keeps its archive, envelope and time stamp until the new archive and envelope are complete. */
+async function replacePack<T>(
+  file: string,
+  write: (draft: string, beside: string) => Promise<T>,
+): Promise<T> {
+  const place = realPlaceOf(file);
+  const suffix = `.${randomUUID()}.part`;
+  // If the file is a link, the envelope stays beside the link, which may be on another file system.
+  const [draft, beside] = [place + suffix, file + suffix];
+  try {
+    const written = await write(draft, beside);
+    renameSync(envelopeFileOf(beside), envelopeFileOf(file));
+    renameSync(draft, place);
+    rmSync(stampFileOf(file), { force: true });
+    return written;
+  } finally {
+    for (const left of [draft, envelopeFileOf(beside)]) rmSync(left, { force: true });
+  }
 }
 
 function readPackable(directory: string) {

@@ -42,12 +42,15 @@ export async function writePack(
   const hash = createHash('sha256');
   pack.pipe(file);
   pack.on('data', (chunk) => hash.update(chunk));
-  await add(pack, MANIFEST.text, text);
-  await add(pack, MANIFEST.signature, sign(null, text, key.privateKey));
-  await add(pack, MANIFEST.signer, Buffer.from(key.publicKey.export({ type: 'spki', format: 'pem' })));
-  for (const { path: name, bytes } of files) await addFile(pack, directory, name, bytes);
-  pack.end();
-  await finished(file);
+  const fill = async (): Promise<void> => {
+    await add(pack, MANIFEST.text, text);
+    await add(pack, MANIFEST.signature, sign(null, text, key.privateKey));
+    await add(pack, MANIFEST.signer, Buffer.from(key.publicKey.export({ type: 'spki', format: 'pem' })));
+    for (const { path: name, bytes } of files) await addFile(pack, directory, name, bytes);
+    pack.end();
+  };
+  // The file may fail while it is being filled.
+  await Promise.all([finished(file), fill()]);
   const seal = makeSeal(hash.copy().digest('hex'), key.privateKey, key.publicKey);
   appendFileSync(out, seal);
   return { manifest, sha256: hash.update(seal).digest('hex') };
