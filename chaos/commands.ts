@@ -22,7 +22,7 @@ import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
 import type { Results } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
-import { oneLine, renderGate, told } from './reports/text.ts';
+import { oneLine, renderGate, told, toldShrunk } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
 import { scenarioOfRun } from './runner/its-scenario.ts';
 import { findRun, newRunId, readOrder, readResults } from './runner/run-directory.ts';
@@ -181,13 +181,11 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   const options = { ...optionsOf(command.results, signal), ...order, resultsIn, schedule };
   const shrunk = await shrinkRun({ ...options, failed, runsMax: command.runs });
   print(`reduced ${schedule.steps.length} steps to ${shrunk.schedule.steps.length}, in ${shrunk.runs} runs`);
-  if (shrunk.smallest === null) {
-    print('No smaller schedule fails the same way.');
-    return EXIT_CODES.pass;
-  }
+  const exitCode = toldShrunk(shrunk.smallest !== null, shrunk.errors, 'schedule');
+  if (shrunk.smallest === null) return exitCode;
   for (const step of shrunk.schedule.steps) print(`  ${oneLine(JSON.stringify(step))}`);
   print(`npm run chaos -- replay ${path.relative(process.cwd(), shrunk.smallest.directory)}`);
-  return EXIT_CODES.pass;
+  return exitCode;
 }
 
 async function performCanaries(command: CanariesCommand, signal: AbortSignal): Promise<number> {

@@ -8,6 +8,19 @@ export function told(run: Run): number {
   return EXIT_CODES[run.results.verdict];
 }
 
+/** Prints how a shrink ended. A run with an error of the lab does not show that its steps pass. @returns exit code */
+export function toldShrunk(
+  isSmaller: boolean,
+  errors: readonly Run[],
+  what: 'schedule' | 'experiment',
+): number {
+  for (const { directory, results } of errors)
+    console.error(oneLine(`chaos: the lab failed in ${directory}: ${results.reasons[0] ?? ''}`));
+  if (errors.length > 0) return EXIT_CODES.error;
+  if (!isSmaller) console.log(`No smaller ${what} fails the same way.`);
+  return EXIT_CODES.pass;
+}
+
 function renderResult({ results: result, proofs, directory }: Run): string {
   const lines = [
     '',

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { UsageError } from '../../sim/usage-error.ts';
 import { PROGRAM } from '../kernel/program.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import { oneLine, table, told } from '../reports/text.ts';
+import { oneLine, table, told, toldShrunk } from '../reports/text.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
@@ -81,14 +81,13 @@ export async function performShrink(
   failed: readonly string[],
   options: ShrinkOptions,
 ): Promise<number> {
-  const smallest = await shrinkExperiment(await readTarget(file), directory, failed, options);
-  console.log(
-    smallest === directory ? 'No smaller experiment fails the same way.' : 'This fails the same way:',
-  );
+  const { smallest, errors } = await shrinkExperiment(await readTarget(file), directory, failed, options);
+  const exitCode = toldShrunk(smallest !== directory, errors, 'experiment');
+  if (smallest !== directory) console.log('This fails the same way:');
   for (const step of readExperimentOrder(smallest).experiment.steps)
     console.log(`  ${oneLine(JSON.stringify(step))}`);
   console.log(`${PROGRAM} replay ${oneLine(path.relative(process.cwd(), smallest))} --target ${file}`);
-  return EXIT_CODES.pass;
+  return exitCode;
 }
 
 /** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */
@@ -131,7 +130,8 @@ export async function performPeers(out: string, options: Chosen): Promise<number
         verdict === 'fail' ? checker : [],
       );
       const shrinking = { ...options, progress, runsMax: PEERS_SHRINK_RUNS };
-      if (failed.length > 0) shrunk.push(await shrinkExperiment(target, run.directory, failed, shrinking));
+      if (failed.length > 0)
+        shrunk.push((await shrinkExperiment(target, run.directory, failed, shrinking)).smallest);
     }
     if (options.signal.aborted) return EXIT_CODES.interrupted;
     peers.push({ name: target.name, ...gate, shrunk });

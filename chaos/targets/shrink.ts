@@ -1,6 +1,7 @@
 /** Finds the fewest and shortest faults with which an experiment still breaks the same claims. */
 import path from 'node:path';
 import { shrinkSchedule } from '../player/shrink.ts';
+import type { Run } from '../reports/results.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { readExperimentOrder, runExperiment } from './run.ts';
 import type { ExperimentOptions } from './run.ts';
@@ -13,18 +14,20 @@ export interface ShrinkOptions extends Pick<ExperimentOptions, 'resultsIn' | 'si
 /**
  * @param directory of a failed run
  * @param failed names of claims, all of which must break again
- * @returns the directory of the smallest run that fails; the given one if no smaller one does
+ * @returns the directory of the smallest run that fails (the given one if no smaller one does), and the runs in which
+ *   the lab itself failed
  */
 export async function shrinkExperiment(
   target: Target,
   directory: string,
   failed: readonly string[],
   { runsMax, ...options }: ShrinkOptions,
-): Promise<string> {
+): Promise<{ readonly smallest: string; readonly errors: readonly Run[] }> {
   const { experiment, ...order } = readExperimentOrder(directory);
   const resultsIn = path.join(options.resultsIn, `shrink-${newRunId()}`);
   const whole = { steps: experiment.steps.map((step) => ({ step, holdMs: step.for })) };
   let smallest = directory;
+  const errors: Run[] = [];
   const fails = async (candidate: typeof whole): Promise<boolean> => {
     options.signal.throwIfAborted();
     if (candidate.steps.length === 0) return false;
@@ -40,9 +43,10 @@ export async function shrinkExperiment(
       run.results.checks.some(({ checker, verdict }) => checker === name && verdict === 'fail'),
     );
     options.progress(`${steps.length} steps: ${run.results.verdict}${isSame ? ', as before' : ''}`);
+    if (run.results.verdict === 'error') errors.push(run);
     if (isSame) smallest = run.directory;
     return isSame;
   };
   await shrinkSchedule(whole, fails, { runsMax });
-  return smallest;
+  return { smallest, errors };
 }

@@ -1,0 +1,64 @@
+/** From a command line to its runs and its exit code. The runs themselves are replaced. */
+import { newDirectory } from '../test/support/directory.ts';
+import { BRIEF_KILL, fakeTarget } from '../test/support/lab/fake-target.ts';
+import { sampleResults } from '../test/support/lab/sample-results.ts';
+import { parseCommand } from './cli.ts';
+import type { Verdict } from './kernel/verdict.ts';
+import * as directories from './runner/run-directory.ts';
+import * as targets from './targets/target.ts';
+
+const { jest } = import.meta;
+const { unstable_mockModule: replace } = jest as unknown as {
+  readonly unstable_mockModule: (name: string, make: () => object) => void;
+};
+const experiment = { ...BRIEF_KILL, seed: 5, steps: [...BRIEF_KILL.steps, ...BRIEF_KILL.steps] };
+let verdict: Verdict = 'pass';
+const run = jest.fn(async () => ({ directory: 'run', proofs: [], results: { ...sampleResults(), verdict } }));
+
+replace('./runner/run.ts', () => ({ run }));
+replace('./runner/environment.ts', () => ({ describeEnvironment: async () => sampleResults().environment }));
+replace('./runner/its-scenario.ts', () => ({ scenarioOfRun: () => ({}) }));
+replace('./runner/run-directory.ts', () => ({
+  ...directories,
+  findRun: (name: string) => name,
+  readOrder: () => ({ schedule: { steps: [{ holdMs: 2_000 }] } }),
+  readResults: (name: string) => ({
+    ...sampleResults(),
+    ...(name === 'experiment' && { target: 'shop', scenario: 'shop/kill' }),
+    verdict: 'fail',
+    checks: [{ checker: 'broken', verdict: 'fail' }],
+  }),
+}));
+replace('./targets/run.ts', () => ({ runExperiment: run, readExperimentOrder: () => ({ experiment }) }));
+replace('./targets/target.ts', () => ({
+  ...targets,
+  readTarget: async () => ({
+    ...fakeTarget(() => undefined),
+    gate: [{ experiment, nodes: null, breaks: [] }],
+  }),
+}));
+const { perform } = await import('./commands.ts');
+
+beforeEach(() => {
+  verdict = 'pass';
+  run.mockClear();
+  jest.spyOn(console, 'log').mockReturnValue();
+  jest.spyOn(console, 'error').mockReturnValue();
+  jest.spyOn(process.stdout, 'write').mockReturnValue(true);
+  jest.replaceProperty(process, 'env', { ...process.env, GITHUB_STEP_SUMMARY: '' });
+});
+afterEach(() => jest.restoreAllMocks());
+
+it.each(['shrink scenario', 'shrink experiment --target shop'])(
+  '%s exits with 3 if the lab fails',
+  async (line) => {
+    expect(await chaos(line)).toBe(0);
+    verdict = 'error';
+    expect(await chaos(line)).toBe(3);
+  },
+);
+
+function chaos(line: string): Promise<number> {
+  const command = parseCommand([...line.split(' '), '--results', newDirectory()], [], () => 42);
+  return perform(command, new AbortController().signal);
+}
