@@ -262,7 +262,8 @@ export function parseCommand(
       Object.keys(values),
     );
     const [nodes, experiment] = [integer('--nodes', values.nodes, 1, 20), rest[0] ?? null];
-    return { command: `target-${command}`, target: values.target, experiment, nodes, seed: seed(), results };
+    const seeds = { seed: seed(), isSeedGiven: values.seed !== undefined };
+    return { command: `target-${command}`, target: values.target, experiment, nodes, ...seeds, results };
   }
   checkArguments(command, COMMANDS[command], rest, Object.keys(values));
   const plan = values.plan === true;

@@ -89,5 +89,7 @@ export interface TargetCommand {
   /** null: as the target says */
   readonly nodes: number | null;
   readonly seed: number;
+  /** false: the seed is random */
+  readonly isSeedGiven: boolean;
   readonly results: string;
 }

@@ -58,6 +58,16 @@ it.each(['shrink scenario', 'shrink experiment --target shop'])(
   },
 );
 
+it.each([
+  ['run --seed 0', 0],
+  ['gate --seed 7', 7],
+  ['run', 5],
+  ['gate', 5],
+])('%s plays an experiment that has seed 5 with seed %i', async (line, seed) => {
+  await chaos(`${line} --target shop`);
+  expect(run).toHaveBeenCalledWith(expect.objectContaining({ seed }));
+});
+
 function chaos(line: string): Promise<number> {
   const command = parseCommand([...line.split(' '), '--results', newDirectory()], [], () => 42);
   return perform(command, new AbortController().signal);

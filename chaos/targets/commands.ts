@@ -13,7 +13,7 @@ import { connectEngine } from '../worlds/containers/engine.ts';
 import { inspectImage } from '../worlds/containers/image.ts';
 import { canariesOf } from './canaries.ts';
 import { Experiment } from './experiment.ts';
-import { renderTargetGate, runTargetGate } from './gate.ts';
+import { renderTargetGate, runTargetGate, seedOf, type SeedChoice } from './gate.ts';
 import { writePeers } from './peers.ts';
 import type { Peer } from './peers.ts';
 import { copyOf, readProject } from './project.ts';
@@ -27,7 +27,7 @@ import { environmentOf, readExperiment, readTarget, scaled, TargetFile } from '.
 import type { Target } from './target.ts';
 
 type Common = Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'>;
-type Chosen = Common & Pick<ExperimentOptions, 'nodes' | 'seed'>;
+type Chosen = Common & Pick<ExperimentOptions, 'nodes'> & SeedChoice;
 
 /** Enough to halve a fault of 10 s down to the minimum duration. */
 const PEERS_SHRINK_RUNS = 6;
@@ -48,7 +48,7 @@ export async function performTargetGate(file: string, options: Chosen): Promise<
 export async function performExperiment(file: string, name: string | null, options: Chosen): Promise<number> {
   const target = await readTarget(file);
   const { experiment, nodes } = trialOf(target, name);
-  const chosen = { nodes: options.nodes ?? nodes, seed: experiment.seed ?? options.seed };
+  const chosen = { nodes: options.nodes ?? nodes, seed: seedOf(experiment, options) };
   return told(await runExperiment({ ...options, ...chosen, target, experiment }));
 }
 

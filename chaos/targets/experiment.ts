@@ -104,7 +104,7 @@ export const Experiment = z.strictObject({
   steps: z.array(Step).min(1).max(100),
   claims: Claims.default({}),
   variables: VariableValues.default({}),
-  seed: z.int().min(0).max(0xffff_ffff).optional().describe('default: that of --seed, or a random one'),
+  seed: z.int().min(0).max(0xffff_ffff).optional().describe('--seed overrides it; default: a random one'),
 });
 export type Experiment = z.infer<typeof Experiment>;
 

@@ -13,6 +13,7 @@ import { table } from '../reports/text.ts';
 import { describeEnvironment } from '../runner/environment.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../runner/run-directory.ts';
 import { unprovenOf, worstOf } from '../runner/verdict.ts';
+import type { Experiment } from './experiment.ts';
 import { runExperiment } from './run.ts';
 import type { ExperimentOptions } from './run.ts';
 
@@ -31,7 +32,15 @@ export interface TargetGate {
   readonly directory: string;
 }
 
-export async function runTargetGate(options: Omit<ExperimentOptions, 'experiment'>): Promise<TargetGate> {
+export interface SeedChoice {
+  readonly seed: number;
+  /** it comes from --seed; default false */
+  readonly isSeedGiven?: boolean;
+}
+
+export async function runTargetGate(
+  options: Omit<ExperimentOptions, 'experiment'> & SeedChoice,
+): Promise<TargetGate> {
   const { target, signal, progress } = options;
   const startedAt = new Date().toISOString();
   const directory = makeRunDirectory(options.resultsIn, `${target.name}-${newRunId()}`);
@@ -42,7 +51,7 @@ export async function runTargetGate(options: Omit<ExperimentOptions, 'experiment
       ...options,
       experiment,
       nodes: options.nodes ?? nodes,
-      seed: experiment.seed ?? options.seed,
+      seed: seedOf(experiment, options),
       resultsIn: directory,
       progress: (line) => progress(`${experiment.name}: ${line}`),
     });
@@ -58,6 +67,11 @@ export async function runTargetGate(options: Omit<ExperimentOptions, 'experiment
     resultsOf(gate, { ...about, environment: await describeEnvironment(true, []) }),
   );
   return gate;
+}
+
+/** --seed comes first, then the experiment's own seed, then the random one. */
+export function seedOf(experiment: Experiment, { seed, isSeedGiven = false }: SeedChoice): number {
+  return isSeedGiven ? seed : (experiment.seed ?? seed);
 }
 
 /** The gate's results.json, which lets `pack` and `verify` handle the gate as a whole. */
