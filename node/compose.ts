@@ -55,7 +55,7 @@ export interface Outside {
   /** by path: the marks of these files when the settings were read */
   readonly fileMarks: ReadonlyMap<string, string | null>;
   readonly onSecretChange: () => void;
-  /** called after each step of the core, with the number of records that it stores or sends */
+  /** called after each step of the core, with the number of records that it loads, stores or sends */
   readonly stepped?: (records: number) => void;
   /** ends the process, as SIGTERM does */
   readonly end: () => void;
@@ -73,7 +73,7 @@ export interface ComposedNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lu
  * @throws StartError, and the system's own errors
  */
 export async function composeNode(config: Config, outside: Outside): Promise<ComposedNode> {
-  const state = await openState(config, outside.logger);
+  const state = await openState(config, outside.logger, outside.stepped);
   try {
     return connect(state, outside);
   } catch (error) {

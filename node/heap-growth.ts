@@ -39,7 +39,7 @@ export class HeapGrowth {
   /**
    * Call it after each step of the core. An idle core ticks too, so no timer is needed.
    *
-   * @param records how many the step stores or sends
+   * @param records how many the step loads, stores or sends
    */
   stepped(records: number): void {
     const { monotonicMs, memoryShare, setPercent } = this.#modules;

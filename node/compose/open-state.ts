@@ -46,8 +46,11 @@ export interface OpenState {
   readonly loss: Loss | null;
 }
 
-/** @throws StartError, and the system's own errors */
-export async function openState(given: Config, logger: Logger): Promise<OpenState> {
+/**
+ * @param loaded called now and then, with the number of records that were loaded meanwhile
+ * @throws StartError, and the system's own errors
+ */
+export async function openState(given: Config, logger: Logger, loaded?: (records: number) => void): Promise<OpenState> {
   assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
   const { config, slot } = await takeDirectory(given, logger);
   const { stateDir } = config;
@@ -74,6 +77,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       newCore: () => newCore(config, identity, storage, reserve),
       clock: systemClock,
       turn: letAnswer,
+      loaded,
     };
     const restored = await restore(modules, { stateDir, isAlone: !maySalvage });
     storage.endLogAfterLoss();
