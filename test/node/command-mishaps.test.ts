@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { EXIT } from '../../node/errors.ts';
 import { testBackup } from '../support/backup.ts';
+import { AFTER_OUTPUT_CLOSES, closeOutput } from '../support/closed-output.ts';
 import { newDirectory } from '../support/directory.ts';
 import { environment, freePort } from '../support/node-process.ts';
 
@@ -35,8 +36,8 @@ it.each([
 ])('`%s` exits with %i if nobody reads its output', async (line, code) => {
   const directory = newDirectory();
   writeFileSync(join(directory, 'junk'), 'junk\n');
-  const { child, ended } = aethel(line, {}, directory);
-  child.stdout.destroy();
+  const { child, ended } = aethel(line, AFTER_OUTPUT_CLOSES, directory);
+  closeOutput(child);
   expect(await ended).toMatchObject({ code });
 });
 

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { useClosables } from '../support/closables.ts';
+import { AFTER_OUTPUT_CLOSES, closeOutput } from '../support/closed-output.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startedNode, type NodeProcess } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
@@ -38,9 +39,9 @@ it(
 async function exitCodeOf(...words: readonly string[]): Promise<number | null> {
   const child = spawn(process.execPath, [resolve('node/main.ts'), ...words], {
     cwd: newDirectory(),
-    env: {},
+    env: AFTER_OUTPUT_CLOSES,
   });
-  child.stdout.destroy();
+  closeOutput(child);
   await once(child, 'exit');
   return child.exitCode;
 }
