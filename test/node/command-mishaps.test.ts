@@ -81,7 +81,6 @@ it('verifies standard input without a place for a copy', async () => {
 
 it('waits for a value that comes slowly on standard input', async () => {
   const { child, ended } = aethel('put k --file - --as json');
-  child.stdin.on('error', () => undefined);
   await new Promise((resolve) => child.stdin.write(MORE_THAN_A_PIPE_HOLDS, resolve));
   // The pipe runs empty while another command runs.
   await aethel('--help').ended;
@@ -121,6 +120,8 @@ function aethel(line: string, env: NodeJS.ProcessEnv = {}, cwd = newDirectory())
     timeout: 20_000,
     killSignal: 'SIGKILL',
   });
+  // A command that refuses its options may end before the test has written its input.
+  child.stdin.on('error', () => undefined);
   const ended = Promise.all([text(child.stderr), once(child, 'exit')]);
   return { child, ended: ended.then(([stderr]) => ({ code: child.exitCode, stderr })) };
 }
