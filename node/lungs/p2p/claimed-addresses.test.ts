@@ -285,6 +285,10 @@ describe('a real lung', () => {
         clusterKey: new Uint8Array(32).fill(1),
         bootstrap,
         dialTimeoutsMs: [2_000],
+        // A pause must not end a first connection. The other side would dial back, and so prove the claimed address.
+        handshakeTimeoutMs: 30_000,
+        gossipTimeoutMinMs: 30_000,
+        gossipTimeoutMaxMs: 30_000,
       },
     );
     lungs.push(lung);
