@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { volume } from '../../test/support/volume.ts';
+import { itInFull, volume } from '../../test/support/volume.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { openStore } from '../../test/support/open-store.ts';
 import type { StoreBatch } from '../ports.ts';
@@ -112,7 +112,7 @@ describe('a store with a journal', () => {
     expect(await found()).toEqual({ slots: [1, 2, 3], sequence: 3, faults: [] });
   });
 
-  it.each(['journaling caller', 'thread'] as const)(
+  itInFull.each(['journaling caller', 'thread'] as const)(
     'brings a batch to LMDB within seconds, while the %s gets a trickle of small ones',
     async (writer) => {
       const storage = await openStore(dir, writer);
