@@ -50,7 +50,11 @@ export interface OpenState {
  * @param loaded called now and then, with the number of records that were loaded meanwhile
  * @throws StartError, and the system's own errors
  */
-export async function openState(given: Config, logger: Logger, loaded?: (records: number) => void): Promise<OpenState> {
+export async function openState(
+  given: Config,
+  logger: Logger,
+  loaded?: (records: number) => void,
+): Promise<OpenState> {
   assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
   const { config, slot } = await takeDirectory(given, logger);
   const { stateDir } = config;

@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
-import { jest } from '@jest/globals';
 import { HttpServer } from './server.ts';
+
+const { jest } = import.meta;
 
 it('survives failed accepts and reports them once a minute', async () => {
   const server = new HttpServer({ host: '127.0.0.1', port: 0 });
