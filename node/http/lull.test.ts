@@ -4,10 +4,10 @@ const times = (count: number, gapMs: number): number[] => Array.from({ length: c
 
 it.each([
   ['no write', [], Number.NEGATIVE_INFINITY],
-  ['one write', [500], 510],
-  ['a distant client that keeps writing', times(51, 200), 10_510],
+  ['one write', [500], 750],
+  ['a distant client that keeps writing', times(51, 200), 10_750],
   ['a burst', times(1_001, 1), 3_000],
-  ['one write long after a burst', [...times(1_001, 1), 5_000], 5_010],
+  ['one write long after a burst', [...times(1_001, 1), 5_000], 5_250],
 ])('begins at the right time after %s', (_what, writes, beginsAt) => {
   const lull = new Lull();
   for (const at of writes) lull.noteWrite(at);

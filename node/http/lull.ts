@@ -4,7 +4,9 @@
  * more writes came in a row, the longer the silence must last.
  */
 
-/** A guess. After a single write, a stop is hardly delayed. */
+/** After a single write. A guess: above the round trip of a distant client. */
+const SILENCE_MS_MIN = 250;
+/** For each further write; a guess. */
 const SILENCE_MS_PER_WRITE = 10;
 /** As long as a stop waits by default. A longer gap between two writes starts the count anew. */
 const SILENCE_MS_MAX = 2_000;
@@ -20,8 +22,10 @@ export class Lull {
 
   /** @param now monotonic, ms */
   noteWrite(now: number): void {
-    const earlierMs = now - this.#lastWriteAt > SILENCE_MS_MAX ? 0 : this.#silenceMs;
-    this.#silenceMs = Math.min(earlierMs + SILENCE_MS_PER_WRITE, SILENCE_MS_MAX);
+    const isFirst = now - this.#lastWriteAt > SILENCE_MS_MAX;
+    this.#silenceMs = isFirst
+      ? SILENCE_MS_MIN
+      : Math.min(this.#silenceMs + SILENCE_MS_PER_WRITE, SILENCE_MS_MAX);
     this.#lastWriteAt = now;
   }
 }

@@ -16,8 +16,8 @@ import type { Intake } from './intake.ts';
 const REST_TOLD_MS = 1_000;
 /** Longest wait for the acknowledgements of running writes, ms. It runs beside the wait above. */
 const WRITES_ANSWERED_MS = REST_TOLD_MS;
-/** Minimum time for commits, ms, even if notifying the members used up `drainMs`. A commit takes a few ms. */
-const DRAIN_MS_MIN = 1_000;
+/** Minimum time for the last commit, ms, even if members and clients used up `drainMs`. A commit takes a few ms. */
+const DRAIN_MS_MIN = 500;
 
 export interface LifecycleModules {
   readonly driver: Driver;
@@ -116,8 +116,9 @@ export class Lifecycle {
     const endsAt = performance.now() + this.#options.drainMs;
     // In this order, because telling the members is the last write.
     await Promise.all([this.#rest(), driver.finishWrites(WRITES_ANSWERED_MS)]);
-    await driver.stop(Math.max(DRAIN_MS_MIN, endsAt - performance.now()));
+    // Heartbeats go on meanwhile, or the members would take the open links for a black hole.
     await server.awaitLull(endsAt - performance.now());
+    await driver.stop(Math.max(DRAIN_MS_MIN, endsAt - performance.now()));
     await Promise.allSettled([server.close(), http.stop(), p2p?.stop()]);
     await storage.close();
     this.#say('STARTUP', 'Stopped');

@@ -1,0 +1,26 @@
+import { Lifecycle, type LifecycleModules, type LifecycleOptions } from './lifecycle.ts';
+
+it('keeps the driver and its heartbeats running until the clients have left', async () => {
+  const done: string[] = [];
+  const does = (what: string) => async () => void done.push(what);
+  const nothing = (): void => undefined;
+  const lull = Promise.withResolvers<void>();
+  const modules = {
+    driver: { finishWrites: does('refuse writes'), stop: does('stop driver') },
+    server: { awaitLull: () => lull.promise, close: does('close port') },
+    storage: { close: does('close store') },
+    http: { stop: nothing },
+    healing: { stop: nothing },
+    secondLung: { stop: nothing },
+    introductions: [],
+    watches: [],
+    logger: { info: nothing },
+    reachable: () => 1,
+  } as unknown as LifecycleModules;
+  const stopped = new Lifecycle(modules, { drainMs: 2_000 } as LifecycleOptions).stop();
+  await new Promise(setImmediate);
+  expect(done).toEqual(['refuse writes']);
+  lull.resolve();
+  await stopped;
+  expect(done).toEqual(['refuse writes', 'stop driver', 'close port', 'close store']);
+});
