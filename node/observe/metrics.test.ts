@@ -64,7 +64,7 @@ it('reads the gauges at each scrape', async () => {
 });
 
 it('tells why the node is not ready, who counts, and how full the state is', async () => {
-  const reasons = ['clock: 10 min ahead', 'no lung reaches a member'];
+  const reasons = ['clock: 10 min ahead', 'no lung reaches a member', 'stopping'];
   const metrics = new NodeMetrics(
     { status: () => statusIn('NONE'), notReady: () => reasons },
     { withProcess: false },
@@ -73,6 +73,7 @@ it('tells why the node is not ready, who counts, and how full the state is', asy
   expect(text.match(/aethel_not_ready{reason="\w+"} 1/g)).toEqual([
     'aethel_not_ready{reason="clock"} 1',
     'aethel_not_ready{reason="lungs"} 1',
+    'aethel_not_ready{reason="stopping"} 1',
   ]);
   expect(text).toContain('aethel_not_ready{reason="store"} 0');
   expect(text).toContain('aethel_members{state="counted"} 2');

@@ -42,7 +42,7 @@ const SWITCH_REASONS = [
 const LUNGS: readonly LungName[] = ['p2p', 'http'];
 const LINK_STATES: readonly LinkState[] = ['unknown', 'alive', 'suspect', 'dead'];
 /** The prefixes of the reasons why a node is not ready. A reason without a prefix counts as `lungs`. */
-const NOT_READY = ['healing', 'store', 'identity', 'state', 'members', 'clock', 'lungs'];
+const NOT_READY = ['healing', 'store', 'identity', 'state', 'members', 'clock', 'lungs', 'stopping'];
 /** Steps take microseconds; one above 10 ms delays heartbeats. */
 const STEP_BUCKETS = [0.000_01, 0.000_05, 0.000_1, 0.000_5, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5];
 /** A flush takes 0.2–0.3 ms on the reference machine. */
@@ -325,7 +325,7 @@ export class NodeMetrics {
     const silent = status.members.absent.filter(({ countsUntilMs }) => countsUntilMs !== null);
     this.#members.set({ state: 'silent' }, silent.length);
     this.#readZones(status);
-    const reasons = new Set(this.#notReady().map((text) => /^(\w+):/.exec(text)?.[1] ?? 'lungs'));
+    const reasons = new Set(this.#notReady().map((text) => /^(\w+)(?::|$)/.exec(text)?.[1] ?? 'lungs'));
     for (const reason of NOT_READY) this.#unready.set({ reason }, reasons.has(reason) ? 1 : 0);
     for (const where of ['memory', 'store'] as const) {
       const { bytes, bytesMax } = status.room[where];

@@ -230,6 +230,7 @@ export class Api implements LatticeApi {
 
   notReady(): readonly string[] {
     const { driver, core, surroundings, healing, leaving, reserve } = this.#modules;
+    if (!driver.takesWrites) return ['stopping'];
     const reasons: string[] = [];
     if (healing.reason !== null) reasons.push(`healing: ${healing.reason}`);
     const failure = surroundings.storeFailure() ?? driver.failure;

@@ -103,6 +103,11 @@ export class Driver {
     );
   }
 
+  /** False from the moment a stop begins. */
+  get takesWrites(): boolean {
+    return this.#takesWrites;
+  }
+
   /** Why the store refuses commits; null when it accepts them. Nothing was acknowledged since the failure. */
   get failure(): Error | null {
     return this.#committer.failure;
