@@ -48,8 +48,8 @@ export interface Outside {
   readonly logger: NodeLogger;
   /** already listening; the app takes over when the node starts */
   readonly server: HttpServer;
-  /** the tokens in force; a reload may change them */
-  readonly tokens: () => Pick<Config['api'], 'token' | 'tokens'>;
+  /** the tokens in force, and which reads need one; a reload may change both */
+  readonly tokens: () => Pick<Config['api'], 'token' | 'tokens' | 'closedReads' | 'closedMetrics'>;
   /** the paths of the files with secrets; a reload may change them */
   readonly secretFiles: readonly (() => string | null)[];
   /** by path: the marks of these files when the settings were read */
@@ -314,8 +314,12 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
         return tokens().tokens;
       },
       insecure: config.api.insecure,
-      closedReads: config.api.closedReads,
-      closedMetrics: config.api.closedMetrics,
+      get closedReads() {
+        return tokens().closedReads;
+      },
+      get closedMetrics() {
+        return tokens().closedMetrics;
+      },
       hostNames: config.http.names,
     },
   );

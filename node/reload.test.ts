@@ -52,6 +52,14 @@ it('does not open writes because a token is gone', () => {
   expect(plan.needRestart).toEqual(['AETHEL_API_TOKEN']);
 });
 
+it('closes reads at once, but opens them only with a restart', () => {
+  const open = read({ AETHEL_API_TOKEN: 'the-token-of-before' });
+  const closed = read({ AETHEL_API_TOKEN: 'the-token-of-before', AETHEL_API_READS: 'token' });
+  const names = ['AETHEL_API_READS', 'AETHEL_API_METRICS'];
+  expect(planReload(open, closed)).toMatchObject({ changed: names, needRestart: [] });
+  expect(planReload(closed, open)).toMatchObject({ changed: [], needRestart: names });
+});
+
 it('revokes what is no longer set, as long as clients still need some token', () => {
   const single = read({ AETHEL_API_TOKEN: 'the-token-of-before' });
   const listed = { ...single, api: { ...single.api, token: null, tokens: new Map(), tokensFile: 'tokens' } };

@@ -43,11 +43,16 @@ export function withSecretsOf(running: Config, read: Config): Config {
   };
 }
 
-/** Giving up all tokens would open the node to more clients. That takes a restart, so that a slip cannot do it. */
+/**
+ * A reload may close reads, as a first tokens file does. Opening them or giving up all tokens takes a restart, so that
+ * a slip cannot do it.
+ */
 function withTokensOf(running: Config['api'], read: Config['api']): Config['api'] {
   const { token, tokenFile, tokens, tokensFile } =
     read.token === null && read.tokens === null ? running : read;
-  return { ...running, token, tokenFile, tokens, tokensFile };
+  const closedReads = running.closedReads || read.closedReads;
+  const closedMetrics = running.closedMetrics || read.closedMetrics;
+  return { ...running, token, tokenFile, tokens, tokensFile, closedReads, closedMetrics };
 }
 
 /** Whether a reload changed the keys themselves, by the names of the settings. */

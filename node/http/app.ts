@@ -58,7 +58,7 @@ export interface AppOptions {
   readonly apiTokens?: ApiTokens | null;
   /** if no token is configured, any client may write, not just those on this machine */
   readonly insecure: boolean;
-  /** whether reads need a token, too; default false */
+  /** whether reads need a token, too; read on each call; default false */
   readonly closedReads?: boolean;
   /** the same for metrics; default: as `closedReads` */
   readonly closedMetrics?: boolean;
@@ -109,10 +109,13 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
       return options.apiTokens ?? null;
     },
   };
-  const closedReads = options.closedReads ?? false;
   const reader = readerCheck(tokens, {
-    closed: closedReads,
-    closedMetrics: options.closedMetrics ?? closedReads,
+    get closed() {
+      return options.closedReads ?? false;
+    },
+    get closedMetrics() {
+      return options.closedMetrics ?? this.closed;
+    },
     hostNames: options.hostNames ?? [],
   });
   /** Runs before a route, whether or not the request goes through Express. */

@@ -67,6 +67,24 @@ describe('signals of a node', () => {
     expect(node.output + readFileSync(file, 'utf8')).not.toContain(NEW_TOKEN);
   });
 
+  it('SIGHUP that adds a tokens file closes reads and metrics, as a start does', async () => {
+    node.start({ ...env, AETHEL_API_TOKEN: OLD_TOKEN });
+    await node.says('LATTICE READY', BUDGET_MS);
+    const read = (headers = {}): Promise<number[]> =>
+      Promise.all(
+        [keyUrl(url, 'key'), `${url}/metrics`].map(
+          async (one) => (await fetch(one, { method: 'HEAD', headers })).status,
+        ),
+      );
+    expect(await read()).toEqual([404, 200]);
+    writeFileSync(join(node.directory, 'tokens'), '{"version":1,"tokens":[]}', { mode: 0o600 });
+    writeFileSync(join(node.directory, '.env'), 'AETHEL_API_TOKENS_FILE=tokens\n');
+    node.kill('SIGHUP');
+    await node.says('Reloaded', BUDGET_MS);
+    expect(await read()).toEqual([401, 401]);
+    expect(await read({ authorization: `Bearer ${OLD_TOKEN}` })).toEqual([404, 200]);
+  });
+
   it('SIGHUP with settings that are wrong says what is wrong, and keeps the old ones', async () => {
     const settings = join(node.directory, '.env');
     writeFileSync(settings, `AETHEL_API_TOKEN=${OLD_TOKEN}\n`);
