@@ -1,11 +1,15 @@
+import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { useClosables } from '../../test/support/closables.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import { createApp } from './app.ts';
-import type { BackpressureOptions } from './backpressure.ts';
+import { Backpressure, BACKPRESSURE_DEFAULTS, type BackpressureOptions } from './backpressure.ts';
 import { HttpServer } from './server.ts';
+
+const { jest } = import.meta;
 
 const ONE_AT_A_TIME = { weightMax: 1, waitingMax: 1, waitMsMax: 60_000 };
 const LARGE = 'v'.repeat(20_000);
@@ -59,6 +63,58 @@ it('gets back the room of writes that fail', async () => {
   api.failure = null;
   expect((await put('k', LARGE)).status).toBe(201);
 });
+
+it('refuses stalled uploads when another large write waits for their room', async () => {
+  const { api, put, port, requests } = await serve({});
+  api.disk.resolve();
+  const stalled = Array.from({ length: 32 }, () => send(port, 1_048_576, LARGE));
+  const answer = Promise.race(stalled.map((socket) => once(socket, 'data')));
+  await eventually(() => requests.filter((request) => request.readableDidRead).length === 32);
+  expect((await put('other', LARGE)).status).toBe(201);
+  expect(String(await answer)).toMatch(/^HTTP\/1.1 503 /);
+  for (const socket of stalled) socket.destroy();
+}, 30_000);
+
+describe('an upload that holds all the room', () => {
+  beforeEach(() => void jest.useFakeTimers({ doNotFake: ['nextTick'] }));
+  afterEach(() => void jest.useRealTimers());
+
+  it.each([
+    ['may stall while nobody waits', 0, false, 'written'],
+    ['keeps it at a steady pace while another waits', 4_000, true, 'written'],
+    ['loses it at a trickle while another waits', 100, true, 'refused'],
+  ])('%s', async (_claim, bytesPerSecond, isContended, outcome) => {
+    const upload = uploader();
+    const first = upload();
+    const second = isContended ? upload() : null;
+    for (let seconds = 0; seconds < 20; seconds += 1) {
+      first.body.write(' '.repeat(bytesPerSecond));
+      await jest.advanceTimersByTimeAsync(1_000);
+    }
+    first.body.end('1');
+    second?.body.end('1');
+    expect(await first.outcome).toBe(outcome);
+    expect(await second?.outcome).not.toBe('refused');
+    expect(jest.getTimerCount()).toBe(0);
+  });
+});
+
+/** @returns a function that begins a chunked upload. All uploads share room for one */
+function uploader() {
+  const backpressure = new Backpressure(100_000, { ...BACKPRESSURE_DEFAULTS, receiving: ONE_AT_A_TIME });
+  return () => {
+    const body = Object.assign(new PassThrough(), { headers: { 'content-type': 'application/json' } });
+    body.write(' '.repeat(5_000));
+    const written = backpressure.withBody(body as unknown as IncomingMessage, 1, async () => undefined);
+    return {
+      body,
+      outcome: written.then(
+        () => 'written',
+        () => 'refused',
+      ),
+    };
+  };
+}
 
 class StalledLattice extends FakeLattice {
   readonly disk = Promise.withResolvers<void>();

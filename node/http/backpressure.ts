@@ -4,14 +4,16 @@
  *   receiving   its body arrives. Without room the node stops reading, and TCP slows the client down
  *   writing     it is parsed, stored and acknowledged. That takes many times the size of the body
  *
- * A slow client holds room only in the first stage. Small writes skip that stage and have their own room in the second,
- * so they never wait behind a bulk load. A write that gets no room is answered with 503 and has no effect.
+ * A slow client holds room only in the first stage, and loses it if others wait. Small writes skip that stage and have
+ * their own room in the second, so they never wait behind a bulk load. A write that gets no room, or loses it, is
+ * answered with 503 and has no effect.
  */
 import type { IncomingMessage } from 'node:http';
 import { HttpProblem } from '../errors.ts';
 import { REQUEST_BYTES } from '../ports.ts';
 import { parseJsonBody, readJsonBytes } from './body.ts';
 import type { ExactJson } from './json.ts';
+import { watchPace } from './pace.ts';
 import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
 
 /** Weights are bytes of memory. */
@@ -62,16 +64,20 @@ export class Backpressure {
     write: (json: ExactJson) => Promise<void>,
   ): Promise<void> {
     let receivingBytes = 0;
+    let stopWatching: (() => void) | undefined;
     try {
-      const body = await readJsonBytes(request, this.#bodyBytesMax, async (bytes) => {
+      const body = await readJsonBytes(request, this.#bodyBytesMax, async (bytes, upload) => {
         if (!(await this.#receiving.acquire(bytes))) throw tooManyWrites();
         receivingBytes = bytes;
+        stopWatching = watchPace(upload, bytes, this.#receiving);
       });
+      stopWatching?.();
       const entries = Math.min(entriesMax, Math.ceil(body.length / SHORTEST_ENTRY.length));
       await this.#writing(ENTRY_BYTES * entries + BODY_COPIES * body.length, () =>
         write(parseJsonBody(body)),
       );
     } finally {
+      stopWatching?.();
       this.#receiving.release(receivingBytes);
     }
   }

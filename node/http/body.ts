@@ -14,8 +14,15 @@ const JSON_TYPE = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
 /** This much of a body is read without asking for room. All connections together then hold 16 MiB. */
 const UNASKED_BYTES = 4_096;
 
+/** A body that is still arriving. */
+export interface Upload {
+  readonly receivedBytes: () => number;
+  /** Rejects the read, frees what has arrived, and drops the rest. */
+  readonly refuse: (problem: HttpProblem) => void;
+}
+
 /** Resolves when there is memory for a body of this size. Rejects with HttpProblem when there is none. */
-type MakeRoom = (bytes: number) => Promise<void>;
+type MakeRoom = (bytes: number, upload: Upload) => Promise<void>;
 
 /** Reads a body that must fit the schema. Rejects with HttpProblem. */
 export async function readBody<S extends z.ZodType>(
@@ -82,8 +89,9 @@ function readBytes(request: IncomingMessage, bytesMax: number, makeRoom?: MakeRo
       fail(tooLarge(bytesMax));
     } else if (length > UNASKED_BYTES && room === null && makeRoom !== undefined) {
       request.pause();
+      const upload = { receivedBytes: () => length, refuse: fail };
       // A refused body is read to its end too, so that its client gets the answer instead of a reset.
-      room = makeRoom(Number(request.headers['content-length'] ?? bytesMax))
+      room = makeRoom(Number(request.headers['content-length'] ?? bytesMax), upload)
         .catch(fail)
         .then(() => request.resume());
     }

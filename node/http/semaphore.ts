@@ -21,6 +21,10 @@ export class Semaphore {
     this.#options = options;
   }
 
+  get hasWaiters(): boolean {
+    return this.#waiters.size > 0;
+  }
+
   /** @returns false if the queue is full or the wait is too long; a promise only if the caller has to wait */
   acquire(weight: number): boolean | Promise<boolean> {
     if (this.#waiters.size === 0 && this.#take(weight)) return true;
