@@ -69,11 +69,14 @@ function missing(
     records,
     after: end,
     left,
+    isWithheld,
   } = pageOf(replica, lacking, after, {
     bytesMax: Math.min(bytesMax, options.recordBytesMax),
     recordsMax: options.recordsMax,
   });
-  const seen = own.size <= options.rangesMax ? own : new VersionVector();
+  // A dot without its record would count as replaced, and a vector without that dot as a loss for good (stability.ts).
+  // So a page that leaves out an unreadable record states no vector.
+  const seen = own.size <= options.rangesMax && !isWithheld ? own : new VersionVector();
   return { type: 'missing', root: replica.root(), vector: seen, after: end, left, records };
 }
 

@@ -166,7 +166,7 @@ export class Delta {
   /** where the peer's next page in this pass starts */
   #pullAfter: Dot | null = null;
   #hasPulled = false;
-  /** what the peer had seen when this pass began */
+  /** what the peer had seen when this pass began; empty once a page states no vector */
   #pullVector: VersionVector | null = null;
   /** our next page, once it is looked up */
   #page: Page | null = null;
@@ -289,7 +289,7 @@ export class Delta {
     if (reply.type !== 'missing') return 'wrong_reply_type';
     const { vector, records, after, root } = reply;
     if (after !== null && !isBehind(after, this.#pullAfter)) return 'no_progress';
-    // A peer that does not say what it has seen has a store that takes no commits, or a vector that is too long.
+    // A peer states no vector if its store takes no commits, it cannot read a record, or the vector is too long.
     const seen = vector.size === 0 && root !== EMPTY_ROOT ? null : vector;
     this.#settled.hear(seen, root);
     this.#isAnswered = true;
@@ -299,7 +299,8 @@ export class Delta {
     this.noteArrived(records.length);
     this.pushed += taken;
     if (taken > 0) this.#hasMoved = true;
-    this.#pullVector ??= vector;
+    // A page without a vector may have left records out, so the claim of the first page no longer holds.
+    if (this.#pullVector === null || seen === null) this.#pullVector = vector;
     this.#pullAfter = after;
     this.#hasPulled = after === null;
     // Only the latest claim counts, so that a broken member's inventions do not pile up.
