@@ -14,6 +14,7 @@ const { unstable_mockModule: replace } = jest as unknown as {
 const experiment = { ...BRIEF_KILL, seed: 5, steps: [...BRIEF_KILL.steps, ...BRIEF_KILL.steps] };
 let verdict: Verdict = 'pass';
 const run = jest.fn(async () => ({ directory: 'run', proofs: [], results: { ...sampleResults(), verdict } }));
+const writePeers = jest.fn();
 
 replace('./runner/run.ts', () => ({ run }));
 replace('./runner/environment.ts', () => ({ describeEnvironment: async () => sampleResults().environment }));
@@ -37,11 +38,12 @@ replace('./targets/target.ts', () => ({
     gate: [{ experiment, nodes: null, breaks: [] }],
   }),
 }));
+replace('./targets/peers.ts', () => ({ writePeers }));
 const { perform } = await import('./commands.ts');
 
 beforeEach(() => {
   verdict = 'pass';
-  run.mockClear();
+  jest.clearAllMocks();
   jest.spyOn(console, 'log').mockReturnValue();
   jest.spyOn(console, 'error').mockReturnValue();
   jest.spyOn(process.stdout, 'write').mockReturnValue(true);
@@ -55,6 +57,24 @@ it.each(['shrink scenario', 'shrink experiment --target shop'])(
     expect(await chaos(line)).toBe(0);
     verdict = 'error';
     expect(await chaos(line)).toBe(3);
+  },
+);
+
+it.each([
+  ['pass', 1, 0],
+  ['error', 3, 1],
+] as const)(
+  'peers writes its page after a shrink run with %s, and exits with %i',
+  async (shrunk, code, lines) => {
+    const passed = await run();
+    const checks = passed.results.checks.map((check) => ({ ...check, verdict: 'fail' as const }));
+    run.mockResolvedValueOnce({ ...passed, results: { ...passed.results, verdict: 'fail', checks } });
+    run.mockResolvedValueOnce({ ...passed, results: { ...passed.results, verdict: shrunk } });
+    expect(await chaos('peers')).toBe(code);
+    expect(
+      jest.mocked(console.error).mock.calls.filter(([line]) => /the lab failed/.test(line)),
+    ).toHaveLength(lines);
+    expect(writePeers).toHaveBeenCalledTimes(1);
   },
 );
 

@@ -14,11 +14,15 @@ export function toldShrunk(
   errors: readonly Run[],
   what: 'schedule' | 'experiment',
 ): number {
-  for (const { directory, results } of errors)
-    console.error(oneLine(`chaos: the lab failed in ${directory}: ${results.reasons[0] ?? ''}`));
+  printLabErrors(errors);
   if (errors.length > 0) return EXIT_CODES.error;
   if (!isSmaller) console.log(`No smaller ${what} fails the same way.`);
   return EXIT_CODES.pass;
+}
+
+export function printLabErrors(errors: readonly Run[]): void {
+  for (const { directory, results } of errors)
+    console.error(oneLine(`chaos: the lab failed in ${directory}: ${results.reasons[0] ?? ''}`));
 }
 
 function renderResult({ results: result, proofs, directory }: Run): string {

@@ -6,7 +6,8 @@ import { z } from 'zod';
 import { UsageError } from '../../sim/usage-error.ts';
 import { PROGRAM } from '../kernel/program.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import { oneLine, table, told, toldShrunk } from '../reports/text.ts';
+import type { Run } from '../reports/results.ts';
+import { oneLine, printLabErrors, table, told, toldShrunk } from '../reports/text.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { connectEngine } from '../worlds/containers/engine.ts';
@@ -118,6 +119,7 @@ export async function performNew(compose: string | null, out: string): Promise<n
 /** Runs the gates of all shipped targets, shrinks what breaks a claim, and writes the page that compares them. */
 export async function performPeers(out: string, options: Chosen): Promise<number> {
   const peers: Peer[] = [];
+  const labErrors: Run[] = [];
   for (const file of globSync('targets/*/target.yml', { cwd: ROOT }).toSorted()) {
     const target = await readTarget(path.join(ROOT, file));
     const progress = (line: string): void => options.progress(`${target.name}/${line}`);
@@ -129,15 +131,19 @@ export async function performPeers(out: string, options: Chosen): Promise<number
       const failed = run.results.checks.flatMap(({ verdict, checker }) =>
         verdict === 'fail' ? checker : [],
       );
+      if (failed.length === 0) continue;
       const shrinking = { ...options, progress, runsMax: PEERS_SHRINK_RUNS };
-      if (failed.length > 0)
-        shrunk.push((await shrinkExperiment(target, run.directory, failed, shrinking)).smallest);
+      const { smallest, errors } = await shrinkExperiment(target, run.directory, failed, shrinking);
+      shrunk.push(smallest);
+      labErrors.push(...errors);
     }
     if (options.signal.aborted) return EXIT_CODES.interrupted;
     peers.push({ name: target.name, ...gate, shrunk });
   }
   await writePeers(out, peers);
   console.log(`wrote ${out}`);
+  printLabErrors(labErrors);
+  if (labErrors.length > 0) return EXIT_CODES.error;
   return EXIT_CODES[worstOf(peers.map(({ verdict }) => verdict))];
 }
 
