@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { rootCertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
 
@@ -69,6 +70,24 @@ onUnix(
     expect(ended).toMatchObject({ status: 3, stderr: expect.stringContaining('EFBIG') });
     expect(readdirSync(out).toSorted()).toEqual(names);
     for (const name of names) expect(readFileSync(path.join(out, name), 'utf8')).toBe('earlier');
+  },
+  LIMIT_MS,
+);
+
+it(
+  'keeps the earlier pack if the new one gets no time stamp',
+  () => {
+    const names = ['kept', 'kept.dsse.json', 'kept.tsr'];
+    for (const name of names) writeFileSync(path.join(cwd, name), 'earlier');
+    writeFileSync(path.join(cwd, 'ca.pem'), rootCertificates[0] ?? '');
+    const tsa = '--tsa http://127.0.0.1:1 --tsa-cert ca.pem';
+    expect(chaos(`pack chaos-results/latest --key stamp.pem --out kept ${tsa}`)).toMatchObject({
+      status: 3,
+      stderr: expect.stringContaining('the authority does not answer'),
+    });
+    const left = readdirSync(cwd).filter((name) => name.startsWith('kept'));
+    expect(left.toSorted()).toEqual(names);
+    for (const name of names) expect(readFileSync(path.join(cwd, name), 'utf8')).toBe('earlier');
   },
   LIMIT_MS,
 );

@@ -29,22 +29,21 @@ export async function performPack(command: PackCommand, signal: AbortSignal): Pr
   if (key.isNew) console.log(`created a new key: ${command.key}`);
   const { runs, ...packed } = readPackable(directory);
   for (const trouble of await describeImages(directory, runs)) console.log(oneLine(trouble));
-  const { manifest, sha256 } = await replacePack(file, async (draft, beside) => {
-    const written = await writePack(directory, packed, key, draft);
-    attest(beside, { ...written, runs }, null, key);
-    return written;
-  });
-  console.log(`${oneLine(envelopeFileOf(file))}: its in-toto statement`);
-  console.log(`${oneLine(file)}: ${manifest.files.length} files, signed by\n${key.fingerprint}`);
-  if (tsa === null) return EXIT_CODES.pass;
   try {
-    const { answer, stamp } = await requestStamp(tsa.url, sha256, tsa.authority, signal);
-    writeFileSync(stampFileOf(file), answer);
-    console.log(oneLine(`${stampFileOf(file)}: ${renderStamp(stamp)}`));
+    const { manifest, stamped } = await replacePack(file, async (draft, beside) => {
+      const written = await writePack(directory, packed, key, draft);
+      attest(beside, { ...written, runs }, null, key);
+      const reply = tsa && (await requestStamp(tsa.url, written.sha256, tsa.authority, signal));
+      if (reply !== null) writeFileSync(stampFileOf(beside), reply.answer);
+      return { ...written, stamped: reply };
+    });
+    console.log(`${oneLine(envelopeFileOf(file))}: its in-toto statement`);
+    console.log(`${oneLine(file)}: ${manifest.files.length} files, signed by\n${key.fingerprint}`);
+    if (stamped !== null) console.log(oneLine(`${stampFileOf(file)}: ${renderStamp(stamped.stamp)}`));
     return EXIT_CODES.pass;
   } catch (error) {
     if (!(error instanceof TimeStampError)) throw error;
-    console.error(`chaos: the pack is written, but has no time stamp: ${oneLine(error.message)}`);
+    console.error(`chaos: no pack was written, because the time stamp failed: ${oneLine(error.message)}`);
     return signal.aborted ? EXIT_CODES.interrupted : EXIT_CODES.error;
   }
 }
@@ -100,7 +99,7 @@ function realPlaceOf(file: string): string {
   return parent === file ? file : path.join(realPlaceOf(parent), path.basename(file));
 }
 
-/** An earlier pack keeps its archive, envelope and time stamp until the new archive and envelope are complete. */
+/** An earlier pack keeps its archive, envelope and time stamp until all new files are complete. */
 async function replacePack<T>(
   file: string,
   write: (draft: string, beside: string) => Promise<T>,
@@ -113,10 +112,11 @@ async function replacePack<T>(
     const written = await write(draft, beside);
     renameSync(envelopeFileOf(beside), envelopeFileOf(file));
     renameSync(draft, place);
-    rmSync(stampFileOf(file), { force: true });
+    if (existsSync(stampFileOf(beside))) renameSync(stampFileOf(beside), stampFileOf(file));
+    else rmSync(stampFileOf(file), { force: true });
     return written;
   } finally {
-    for (const left of [draft, envelopeFileOf(beside)]) rmSync(left, { force: true });
+    for (const left of [draft, envelopeFileOf(beside), stampFileOf(beside)]) rmSync(left, { force: true });
   }
 }
 
