@@ -336,7 +336,7 @@ export class Core implements ReadView {
     const onTheirWay = this.#reconciler.onTheirWayTo(id);
     const answer = this.#answerTo(message, offered, onTheirWay, recordsMax);
     this.#step.say({ type: 'answer', exchange, message: answer });
-    if (!isPush(message)) this.#reconciler.noteQuestion(id, message.type === 'delta' ? message.vector : null);
+    if (!isPush(message)) this.#reconciler.noteQuestion(id, message);
   }
 
   /** While the rest of a page is verified, its first records are merged and the next page is asked for. */

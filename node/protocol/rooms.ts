@@ -78,13 +78,10 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
   const twin = new Twin(step, self);
   const mayWrite = (): boolean => twin.retirement === null && clock.report().isSane;
   const crowds = new Crowds({ step, replica, rng, mayWrite });
-  const admission = new Admission(
-    step,
-    replica,
-    refusals,
-    crowds,
-    (id) => contact.knows(id) || members.counts(id),
-  );
+  const admission: Admission = new Admission(step, replica, refusals, crowds, {
+    isMet: (id) => contact.knows(id) || members.counts(id),
+    lacksTombstone: (id) => reconciler.compareSoon(id),
+  });
   const current = new CurrentMode(step, options.mode);
   const mode = (): CurrentMode['state'] => current.state;
 

@@ -6,6 +6,7 @@
  */
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
+import type { Disputed } from './disputes.ts';
 import { CONCEDED_MAX } from './knobs.ts';
 
 export class Concessions {
@@ -17,15 +18,15 @@ export class Concessions {
     this.#replica = replica;
   }
 
-  /** @returns the keys of the records that stay for lack of proof */
-  concede(ids: Iterable<RecordId>): readonly string[] {
-    const disputed: string[] = [];
+  /** @returns the records that stay for lack of proof */
+  concede(ids: Iterable<RecordId>): readonly Disputed[] {
+    const disputed: Disputed[] = [];
     let tombstones = 0;
     for (const id of ids) {
       const record = this.#replica.record(id);
       if (record === null) continue;
       if (record.value === null && ++tombstones > CONCEDED_MAX) this.#waiting.add(id);
-      else if (!this.#replica.evidence.concede(id)) disputed.push(record.key);
+      else if (!this.#replica.evidence.concede(id)) disputed.push({ id, key: record.key });
     }
     return disputed;
   }

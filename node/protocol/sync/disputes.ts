@@ -3,29 +3,35 @@
  * is just still in transit. If the claim persists, the member lies, or this store is a backup from before tombstones
  * were kept. An operator must then investigate.
  */
-import type { NodeId } from '../ids.ts';
+import type { NodeId, RecordId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import { DISPUTE_PATIENCE_MS, KEYS_NAMED, REPORT_EVERY_MS } from './knobs.ts';
+import { DISPUTE_PATIENCE_MS, DISPUTED_MAX, KEYS_NAMED, REPORT_EVERY_MS } from './knobs.ts';
+
+export interface Disputed {
+  readonly id: RecordId;
+  readonly key: string;
+}
 
 export class Disputes {
   readonly #step: Step;
-  #since: number | null = null;
+  /** when each record was first disputed. Under steady overwrites, every session disputes some, but never the same */
+  #since = new Map<RecordId, number>();
   #toldAt = -Infinity;
 
   constructor(step: Step) {
     this.#step = step;
   }
 
-  /** @param keys of the values, at the end of a session with this member */
-  hear(peer: NodeId, keys: readonly string[]): void {
+  /** @param values at the end of a session with this member */
+  hear(peer: NodeId, values: readonly Disputed[]): void {
     const { now } = this.#step;
-    if (keys.length === 0) {
-      this.#since = null;
-      return;
-    }
-    this.#since ??= now;
-    if (now - this.#since < DISPUTE_PATIENCE_MS || now - this.#toldAt < REPORT_EVERY_MS) return;
+    const before = this.#since;
+    const oldFirst = [...values.filter(({ id }) => before.has(id)), ...values].slice(0, DISPUTED_MAX);
+    this.#since = new Map(oldFirst.map(({ id }) => [id, before.get(id) ?? now]));
+    const persists = [...this.#since.values()].some((since) => now - since >= DISPUTE_PATIENCE_MS);
+    if (!persists || now - this.#toldAt < REPORT_EVERY_MS) return;
     this.#toldAt = now;
-    this.#step.emit({ type: 'disputed', peer, records: keys.length, keys: keys.slice(0, KEYS_NAMED) });
+    const keys = [...new Set(oldFirst.map(({ key }) => key))].slice(0, KEYS_NAMED);
+    this.#step.emit({ type: 'disputed', peer, records: values.length, keys });
   }
 }

@@ -1,9 +1,11 @@
 import { testIdentity } from '../../../test/support/records.ts';
+import { hashLeaf } from '../state/merkle.ts';
 import { VersionVector } from '../state/version-vector.ts';
+import { Settled } from './delta.ts';
 import { Flow } from './flow.ts';
 
 const author = testIdentity(1).id;
-const KNOBS = { settleMs: 400, flowMaxMs: 5_000 };
+const KNOBS = { settleMs: 400 };
 
 /** So many writes of one author. */
 function seen(count: number): VersionVector {
@@ -12,28 +14,26 @@ function seen(count: number): VersionVector {
   return vector;
 }
 
-/** Asks at 0, 100, 200 … ms; roots differ from the start. @returns when a session is due, ms */
-function dueAt(own: (now: number) => number, theirs: (now: number) => number | null): number {
+/** Asks at 0, 100, 200 … ms; roots differ from the start. @returns when a session is due, ms; null: not within 8 s */
+function dueAt(own: (now: number) => number, theirs: (now: number) => number | null): number | null {
   const flow = new Flow();
-  for (let now = 0; ; now += 100) {
+  const settled = new Settled();
+  for (let now = 0; now <= 8_000; now += 100) {
     const told = theirs(now);
-    const isCarried = flow.carries(
-      { ...KNOBS, now, unlikeSince: 0 },
-      seen(own(now)),
-      told === null ? null : seen(told),
-    );
-    if (!isCarried) return now;
+    settled.hear(told === null ? null : seen(told), hashLeaf([]));
+    if (!flow.carries({ ...KNOBS, now, unlikeSince: 0 }, seen(own(now)), settled)) return now;
   }
+  return null;
 }
 
 describe('a flow of writes', () => {
-  it('puts sessions off while the member gets what we had before, but not for ever', () => {
+  it('puts sessions off while the member gets what we had before', () => {
     expect(
       dueAt(
         (now) => 10 + now / 10,
         (now) => 1 + now / 10,
       ),
-    ).toBe(5_200);
+    ).toBeNull();
   });
 
   it('puts them off while we get what the member had before', () => {
@@ -42,19 +42,7 @@ describe('a flow of writes', () => {
         (now) => 10 + now / 10,
         (now) => 20 + now / 10,
       ),
-    ).toBe(5_200);
-  });
-
-  it('puts off the next session as long again', () => {
-    const flow = new Flow();
-    const dueAts: number[] = [];
-    for (let now = 0; now <= 12_000; now += 100) {
-      const count = 10 + now / 100;
-      if (flow.carries({ ...KNOBS, now, unlikeSince: 0 }, seen(count), seen(count - 1))) continue;
-      dueAts.push(now);
-      if (dueAts.length % 3 === 0) flow.reconciled(now);
-    }
-    expect(dueAts).toEqual([5_200, 5_300, 5_400, 10_700, 10_800, 10_900]);
+    ).toBeNull();
   });
 
   it('does not hide that something is missing', () => {

@@ -4,6 +4,7 @@
  * the other had a moment before.
  */
 import type { VersionVector } from '../state/version-vector.ts';
+import type { Settled } from './delta.ts';
 
 /** Times in ms. */
 export interface FlowTimes {
@@ -12,8 +13,6 @@ export interface FlowTimes {
   readonly unlikeSince: number;
   /** how long gossip may take until a heartbeat shows it */
   readonly settleMs: number;
-  /** how long a flow of writes may postpone a session */
-  readonly flowMaxMs: number;
 }
 
 /** What both sides had seen at some moment; null: the member did not say. */
@@ -25,35 +24,23 @@ interface Mark {
 
 export class Flow {
   #mark: Mark | null = null;
-  /** a session is due although gossip works, because the last one was long ago */
-  #isOverdue = false;
-  /** ms: when such a session ended */
-  #reconciledAt = Number.NEGATIVE_INFINITY;
-
-  /** A session with this member has ended, or the member has begun one. */
-  reconciled(now: number): void {
-    if (!this.#isOverdue) return;
-    this.#isOverdue = false;
-    this.#reconciledAt = now;
-  }
 
   /**
    * @param own what we have seen
-   * @param theirs what the member last said it has seen
+   * @param settled what the member has seen, and what sessions have settled with it
    * @returns whether gossip keeps both up to date, as far as is known
    */
-  carries(
-    { now, unlikeSince, settleMs, flowMaxMs }: FlowTimes,
-    own: VersionVector,
-    theirs: VersionVector | null,
-  ): boolean {
+  carries({ now, unlikeSince, settleMs }: FlowTimes, own: VersionVector, settled: Settled): boolean {
+    const theirs = settled.seen;
     const mark = this.#mark;
     const isNew = mark === null || mark.at < unlikeSince;
     if (!isNew) {
       if (now - mark.at < settleMs) return true;
-      this.#isOverdue = now - Math.max(unlikeSince, this.#reconciledAt) > flowMaxMs;
-      if (this.#isOverdue || theirs === null) return false;
-      const hasArrived = mark.own.isWithin(theirs) && (mark.theirs?.isWithin(own) ?? true);
+      if (theirs === null) return false;
+      // A record that was replaced before it arrived leaves a hole in the vector for good. Sessions settle such dots.
+      const hasArrived =
+        settled.lackingThere(mark.own).size === 0 &&
+        (mark.theirs?.without(own).isWithin(settled.pulled) ?? true);
       const hasMoved = !mark.own.equals(own) || mark.theirs?.equals(theirs) === false;
       if (!hasArrived || !hasMoved) return false;
     }

@@ -12,10 +12,12 @@ export interface SyncKnobs {
    */
   readonly settleMs: number;
   /**
-   * How long a session may wait although roots differ, while writes flow and gossip carries them (flow.ts). Default
-   * 5000 ms, a guess: version vectors do not show everything that can differ, a damaged record for example.
+   * The pause between two full comparisons while writes keep the roots apart (full-comparison.ts). It doubles up to the
+   * maximum. Default 5 … 30 s, a guess. Raising it delays the repair of what version vectors do not show; each
+   * comparison sends the records in transit a second time.
    */
-  readonly flowMaxMs: number;
+  readonly fullPauseMinMs: number;
+  readonly fullPauseMaxMs: number;
   /** The same as `settleMs` for a member that only pushes and polls reach. Default 100 ms. */
   readonly settleAssistedMs: number;
   /** How long the member whose turn it is may take to begin. Default 150 ms: a question over HTTP takes a few ms. */
@@ -67,7 +69,8 @@ export interface SyncKnobs {
 
 export const SYNC_DEFAULTS: SyncKnobs = {
   settleMs: 400,
-  flowMaxMs: 5_000,
+  fullPauseMinMs: 5_000,
+  fullPauseMaxMs: 30_000,
   settleAssistedMs: 100,
   yieldMs: 150,
   yieldFetchMs: 1_000,
@@ -237,5 +240,7 @@ export const SINGLE_CUTS_MS = 2_000;
 export const DISPUTE_PATIENCE_MS = 2_000;
 /** How often a continuing dispute is reported. */
 export const REPORT_EVERY_MS = 60_000;
+/** Disputed records that are remembered for each member, to see whether a claim persists. A guess. */
+export const DISPUTED_MAX = 1_024;
 /** Keys that one report names. */
 export const KEYS_NAMED = 10;

@@ -19,6 +19,7 @@ import { Settled } from './delta.ts';
 import { Disputes } from './disputes.ts';
 import type { Exchanges } from './exchanges.ts';
 import { Flow } from './flow.ts';
+import { FullComparison } from './full-comparison.ts';
 import {
   BEACON_RANGES_MAX,
   EQUAL_ROOTS_WAIT_MS,
@@ -26,8 +27,8 @@ import {
   SESSION_JITTER,
   type SyncKnobs,
 } from './knobs.ts';
-import type { SyncReply } from './messages.ts';
-import { Session } from './session.ts';
+import type { SyncReply, SyncRequest } from './messages.ts';
+import { Session, type SessionStart } from './session.ts';
 import { Shares, type Task } from './shares.ts';
 import { Shrinkage } from './shrinkage.ts';
 import { Stability } from './stability.ts';
@@ -46,6 +47,7 @@ interface Counterpart {
   readonly settled: Settled;
   /** whether gossip keeps both up to date */
   readonly flow: Flow;
+  readonly full: FullComparison;
   readonly shrinkage: Shrinkage;
   /** records that it claims to have replaced, without proof */
   readonly disputes: Disputes;
@@ -120,6 +122,7 @@ export class Reconciler {
       stability: new Stability(),
       settled: new Settled(),
       flow: new Flow(),
+      full: new FullComparison(this.#knobs),
       shrinkage: new Shrinkage(),
       disputes: new Disputes(this.#modules.step),
       unlikeSince: null,
@@ -257,15 +260,15 @@ export class Reconciler {
   /**
    * Notes that the member is reconciling with us: we need not begin, unless it has more than it sends.
    *
-   * @param claimed what it has, or need not be sent; null where it does not say
+   * @param question null while its records are being verified
    */
-  noteQuestion(id: NodeId, claimed: VersionVector | null = null): void {
+  noteQuestion(id: NodeId, question: SyncRequest | null = null): void {
     const peer = this.#counterparts.get(id);
     if (peer === undefined) return;
     peer.askedAt = this.#modules.step.now;
-    if (claimed === null) return;
-    peer.flow.reconciled(peer.askedAt);
-    const lacking = claimed.without(this.#modules.replica.vector).without(peer.settled.pulled);
+    if (question?.type === 'sketch' || question?.type === 'compare') peer.full.note(peer.askedAt);
+    if (question?.type !== 'delta') return;
+    const lacking = question.vector.without(this.#modules.replica.vector).without(peer.settled.pulled);
     peer.isAhead = lacking.count > this.#knobs.fetchMin;
     if (!peer.isAhead) return;
     peer.isUrgent = true;
@@ -278,6 +281,16 @@ export class Reconciler {
     if (peer !== undefined) peer.isUrgent = true;
   }
 
+  /** The member lacks a tombstone that version vectors do not show. It must arrive before it is collected again. */
+  compareSoon(id: NodeId): void {
+    const peer = this.#counterparts.get(id);
+    if (peer === undefined) return;
+    const { now } = this.#modules.step;
+    peer.full.request(now);
+    peer.backoffMs = this.#knobs.sessionBackoffMinMs;
+    peer.notBefore = Math.min(peer.notBefore, now + peer.backoffMs);
+  }
+
   /** The health of this member changed: earlier failures no longer count, so the backoff is reset. */
   startOver(id: NodeId): void {
     const peer = this.#counterparts.get(id);
@@ -286,6 +299,7 @@ export class Reconciler {
     peer.dueSince = null;
     peer.backoffMs = this.#knobs.sessionBackoffMinMs;
     peer.notBefore = this.#modules.step.now;
+    peer.full.startOver(peer.notBefore);
   }
 
   /** Records that were refused may be accepted now, so all members are asked again. */
@@ -313,7 +327,8 @@ export class Reconciler {
     peer.unlikeSince ??= step.now;
     noteUnlike(peer.isUrgent ? Infinity : step.now - peer.unlikeSince);
     const lung = reach.lungFor(id);
-    const task = lung !== null && this.#isDue(id, peer, peer.unlikeSince) ? this.#taskWith(peer) : null;
+    const due = lung === null ? null : this.#due(peer, peer.unlikeSince);
+    const task = due === null ? null : this.#taskWith(peer);
     if (lung === null || task === null) {
       peer.dueSince = null;
       return;
@@ -331,7 +346,7 @@ export class Reconciler {
     const isShrinking = (): boolean => peer.shrinkage.isUnderWay(replica, step.now);
     const roots = { local, remote };
     const session = new Session(
-      { peer: id, lung, at: step.now, roots, settled, freight, share, isStuck, isShrinking },
+      { peer: id, lung, at: step.now, roots, settled, freight, share, isStuck, isShrinking, ...due },
       SESSION_DEFAULTS,
     );
     this.#sessions.set(id, session);
@@ -365,18 +380,21 @@ export class Reconciler {
     this.#end(session, reason);
   }
 
-  #isDue(id: NodeId, peer: Counterpart, unlikeSince: number): boolean {
+  /** @returns null if no session is due */
+  #due(peer: Counterpart, unlikeSince: number): Pick<SessionStart, 'full'> | null {
     const { now } = this.#modules.step;
-    const { settleAssistedMs, flowMaxMs, sessionsMax } = this.#knobs;
+    const { settleAssistedMs, sessionsMax } = this.#knobs;
     const { reach, replica, beatDelayMs, pollDelayMs, stretch } = this.#modules;
     const settleMs = stretch() * this.#knobs.settleMs + beatDelayMs();
-    const times = { now, unlikeSince, settleMs, flowMaxMs: stretch() * flowMaxMs };
-    const isCarried = peer.flow.carries(times, replica.vector, peer.settled.seen);
-    const isAssisted = reach.isAssisted(id);
-    if (isCarried && !peer.isUrgent && !isAssisted && !this.isHealing) return false;
+    const isCarried = peer.flow.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled);
+    const isAssisted = reach.isAssisted(peer.id);
+    const needsDelta = !isCarried || peer.isUrgent || isAssisted || this.isHealing;
+    const isFull = peer.full.isDue(now, unlikeSince, stretch()) && !peer.shrinkage.isUnderWay(replica, now);
+    if (!needsDelta && !isFull) return null;
     const patienceMs = peer.isUrgent ? 0 : isAssisted ? settleAssistedMs + pollDelayMs() : settleMs;
-    if (now - unlikeSince < patienceMs || now < peer.notBefore) return false;
-    return !this.#sessions.has(id) && this.#sessions.size < sessionsMax;
+    if (now - unlikeSince < patienceMs || now < peer.notBefore) return null;
+    if (this.#sessions.has(peer.id) || this.#sessions.size >= sessionsMax) return null;
+    return isFull ? { full: needsDelta ? 'after_delta' : 'at_once' } : {};
   }
 
   /** @returns null while the member reconciles with us, unless we lack more than it would send */
@@ -426,7 +444,7 @@ export class Reconciler {
     this.#modules.announce(session.learnt, id);
     const peer = this.#counterparts.get(id);
     if (peer !== undefined) {
-      if (failure === null) peer.flow.reconciled(step.now);
+      if (failure === null && ['sketch', 'descent'].includes(session.rung)) peer.full.note(at);
       // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
       const isWaiting = session.start.isShrinking?.() === true;

@@ -8,6 +8,8 @@
  *       │ too many differences, or they do not decode
  *     descent ▶ the Merkle tries, then a transfer
  *
+ * Under steady writes the delta always moves something, so a full comparison takes the next rung regardless.
+ *
  * A session may end with roots that differ: the caller compares them.
  */
 import type { LungName, Rung } from '../events.ts';
@@ -37,6 +39,8 @@ export interface SessionStart {
   readonly share: Share;
   /** the last session moved nothing between the same two roots: neither vectors nor symbols explain the difference */
   readonly isStuck: boolean;
+  /** A full comparison is due (full-comparison.ts). It skips the delta if gossip is bringing those records. */
+  readonly full?: 'at_once' | 'after_delta';
   /** Whether either side is collecting many tombstones now (shrinkage.ts). Default: never. */
   readonly isShrinking?: () => boolean;
 }
@@ -203,10 +207,11 @@ export class Session {
     if (this.#symbols === null && this.#descent === null) {
       const question = this.#delta.next(replica);
       if (question !== null) return question;
-      // Records moved and the roots still differ: most likely both sides wrote meanwhile, which the next session
-      // settles.
-      if (!this.#delta.isExhausted(replica) || this.start.isShrinking?.() === true) return null;
-      this.#explain('vectors_do_not_explain');
+      if (this.start.isShrinking?.() === true) return null;
+      if (this.#delta.isExhausted(replica)) this.#explain('vectors_do_not_explain');
+      else if (this.start.full && !this.hasLeft(replica)) this.#explain('full_comparison');
+      // Records moved and the roots still differ: most likely both sides wrote meanwhile.
+      else return null;
     }
     const question = this.#symbols?.next(replica) ?? null;
     if (question !== null) return question;
@@ -219,6 +224,7 @@ export class Session {
     if (this.#delta.isSettled(replica) && this.start.isShrinking?.() !== true)
       this.#explain('vectors_settled');
     else if (this.#delta.isTooLong(replica)) this.#explain('vector_too_long');
+    else if (this.start.full === 'at_once') this.#explain('full_comparison');
     else this.#take('delta', 'roots_unlike');
   }
 

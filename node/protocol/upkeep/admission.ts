@@ -20,24 +20,24 @@ export interface Admitted {
   readonly covered: readonly number[];
 }
 
+export interface Senders {
+  /** this member was heard lately */
+  readonly isMet: (id: NodeId) => boolean;
+  /** this member sent a deleted value, so it needs a tombstone that was already collected here */
+  readonly lacksTombstone: (id: NodeId) => void;
+}
+
 export class Admission {
   readonly #step: Step;
   readonly #replica: Replica;
   readonly #refusals: Refusals;
   readonly crowds: Crowds;
-  readonly #isMet: (id: NodeId) => boolean;
+  readonly #senders: Senders;
   /** since when there have been both tombstones and refused records; ms, monotonic */
   #blockedSince: number | null = null;
 
-  /** @param isMet this member was heard lately */
-  constructor(
-    step: Step,
-    replica: Replica,
-    refusals: Refusals,
-    crowds: Crowds,
-    isMet: (id: NodeId) => boolean,
-  ) {
-    this.#isMet = isMet;
+  constructor(step: Step, replica: Replica, refusals: Refusals, crowds: Crowds, senders: Senders) {
+    this.#senders = senders;
     this.#step = step;
     this.crowds = crowds;
     this.#replica = replica;
@@ -83,7 +83,9 @@ export class Admission {
           break;
       }
     }
-    fresh.push(...this.#replica.evidence.takeDugUp());
+    const dugUp = this.#replica.evidence.takeDugUp();
+    if (dugUp.length > 0) this.#senders.lacksTombstone(from);
+    fresh.push(...dugUp);
     return { fresh, refused, covered };
   }
 
@@ -122,7 +124,7 @@ export class Admission {
   /** An author is remembered forever, so the number of authors that this node never met is limited. */
   #isOneTooMany(author: NodeId): boolean {
     const { vector } = this.#replica;
-    return vector.authorCount >= AUTHORS_MAX && vector.last(author) === 0 && !this.#isMet(author);
+    return vector.authorCount >= AUTHORS_MAX && vector.last(author) === 0 && !this.#senders.isMet(author);
   }
 
   /** A conflict is reported up to four records, and then each time their number doubles. */

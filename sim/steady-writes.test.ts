@@ -1,0 +1,90 @@
+/** Anti-entropy between distant members whose clients never pause, so that their roots are never equal (ADR 78). */
+import { signRecord } from '../node/protocol/state/record.ts';
+import { startHosts } from './cluster.ts';
+import { World, WORLD_DEFAULTS } from './world.ts';
+
+const WRITE_EVERY_MS = 25;
+/** More than gossip announces. */
+const DELETED = Array.from({ length: 150 }, (_, i) => `deleted/${i}`);
+
+describe.each([
+  { lung: 'p2p', seed: 1 },
+  { lung: 'p2p', seed: 2 },
+  { lung: 'http', seed: 1 },
+  { lung: 'http', seed: 2 },
+])('a member restored from a backup ($lung, seed $seed)', ({ lung, seed }) => {
+  it('drops the values that were deleted since', () => {
+    const { world, a, c, writeFor } = distant(seed);
+    const writeAll = (value: string | null): void => {
+      a.write(
+        DELETED.map((key) => ({ key, value })),
+        () => {},
+      );
+      world.runTo(world.now + 25_000);
+    };
+    const served = (): number => DELETED.filter((key) => c.core.state.hasValue(key)).length;
+    writeAll('1');
+    const backup = c.backup();
+    writeAll(null);
+    expect(a.core.state.tombstoneCount).toBe(0);
+    world.rule = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
+    c.kill();
+    c.restore(backup);
+    c.start();
+    expect(served()).toBe(DELETED.length);
+    writeFor(9_000);
+    expect(served()).toBe(0);
+  }, 60_000);
+});
+
+it('members find two records with one sequence number', () => {
+  const { hosts, a, b, c, writeFor } = distant(1);
+  writeFor(1_000);
+  for (const host of hosts) {
+    const stamp = { wallMs: Math.floor(c.wallMs()), counter: 0 };
+    const fields = {
+      key: host === a ? 'one' : 'other',
+      value: '1',
+      dot: { author: c.id, sequence: 1 },
+      context: [],
+      stamp,
+    };
+    host.plant([signRecord(fields, (bytes) => c.signAs(bytes))]);
+  }
+  writeFor(7_000);
+  expect([a.core.state.hasValue('other'), b.core.state.hasValue('one')]).toEqual([true, true]);
+}, 60_000);
+
+it('sessions repeat little of the gossip, also after a member has missed overwrites', () => {
+  const { world, hosts, c, writeFor } = distant(1);
+  c.kill();
+  writeFor(2_000);
+  c.start();
+  writeFor(20_000);
+  const since = world.now;
+  writeFor(40_000);
+  const events = hosts
+    .flatMap((host) => host.events.filter(({ at }) => at > since))
+    .map(({ event }) => event);
+  const sessions = events.filter((event) => event.type === 'reconciliation');
+  const moved = sessions.reduce((sum, { pulled, pushed }) => sum + pulled + pushed, 0);
+  expect(moved).toBeLessThan((0.05 * 40_000) / WRITE_EVERY_MS);
+}, 60_000);
+
+/** Three members, 60 ms apart. */
+function distant(seed: number) {
+  const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [60, 70] } as const;
+  const world = new World({ quality: { p2p: far, http: far }, seed });
+  const hosts = startHosts(world, seed, 3);
+  const [a, b, c] = hosts;
+  if (a === undefined || b === undefined || c === undefined) throw new RangeError('three hosts are needed');
+  world.runTo(10_000);
+  /** `a` and `b` overwrite twenty keys in turn. */
+  const writeFor = (ms: number): void => {
+    for (let n = 0; n < ms / WRITE_EVERY_MS; n += 1) {
+      (n % 2 === 0 ? a : b).write([{ key: `k${n % 20}`, value: '1' }], () => {});
+      world.runTo(world.now + WRITE_EVERY_MS);
+    }
+  };
+  return { world, hosts, a, b, c, writeFor };
+}
