@@ -42,6 +42,7 @@ export type StateView = Pick<
   | 'get'
   | 'hasValue'
   | 'keysIn'
+  | 'lastSlot'
   | 'live'
   | 'liveDots'
   | 'log'
@@ -86,6 +87,8 @@ export interface PeerReport {
   /** its last reported version vector; null before the first */
   readonly seen: VersionVector | null;
   readonly root: Digest | null;
+  /** it has all that is stored here up to this slot, and we have all that it had by then (sync/stability.ts) */
+  readonly stableSlot: number;
   readonly p2p: LinkHealth;
   readonly http: LinkHealth;
 }

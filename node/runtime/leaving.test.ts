@@ -6,6 +6,7 @@ import { Leaving, type LeavingModules } from './leaving.ts';
 
 const OURS = 'a'.repeat(64) as Digest;
 const OTHER = 'b'.repeat(64) as Digest;
+const LAST_SLOT = 7;
 
 it('ends once most of the others have its root, and have heard that it leaves', async () => {
   const world = worldOf([OURS, OTHER, OTHER, OTHER]);
@@ -16,6 +17,16 @@ it('ends once most of the others have its root, and have heard that it leaves', 
   await world.pass(200);
   expect(await left).toBeNull();
   expect([world.said, world.ended]).toEqual([['left'], 1]);
+});
+
+it('accepts other roots only from members that have caught up since it began to leave', async () => {
+  const world = worldOf([OTHER, OTHER]);
+  const left = world.leaving.leave();
+  await world.pass(1_000);
+  expect(world.said).toEqual([]);
+  world.stableSlot += 1;
+  await world.pass(40_000);
+  expect(await left).toBeNull();
 });
 
 it.each([
@@ -34,6 +45,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
   const clock = new HandClock();
   const world = {
     roots,
+    stableSlot: LAST_SLOT,
     said: [] as string[],
     ended: 0,
     leaving: null as unknown as Leaving,
@@ -57,8 +69,9 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
     },
     core: {
       members: () => ({ counted: roots.length + 1 }),
-      peers: () => world.roots.map((root, i) => ({ id: `${i}` as NodeId, root })),
-      state: { root: () => OURS },
+      peers: () =>
+        world.roots.map((root, i) => ({ id: `${i}` as NodeId, root, stableSlot: world.stableSlot })),
+      state: { root: () => OURS, lastSlot: LAST_SLOT },
     },
     clock,
     end: () => (world.ended += 1),

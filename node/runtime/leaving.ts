@@ -53,12 +53,16 @@ export class Leaving {
     if (others === 0) return 'No other member is known that could keep the data.';
     await driver.settled();
     const having = new Set<NodeId>();
+    let lastSlot: number | null = null;
     for (let waitedMs = 0; having.size <= others / 2; waitedMs += LOOK_EVERY_MS) {
       if (waitedMs >= HAND_OVER_MS)
         return `Only ${having.size} of ${others} other members have all its data.`;
       await this.#pause();
       const root = core.state.root();
-      for (const peer of core.peers()) if (peer.root === root) having.add(peer.id);
+      lastSlot ??= core.state.lastSlot;
+      // While the others take writes, roots are never equal. Only a later slot shows that the member's report is new.
+      for (const peer of core.peers())
+        if (peer.root === root || peer.stableSlot > lastSlot) having.add(peer.id);
     }
     const told = await driver.part('left', { need: 'majority', timeoutMs: TOLD_MS });
     return told.ok || told.reason === 'acks' ? null : 'Too few members can be reached.';

@@ -97,8 +97,9 @@ export const SESSION_JITTER = 0.3;
  */
 export const BEACON_RANGES_MAX = 64;
 /**
- * After roots have differed for this long, version vectors decide which tombstones a member has (stability.ts), in ms.
- * No tombstone is collected earlier anyway (`collectAfterMs`). Raising it keeps more tombstones under steady writes.
+ * After roots have differed for this long, version vectors decide which records a member has (stability.ts), in ms.
+ * No tombstone is collected earlier anyway (`collectAfterMs`). Raising it keeps more tombstones under steady writes,
+ * and delays a node that heals or leaves.
  */
 export const EQUAL_ROOTS_WAIT_MS = 10_000;
 /** Tombstones that go in one step because a member has collected them (concessions.ts). As `collectMax`: 10 ms. */

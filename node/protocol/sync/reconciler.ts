@@ -9,6 +9,7 @@
 import type { Beacon } from '../border.ts';
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
+import type { PeerReport } from '../read-view.ts';
 import type { Loss } from '../state/loss.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
@@ -175,12 +176,13 @@ export class Reconciler {
   }
 
   /** What a member last said of its state. */
-  toldBy(id: NodeId): Pick<Counterpart, 'root' | 'isHealing'> & { readonly seen: VersionVector | null } {
+  toldBy(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'seen' | 'stableSlot'> {
     const told = this.#counterparts.get(id);
     return {
       root: told?.root ?? null,
       isHealing: told?.isHealing ?? null,
       seen: told?.settled.seen ?? null,
+      stableSlot: this.stableSlotOf(id),
     };
   }
 
@@ -237,7 +239,7 @@ export class Reconciler {
     const { step, replica, refusals } = this.#modules;
     if (unlikeSince === null || step.now - unlikeSince < EQUAL_ROOTS_WAIT_MS) return;
     // Refused records count as pulled until `retryAll`, and one of them may conflict with a tombstone.
-    if (replica.tombstoneCount === 0 || refusals.dots.size > 0) return;
+    if (refusals.dots.size > 0) return;
     if (settled.forgetAssumed()) this.#sessions.get(id)?.noteWantedAgain();
     stability.hearUnlike(replica, settled);
   }
