@@ -19,6 +19,7 @@ import type { NodeId } from '../node/protocol/ids.ts';
 import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
 import type { Rest } from '../node/protocol/members/rest.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
+import type { Loss } from '../node/protocol/state/loss.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 import { identityFromSeed, type SigningIdentity } from '../node/protocol/state/signature.ts';
 import type { RecordsAtHand } from './at-hand.ts';
@@ -201,14 +202,14 @@ export class Host implements ExchangeMachine, HttpMachine {
     return EPOCH_MS + Math.floor(this.#modules.world.now * this.#rate) + this.clockOffsetMs;
   }
 
-  start(): void {
+  start(loss: Loss | null = null): void {
     this.#life += 1;
     this.#isUp = true;
     this.#core = this.#newCore();
     const { records, meta } = this.disk.platter;
     const kept = [...records].map(([slot, { bytes }]) => ({ slot, bytes }));
     this.#core.load(meta, kept, this.wallMs());
-    this.step({ type: 'start', loss: null });
+    this.step({ type: 'start', loss });
     this.step({ type: 'lung', lung: 'http', state: 'up', reason: 'simulated' });
     this.step({ type: 'lung', lung: 'p2p', state: 'up', reason: 'simulated' });
     for (const number of this.#modules.topology.http[this.number] ?? []) {

@@ -58,6 +58,27 @@ describe('a node whose store lost a record', () => {
   });
 });
 
+describe('a damaged node whose root never equals that of a member', () => {
+  it('serves once most members have caught up with it twice', async () => {
+    const { catchUp, healing } = damaged();
+    await catchUp(3);
+    expect(healing.reason).not.toBeNull();
+    await catchUp(3);
+    expect(healing.reason).toBeNull();
+  });
+
+  it.each([
+    ['are no majority', 2, {}],
+    ['are healing too', 4, { isHealing: true }],
+    ['have not seen the lost record', 4, { seen: new VersionVector() }],
+  ])('does not believe members that %s', async (_what, count, report) => {
+    const { catchUp, healing, peers } = damaged();
+    for (const peer of peers) Object.assign(peer, report);
+    for (let round = 0; round < 5; round += 1) await catchUp(count);
+    expect(healing.reason).not.toBeNull();
+  });
+});
+
 function damaged() {
   const identity = testIdentity(9);
   const self = identity.id;
@@ -72,6 +93,7 @@ function damaged() {
     root: 'ff'.repeat(32) as Digest,
     isHealing: false,
     seen,
+    stableSlot: 0,
     p2p: { ...link, state: 'alive' as 'alive' | 'dead' },
     http: { ...link, state: 'dead' as const },
   }));
@@ -100,7 +122,15 @@ function damaged() {
     clock.pass(ms);
     await new Promise((resolve) => setImmediate(resolve));
   };
-  return { replica, healing, says, pass, members };
+  /** A record arrives, and this many members catch up. */
+  const catchUp = async (count: number): Promise<void> => {
+    await pass(200);
+    const record = testRecord({ author: testIdentity(20 + replica.lastSlot), key: `k${replica.lastSlot}` });
+    replica.merge(record, record.stamp.wallMs);
+    for (const peer of peers.slice(0, count)) peer.stableSlot = replica.lastSlot;
+    await pass(200);
+  };
+  return { replica, healing, says, pass, members, peers, catchUp };
 }
 
 function ignore(): void {

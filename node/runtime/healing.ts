@@ -6,14 +6,16 @@
  * Healing ends at once when the missing records arrive, or signed records that replace them. Otherwise members must
  * vouch that nothing is missing, by having the same root. A single member could lie, so a majority must vouch. A member
  * that is healing itself cannot vouch: it may have lost the same records.
+ *
+ * Under steady writes the roots are never equal. A member then vouches when version vectors show that both sides have
+ * caught up with each other (sync/stability.ts).
  */
 import { NodeHealingError } from '../errors.ts';
 import type { Clock, Logger, StoreFault } from '../ports.ts';
 import type { LatticeEvent, LinkState } from '../protocol/events.ts';
-import type { Digest, NodeId } from '../protocol/ids.ts';
+import type { NodeId } from '../protocol/ids.ts';
 import type { Loss } from '../protocol/state/loss.ts';
-import type { StateView } from '../protocol/read-view.ts';
-import type { VersionVector } from '../protocol/state/version-vector.ts';
+import type { PeerReport, StateView } from '../protocol/read-view.ts';
 import { describeFault } from './restore.ts';
 
 /**
@@ -30,17 +32,20 @@ const ABSENT_COUNT_MS = 30_000;
 const VOUCHING_MIN = 2;
 /** If the store lost its list of members, the node waits this long for them. A guess: links are up after 2 s. */
 const STRANGERS_MS = 3_000;
+/**
+ * How often both sides must catch up. The first round may fetch many pages, and misses a key that is overwritten
+ * between two of them. The second round fetches the new value.
+ */
+const ROUNDS = 2;
+
+interface Member extends Pick<PeerReport, 'id' | 'root' | 'isHealing' | 'seen' | 'stableSlot'> {
+  readonly p2p: { readonly state: LinkState };
+  readonly http: { readonly state: LinkState };
+}
 
 export interface HealingModules {
   readonly state: StateView;
-  readonly peers: () => readonly {
-    readonly id: NodeId;
-    readonly root: Digest | null;
-    readonly isHealing: boolean | null;
-    readonly seen: VersionVector | null;
-    readonly p2p: { readonly state: LinkState };
-    readonly http: { readonly state: LinkState };
-  }[];
+  readonly peers: () => readonly Member[];
   /** members that count, this one excluded */
   readonly others: () => number;
   /** resolves with true once everything is durable */
@@ -58,8 +63,10 @@ export class Healing {
   #reason: string | null;
   #cancel: () => void = () => {};
   #isEnding = false;
-  /** members that had our root since the start, and had seen all that is missing */
+  /** members that had our root or caught up since the start, and had seen all that is missing */
   readonly #vouching = new Set<NodeId>();
+  /** by member: the finished rounds, and our last slot when the current one began */
+  readonly #rounds = new Map<NodeId, { readonly done: number; readonly slot: number }>();
   readonly #since: number;
 
   /** @param lost what the store lost; null: there is nothing to heal */
@@ -74,7 +81,7 @@ export class Healing {
       lost === null
         ? null
         : `the store lost records (${told(lost.faults)}); waiting for a member that has them, ` +
-          'or for most members to have the same root';
+          'or for most members to confirm that nothing is missing';
   }
 
   /** What the store lost; null: nothing. */
@@ -128,9 +135,11 @@ export class Healing {
     if (loss === null || loss.isMadeGoodIn(state)) return true;
     const root = state.root();
     const there = peers().filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
-    for (const { id, isHealing, root: theirs, seen } of there) {
-      const hasAll = isHealing === false && (id === equal || theirs === root);
-      if (hasAll && loss.isVouchedFor(state, seen)) this.#vouching.add(id);
+    for (const member of there) {
+      const { id, isHealing, root: theirs, seen } = member;
+      const isEqual = isHealing === false && (id === equal || theirs === root);
+      const rounds = this.#countRounds(member, loss);
+      if (rounds >= ROUNDS || (isEqual && loss.isVouchedFor(state, seen))) this.#vouching.add(id);
     }
     const waitedMs = clock.monotonicMs() - this.#since;
     if (loss.seen === null && waitedMs < STRANGERS_MS) return false;
@@ -138,6 +147,16 @@ export class Healing {
     const others = waitedMs < ABSENT_COUNT_MS ? Math.max(known, there.length) : there.length;
     // seam: enough-vouch
     return this.#vouching.size > others / 2 && this.#vouching.size >= Math.min(VOUCHING_MIN, known);
+  }
+
+  /** @returns how often in a row both sides have caught up, while the member was sound and had seen what is missing */
+  #countRounds({ id, isHealing, seen, stableSlot }: Member, loss: Loss): number {
+    const { state } = this.#modules;
+    const round = isHealing === false ? this.#rounds.get(id) : undefined;
+    if (round !== undefined && stableSlot <= round.slot) return round.done;
+    const done = round !== undefined && loss.isVouchedFor(state, seen) ? round.done + 1 : 0;
+    this.#rounds.set(id, { done, slot: state.lastSlot });
+    return done;
   }
 
   /** First the recovered records become durable, then the store forgets the loss, then the node serves. */

@@ -5,7 +5,7 @@
  * vector from before the loss, and how many records are missing. Then the loss is repaired in one of two ways:
  *
  *   - The missing records come back, or records that replace them, from any member.
- *   - A member that lost nothing has the same root and has seen everything that is still missing.
+ *   - A member that lost nothing has the same records and has seen everything that is still missing.
  */
 import { ByteReader, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../ids.ts';
@@ -45,7 +45,7 @@ export class Loss {
     return back.count >= records && dots.every((dot) => !seen.has(dot) || back.has(dot));
   }
 
-  /** @param member version vector of a member that lost nothing and has the same root; null when it sent none */
+  /** @param member version vector of a member that lost nothing and has the same records; null when it sent none */
   isVouchedFor(replica: Pick<Replica, 'vector' | 'recordsOf'>, member: VersionVector | null): boolean {
     const { seen, sound } = this.#facts;
     if (seen === null) return true;
