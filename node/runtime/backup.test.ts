@@ -7,7 +7,14 @@ import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import { BACKUP_KNOBS, writeBackup } from './backup.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 
-const KNOBS = { ...BACKUP_KNOBS, pageBytes: 2_000, lastKeys: 10, laterKeys: 20, waitingKeys: 40 };
+const KNOBS = {
+  ...BACKUP_KNOBS,
+  pageBytes: 2_000,
+  lastKeys: 10,
+  laterKeys: 20,
+  waitingKeys: 40,
+  stalledPages: 20,
+};
 
 it('ends whole although far more keys change during the walk than may wait', async () => {
   const { core, backup, write } = await nodeWith(600);
@@ -22,11 +29,14 @@ it('ends whole although far more keys change during the walk than may wait', asy
   expect(readBackup(Buffer.concat(pieces)).note.root).toBe(rootAtEnd);
 });
 
-it('gives up on a reader that is slower than the writers', async () => {
+it.each([
+  ['add keys', (round: number) => `new/${round}`],
+  ['overwrite the same keys', () => 'old'],
+])('gives up on a reader that is slower than writers who %s', async (_what, prefixOf) => {
   const { backup, write } = await nodeWith(100);
   const read = async (): Promise<void> => {
     for (let round = 0; round < 100 && (await backup.next()).done !== true; round += 1)
-      await write(Array.from({ length: 30 }, (_, i) => `new/${round}/${i}`));
+      await write(Array.from({ length: 30 }, (_, i) => `${prefixOf(round)}/${i}`));
   };
   await expect(read()).rejects.toThrow('slower than the writers');
 });

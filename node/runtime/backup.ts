@@ -36,6 +36,11 @@ export const BACKUP_KNOBS = {
   laterKeys: 50_000,
   /** Limit on waiting changed keys, about 20 MB. Above it, the backup fails: its reader is slower than the writers. */
   waitingKeys: 100_000,
+  /**
+   * The backup also fails after this many pages, about 250 MB, without a new low of waiting keys. Writers who overwrite
+   * the same keys never reach `waitingKeys`. A guess; raising it lets a backup outlast longer bursts.
+   */
+  stalledPages: 2_000,
 };
 
 /**
@@ -58,8 +63,12 @@ export async function* writeBackup(
     for (const key of keys) changed.add(key);
   });
   async function* tellChanged(keysLeft: number): AsyncGenerator<Uint8Array, void, undefined> {
+    let fewest = Infinity;
+    let stalled = 0;
     while (changed.size > keysLeft) {
-      if (changed.size > knobs.waitingKeys)
+      stalled = changed.size < fewest ? 0 : stalled + 1;
+      fewest = Math.min(fewest, changed.size);
+      if (changed.size > knobs.waitingKeys || stalled > knobs.stalledPages)
         throw new Error('the reader of the backup is slower than the writers');
       yield tellAnew(writer, state, changed, knobs.pageBytes);
       await new Promise<void>((resolve) => setImmediate(resolve));
