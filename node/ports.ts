@@ -305,6 +305,8 @@ export interface PeerStatus {
   readonly p2p: LinkStatus;
   readonly http: LinkStatus;
   readonly root: Digest | null;
+  /** see `PeerReport` */
+  readonly stableSlot: number;
 }
 
 export interface NodeStatus {

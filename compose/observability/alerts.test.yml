@@ -72,6 +72,12 @@ tests:
     input_series:
       - series: 'aethel_unequal_peers{instance="a",job="aethel"}'
         values: '1 1 0 1x20'
+      - series: 'aethel_confirmed_records{instance="a",job="aethel"}'
+        values: '500+1x23'
+      - series: 'aethel_unequal_peers{instance="busy",job="aethel"}'
+        values: '2x23'
+      - series: 'aethel_confirmed_records{instance="busy",job="aethel"}'
+        values: '0+600x23'
     alert_rule_test:
       - { eval_time: 12m, alertname: AethelStatesDiffer }
       - eval_time: 14m
@@ -80,7 +86,7 @@ tests:
           - exp_labels: { severity: warning, instance: a, job: aethel }
             exp_annotations:
               summary: 'a and other members have had different states for ten minutes'
-              description: 'Under steady writes this can be normal. Otherwise something keeps records from spreading.'
+              description: 'A member is away, or something keeps records from spreading.'
 
   - name: AethelStateNearlyFull
     interval: 1m

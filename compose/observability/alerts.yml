@@ -42,12 +42,13 @@ groups:
           description: GET /ready at this node gives the whole reason.
 
       - alert: AethelStatesDiffer
-        expr: min_over_time(aethel_unequal_peers[5m]) > 0
+        # Roots always differ under steady writes. That is fine while all peers confirm over one record a second.
+        expr: min_over_time(aethel_unequal_peers[5m]) > 0 unless delta(aethel_confirmed_records[5m]) > 300
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} and other members have had different states for ten minutes'
-          description: Under steady writes this can be normal. Otherwise something keeps records from spreading.
+          description: A member is away, or something keeps records from spreading.
 
       - alert: AethelStateNearlyFull
         expr: aethel_state_bytes / aethel_state_bytes_max > 0.85

@@ -83,6 +83,7 @@ it('tells why the node is not ready, who counts, and how full the state is', asy
   expect(text).toContain('aethel_zone_members{zone="b",state="reachable"} 0');
   expect(text).toContain('aethel_state_siblings 2');
   expect(text).toContain('aethel_unequal_peers 1');
+  expect(text).toContain('aethel_confirmed_records 4');
   expect(text).toContain('aethel_state_bytes{in="store"} 6');
   expect(text).toContain('aethel_state_bytes_max{in="memory"} 9');
   expect(text).not.toContain('aethel_state_bytes_max{in="store"}');
@@ -204,6 +205,7 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
       p2p: { state: 'dead', lastHeardMs: null, rttMs: null },
       http: { state: 'alive', lastHeardMs, rttMs: 1 },
       root: 'b'.repeat(64) as Digest,
+      stableSlot: 4,
     })),
     members: {
       admitted: null,

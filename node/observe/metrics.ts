@@ -186,6 +186,11 @@ export class NodeMetrics {
     'Peers whose root differed from ours when they were last heard',
     [],
   );
+  readonly #confirmed = this.#gauge(
+    'aethel_confirmed_records',
+    'Records ever stored here that the slowest peer has confirmed',
+    [],
+  );
   readonly #evidence = this.#gauge(
     'aethel_evidence_age_seconds',
     'Age of the newest evidence over a lung; absent while there is none',
@@ -319,6 +324,10 @@ export class NodeMetrics {
     this.#keys.set(status.size);
     this.#siblings.set(status.siblings);
     this.#unequal.set(status.peers.filter(({ root }) => root !== null && root !== status.root).length);
+    const slots = status.peers
+      .filter(({ peerId, root }) => root !== null && (status.members.activeView?.includes(peerId) ?? true))
+      .map(({ stableSlot }) => stableSlot);
+    this.#confirmed.set(slots.length === 0 ? 0 : Math.min(...slots));
     this.#warnings.set(status.warnings.length);
     this.#members.set({ state: 'counted' }, status.members.counted);
     // A member that stopped on purpose is silent too, but soon stops counting.

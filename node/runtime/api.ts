@@ -295,6 +295,7 @@ function peerStatus(peer: PeerReport, zone: string | null, url: string | null, n
     p2p: linkStatus(peer.p2p, now),
     http: linkStatus(peer.http, now),
     root: peer.root,
+    stableSlot: peer.stableSlot,
   };
 }
 

@@ -221,6 +221,7 @@ export class FakeLattice implements LatticeApi {
           url: 'http://127.0.0.1:8001',
           p2p: { state: 'alive', lastHeardMs: 12, rttMs: 1.5 },
           http: { state: 'unknown', lastHeardMs: null, rttMs: null },
+          stableSlot: 0,
           root: null,
         },
       ],
