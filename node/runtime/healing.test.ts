@@ -79,13 +79,34 @@ describe('a damaged node whose root never equals that of a member', () => {
   });
 });
 
-function damaged() {
+describe('a damaged node whose members each missed an overwritten record', () => {
+  it.each([
+    { missed: [2, 3, 4, 5], serves: true },
+    { missed: [2, 3, 4, 2], serves: false },
+  ])('needs a majority for each record: $missed', async ({ missed, serves }) => {
+    const all = [1, 2, 3, 4, 5];
+    const { pass, says, healing, peers } = damaged(vectorOf(all));
+    for (const [member, peer] of peers.entries()) {
+      peer.seen = vectorOf(all.filter((sequence) => sequence !== missed[member]));
+      says(member, 'ours');
+    }
+    await pass(200);
+    expect(healing.reason === null).toBe(serves);
+  });
+});
+
+function vectorOf(sequences: readonly number[]): VersionVector {
+  const vector = new VersionVector();
+  for (const sequence of sequences) vector.add({ ...LOST.dot, sequence });
+  return vector;
+}
+
+/** @param seen the node's version vector from before the loss */
+function damaged(seen = vectorOf([LOST.dot.sequence])) {
   const identity = testIdentity(9);
   const self = identity.id;
   const sign = (bytes: Uint8Array): Uint8Array => identity.sign(bytes);
   const replica = new Replica({ self, sign, sketchSalt: TEST_SALT }, REPLICA_DEFAULTS);
-  const seen = new VersionVector();
-  seen.add(LOST.dot);
   const loss = new Loss({ seen, sound: new VersionVector(), records: 1, dots: [] });
   const link = { state: 'alive', lastHeardMs: 0, rttMs: 1 } as const;
   const peers = ids.map((id) => ({

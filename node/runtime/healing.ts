@@ -5,7 +5,8 @@
  *
  * Healing ends at once when the missing records arrive, or signed records that replace them. Otherwise members must
  * vouch that nothing is missing, by having the same root. A single member could lie, so a majority must vouch. A member
- * that is healing itself cannot vouch: it may have lost the same records.
+ * that is healing itself cannot vouch: it may have lost the same records. The majority is counted for each missing dot,
+ * because a member that was once away has never seen the records that were overwritten meanwhile.
  *
  * Under steady writes the roots are never equal. A member then vouches when version vectors show that both sides have
  * caught up with each other (sync/stability.ts).
@@ -16,6 +17,7 @@ import type { LatticeEvent, LinkState } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { Loss } from '../protocol/state/loss.ts';
 import type { PeerReport, StateView } from '../protocol/read-view.ts';
+import { VersionVector } from '../protocol/state/version-vector.ts';
 import { describeFault } from './restore.ts';
 
 /**
@@ -32,15 +34,18 @@ const ABSENT_COUNT_MS = 30_000;
 const VOUCHING_MIN = 2;
 /** If the store lost its list of members, the node waits this long for them. A guess: links are up after 2 s. */
 const STRANGERS_MS = 3_000;
-/**
- * How often both sides must catch up. The first round may fetch many pages, and misses a key that is overwritten
- * between two of them. The second round fetches the new value.
- */
-const ROUNDS = 2;
 
 interface Member extends Pick<PeerReport, 'id' | 'root' | 'isHealing' | 'seen' | 'stableSlot'> {
   readonly p2p: { readonly state: LinkState };
   readonly http: { readonly state: LinkState };
+}
+
+/** One round of catching up with a member. */
+interface Round {
+  /** our last slot when it began */
+  readonly slot: number;
+  /** the missing dots that the member had not seen then; null in the first round */
+  readonly unseen: VersionVector | null;
 }
 
 export interface HealingModules {
@@ -63,10 +68,9 @@ export class Healing {
   #reason: string | null;
   #cancel: () => void = () => {};
   #isEnding = false;
-  /** members that had our root or caught up since the start, and had seen all that is missing */
-  readonly #vouching = new Set<NodeId>();
-  /** by member: the finished rounds, and our last slot when the current one began */
-  readonly #rounds = new Map<NodeId, { readonly done: number; readonly slot: number }>();
+  /** members that had our root or caught up since the start, each with the missing dots that it had not seen */
+  readonly #vouching = new Map<NodeId, VersionVector>();
+  readonly #rounds = new Map<NodeId, Round>();
   readonly #since: number;
 
   /** @param lost what the store lost; null: there is nothing to heal */
@@ -138,25 +142,31 @@ export class Healing {
     for (const member of there) {
       const { id, isHealing, root: theirs, seen } = member;
       const isEqual = isHealing === false && (id === equal || theirs === root);
-      const rounds = this.#countRounds(member, loss);
-      if (rounds >= ROUNDS || (isEqual && loss.isVouchedFor(state, seen))) this.#vouching.add(id);
+      const unseen = isEqual ? loss.unseenBy(state, seen) : this.#catchUp(member, loss);
+      if (unseen !== null) this.#vouching.set(id, common(unseen, this.#vouching.get(id) ?? unseen));
     }
     const waitedMs = clock.monotonicMs() - this.#since;
     if (loss.seen === null && waitedMs < STRANGERS_MS) return false;
     const known = this.#modules.others();
     const others = waitedMs < ABSENT_COUNT_MS ? Math.max(known, there.length) : there.length;
+    const need = Math.max(Math.floor(others / 2) + 1, Math.min(VOUCHING_MIN, known));
     // seam: enough-vouch
-    return this.#vouching.size > others / 2 && this.#vouching.size >= Math.min(VOUCHING_MIN, known);
+    return isEachSeen([...this.#vouching.values()], need);
   }
 
-  /** @returns how often in a row both sides have caught up, while the member was sound and had seen what is missing */
-  #countRounds({ id, isHealing, seen, stableSlot }: Member, loss: Loss): number {
+  /**
+   * Both sides must catch up twice while the member is sound. The first round may fetch many pages, and misses a key
+   * that is overwritten between two of them. The second round fetches the new value.
+   *
+   * @returns `Round.unseen` if a round has just ended, else null
+   */
+  #catchUp({ id, isHealing, seen, stableSlot }: Member, loss: Loss): VersionVector | null {
     const { state } = this.#modules;
     const round = isHealing === false ? this.#rounds.get(id) : undefined;
-    if (round !== undefined && stableSlot <= round.slot) return round.done;
-    const done = round !== undefined && loss.isVouchedFor(state, seen) ? round.done + 1 : 0;
-    this.#rounds.set(id, { done, slot: state.lastSlot });
-    return done;
+    if (round !== undefined && stableSlot <= round.slot) return null;
+    const unseen = round === undefined ? null : loss.unseenBy(state, seen);
+    this.#rounds.set(id, { slot: state.lastSlot, unseen });
+    return round?.unseen ?? null;
   }
 
   /** First the recovered records become durable, then the store forgets the loss, then the node serves. */
@@ -180,6 +190,25 @@ export class Healing {
       this.#isEnding = false;
     }
   }
+}
+
+/** Whether at least `need` members have seen each dot. @param unseen the dots that each member has not seen */
+function isEachSeen(unseen: readonly VersionVector[], need: number): boolean {
+  if (unseen.length < need) return false;
+  /** at position n: the dots that more than n members have not seen */
+  const levels = Array.from({ length: unseen.length - need + 1 }, () => new VersionVector());
+  for (let dots of unseen) {
+    for (const level of levels) {
+      const again = common(dots, level);
+      level.join(dots);
+      dots = again;
+    }
+  }
+  return levels.at(-1)?.size === 0;
+}
+
+function common(a: VersionVector, b: VersionVector): VersionVector {
+  return a.without(a.without(b));
 }
 
 /** Faults named in an answer. Further ones are counted; the log names all. */

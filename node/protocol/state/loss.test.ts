@@ -48,14 +48,14 @@ describe('a loss', () => {
     const { replica, loss } = damaged({ seen: [1, 2], sound: [1], records: null });
     replica.merge(record(2), NOW);
     expect(loss.isMadeGoodIn(replica)).toBe(false);
-    expect(loss.isVouchedFor(replica, null)).toBe(true);
+    expect(loss.unseenBy(replica, null).count).toBe(0);
   });
 
   it('is vouched for only by a member that has seen everything that is missing', () => {
     const { replica, loss } = damaged({ seen: [1, 2, 3], sound: [1], records: 2 });
-    expect(loss.isVouchedFor(replica, vectorOf([1, 2]))).toBe(false);
-    expect(loss.isVouchedFor(replica, vectorOf([2, 3]))).toBe(true);
-    expect(loss.isVouchedFor(replica, null)).toBe(false);
+    expect(loss.unseenBy(replica, vectorOf([1, 2])).count).toBeGreaterThan(0);
+    expect(loss.unseenBy(replica, vectorOf([2, 3])).count).toBe(0);
+    expect(loss.unseenBy(replica, null).count).toBeGreaterThan(0);
   });
 });
 

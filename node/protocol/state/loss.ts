@@ -5,14 +5,14 @@
  * vector from before the loss, and how many records are missing. Then the loss is repaired in one of two ways:
  *
  *   - The missing records come back, or records that replace them, from any member.
- *   - A member that lost nothing has the same records and has seen everything that is still missing.
+ *   - Members that lost nothing have the same records and have seen what is still missing, so it was replaced.
  */
 import { ByteReader, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../ids.ts';
 import { LOSS_LOOKUPS_MAX } from './knobs.ts';
 import type { Dot } from './record.ts';
 import type { Replica } from './replica.ts';
-import type { VersionVector } from './version-vector.ts';
+import { VersionVector } from './version-vector.ts';
 
 export interface LossFacts {
   /** the version vector from before the loss; null when it is lost too */
@@ -45,12 +45,16 @@ export class Loss {
     return back.count >= records && dots.every((dot) => !seen.has(dot) || back.has(dot));
   }
 
-  /** @param member version vector of a member that lost nothing and has the same records; null when it sent none */
-  isVouchedFor(replica: Pick<Replica, 'vector' | 'recordsOf'>, member: VersionVector | null): boolean {
+  /**
+   * The dots that are still missing here, and that this member cannot vouch for.
+   *
+   * @param member version vector of a member that lost nothing and has the same records; null when it sent none
+   */
+  unseenBy(replica: Pick<Replica, 'vector' | 'recordsOf'>, member: VersionVector | null): VersionVector {
     const { seen, sound } = this.#facts;
-    if (seen === null) return true;
+    if (seen === null) return new VersionVector();
     const open = seen.without(sound).without(this.#back(seen, replica)).without(replica.vector);
-    return open.count === 0 || (member !== null && open.isWithin(member));
+    return member === null ? open : open.without(member);
   }
 
   /** Dots of the loss that came back, or that new records replace. */
