@@ -8,11 +8,13 @@ const WRITE_EVERY_MS = 25;
 const DELETED = Array.from({ length: 150 }, (_, i) => `deleted/${i}`);
 
 describe.each([
-  { lung: 'p2p', seed: 1 },
-  { lung: 'p2p', seed: 2 },
-  { lung: 'http', seed: 1 },
-  { lung: 'http', seed: 2 },
-])('a member restored from a backup ($lung, seed $seed)', ({ lung, seed }) => {
+  { lung: 'p2p', seed: 1, downMs: 0 },
+  { lung: 'p2p', seed: 2, downMs: 0 },
+  { lung: 'http', seed: 1, downMs: 0 },
+  { lung: 'http', seed: 2, downMs: 0 },
+  // Requests fail while it is down, so the others ask it for short replies afterwards.
+  { lung: 'http', seed: 1, downMs: 5_000 },
+])('a member restored from a backup ($lung, seed $seed, down for $downMs ms)', ({ lung, seed, downMs }) => {
   it('drops the values that were deleted since', () => {
     const { world, a, c, writeFor } = distant(seed);
     const writeAll = (value: string | null): void => {
@@ -28,7 +30,9 @@ describe.each([
     writeAll(null);
     expect(a.core.state.tombstoneCount).toBe(0);
     world.rule = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
+    writeFor(downMs);
     c.kill();
+    writeFor(downMs);
     c.restore(backup);
     c.start();
     expect(served()).toBe(DELETED.length);

@@ -6,12 +6,13 @@
  * that was collected. If the record still lives here when the session ends, the caller decides whether to drop it.
  */
 import type { RecordId } from '../ids.ts';
+import { ListBytes } from '../record-list.ts';
 import type { Replica } from '../state/replica.ts';
 import { RECORD_LIMITS, type SignedRecord } from '../state/record.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
 import { takeRecords } from './answer.ts';
 import { ALL_FREIGHT, type Freight } from './freight.ts';
-import type { TransferLimits } from './knobs.ts';
+import { LINE_MIN, type TransferLimits } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 
 export class Transfers {
@@ -28,6 +29,8 @@ export class Transfers {
     readonly push: number;
     readonly records: readonly SignedRecord[];
   } | null = null;
+  /** the last reply: how many wanted records it answered, and their bytes */
+  #last = { answered: 0, bytes: 0 };
   /** a record was not sent or not taken: it may have replaced one that the peer no longer lists */
   hasGaps = false;
   /** live here, seen by the peer and replaced there */
@@ -68,15 +71,10 @@ export class Transfers {
   next(replica: Replica): (SyncRequest & { type: 'transfer' }) | null {
     this.#withhold(replica);
     if (this.#isEmpty) return null;
-    const { pull, push: pushMax } = this.#freight;
-    // The sizes of the wanted records are unknown. If replies must be short, assume the maximum size for each.
-    const isShort = pull < ALL_FREIGHT.pull;
-    const wantMax = isShort
-      ? Math.max(1, Math.min(this.#limits.wantMax, Math.floor(pull / RECORD_LIMITS.valueBytesMax)))
-      : this.#limits.wantMax;
+    const wantMax = Math.min(this.#limits.wantMax, this.#fitting());
     const want = this.#want.slice(0, wantMax);
     const wantShort = this.#wantShort.slice(0, wantMax - want.length);
-    const bytesMax = Math.min(this.#limits.pushBytesMax, pushMax);
+    const bytesMax = Math.min(this.#limits.pushBytesMax, this.#freight.push);
     const { taken: records, answered: push } = takeRecords(recordsIn(this.#push, replica), bytesMax);
     this.#asking = { want: want.length, short: wantShort.length, push, records };
     return { type: 'transfer', root: replica.root(), want, wantShort, records };
@@ -95,6 +93,8 @@ export class Transfers {
     this.#want.splice(0, ofIds);
     this.#wantShort.splice(0, answered - ofIds);
     this.#push.splice(0, asking.push);
+    const list = new ListBytes();
+    this.#last = { answered, bytes: records.reduce((sum, record) => sum + list.add(record), 0) };
     this.pulled += records.length;
     this.pushed += asking.records.length - covered.length;
     if (records.length < answered) this.hasGaps = true;
@@ -104,6 +104,18 @@ export class Transfers {
       this.absent.push(record.id);
     }
     return null;
+  }
+
+  /**
+   * How many records fit into a reply. Their sizes are unknown, so if replies must be short, the first request assumes
+   * the maximum size. The count then doubles while the replies have room, unless long messages were cut off.
+   */
+  #fitting(): number {
+    const { pull } = this.#freight;
+    if (pull >= ALL_FREIGHT.pull) return Infinity;
+    const { answered, bytes } = this.#last;
+    const likely = pull < LINE_MIN ? 0 : answered * Math.min(2, pull / bytes);
+    return Math.floor(Math.max(1, pull / RECORD_LIMITS.valueBytesMax, likely));
   }
 
   /** Leaves records that would not arrive, or not be taken, to another session. */
