@@ -83,6 +83,8 @@ export interface ReconcilerModules {
     readonly dots: VersionVector;
     readonly hasCrowdedOut: boolean;
     forgetCrowdedOut(): void;
+    noteCleared(id: NodeId): void;
+    isCleared(id: NodeId): boolean;
   };
   /** others may lack what a session taught us */
   readonly announce: (records: readonly SignedRecord[], from: NodeId) => void;
@@ -220,13 +222,9 @@ export class Reconciler {
     const peer = this.#counterparts.get(id);
     if (peer === undefined) return;
     peer.root = root;
-    const { replica, refusals } = this.#modules;
+    const { replica } = this.#modules;
     if (root !== replica.root()) return this.#noteUnlikeRoot(peer);
-    // A member that is just as full has our root too, so one equal root does not show that nothing is missing.
-    if (refusals.hasCrowdedOut && this.#areAllEqual(root)) {
-      refusals.forgetCrowdedOut();
-      this.retryAll();
-    }
+    this.#endShortage();
     if (peer.equalSlot < replica.lastSlot) peer.settled.hearEqual(replica.vector, root);
     peer.equalSlot = replica.lastSlot;
     peer.stability.hearEqual(replica.lastSlot);
@@ -244,12 +242,16 @@ export class Reconciler {
     stability.hearUnlike(replica, settled);
   }
 
-  /** Whether every member that a lung reaches has this root. */
-  #areAllEqual(root: Digest): boolean {
-    const { reach } = this.#modules;
-    return [...this.#counterparts.values()].every(
-      (peer) => peer.root === root || reach.lungFor(peer.id) === null,
-    );
+  /** Forgets what had no room, once no reachable neighbour has it. One is not enough: it may be just as full. */
+  #endShortage(): void {
+    const { reach, replica, refusals, isNeighbour } = this.#modules;
+    if (!refusals.hasCrowdedOut) return;
+    for (const { id, root } of this.#counterparts.values()) {
+      const mayHaveMore = root !== replica.root() && !refusals.isCleared(id);
+      if (mayHaveMore && isNeighbour(id) && reach.lungFor(id) !== null) return;
+    }
+    refusals.forgetCrowdedOut();
+    this.retryAll();
   }
 
   /** A peer may have seen writes of ours that we do not remember: then our store is a restored backup. */
@@ -268,7 +270,9 @@ export class Reconciler {
     const peer = this.#counterparts.get(id);
     if (peer === undefined) return;
     peer.askedAt = this.#modules.step.now;
-    if (question?.type === 'sketch' || question?.type === 'compare') peer.full.note(peer.askedAt);
+    const isComparing = question?.type === 'sketch' || question?.type === 'compare';
+    // Only our own comparison shows whether the member still has the records that had no room here.
+    if (isComparing && !this.#modules.refusals.hasCrowdedOut) peer.full.note(peer.askedAt);
     if (question?.type !== 'delta') return;
     const lacking = question.vector.without(this.#modules.replica.vector).without(peer.settled.pulled);
     peer.isAhead = lacking.count > this.#knobs.fetchMin;
@@ -446,7 +450,11 @@ export class Reconciler {
     this.#modules.announce(session.learnt, id);
     const peer = this.#counterparts.get(id);
     if (peer !== undefined) {
-      if (failure === null && ['sketch', 'descent'].includes(session.rung)) peer.full.note(at);
+      if (failure === null && ['sketch', 'descent'].includes(session.rung)) {
+        peer.full.note(at);
+        if (!session.transfers.hasRefused) this.#modules.refusals.noteCleared(id);
+        this.#endShortage();
+      }
       // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
       const isWaiting = session.start.isShrinking?.() === true;

@@ -126,6 +126,7 @@ export class Session {
   /** A record was refused here. It may have replaced one that the peer no longer lists, so nothing is dropped. */
   noteGap(): void {
     this.transfers.hasGaps = true;
+    this.transfers.hasRefused = true;
     this.#delta.hasGaps = true;
   }
 

@@ -33,6 +33,8 @@ export class Transfers {
   #last = { answered: 0, bytes: 0 };
   /** a record was not sent or not taken: it may have replaced one that the peer no longer lists */
   hasGaps = false;
+  /** the peer has a record that is refused here */
+  hasRefused = false;
   /** live here, seen by the peer and replaced there */
   readonly absent: RecordId[] = [];
   pulled = 0;
@@ -122,6 +124,7 @@ export class Transfers {
   #withhold(replica: Replica): void {
     const { isUnwanted, isUnwantedShort, mayPush } = this.#freight;
     const before = this.#want.length + this.#wantShort.length + this.#push.length;
+    this.hasRefused ||= this.#want.some(isUnwanted) || this.#wantShort.some(isUnwantedShort);
     this.#want = this.#want.filter((id) => !isUnwanted(id));
     this.#wantShort = this.#wantShort.filter((short) => !isUnwantedShort(short));
     this.#push = this.#push.filter((id) => {

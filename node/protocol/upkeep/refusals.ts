@@ -3,7 +3,7 @@
  * They are not requested again until they can be accepted. Otherwise a member with a wrong clock, or with more room,
  * would send the same megabytes in every session. Waiting tombstones cause an earlier request (`REFUSED_RETRY_MS`).
  */
-import type { RecordId } from '../ids.ts';
+import type { NodeId, RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
 import { VersionVector } from '../state/version-vector.ts';
@@ -23,6 +23,8 @@ export class Refusals {
   #dots = new VersionVector();
   /** dots for which there was no room, including records that are not remembered */
   #crowdedOut = new VersionVector();
+  /** members that have none of those records any more */
+  readonly #cleared = new Set<NodeId>();
   /** when the first refused record becomes acceptable */
   #nextFrom = Infinity;
 
@@ -56,6 +58,7 @@ export class Refusals {
 
   /** Notes a record that there is no room for. @returns whether it is new */
   noteCrowdedOut(record: SignedRecord, short: ShortId): boolean {
+    this.#cleared.clear();
     const isNew = !this.#crowdedOut.has(record.dot);
     const { authorCount, size } = this.#crowdedOut;
     const isAuthorKept = authorCount < REFUSED_AUTHORS_MAX || this.#crowdedOut.last(record.dot.author) > 0;
@@ -70,6 +73,15 @@ export class Refusals {
   /** Something is missing here because there was no room. */
   get hasCrowdedOut(): boolean {
     return this.#crowdedOut.count > 0;
+  }
+
+  /** A full comparison found no refused record at this member. That holds until the next one is crowded out. */
+  noteCleared(id: NodeId): void {
+    if (this.hasCrowdedOut) this.#cleared.add(id);
+  }
+
+  isCleared(id: NodeId): boolean {
+    return this.#cleared.has(id);
   }
 
   /** There is room again, or nothing is missing any more. */

@@ -1,0 +1,56 @@
+/** Members that are too full to ask for refused records again, and whose clients never pause. */
+import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import { makeHosts } from './cluster.ts';
+import type { Host } from './host.ts';
+import { topologyOf } from './topology.ts';
+import { World, WORLD_DEFAULTS } from './world.ts';
+
+const WRITE_EVERY_MS = 25;
+
+it('members stop missing refused values that were deleted, and collect the tombstones', () => {
+  const { world, hosts } = refusing();
+  for (const host of hosts) write(host, `extra/${host.number}`, null);
+  const isOver = ({ core }: Host): boolean => !core.room().isShort && core.state.tombstoneCount === 0;
+  expect(world.pollUntil(() => hosts.every(isOver), world.now + 30_000, 1_000)).toBe(true);
+}, 60_000);
+
+it('members keep missing a refused value while one member has it', () => {
+  const { world, hosts } = refusing();
+  write(hosts[0], 'extra/0', null);
+  const isAnyContent = (): boolean => hosts.slice(1).some(({ core }) => !core.room().isShort);
+  expect(world.runUntil(isAnyContent, world.now + 15_000)).toBe(false);
+}, 60_000);
+
+/** Three members at 95 % of their quota. Each has written 3 % more, and has refused what the others wrote. */
+function refusing(): { readonly world: World; readonly hosts: readonly Host[] } {
+  const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [60, 70] } as const;
+  const world = new World({ quality: { p2p: far, http: far }, seed: 1 });
+  const hosts = makeHosts(world, {
+    seed: 1,
+    hosts: Array.from({ length: 3 }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    topology: topologyOf(1, 3, null),
+    wire: false,
+    core: { ...CORE_DEFAULTS, storeBytesMax: 150_000 },
+    sabotage: {},
+    watch: null,
+    keepsEvents: false,
+  });
+  for (const host of hosts) host.start();
+  world.runTo(5_000);
+  for (const host of hosts) write(host, `base/${host.number}`, 47_000);
+  const overwrite = (n: number): void => {
+    write(hosts[n % 3], `hot/${n % 3}`, 1);
+    world.after(WRITE_EVERY_MS, () => overwrite(n + 1));
+  };
+  overwrite(0);
+  world.runTo(6_000);
+  for (const host of hosts) write(host, `extra/${host.number}`, 4_000);
+  world.runTo(7_000);
+  expect(hosts.map(({ core }) => core.room().isShort)).toEqual([true, true, true]);
+  return { world, hosts };
+}
+
+/** @param bytes null deletes */
+function write(host: Host | undefined, key: string, bytes: number | null): void {
+  host?.write([{ key, value: bytes === null ? null : JSON.stringify('x'.repeat(bytes)) }], () => {});
+}
