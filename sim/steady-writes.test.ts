@@ -59,6 +59,31 @@ it('members find two records with one sequence number', () => {
   expect([a.core.state.hasValue('other'), b.core.state.hasValue('one')]).toEqual([true, true]);
 }, 60_000);
 
+it('a member drops a tombstone that the others have collected, although sessions miss overwritten records', () => {
+  const { world, hosts, a, b, c } = distant(1);
+  const [asker = a, ...others] = hosts.toSorted((one, other) => (one.id < other.id ? -1 : 1));
+  const recordOf = (author: typeof a, value: string | null, ageMs: number) => {
+    const stamp = { wallMs: Math.floor(a.wallMs()) - ageMs, counter: 0 };
+    const fields = { key: 'cold', value, dot: { author: author.id, sequence: 1 }, context: [], stamp };
+    return signRecord(fields, (bytes) => author.signAs(bytes));
+  };
+  const [tombstone, value] = [recordOf(b, null, 1_000), recordOf(c, '1', 0)];
+  for (const host of hosts) host.plant([tombstone]);
+  world.runTo(world.now + 1_000);
+  const backup = asker.backup();
+  world.runTo(world.now + 20_000);
+  asker.kill();
+  asker.restore(backup);
+  asker.start();
+  for (const host of hosts) host.plant([value]);
+  expect(asker.core.state.live('cold')).toHaveLength(2);
+  for (let n = 0; n < 10_000 / WRITE_EVERY_MS; n += 1) {
+    others[n % 2]?.write([{ key: `hot/${n % 2}`, value: '1' }], () => {});
+    world.runTo(world.now + WRITE_EVERY_MS);
+  }
+  expect(hosts.map(({ core }) => core.state.live('cold').length)).toEqual([1, 1, 1]);
+}, 60_000);
+
 it('sessions repeat little of the gossip, also after a member has missed overwrites', () => {
   const { world, hosts, c, writeFor } = distant(1);
   c.kill();

@@ -442,7 +442,7 @@ export class Reconciler {
     const { peer: id, lung, at, roots } = session.start;
     this.#sessions.delete(id);
     exchanges.abandon(session);
-    if (failure === null && !session.transfers.hasGaps) this.#letGo(session);
+    if (failure === null && !session.transfers.hasRefused) this.#letGo(session);
     const [local, remote] = [replica.root(), session.peerRoot];
     const isEqual = remote === local;
     // Records that were carried may have been known: only a changed root says that the session helped.
@@ -485,6 +485,7 @@ export class Reconciler {
   /** Drops the records that the peer has replaced, if there is signed proof. */
   #letGo({ start, transfers }: Session): void {
     const disputed = this.concessions.concede(transfers.absent);
-    this.#counterparts.get(start.peer)?.disputes.hear(start.peer, disputed);
+    // The proof may be among the records that did not arrive.
+    if (!transfers.hasGaps) this.#counterparts.get(start.peer)?.disputes.hear(start.peer, disputed);
   }
 }
