@@ -31,6 +31,14 @@ describe('what shows that a record was replaced', () => {
     }
   });
 
+  it('is kept until the value is dropped, if a wrong clock gave the tombstone the lower stamp', () => {
+    const early = testRecord({ author: ada, value: null, sequence: 2, context: [value.dot], stamp: at(500) });
+    const replica = replicaOf();
+    for (const record of [value, early]) replica.merge(record, NOW);
+    const conceded = [early, value, early].map(({ id }) => replica.evidence.concede(id));
+    expect(conceded).toEqual([false, true, true]);
+  });
+
   it('is no dot in the version vector: what was lost comes back', () => {
     const replica = replicaOf();
     const vector = replicaOf();

@@ -75,12 +75,18 @@ export class Evidence {
     return this.#live.graves.of(key).filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX);
   }
 
-  /** Whether this is a tombstone that wins a conflict with a live value. Without it, the key would come back. */
+  /**
+   * Whether this is a tombstone that wins a conflict with a live value, or that replaces one despite a lower stamp.
+   * Without it, the value would stay.
+   */
   #hidesValue(record: SignedRecord): boolean {
     if (record.value !== null) return false;
     const live = this.#live.records.live(record.key);
     return live.some(
-      (one) => one.value !== null && compareRecords(record, one) > 0 && !isCovered(one, record),
+      (one) =>
+        one.value !== null &&
+        (compareRecords(record, one) > 0 || knows(record, one)) &&
+        !isCovered(one, record),
     );
   }
 }
