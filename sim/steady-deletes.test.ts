@@ -31,11 +31,37 @@ itInFull(
   120_000,
 );
 
-function steady(): { readonly world: World; readonly hosts: readonly Host[] } {
+itInFull.each([
+  { missedMs: 0, withinMs: 25_000 },
+  { missedMs: 3_000, withinMs: 60_000 },
+])(
+  'collects them where not all members are neighbours, and one has missed $missedMs ms of overwrites',
+  ({ missedMs, withinMs }) => {
+    const { world, hosts } = steady(10);
+    const [first, second] = hosts;
+    const overwrite = (n: number): void => {
+      hosts[n % hosts.length]?.write([{ key: `hot/${n % hosts.length}`, value: '1' }], () => {});
+      world.after(ROUND_MS / 2, () => overwrite(n + 1));
+    };
+    overwrite(0);
+    first?.write([{ key: 'cold', value: '1' }], () => {});
+    if (missedMs > 0) {
+      second?.kill();
+      world.after(missedMs, () => second?.start());
+    }
+    world.runTo(world.now + 10_000);
+    first?.write([{ key: 'cold', value: null }], () => {});
+    const isGone = (): boolean => hosts.every(({ core }) => core.state.live('cold').length === 0);
+    expect(world.pollUntil(isGone, world.now + withinMs, 1_000)).toBe(true);
+  },
+  120_000,
+);
+
+function steady(nodes = 3): { readonly world: World; readonly hosts: readonly Host[] } {
   // A write is still under way when the next one is made.
   const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [ROUND_MS, ROUND_MS + 10] } as const;
   const world = new World({ quality: { p2p: far, http: far }, seed: 23 });
-  const hosts = startHosts(world, 23, 3);
+  const hosts = startHosts(world, 23, nodes);
   world.runTo(10_000);
   return { world, hosts };
 }

@@ -163,6 +163,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       pollDelayMs: () => contact.pollDelayMs,
       stretch: () => (view.active === null ? 1 : step.patienceMs(1)),
       isNeighbour: (id) => contact.isNeighbour(id),
+      isFullMesh: () => view.active === null,
       rttMs: (id, lung) => contact.health(id, lung).rttMs ?? 0,
       refusals,
       announce: (records, from) => gossip.announce(records, from),

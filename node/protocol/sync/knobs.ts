@@ -102,6 +102,11 @@ export const BEACON_RANGES_MAX = 64;
  * and delays a node that heals or leaves.
  */
 export const EQUAL_ROOTS_WAIT_MS = 10_000;
+/**
+ * A member that is no neighbour gets a session once it has held back tombstones for this long, in ms. A guess. Raising
+ * it keeps more tombstones. Lowering it costs sessions between all pairs while vectors are too long for heartbeats.
+ */
+export const STABILITY_OVERDUE_MS = 30_000;
 /** Tombstones that go in one step because a member has collected them (concessions.ts). As `collectMax`: 10 ms. */
 export const CONCEDED_MAX = 500;
 

@@ -76,6 +76,8 @@ export interface ReconcilerModules {
   readonly exchanges: Exchanges;
   readonly reach: { lungFor(id: NodeId): LungName | null; isAssisted(id: NodeId): boolean };
   readonly isNeighbour: (id: NodeId) => boolean;
+  /** false in a large cluster, which collects tombstones by age */
+  readonly isFullMesh: () => boolean;
   /** the usual round trip, 0 if none was measured */
   readonly rttMs: (id: NodeId, lung: LungName) => number;
   /** records that were refused, for example for lack of room */
@@ -234,8 +236,9 @@ export class Reconciler {
   }
 
   #noteUnlikeRoot({ id, unlikeSince, stability, settled }: Counterpart): void {
-    const { step, replica, refusals } = this.#modules;
-    if (unlikeSince === null || step.now - unlikeSince < EQUAL_ROOTS_WAIT_MS) return;
+    const { step, replica, refusals, isNeighbour, isFullMesh } = this.#modules;
+    const hasWaited = unlikeSince !== null && step.now - unlikeSince >= EQUAL_ROOTS_WAIT_MS;
+    if (isNeighbour(id) ? !hasWaited : !isFullMesh()) return;
     // Refused records count as pulled until `retryAll`, and one of them may conflict with a tombstone.
     if (refusals.dots.size > 0) return;
     if (settled.forgetAssumed()) this.#sessions.get(id)?.noteWantedAgain();
@@ -322,11 +325,13 @@ export class Reconciler {
   consider(id: NodeId): void {
     const peer = this.#counterparts.get(id);
     if (peer === undefined) return;
-    const { step, replica, reach, exchanges, isNeighbour, noteUnlike } = this.#modules;
+    const { step, replica, reach, exchanges, isNeighbour, isFullMesh, noteUnlike } = this.#modules;
     // While healing we must know what a sound member has seen, even if its root is ours.
     const mustVouch = this.isHealing && peer.isHealing === false && peer.settled.seen === null;
+    const isAwaited = replica.tombstoneCount > 0 && isFullMesh() && peer.stability.isOverdue(step.now);
     // The root of a member that is not a neighbour is stale, and its own neighbours settle what it lacks.
-    if (!isNeighbour(id) || peer.root === null || (peer.root === replica.root() && !mustVouch)) {
+    const isPartner = isNeighbour(id) || isAwaited;
+    if (!isPartner || peer.root === null || (peer.root === replica.root() && !mustVouch)) {
       peer.unlikeSince = null;
       return;
     }
@@ -455,6 +460,7 @@ export class Reconciler {
         if (!session.transfers.hasRefused) this.#modules.refusals.noteCleared(id);
         this.#endShortage();
       }
+      peer.stability.noteSession();
       // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
       const isWaiting = session.start.isShrinking?.() === true;

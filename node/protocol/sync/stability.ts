@@ -10,6 +10,7 @@
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
+import { STABILITY_OVERDUE_MS } from './knobs.ts';
 
 interface Mark {
   readonly slot: number;
@@ -17,6 +18,8 @@ interface Mark {
   readonly own: VersionVector;
   /** what the member had seen once it had `own`; null: it lacks some of that */
   theirs: VersionVector | null;
+  /** since when it waits without a session, ms monotonic; null: not looked at yet */
+  since: number | null;
 }
 
 export class Stability {
@@ -28,6 +31,16 @@ export class Stability {
     return this.#slot;
   }
 
+  /** Whether heartbeats are not enough: only a session settles holes, or brings a long vector. */
+  isOverdue(now: number): boolean {
+    return this.#mark !== null && now - (this.#mark.since ??= now) >= STABILITY_OVERDUE_MS;
+  }
+
+  /** A session with the member has ended, so the wait begins again. */
+  noteSession(): void {
+    if (this.#mark !== null) this.#mark.since = null;
+  }
+
   /** The member has our root. */
   hearEqual(lastSlot: number): void {
     this.#slot = lastSlot;
@@ -36,9 +49,8 @@ export class Stability {
 
   /** The member has another root. */
   hearUnlike({ lastSlot, vector }: Pick<Replica, 'lastSlot' | 'vector'>, settled: Settled): void {
-    if (settled.seen === null) return;
-    const mark = (this.#mark ??= { slot: lastSlot, own: vector.clone(), theirs: null });
-    if (settled.lackingThere(mark.own).count > 0) return;
+    const mark = (this.#mark ??= { slot: lastSlot, own: vector.clone(), theirs: null, since: null });
+    if (settled.seen === null || settled.lackingThere(mark.own).count > 0) return;
     // A member that crashed or was restored may have lost records, and those never arrive.
     if (mark.theirs?.isWithin(settled.seen) !== true) mark.theirs = settled.seen.clone();
     if (!mark.theirs.without(settled.pulled).isWithin(vector)) return;
