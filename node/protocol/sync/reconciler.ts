@@ -274,8 +274,9 @@ export class Reconciler {
     if (peer === undefined) return;
     peer.askedAt = this.#modules.step.now;
     const isComparing = question?.type === 'sketch' || question?.type === 'compare';
-    // Only our own comparison shows whether the member still has the records that had no room here.
-    if (isComparing && !this.#modules.refusals.hasCrowdedOut) peer.full.note(peer.askedAt);
+    // Only our own comparison shows which refused records are gone, and which of our siblings the member has replaced.
+    const needsOwn = this.#modules.refusals.hasCrowdedOut || this.#modules.replica.siblingCount() > 0;
+    if (isComparing && !needsOwn) peer.full.note(peer.askedAt);
     if (question?.type !== 'delta') return;
     const lacking = question.vector.without(this.#modules.replica.vector).without(peer.settled.pulled);
     peer.isAhead = lacking.count > this.#knobs.fetchMin;
