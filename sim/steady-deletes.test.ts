@@ -1,4 +1,5 @@
 /** A queue or a session store writes and deletes without a pause, so its members never see equal roots. */
+import { SESSION_DEFAULTS } from '../node/protocol/sync/knobs.ts';
 import { itInFull } from '../test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -39,11 +40,7 @@ itInFull.each([
   ({ missedMs, withinMs }) => {
     const { world, hosts } = steady(10);
     const [first, second] = hosts;
-    const overwrite = (n: number): void => {
-      hosts[n % hosts.length]?.write([{ key: `hot/${n % hosts.length}`, value: '1' }], () => {});
-      world.after(ROUND_MS / 2, () => overwrite(n + 1));
-    };
-    overwrite(0);
+    overwrite(world, hosts);
     first?.write([{ key: 'cold', value: '1' }], () => {});
     if (missedMs > 0) {
       second?.kill();
@@ -56,6 +53,36 @@ itInFull.each([
   },
   120_000,
 );
+
+itInFull(
+  'collects them although the version vector of a member is too long to send',
+  () => {
+    const { world, hosts } = steady();
+    const [first, second] = hosts;
+    second?.kill();
+    // Every second record is overwritten while `second` is away.
+    for (let from = 0; from < 10_000; from += 100) {
+      const entries = Array.from({ length: 100 }, (_, i) => ({ key: `k${from + i}`, value: '1' }));
+      for (const some of [entries, entries.filter((_, i) => i % 2 === 0)]) first?.write(some, () => {});
+      world.runTo(world.now + ROUND_MS);
+    }
+    second?.start();
+    world.runTo(world.now + 15_000);
+    expect(second?.core.state.vector.size).toBeGreaterThan(SESSION_DEFAULTS.rangesMax);
+    overwrite(world, hosts);
+    world.runTo(world.now + 3_000);
+    first?.write([{ key: 'k1', value: null }], () => {});
+    const isGone = (): boolean => hosts.every(({ core }) => core.state.live('k1').length === 0);
+    expect(world.pollUntil(isGone, world.now + 120_000, 1_000)).toBe(true);
+  },
+  120_000,
+);
+
+/** From now on, the hosts overwrite a key each, in turn. */
+function overwrite(world: World, hosts: readonly Host[], n = 0): void {
+  hosts[n]?.write([{ key: `hot/${n}`, value: '1' }], () => {});
+  world.after(ROUND_MS / 2, () => overwrite(world, hosts, (n + 1) % hosts.length));
+}
 
 function steady(nodes = 3): { readonly world: World; readonly hosts: readonly Host[] } {
   // A write is still under way when the next one is made.

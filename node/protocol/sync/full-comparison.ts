@@ -19,9 +19,9 @@ export class FullComparison {
     this.#pauses = pauses;
   }
 
-  /** This node has finished one, or the member is running one. */
+  /** This node has finished one. The member's own do not count, because only the asker learns the result. */
   note(startedAt: number): void {
-    this.#lastAt = Math.max(this.#lastAt, startedAt);
+    this.#lastAt = startedAt;
   }
 
   /** The next one need not wait for the pause. One that is already running does not count. */

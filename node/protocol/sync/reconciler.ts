@@ -16,11 +16,8 @@ import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { jitter, type Step } from '../step.ts';
 import { Concessions } from './concessions.ts';
-import { Settled } from './delta.ts';
-import { Disputes } from './disputes.ts';
+import { newCounterpart, type Counterpart } from './counterpart.ts';
 import type { Exchanges } from './exchanges.ts';
-import { Flow } from './flow.ts';
-import { FullComparison } from './full-comparison.ts';
 import {
   BEACON_RANGES_MAX,
   EQUAL_ROOTS_WAIT_MS,
@@ -31,42 +28,6 @@ import {
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Session, type SessionStart } from './session.ts';
 import { Shares, type Task } from './shares.ts';
-import { Shrinkage } from './shrinkage.ts';
-import { Stability } from './stability.ts';
-
-/** A member's state as it told us, and our schedule with it. Times are ms, monotonic. */
-interface Counterpart {
-  readonly id: NodeId;
-  /** as it last said, over either lung */
-  root: Digest | null;
-  isHealing: boolean | null;
-  /** it has what was stored here at or before this slot, as equal roots have shown; 0: nothing is known */
-  equalSlot: number;
-  /** the same, as equal roots or version vectors have shown */
-  readonly stability: Stability;
-  /** what its version vector says, and what was settled by it */
-  readonly settled: Settled;
-  /** whether gossip keeps both up to date */
-  readonly flow: Flow;
-  readonly full: FullComparison;
-  readonly shrinkage: Shrinkage;
-  /** records that it claims to have replaced, without proof */
-  readonly disputes: Disputes;
-  /** since when its root and ours have differed without a break */
-  unlikeSince: number | null;
-  /** since when we only wait for the member to begin */
-  dueSince: number | null;
-  /** a session is due as soon as roots differ */
-  isUrgent: boolean;
-  /** the two roots between which the last session moved nothing; null: it did, or they became equal */
-  stuck: { readonly local: Digest; readonly remote: Digest } | null;
-  /** its last question to us: while it asks, we need not */
-  askedAt: number | null;
-  /** that request showed that it has many records that we lack */
-  isAhead: boolean;
-  notBefore: number;
-  backoffMs: number;
-}
 
 export interface ReconcilerModules {
   readonly step: Step;
@@ -119,26 +80,7 @@ export class Reconciler {
   }
 
   meet(id: NodeId): void {
-    this.#counterparts.set(id, {
-      id,
-      root: null,
-      isHealing: null,
-      equalSlot: 0,
-      stability: new Stability(),
-      settled: new Settled(),
-      flow: new Flow(),
-      full: new FullComparison(this.#knobs),
-      shrinkage: new Shrinkage(),
-      disputes: new Disputes(this.#modules.step),
-      unlikeSince: null,
-      dueSince: null,
-      isUrgent: true,
-      stuck: null,
-      askedAt: null,
-      isAhead: false,
-      notBefore: this.#modules.step.now,
-      backoffMs: this.#knobs.sessionBackoffMinMs,
-    });
+    this.#counterparts.set(id, newCounterpart(id, this.#modules.step, this.#knobs));
   }
 
   forget(id: NodeId): void {
@@ -273,10 +215,6 @@ export class Reconciler {
     const peer = this.#counterparts.get(id);
     if (peer === undefined) return;
     peer.askedAt = this.#modules.step.now;
-    const isComparing = question?.type === 'sketch' || question?.type === 'compare';
-    // Only our own comparison shows which refused records are gone, and which of our siblings the member has replaced.
-    const needsOwn = this.#modules.refusals.hasCrowdedOut || this.#modules.replica.siblingCount() > 0;
-    if (isComparing && !needsOwn) peer.full.note(peer.askedAt);
     if (question?.type !== 'delta') return;
     const lacking = question.vector.without(this.#modules.replica.vector).without(peer.settled.pulled);
     peer.isAhead = lacking.count > this.#knobs.fetchMin;
@@ -400,8 +338,11 @@ export class Reconciler {
     const settleMs = stretch() * this.#knobs.settleMs + beatDelayMs();
     const isCarried = peer.flow.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled);
     const isAssisted = reach.isAssisted(peer.id);
-    const needsDelta = !isCarried || peer.isUrgent || isAssisted || this.isHealing;
-    const isFull = peer.full.isDue(now, unlikeSince, stretch()) && !peer.shrinkage.isUnderWay(replica, now);
+    // A member that is no neighbour gets a single session, when it holds back tombstones.
+    const isSingle = !this.#modules.isNeighbour(peer.id);
+    const needsDelta = !isCarried || peer.isUrgent || isAssisted || isSingle || this.isHealing;
+    const isFull =
+      (isSingle || peer.full.isDue(now, unlikeSince, stretch())) && !peer.shrinkage.isUnderWay(replica, now);
     if (!needsDelta && !isFull) return null;
     const patienceMs = peer.isUrgent ? 0 : isAssisted ? settleAssistedMs + pollDelayMs() : settleMs;
     if (now - unlikeSince < patienceMs || now < peer.notBefore) return null;
@@ -456,11 +397,7 @@ export class Reconciler {
     this.#modules.announce(session.learnt, id);
     const peer = this.#counterparts.get(id);
     if (peer !== undefined) {
-      if (failure === null && ['sketch', 'descent'].includes(session.rung)) {
-        peer.full.note(at);
-        if (!session.transfers.hasRefused) this.#modules.refusals.noteCleared(id);
-        this.#endShortage();
-      }
+      if (failure === null && ['sketch', 'descent'].includes(session.rung)) this.#compared(peer, session);
       peer.stability.noteSession();
       // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
@@ -481,6 +418,14 @@ export class Reconciler {
     });
   }
 
+  /** The session has compared all records. */
+  #compared({ id, full, stability }: Counterpart, { start, transfers, comparison }: Session): void {
+    full.note(start.at);
+    stability.noteComparison(comparison);
+    if (!transfers.hasRefused) this.#modules.refusals.noteCleared(id);
+    this.#endShortage();
+  }
+
   /** @param isSettled the session did what it could */
   #backOff(peer: Counterpart, isSettled: boolean): void {
     const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#knobs;
@@ -493,6 +438,7 @@ export class Reconciler {
   #letGo({ start, transfers }: Session): void {
     const disputed = this.concessions.concede(transfers.absent);
     // The proof may be among the records that did not arrive.
-    if (!transfers.hasGaps) this.#counterparts.get(start.peer)?.disputes.hear(start.peer, disputed);
+    if (!transfers.hasGaps && transfers.missed.size === 0)
+      this.#counterparts.get(start.peer)?.disputes.hear(start.peer, disputed);
   }
 }

@@ -23,6 +23,7 @@ import type { Freight } from './freight.ts';
 import { Haul } from './haul.ts';
 import { LEARNT_MAX, type SessionOptions } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
+import type { Comparison } from './stability.ts';
 import { Symbols } from './symbols.ts';
 import { Transfers } from './transfers.ts';
 
@@ -70,6 +71,10 @@ export class Session {
   /** records of the page under way that were merged already */
   #arrived = 0;
   #learnt = 0;
+  /** our last slot when the session began */
+  #slot = 0;
+  /** set when a sketch or a descent has ended, and its transfers have left nothing out */
+  comparison: Comparison | null = null;
   roundTrips = 0;
   /** when part of an answer last arrived, ms monotonic; null: nothing yet */
   heardAt: number | null = null;
@@ -191,7 +196,7 @@ export class Session {
     this.roundTrips += 1;
     if (reply.type === 'refused') return `refused_${reply.reason}`;
     this.peerRoot = reply.root;
-    if (this.transfers.isAsking) return this.transfers.take(reply);
+    if (this.transfers.isAsking) return this.transfers.take(reply, replica);
     if (this.#descent !== null) return this.#descent.take(reply, replica);
     if (this.#symbols !== null) return this.#symbols.take(reply, replica);
     if (reply.type === 'missing' && this.#step.rung === 'delta') {
@@ -218,10 +223,14 @@ export class Session {
     if (question !== null) return question;
     const failure = this.#symbols?.failure ?? null;
     if (failure !== null && this.#descent === null) this.#descend(failure);
-    return this.#descent?.next(replica) ?? this.transfers.next(replica);
+    const next = this.#descent?.next(replica) ?? this.transfers.next(replica);
+    const { hasGaps, missed } = this.transfers;
+    if (next === null && !hasGaps) this.comparison = { slot: this.#slot, missed };
+    return next;
   }
 
   #begin(replica: Replica): void {
+    this.#slot = replica.lastSlot;
     if (this.#delta.isSettled(replica) && this.start.isShrinking?.() !== true)
       this.#explain('vectors_settled');
     else if (this.#delta.isTooLong(replica)) this.#explain('vector_too_long');

@@ -1,5 +1,6 @@
 import { testIdentity } from '../../../test/support/records.ts';
 import type { Digest } from '../ids.ts';
+import type { ShortId } from '../state/sketch/short-id.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { Settled } from './delta.ts';
 import { Stability } from './stability.ts';
@@ -17,6 +18,20 @@ it('does not wait for records that the member has lost', () => {
   expect(slotAfter(seen(2, 0), seen(2, 5))).toBe(0);
   expect(slotAfter(seen(3, 0), seen(3, 1))).toBe(0);
   expect(slotAfter(seen(3, 1), seen(3, 1))).toBe(2);
+});
+
+it.each([
+  ['three in a row confirm the first', [[], [], [], []], [0, 0, 1, 2]],
+  ['records that were replaced meanwhile do no harm', [[7], [8], [9]], [0, 0, 1]],
+  ['a withheld record confirms nothing', [[], [7], [7], [7]], [0, 0, 0, 0]],
+  ['one that left something out begins the count again', [[], [], null, [], [], []], [0, 0, 0, 0, 0, 4]],
+])('counts full comparisons: %s', (_what, misses, slots) => {
+  const stability = new Stability();
+  const after = misses.map((missed, at) => {
+    stability.noteComparison(missed && { slot: at + 1, missed: new Set(missed as ShortId[]) });
+    return stability.slot;
+  });
+  expect(after).toEqual(slots);
 });
 
 /** @returns a function that takes both vectors, and returns the stable slot */

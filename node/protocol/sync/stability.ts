@@ -5,9 +5,13 @@
  * First the member has seen all that this node had at some slot. Then this node has seen all that the member had by
  * then. Without the second step, a value that lost against a tombstone could arrive after the collection, and win.
  *
+ * A vector with many holes is too long to send. Three full comparisons in a row then show the same. The first two are
+ * the two steps. The third shows that the records which the second missed were replaced, not withheld.
+ *
  * @see Baquero, Almeida, Shoker, "Pure Operation-Based Replicated Data Types", 2017: causal stability
  */
 import type { Replica } from '../state/replica.ts';
+import type { ShortId } from '../state/sketch/short-id.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
 import { STABILITY_OVERDUE_MS } from './knobs.ts';
@@ -22,9 +26,19 @@ interface Mark {
   since: number | null;
 }
 
+/** A full comparison in which neither side refused a record. */
+export interface Comparison {
+  /** our last slot when it began */
+  readonly slot: number;
+  /** records that the member listed but did not send */
+  readonly missed: ReadonlySet<ShortId>;
+}
+
 export class Stability {
   #slot = 0;
   #mark: Mark | null = null;
+  /** the last comparison, and the slot of the one before it (0: none) */
+  #compared: (Comparison & { readonly slotBefore: number }) | null = null;
 
   /** 0: nothing is known */
   get slot(): number {
@@ -41,9 +55,19 @@ export class Stability {
     if (this.#mark !== null) this.#mark.since = null;
   }
 
+  /** @param comparison null: it left something out */
+  noteComparison(comparison: Comparison | null): void {
+    const last = this.#compared;
+    const follows =
+      last !== null && comparison !== null && ![...last.missed].some((id) => comparison.missed.has(id));
+    if (follows) this.#slot = Math.max(this.#slot, last.slotBefore);
+    this.#compared = comparison && { ...comparison, slotBefore: follows ? last.slot : 0 };
+  }
+
   /** The member has our root. */
   hearEqual(lastSlot: number): void {
     this.#slot = lastSlot;
+    this.#compared = null;
     this.#mark = null;
   }
 
@@ -54,7 +78,7 @@ export class Stability {
     // A member that crashed or was restored may have lost records, and those never arrive.
     if (mark.theirs?.isWithin(settled.seen) !== true) mark.theirs = settled.seen.clone();
     if (!mark.theirs.without(settled.pulled).isWithin(vector)) return;
-    this.#slot = mark.slot;
+    this.#slot = Math.max(this.#slot, mark.slot);
     this.#mark = null;
   }
 }

@@ -31,8 +31,10 @@ export class Transfers {
   } | null = null;
   /** the last reply: how many wanted records it answered, and their bytes */
   #last = { answered: 0, bytes: 0 };
-  /** a record was not sent or not taken: it may have replaced one that the peer no longer lists */
+  /** a record was left out, or refused on either side */
   hasGaps = false;
+  /** records that the peer listed but did not send: it has replaced them since, or cannot read them */
+  readonly missed = new Set<ShortId>();
   /** the peer has a record that is refused here */
   hasRefused = false;
   /** live here, seen by the peer and replaced there */
@@ -83,7 +85,7 @@ export class Transfers {
   }
 
   /** @returns what is wrong with the reply; null when nothing is */
-  take(reply: SyncReply): string | null {
+  take(reply: SyncReply, { sketch }: Replica): string | null {
     const asking = this.#asking;
     this.#asking = null;
     if (asking === null || reply.type !== 'transferred') return 'wrong_reply_type';
@@ -92,14 +94,15 @@ export class Transfers {
     if (answered > wanted || records.length > answered) return 'wrong_answered_count';
     if (wanted > 0 && answered === 0) return 'no_progress';
     const ofIds = Math.min(answered, asking.want);
-    this.#want.splice(0, ofIds);
-    this.#wantShort.splice(0, answered - ofIds);
+    for (const id of this.#want.splice(0, ofIds)) this.missed.add(sketch.shortOf(id));
+    for (const short of this.#wantShort.splice(0, answered - ofIds)) this.missed.add(short);
+    for (const { id } of records) this.missed.delete(sketch.shortOf(id));
     this.#push.splice(0, asking.push);
     const list = new ListBytes();
     this.#last = { answered, bytes: records.reduce((sum, record) => sum + list.add(record), 0) };
     this.pulled += records.length;
     this.pushed += asking.records.length - covered.length;
-    if (records.length < answered) this.hasGaps = true;
+    if (reply.refused > 0) this.hasGaps = true;
     for (const position of covered) {
       const record = asking.records[position];
       if (record === undefined) return 'wrong_covered_position';

@@ -1,0 +1,67 @@
+/** What the reconciler keeps for each member. */
+import type { Digest, NodeId } from '../ids.ts';
+import type { Step } from '../step.ts';
+import { Settled } from './delta.ts';
+import { Disputes } from './disputes.ts';
+import { Flow } from './flow.ts';
+import { FullComparison } from './full-comparison.ts';
+import type { SyncKnobs } from './knobs.ts';
+import { Shrinkage } from './shrinkage.ts';
+import { Stability } from './stability.ts';
+
+/** A member's state as it told us, and our schedule with it. Times are ms, monotonic. */
+export interface Counterpart {
+  readonly id: NodeId;
+  /** as it last said, over either lung */
+  root: Digest | null;
+  isHealing: boolean | null;
+  /** it has what was stored here at or before this slot, as equal roots have shown; 0: nothing is known */
+  equalSlot: number;
+  /** the same, as equal roots, version vectors or full comparisons have shown */
+  readonly stability: Stability;
+  /** what its version vector says, and what was settled by it */
+  readonly settled: Settled;
+  /** whether gossip keeps both up to date */
+  readonly flow: Flow;
+  readonly full: FullComparison;
+  readonly shrinkage: Shrinkage;
+  /** records that it claims to have replaced, without proof */
+  readonly disputes: Disputes;
+  /** since when its root and ours have differed without a break */
+  unlikeSince: number | null;
+  /** since when we only wait for the member to begin */
+  dueSince: number | null;
+  /** a session is due as soon as roots differ */
+  isUrgent: boolean;
+  /** the two roots between which the last session moved nothing; null: it did, or they became equal */
+  stuck: { readonly local: Digest; readonly remote: Digest } | null;
+  /** its last question to us: while it asks, we need not */
+  askedAt: number | null;
+  /** that request showed that it has many records that we lack */
+  isAhead: boolean;
+  notBefore: number;
+  backoffMs: number;
+}
+
+export function newCounterpart(id: NodeId, step: Step, knobs: SyncKnobs): Counterpart {
+  return {
+    id,
+    root: null,
+    isHealing: null,
+    equalSlot: 0,
+    stability: new Stability(),
+    settled: new Settled(),
+    flow: new Flow(),
+    full: new FullComparison(knobs),
+    shrinkage: new Shrinkage(),
+    disputes: new Disputes(step),
+    unlikeSince: null,
+    dueSince: null,
+    isUrgent: true,
+    stuck: null,
+    askedAt: null,
+    isAhead: false,
+    notBefore: step.now,
+    backoffMs: knobs.sessionBackoffMinMs,
+  };
+}
