@@ -108,6 +108,27 @@ it('collects without equal roots once no member has the record that was refused 
   expect(a.core.state.tombstoneCount).toBe(0);
 });
 
+it('does not count a record as handed over to a member that was restored and has no room for it', () => {
+  const { a, b, core, run, isolate } = cluster(Infinity, Infinity);
+  const backup = b.backup();
+  isolate(b);
+  run(100, a, { k: `"${'x'.repeat(2 * QUOTA)}"` });
+  // Only an equal root shows that `b` has the record, so `a` never sees its version vector shrink.
+  b.plant(a.core.state.live('k') as VerifiedRecord[]);
+  tellRoot(a, b, b.core.state.root(), null);
+  b.kill();
+  b.restore(backup);
+  core.storeBytesMax = QUOTA;
+  b.start();
+  isolate(null);
+  run(1_000, b, { other: '1' });
+  const { lastSlot } = a.core.state;
+  for (let second = 0; second < 30; second += 1) run(1_000, b, { other: '1' });
+  expect(b.core.state.live('k')).toEqual([]);
+  // A later slot would let `a` leave (runtime/leaving.ts).
+  expect(a.core.peers()[0]?.stableSlot).toBeLessThanOrEqual(lastSlot);
+});
+
 it('recovers after both sides of a partition filled up with tombstones', () => {
   const { a, b, run, isolate } = cluster(QUOTA, QUOTA);
   isolate(b);
@@ -159,5 +180,5 @@ function cluster(...quotas: readonly number[]) {
     world.rule = (from, to) => (from === host?.number || to === host?.number ? 'drop' : 'pass');
   };
   run(3_000);
-  return { world, a, b, run, isolate };
+  return { world, a, b, core, run, isolate };
 }

@@ -72,9 +72,13 @@ export class Stability {
   }
 
   /** The member has another root. */
-  hearUnlike({ lastSlot, vector }: Pick<Replica, 'lastSlot' | 'vector'>, settled: Settled): void {
+  hearUnlike(replica: Pick<Replica, 'lastSlot' | 'vector' | 'liveDots'>, settled: Settled): void {
+    const { lastSlot, vector } = replica;
     const mark = (this.#mark ??= { slot: lastSlot, own: vector.clone(), theirs: null, since: null });
     if (settled.seen === null || settled.lackingThere(mark.own).count > 0) return;
+    // `pushed` may date from before a restore, so it only counts for records that were replaced.
+    const [lacked] = replica.liveDots(mark.own.without(settled.seen), null);
+    if (lacked !== undefined) return;
     // A member that crashed or was restored may have lost records, and those never arrive.
     if (mark.theirs?.isWithin(settled.seen) !== true) mark.theirs = settled.seen.clone();
     if (!mark.theirs.without(settled.pulled).isWithin(vector)) return;
