@@ -143,7 +143,7 @@ export class Healing {
       const { id, isHealing, root: theirs, seen } = member;
       const isEqual = isHealing === false && (id === equal || theirs === root);
       const unseen = isEqual ? loss.unseenBy(state, seen) : this.#catchUp(member, loss);
-      if (unseen !== null) this.#vouching.set(id, common(unseen, this.#vouching.get(id) ?? unseen));
+      if (unseen !== null) this.#vouching.set(id, unseen.intersection(this.#vouching.get(id) ?? unseen));
     }
     const waitedMs = clock.monotonicMs() - this.#since;
     if (loss.seen === null && waitedMs < STRANGERS_MS) return false;
@@ -199,16 +199,12 @@ function isEachSeen(unseen: readonly VersionVector[], need: number): boolean {
   const levels = Array.from({ length: unseen.length - need + 1 }, () => new VersionVector());
   for (let dots of unseen) {
     for (const level of levels) {
-      const again = common(dots, level);
+      const again = dots.intersection(level);
       level.join(dots);
       dots = again;
     }
   }
   return levels.at(-1)?.size === 0;
-}
-
-function common(a: VersionVector, b: VersionVector): VersionVector {
-  return a.without(a.without(b));
 }
 
 /** Faults named in an answer. Further ones are counted; the log names all. */

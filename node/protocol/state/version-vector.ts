@@ -140,6 +140,11 @@ export class VersionVector {
     return rest;
   }
 
+  /** The dots that both vectors have. */
+  intersection(other: VersionVector): VersionVector {
+    return this.without(this.without(other));
+  }
+
   /** The dots of some authors. */
   ofAuthors(isWanted: (author: NodeId) => boolean): VersionVector {
     const some = new VersionVector();

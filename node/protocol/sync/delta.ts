@@ -248,7 +248,7 @@ export class Delta {
   hasLeft(replica: Replica): boolean {
     if (this.#isLeftToPeer) return true;
     const lacking = this.#settled.lackingHere(replica.vector);
-    return lacking !== null && lacking.without(lacking.without(this.#elsewhere)).size > 0;
+    return lacking !== null && lacking.intersection(this.#elsewhere).size > 0;
   }
 
   /** @returns the next question; null when a whole pass moved nothing, or after `passesMax` passes */
