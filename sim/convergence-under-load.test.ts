@@ -4,13 +4,14 @@
  */
 import type { WriteEntry } from '../node/protocol/border.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import { distantWorld } from '../test/support/distant-world.ts';
 import { volume } from '../test/support/volume.ts';
 import { makeHosts } from './cluster.ts';
 import type { Platter } from './disk.ts';
 import type { Host } from './host.ts';
 import { below, rngOf, type Rng } from './rng.ts';
 import { topologyOf } from './topology.ts';
-import { World, WORLD_DEFAULTS, type Rule } from './world.ts';
+import type { Rule, World } from './world.ts';
 
 /** Seed 80 fails without full comparisons (ADR 78). The seeds from 170 on have found other bugs. */
 const SEEDS = volume([80], [1, 2, 4, 80, 170, 180, 235, 285, 375]);
@@ -76,8 +77,7 @@ it.each(SEEDS)(
 function underLoad(seed: number, nodes: number): Run {
   const rng = rngOf(seed);
   const latencyMs = 20 + below(rng, 70);
-  const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [latencyMs, latencyMs + 10] } as const;
-  const world = new World({ quality: { p2p: far, http: far }, seed });
+  const world = distantWorld(seed, latencyMs);
   const hosts = makeHosts(world, {
     seed,
     hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),

@@ -1,9 +1,10 @@
 /** Members that are too full to ask for refused records again, and whose clients never pause. */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import { distantWorld } from '../test/support/distant-world.ts';
 import { makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { topologyOf } from './topology.ts';
-import { World, WORLD_DEFAULTS } from './world.ts';
+import type { World } from './world.ts';
 
 const WRITE_EVERY_MS = 25;
 
@@ -23,8 +24,7 @@ it('members keep missing a refused value while one member has it', () => {
 
 /** Three members at 95 % of their quota. Each has written 3 % more, and has refused what the others wrote. */
 function refusing(): { readonly world: World; readonly hosts: readonly Host[] } {
-  const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [60, 70] } as const;
-  const world = new World({ quality: { p2p: far, http: far }, seed: 1 });
+  const world = distantWorld(1, 60);
   const hosts = makeHosts(world, {
     seed: 1,
     hosts: Array.from({ length: 3 }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),

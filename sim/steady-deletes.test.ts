@@ -1,9 +1,10 @@
 /** A queue or a session store writes and deletes without a pause, so its members never see equal roots. */
 import { SESSION_DEFAULTS } from '../node/protocol/sync/knobs.ts';
+import { distantWorld } from '../test/support/distant-world.ts';
 import { itInFull } from '../test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
-import { World, WORLD_DEFAULTS } from './world.ts';
+import type { World } from './world.ts';
 
 const ROUNDS = 1_000;
 const ROUND_MS = 60;
@@ -86,8 +87,7 @@ function overwrite(world: World, hosts: readonly Host[], n = 0): void {
 
 function steady(nodes = 3): { readonly world: World; readonly hosts: readonly Host[] } {
   // A write is still under way when the next one is made.
-  const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [ROUND_MS, ROUND_MS + 10] } as const;
-  const world = new World({ quality: { p2p: far, http: far }, seed: 23 });
+  const world = distantWorld(23, ROUND_MS);
   const hosts = startHosts(world, 23, nodes);
   world.runTo(10_000);
   return { world, hosts };

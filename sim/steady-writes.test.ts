@@ -1,7 +1,7 @@
 /** Anti-entropy between distant members whose clients never pause, so that their roots are never equal (ADR 78). */
 import { signRecord } from '../node/protocol/state/record.ts';
+import { distantWorld } from '../test/support/distant-world.ts';
 import { startHosts } from './cluster.ts';
-import { World, WORLD_DEFAULTS } from './world.ts';
 
 const WRITE_EVERY_MS = 25;
 /** More than gossip announces. */
@@ -102,8 +102,7 @@ it('sessions repeat little of the gossip, also after a member has missed overwri
 
 /** Three members, 60 ms apart. */
 function distant(seed: number) {
-  const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [60, 70] } as const;
-  const world = new World({ quality: { p2p: far, http: far }, seed });
+  const world = distantWorld(seed, 60);
   const hosts = startHosts(world, seed, 3);
   const [a, b, c] = hosts;
   if (a === undefined || b === undefined || c === undefined) throw new RangeError('three hosts are needed');

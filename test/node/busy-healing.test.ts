@@ -3,7 +3,7 @@ import { Loss } from '../../node/protocol/state/loss.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { Healing } from '../../node/runtime/healing.ts';
 import { startHosts } from '../../sim/cluster.ts';
-import { World, WORLD_DEFAULTS } from '../../sim/world.ts';
+import { distantWorld } from '../support/distant-world.ts';
 import { HandClock } from '../support/hand-clock.ts';
 
 const WRITE_EVERY_MS = 25;
@@ -12,8 +12,7 @@ const KEYS = 20;
 it.each(['p2p', 'http'])(
   'a member that lost its whole store heals over %s',
   async (lung) => {
-    const far = { ...WORLD_DEFAULTS.quality.p2p, latencyMs: [60, 70] } as const;
-    const world = new World({ quality: { p2p: far, http: far }, seed: 1 });
+    const world = distantWorld(1, 60);
     world.rule = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
     const [a, b, c] = startHosts(world, 1, 3);
     if (a === undefined || b === undefined || c === undefined) throw new RangeError('three hosts are needed');
