@@ -9,7 +9,7 @@ import { volume } from '../test/support/volume.ts';
 import { makeHosts } from './cluster.ts';
 import type { Platter } from './disk.ts';
 import type { Host } from './host.ts';
-import { below, rngOf, type Rng } from './rng.ts';
+import { below, pick, rngOf, type Rng } from './rng.ts';
 import { topologyOf } from './topology.ts';
 import type { Rule, World } from './world.ts';
 
@@ -160,8 +160,4 @@ function cut({ world }: Run, isDropped: (...packet: Parameters<Rule>) => boolean
 function write(host: Host, keys: readonly string[], entry: Omit<WriteEntry, 'key'>): void {
   const entries = keys.map((key) => ({ key, ...entry }));
   host.write(entries, () => {});
-}
-
-function pick<T>(rng: Rng, choices: readonly T[]): T {
-  return choices[below(rng, choices.length)] as T;
 }

@@ -4,7 +4,7 @@
  */
 import type { LungName } from '../node/protocol/events.ts';
 import type { Paths } from './faults.ts';
-import { below, rngOf, type Rng } from './rng.ts';
+import { below, pick, rngOf, type Rng } from './rng.ts';
 import { FORGERIES, LIES, type Schedule, type ScheduleOptions, type Step } from './schedule.ts';
 import { neighbourhood, topologyOf } from './topology.ts';
 import { WORLD_DEFAULTS, type Quality } from './world.ts';
@@ -401,12 +401,6 @@ function between(rng: Rng, least: number, most: number): number {
 /** To the microsecond: a schedule's numbers should be readable. */
 function round(value: number): number {
   return Math.round(value * 1_000) / 1_000;
-}
-
-function pick<T>(rng: Rng, from: readonly T[]): T {
-  const chosen = from[below(rng, from.length)];
-  if (chosen === undefined) throw new RangeError('nothing to pick from');
-  return chosen;
 }
 
 /** @returns `size` different numbers below `count`, ascending */

@@ -12,7 +12,7 @@ import type { Platter } from './disk.ts';
 import type { Host, HostWatch } from './host.ts';
 import { Liar, type LiarModules } from './liar.ts';
 import { LIES, type LieName } from './lies/table.ts';
-import { below, rngOf, type Rng } from './rng.ts';
+import { below, pick, rngOf, type Rng } from './rng.ts';
 import { topologyOf } from './topology.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
@@ -63,7 +63,7 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
     const liar = hosts[below(world.rng, liars)];
     if (world.rng() < PLANTED_SHARE) {
       const spread = liar?.liar?.records(liar.disk.records()) ?? [];
-      oneOf(honest, world.rng).plant(spread.flatMap((record) => verifyRecord(record) ?? []));
+      pick(world.rng, honest).plant(spread.flatMap((record) => verifyRecord(record) ?? []));
     }
     world.runTo(world.now + ROUND_MS_MAX * world.rng());
   }
@@ -131,10 +131,10 @@ class Clients {
   }
 
   act(round: number): void {
-    const host = oneOf(this.#honest, this.#rng);
+    const host = pick(this.#rng, this.#honest);
     if (!host.isUp) return;
     this.#send(host, `k${round}`, `${round}`);
-    const key = oneOf([...this.#right.keys()], this.#rng);
+    const key = pick(this.#rng, [...this.#right.keys()]);
     const right = this.#right.get(key);
     const value = valueOf(host, key);
     // The host must have the value that it replaces. Otherwise there is a conflict, and both values are valid.
@@ -155,7 +155,7 @@ class Clients {
 
   #send(host: Host, key: string, value: string | null): void {
     this.#right.set(key, new Set([...(this.#right.get(key) ?? [null]), value]));
-    const need = oneOf(NEEDS, this.#rng);
+    const need = pick(this.#rng, NEEDS);
     const answered = (outcome: WriteOutcome): void => {
       if (outcome.ok) this.#disks.judge(key, outcome.written[0]?.version ?? '', outcome.acks);
       // A write with too few acknowledgements is still stored.
@@ -166,7 +166,7 @@ class Clients {
 }
 
 function disturb(world: World, honest: readonly Host[], backups: Map<Host, Platter>): void {
-  const host = oneOf(honest, world.rng);
+  const host = pick(world.rng, honest);
   const { number } = host;
   const chance = world.rng();
   if (chance < 0.1) world.rule = () => 'pass';
@@ -201,10 +201,4 @@ function takesWrites(world: World, host: Host, need: number): boolean {
     timeoutMs: WRITE_MS,
   });
   return world.runUntil(() => isOk, world.now + WRITE_MS);
-}
-
-function oneOf<T>(all: readonly T[], rng: Rng): T {
-  const one = all[below(rng, all.length)];
-  if (one === undefined) throw new RangeError('nothing to choose from');
-  return one;
 }

@@ -27,3 +27,10 @@ export function rngOf(seed: number): Rng {
 export function below(rng: Rng, count: number): number {
   return Math.floor(rng() * count);
 }
+
+/** @throws RangeError if the list is empty */
+export function pick<T>(rng: Rng, from: readonly T[]): T {
+  const chosen = from[below(rng, from.length)];
+  if (chosen === undefined) throw new RangeError('nothing to pick from');
+  return chosen;
+}
