@@ -27,10 +27,21 @@ const NAME = /^[1-9A-HJ-NP-Za-km-z]{52}$/;
 const namesByKey = new Map<string, NodeId>();
 const keysByName = new Map<NodeId, Uint8Array>();
 const NAMES_KEPT_MAX = 10_000;
+/** The last name for each first byte of a key. Every entry of a context needs a name, and this makes no string. */
+const recentNames: { readonly key: Uint8Array; readonly id: NodeId }[] = [];
 
 /** @param publicKey 32 bytes */
 export function nodeIdOf(publicKey: Uint8Array): NodeId {
   if (publicKey.length !== PUBLIC_KEY_BYTES) throw new RangeError(`public key of ${publicKey.length} bytes`);
+  const place = publicKey[0] ?? 0;
+  const recent = recentNames[place];
+  if (recent !== undefined && Buffer.compare(recent.key, publicKey) === 0) return recent.id;
+  const id = nameOf(publicKey);
+  recentNames[place] = { key: new Uint8Array(publicKey), id };
+  return id;
+}
+
+function nameOf(publicKey: Uint8Array): NodeId {
   const hex = Buffer.from(publicKey.buffer, publicKey.byteOffset, publicKey.length).toString('latin1');
   const known = namesByKey.get(hex);
   if (known !== undefined) return known;
@@ -53,7 +64,7 @@ export function publicKeyOf(id: NodeId): Uint8Array {
   if (known !== undefined) return known;
   const key = parseNodeId(id);
   if (key === null) throw new RangeError(`not an Ed25519 peer id: ${id.slice(0, 80)}`);
-  nodeIdOf(key);
+  nameOf(key);
   return key;
 }
 

@@ -256,6 +256,6 @@ function probe(db: Database): void {
 }
 
 function slotKey(slot: number): number {
-  assert(Number.isSafeInteger(slot) && slot >= 0, `a slot is a whole number from 0 on, not ${slot}`);
-  return slot;
+  if (Number.isSafeInteger(slot) && slot >= 0) return slot;
+  return assert.fail(`a slot is a whole number from 0 on, not ${slot}`);
 }

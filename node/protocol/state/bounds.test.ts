@@ -175,7 +175,7 @@ describe('tombstones', () => {
       for (const { slot } of changes?.put ?? []) stored.add(slot);
       for (const slot of changes?.remove ?? []) stored.delete(slot);
     }
-    expect([replica.evidence.known('k').length, stored.size]).toEqual([256, 256]);
+    expect([replica.evidence.withKnown('k', []).length, stored.size]).toEqual([256, 256]);
     expect(replica.merge(value, 5_000)).toBe('covered');
 
     // A member that was away still has the forgotten tombstone. It collects it, and the roots agree.

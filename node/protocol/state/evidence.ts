@@ -70,9 +70,11 @@ export class Evidence {
     return isShown;
   }
 
-  /** Collected tombstones that a write replaces as well, except those with an overlong context. */
-  known(key: string): readonly SignedRecord[] {
-    return this.#live.graves.of(key).filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX);
+  /** What a write replaces: the live records, and the collected tombstones except those with an overlong context. */
+  withKnown(key: string, live: readonly SignedRecord[]): readonly SignedRecord[] {
+    const graves = this.#live.graves.of(key);
+    if (graves.length === 0) return live;
+    return [...live, ...graves.filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX)];
   }
 
   /**

@@ -53,6 +53,7 @@ const NO_RECORDS: readonly SignedRecord[] = [];
 /** The read-only part of `RecordStore`. */
 type Records = Pick<
   RecordStore,
+  | 'beforeChange'
   | 'bytes'
   | 'costOf'
   | 'count'
@@ -314,17 +315,20 @@ export class LiveRecords {
     this.#changes.put({ slot, record });
   }
 
-  #put({ slot, record }: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
-    const before = this.#store.live(record.key);
+  #put(stored: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
+    const { slot, record } = stored;
+    const before = this.#store.beforeChange(record.key);
     this.#noteBefore(record.key, before);
     this.#lastSlot = Math.max(this.#lastSlot, slot);
     this.#sketch.add(record.id);
-    if (draft === null) this.#store.put(slot, record);
-    else this.#store.putDraft(draft);
+    const only = before.length === 1 ? removed[0] : undefined;
+    if (only === undefined) this.#store.put(slot, record);
+    else this.#forgetSlot(only.id, this.#store.replace(only, stored));
+    if (draft !== null) this.#store.markDraft(draft);
     if (record.value === null) this.#tombstones.add(slot, record);
     else this.#noteDeadline(record, expiryOf(record.value));
     // seam: remove-replaced
-    for (const gone of removed) this.#forget(gone.id);
+    if (only === undefined) for (const gone of removed) this.#forget(gone.id);
     this.#dropGraves(record);
     this.#reindex(record.key, before);
   }
@@ -341,7 +345,11 @@ export class LiveRecords {
 
   #forget(id: RecordId): void {
     const slot = this.#store.remove(id);
-    if (slot === null) return;
+    if (slot !== null) this.#forgetSlot(id, slot);
+  }
+
+  /** A record has left the `RecordStore`. */
+  #forgetSlot(id: RecordId, slot: number): void {
     // seam: remove-symbols
     this.#sketch.remove(id);
     this.#tombstones.removed(slot);

@@ -46,8 +46,14 @@ export function mergeKey(live: readonly SignedRecord[], incoming: SignedRecord):
   if (live.some((record) => isCovered(incoming, record))) return { outcome: 'covered', live, removed: [] };
   // seam: find-replaced
   const removed = live.filter((record) => isCovered(record, incoming));
+  if (removed.length === live.length) return { outcome: 'fresh', live: [incoming], removed };
   const kept = live.filter((record) => !removed.includes(record));
-  return { outcome: 'fresh', live: [...kept, incoming].sort((a, b) => compareRecords(b, a)), removed };
+  return { outcome: 'fresh', live: [...kept, incoming].sort(greatestFirst), removed };
+}
+
+/** Whether the record would be a sibling beyond `SIBLINGS_FULL`. */
+export function isOneTooMany(live: readonly SignedRecord[], incoming: SignedRecord): boolean {
+  return live.length >= SIBLINGS_FULL && mergeKey(live, incoming).live.length > live.length;
 }
 
 /**
@@ -157,6 +163,11 @@ export function compareRecords(a: SignedRecord, b: SignedRecord): number {
     compareTexts(a.dot.author, b.dot.author) ||
     compareTexts(a.id, b.id)
   );
+}
+
+/** The order of a key's live records. */
+export function greatestFirst(a: SignedRecord, b: SignedRecord): number {
+  return compareRecords(b, a);
 }
 
 function compareTexts(a: string, b: string): number {

@@ -185,7 +185,7 @@ export function readFrom(
   const count = reader.u16();
   if (count > limits.contextMax)
     throw new CodecError(`context of ${count} authors, at most ${limits.contextMax}`);
-  const context = count === 0 ? NO_DOTS : Array.from({ length: count }, () => readDot(reader));
+  const context = count === 0 ? NO_DOTS : readDots(reader, count);
   checkDots(dot, context);
   const text = reader.text32(limits.valueBytesMax);
   if (flags === TOMBSTONE && text !== '') throw new CodecError('tombstone with a value');
@@ -257,6 +257,12 @@ function bodyBytesMax(limits: RecordLimits): number {
 }
 
 const NO_DOTS: readonly Dot[] = [];
+
+function readDots(reader: ByteReader, count: number): readonly Dot[] {
+  const dots: Dot[] = [];
+  while (dots.length < count) dots.push(readDot(reader));
+  return dots;
+}
 
 function readDot(reader: ByteReader): Dot {
   return { author: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)), sequence: reader.u64() };

@@ -25,7 +25,7 @@ import { ALL_KEYS, inBoth, keysBehind, type KeyRange, type Walk } from './key-ra
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { Bodies, isWhole } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
-import { knows, mergeKey, SIBLINGS_FULL, SIBLINGS_MAX, replacedByExpiry, type Replaced } from './merge.ts';
+import { isOneTooMany, knows, mergeKey, SIBLINGS_MAX, replacedByExpiry, type Replaced } from './merge.ts';
 import type { CurrentKnowledge, Knowledge } from './knowledge.ts';
 import type { TrieView } from './merkle.ts';
 import { OwnSequence } from './own-sequence.ts';
@@ -64,7 +64,7 @@ export class Replica {
   readonly quotas: Quotas;
   readonly #sequence: OwnSequence;
   readonly #live: LiveRecords;
-  readonly #liveOf = (key: string): readonly SignedRecord[] => this.live(key);
+  readonly #liveOf = (key: string): readonly SignedRecord[] => this.#live.records.beforeChange(key);
   readonly #vector = new VersionVector();
   readonly evidence: Evidence;
   #clock: Stamp = STAMP_ZERO;
@@ -148,8 +148,8 @@ export class Replica {
     const written: Written[] = [];
     const conflicts = new ConflictReport();
     for (const { key, value } of lastOfEach(entries)) {
-      const live = this.live(key);
-      const replaced = [...live, ...this.evidence.known(key)];
+      const live = this.#liveOf(key);
+      const replaced = this.evidence.withKnown(key, live);
       clock = tickAfter(clock, replaced, wallMs, this.#options.aheadMaxMs);
       sequence += 1;
       const record = this.#author.write({ key, value, stamp: clock }, replaced, sequence);
@@ -166,21 +166,23 @@ export class Replica {
   }
 
   merge(record: VerifiedRecord, wallMs: number): MergeOutcome {
-    const isFirst = !this.#vector.has(record.dot) && this.#live.isFirst(record);
-    if (!isFirst && this.#live.records.holds(record)) {
+    const isSeen = this.#vector.has(record.dot);
+    const isFirst = !isSeen && this.#live.isFirst(record);
+    if (isSeen && this.#live.records.holds(record)) {
       this.#live.heal(record);
       return 'known';
     }
-    const ofDot = isFirst ? [] : this.recordsOf(record.dot);
+    const ofDot = isSeen ? this.recordsOf(record.dot) : [];
     // seam: covered-stays-covered
     if (this.evidence.isReplaced(record, ofDot.length > 0)) return 'covered';
     if (this.#isAhead(record.stamp, wallMs)) return 'ahead';
     if (!this.quotas.mayMerge(record, this.#liveOf)) return 'full';
     if (isFirst) return this.#addFirst(record, wallMs);
+    const live = this.#live.records.beforeChange(record.key, record.kept);
     // seam: refuse-siblings
-    if (this.#isCrowded(record)) return 'crowded';
+    if (isOneTooMany(live, record)) return 'crowded';
     // seam: surplus-of-dot
-    const surplus = surplusOf(record, ofDot, this.live(record.key));
+    const surplus = surplusOf(record, ofDot, live);
     if (surplus.includes(record)) return 'covered';
     const { outcome, removed } = this.#admit(record, wallMs);
     if (outcome !== 'fresh') return outcome;
@@ -223,7 +225,7 @@ export class Replica {
     const record = this.#live.records.recordOrStub(id);
     if (record === null) return null;
     const { key } = record;
-    const replaced = replacedByExpiry(record, [...this.live(key), ...this.evidence.known(key)]);
+    const replaced = replacedByExpiry(record, this.evidence.withKnown(key, this.#liveOf(key)));
     return this.#replace(replaced, { key, value: null, stamp: expiryStampAfter(record.stamp) }, wallMs);
   }
 
@@ -448,11 +450,10 @@ export class Replica {
     isOwn = false,
   ): { readonly outcome: 'fresh' | 'known' | 'covered'; readonly removed: readonly SignedRecord[] } {
     this.#sequence.learnFrom(record, wallMs ?? 0);
-    const live = this.live(record.key);
+    const live = this.#liveOf(record.key);
     const merged = mergeKey(live, record);
     if (merged.outcome !== 'fresh') return merged;
-    // An own write has a new dot: our sequence is past every dot of ours that was seen.
-    if (!isOwn) this.#incidents.look(record, this.recordsOf(record.dot));
+    if (this.#vector.has(record.dot)) this.#incidents.look(record, this.recordsOf(record.dot));
     this.#vector.add(record.dot);
     // Records that came while clocks were ahead have greater stamps than any current write. That is no reason to keep
     // them beside a write that replaces them.
@@ -484,12 +485,6 @@ export class Replica {
     const { outcome, removed } = this.#admit(stored.record, null);
     if (outcome === 'fresh') this.#live.restore(stored, removed);
     else this.#live.discard(stored.slot);
-  }
-
-  /** Whether it would be one sibling too many. */
-  #isCrowded(record: SignedRecord): boolean {
-    const live = this.live(record.key);
-    return live.length >= SIBLINGS_FULL && mergeKey(live, record).live.length > live.length;
   }
 
   #isAhead(stamp: Stamp, wallMs: number): boolean {

@@ -9,7 +9,8 @@
  *
  * Compaction terminates, because each move gains memory: the most wasteful slab wastes more than a twelfth of itself,
  * and blocks larger than a twelfth of a slab have slabs of their own. At worst eleven bytes are copied for each byte
- * gained, under random churn about five.
+ * gained, under random churn about five. So a new block first takes a released frame of its size, if one is remembered.
+ * Overwrites with values of similar sizes then move almost nothing.
  *
  *     frame   u32 length of the block, top bit set when released; the block; zeros up to a multiple of 4
  */
@@ -34,6 +35,9 @@ const FRAME_BYTES = 4;
 const UNIT_BYTES = 4;
 const POSITIONS = 2 ** 32;
 const RELEASED = 0x8000_0000;
+/** Released frames are remembered up to this size, and this many of each size: 0.5 MiB at most. Guesses. */
+const HOLE_BYTES_MAX = 2_048;
+const HOLES_MAX = 128;
 
 interface Slab {
   readonly bytes: Buffer;
@@ -50,6 +54,8 @@ export class Blocks {
   /** null: the slab was freed, and its number will be reused */
   readonly #slabs: (Slab | null)[] = [];
   readonly #vacant: number[] = [];
+  /** released frames by their size */
+  readonly #holes = new Map<number, Position[]>();
   #current = -1;
   #held = 0;
   #live = 0;
@@ -74,18 +80,12 @@ export class Blocks {
   /** Memory for a block. The caller must fill it at once; before that its content is undefined. */
   allocate(length: number): Position {
     const size = frameBytes(length);
-    let number = this.#current;
-    let slab = this.#slabs[number];
-    if (!slab || slab.bytes.length - slab.used < size) {
-      number = this.#open(size);
-      slab = this.#slab(number);
-    }
-    const at = slab.used;
-    slab.bytes.writeUInt32LE(length, at);
-    slab.used += size;
+    const position = this.#holes.get(size)?.pop() ?? this.#append(size);
+    const slab = this.#slab(Math.floor(position / this.#slabUnits));
+    slab.bytes.writeUInt32LE(length, this.startOf(position) - FRAME_BYTES);
     slab.live += size;
     this.#live += size;
-    return number * this.#slabUnits + at / UNIT_BYTES;
+    return position;
   }
 
   /** The buffer that holds the block. */
@@ -111,7 +111,23 @@ export class Blocks {
     slab.bytes.writeUInt32LE(length + RELEASED, at);
     slab.live -= frameBytes(length);
     this.#live -= frameBytes(length);
+    this.#noteHole(position, frameBytes(length));
     while (this.#wastedBytes() > this.#held * WASTE_MAX) this.#empty(this.#worst());
+  }
+
+  #append(size: number): Position {
+    const current = this.#slabs[this.#current];
+    const number = current && current.bytes.length - current.used >= size ? this.#current : this.#open(size);
+    const slab = this.#slab(number);
+    slab.used += size;
+    return number * this.#slabUnits + (slab.used - size) / UNIT_BYTES;
+  }
+
+  #noteHole(position: Position, size: number): void {
+    if (size > HOLE_BYTES_MAX) return;
+    const holes = this.#holes.get(size);
+    if (holes === undefined) this.#holes.set(size, [position]);
+    else if (holes.length < HOLES_MAX) holes.push(position);
   }
 
   #slab(number: number): Slab {
@@ -155,6 +171,8 @@ export class Blocks {
   #empty(number: number): void {
     const slab = this.#slab(number);
     if (number === this.#current) this.#current = -1;
+    // Some holes are in this slab. The others stay waste until their slabs are emptied.
+    this.#holes.clear();
     for (let at = 0; at < slab.used && slab.live > 0;) {
       const word = slab.bytes.readUInt32LE(at);
       const isLive = word < RELEASED;

@@ -4,6 +4,7 @@
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../../ids.ts';
 import type { Dot } from '../record.ts';
+import { areEqual } from './hash-words.ts';
 
 /** The difference between a sequence and its origin's takes up to three bytes. */
 const SEQUENCES_PER_ORIGIN = 2 ** 21;
@@ -17,18 +18,22 @@ const ORIGINS_MAX = 65_536;
  * and no quota counts the table.
  */
 const CONTEXT_ORIGINS_MAX = 4_096;
+/** Places of the cache, a power of two. A guess: with five members that restarted a few times, few share a place. */
+const RECENT_PLACES = 256;
 
 export class OriginTable {
   readonly #numbers = new Map<string, number>();
   readonly #origins: Dot[] = [];
   #keys = Buffer.alloc(0);
-  /** most records have the same origin as the previous record */
-  #last = 0;
+  /** a direct-mapped cache of origin numbers: a search in `#numbers` makes two strings */
+  readonly #recent = new Uint32Array(RECENT_PLACES);
 
   /** @param bytes with a public key at `at` */
   numberOf(bytes: Buffer, at: number, sequence: number): number {
-    if (!this.#isLast(bytes, at, sequence)) this.#last = this.#look(bytes, at, sequence);
-    return this.#last;
+    const place = ((bytes[at] ?? 0) + Math.floor(sequence / SEQUENCES_PER_ORIGIN)) & (RECENT_PLACES - 1);
+    const recent = this.#recent[place] ?? 0;
+    if (this.#fits(recent, bytes, at, sequence)) return recent;
+    return (this.#recent[place] = this.#look(bytes, at, sequence));
   }
 
   /** As `numberOf`, for an entry of a context. @returns null if that would add an origin to a large table */
@@ -48,12 +53,10 @@ export class OriginTable {
     this.#keys.copy(target, at, number * PUBLIC_KEY_BYTES, (number + 1) * PUBLIC_KEY_BYTES);
   }
 
-  #isLast(bytes: Buffer, at: number, sequence: number): boolean {
-    const more = sequence - (this.#origins[this.#last]?.sequence ?? 0);
+  #fits(number: number, bytes: Buffer, at: number, sequence: number): boolean {
+    const more = sequence - (this.#origins[number]?.sequence ?? Infinity);
     if (more < 0 || more >= SEQUENCES_PER_ORIGIN) return false;
-    const from = this.#last * PUBLIC_KEY_BYTES;
-    for (let i = 0; i < PUBLIC_KEY_BYTES; i++) if (bytes[at + i] !== this.#keys[from + i]) return false;
-    return true;
+    return areEqual(bytes, at, this.#keys, number * PUBLIC_KEY_BYTES, PUBLIC_KEY_BYTES);
   }
 
   #look(bytes: Buffer, at: number, sequence: number): number {

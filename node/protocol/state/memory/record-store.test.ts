@@ -8,6 +8,7 @@ import { contextOf, mergeKey } from '../merge.ts';
 
 import { decodeRecord, signRecord, type SignedRecord, type VerifiedRecord } from '../record.ts';
 import { FingerprintMap } from './fingerprint-map.ts';
+import { HotKeys } from './hot-keys.ts';
 import { RecordStore } from './record-store.ts';
 import { ShortIds, type ShortId } from '../sketch/short-id.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
@@ -65,7 +66,16 @@ describe('record store', () => {
   it('searches the index once for a key that exists', () => {
     const store = new RecordStore(SECRET, shortOf);
     store.put(1, testRecord({ author: testIdentity(1), key: 'a' }));
-    expect(countCalls(FingerprintMap.prototype, 'first', () => store.hasKey('a'))).toBe(1);
+    store.hasKey('another');
+    const askTwice = (): boolean => store.hasKey('a') && store.hasValue('a');
+    expect(countCalls(FingerprintMap.prototype, 'first', askTwice)).toBe(1);
+  });
+
+  it('gives a key that is about to change no place among the hot keys', () => {
+    const store = new RecordStore(SECRET, shortOf);
+    for (const [at, key] of ['a', 'b', 'c'].entries()) store.put(at, nextRecord(0, key, [], at + 1, 1));
+    expect(countCalls(HotKeys.prototype, 'set', () => store.beforeChange('a'))).toBe(0);
+    expect(countCalls(HotKeys.prototype, 'set', () => store.live('b'))).toBe(1);
   });
 
   it('answers as a map of plain objects does, whatever comes and goes', () => {
@@ -84,10 +94,14 @@ describe('record store', () => {
             for (const { id } of live) expect(store.remove(id)).toBe(model.remove(id));
           } else {
             const record = nextRecord(author, key, kind === 'replace' ? live : [], at + 1, size);
-            store.put(at, record);
+            const { removed } = mergeKey(live, record);
+            const only = live.length === 1 && size % 2 === 0 ? removed[0] : undefined;
             model.put(at, record);
-            for (const { id } of mergeKey(live, record).removed)
-              expect(store.remove(id)).toBe(model.remove(id));
+            if (only === undefined) store.put(at, record);
+            for (const { id } of removed)
+              expect(only ? store.replace(only, { slot: at, record }) : store.remove(id)).toBe(
+                model.remove(id),
+              );
           }
           expect(store.live(key)).toEqual(model.live(key));
         }

@@ -3,16 +3,16 @@
  * ten times that (ADR 12).
  *
  * Each key has a cell (`key-cells.ts`), which leads to its records. Three tables of fingerprints lead to cells
- * (`record-index.ts`). Records that are read often, or again right away, are cached as objects.
+ * (`record-index.ts`). Some records are also cached as objects (`live-cache.ts`).
  */
 import type { RecordId } from '../../ids.ts';
 import type { Pieces } from '../../pieces.ts';
-import { DIGESTS_AT, type KeptRecord } from '../kept-record.ts';
+import { DIGEST_BYTES, DIGESTS_AT, type KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, type KeyRange } from '../key-range.ts';
 import { hasValue } from '../key-view.ts';
-import { compareRecords } from '../merge.ts';
+import { greatestFirst } from '../merge.ts';
 import { pathOf } from '../merkle.ts';
-import { isShared, unshared, type ReceivedRecord } from '../received-record.ts';
+import type { ReceivedRecord } from '../received-record.ts';
 import type { Dot, SignedRecord } from '../record.ts';
 import type { ShortId } from '../sketch/short-id.ts';
 import type { StoredDraft, StoredRecord } from '../write.ts';
@@ -21,16 +21,13 @@ import { Bodies, isWhole } from './bodies.ts';
 import { HotKeys } from './hot-keys.ts';
 import { KeyCells } from './key-cells.ts';
 import { KeyOrder } from './key-order.ts';
+import { LiveCache } from './live-cache.ts';
 import type { LiveDots } from './live-dots.ts';
 import type { Elsewhere, PackedHead } from './packed-record.ts';
 import { PackedRecords, type AtHand, type KeyBytes } from './packed-records.ts';
 import { RecordIndex } from './record-index.ts';
 import { UnsealedRecords } from './unsealed-records.ts';
 
-/** Keys in conflict whose records are kept as objects: 20 MB if a liar makes as many as it can. */
-const CONFLICTS_KEPT = 512;
-/** Larger records are not kept as objects. */
-const HOT_BYTES_MAX = 2_048;
 /** No cell. */
 const NONE = 0;
 /** Overhead per record: tables and cells, its trie entry, and V8's share. Measured, ADR 12. */
@@ -44,6 +41,15 @@ interface Found {
   readonly position: Position;
   /** null: its body is in the store and was not read */
   readonly record: SignedRecord | null;
+}
+
+/** How a key is found. */
+interface Way {
+  readonly key: string;
+  readonly path: string;
+  readonly print: number;
+  /** `NONE` until a search has found it */
+  cell: number;
 }
 
 /** One step of a walk over all keys. */
@@ -71,15 +77,11 @@ export class RecordStore {
   readonly #cells = new KeyCells();
   readonly #order: KeyOrder;
   readonly #unsealed = new UnsealedRecords();
-  readonly #hot: HotKeys;
-  /** cache for keys with several records, which each merge looks at; null: none yet */
-  #conflicts: HotKeys | null = null;
-  /** the last answer of `live`: a write asks for it several times */
-  #asked: { readonly key: string; readonly live: readonly SignedRecord[] } | null = null;
+  readonly #cache: LiveCache;
   /** the record that was put last, which is asked for at once */
   #newest: (StoredRecord & { readonly position: Position }) | null = null;
-  /** the last key whose path was asked for, with its fingerprint */
-  #way: { readonly key: string; readonly path: string; readonly print: number } | null = null;
+  /** of the last key whose path was asked for */
+  #way: Way | null = null;
 
   /**
    * @param secret known only to this node; see `Fingerprinter`
@@ -93,7 +95,7 @@ export class RecordStore {
     bodies: Bodies = new Bodies(null),
     hot: HotKeys = new HotKeys(),
   ) {
-    this.#hot = hot;
+    this.#cache = new LiveCache(hot);
     this.#packed = new PackedRecords((to, from, dot) => this.#moved(to, from, dot), atHand, bodies);
     this.#index = new RecordIndex(secret, shortOf);
     this.#shortOf = shortOf;
@@ -145,7 +147,19 @@ export class RecordStore {
    * @param record not here yet
    */
   put(slot: number, record: SignedRecord): void {
-    this.#put(slot, record);
+    const { key } = record;
+    const before = this.#cache.ofLast(key);
+    const way = this.#wayOf(key);
+    const isFirst = before?.length === 0 || this.#cellOfKey(key) === NONE;
+    const position = this.#packed.add(slot, record);
+    if (isFirst) {
+      way.cell = this.#cells.add(position);
+      this.#index.byPath.add(way.print, way.cell);
+      this.#order.add(way.cell);
+    } else this.#cells.set(way.cell, [...this.#cells.all(way.cell), position]);
+    this.#index.add(record, way.cell);
+    this.#newest = { position, slot, record };
+    this.#cache.changed(key, isFirst ? [record] : before && [record, ...before].sort(greatestFirst));
   }
 
   /** Whether this key certainly has no record here. @param path its 32 bytes, at `at` */
@@ -160,13 +174,28 @@ export class RecordStore {
     this.#index.byId.add(this.#index.ofShort(short), cell);
     this.#index.addDot(record.dot, cell);
     this.#order.add(cell);
-    this.#changed(record.key);
-    this.#asked = { key: record.key, live: [record] };
+    this.#cache.changed(record.key, [record]);
   }
 
-  /** Like `put`, for a local record without its seal. `live` and others return this very object until `sealed`. */
-  putDraft({ slot, record }: StoredDraft): void {
-    this.#unsealed.add({ slot, record, cell: this.#put(slot, record) });
+  /** Like `put` and `remove`, for the usual overwrite. @param former the key's only record. @returns its slot */
+  replace(former: SignedRecord, { slot, record }: StoredRecord): number {
+    const cell = this.#cellOfKey(record.key);
+    const formerAt = this.#cells.first(cell);
+    const formerSlot = this.#packed.slotOf(formerAt);
+    const position = this.#packed.add(slot, record);
+    this.#cells.replace(cell, formerAt, position);
+    this.#index.add(record, cell);
+    this.#index.remove(former, cell);
+    this.#unsealed.remove(formerSlot);
+    this.#newest = { position, slot, record };
+    this.#packed.release(formerAt);
+    this.#cache.changed(record.key, [record]);
+    return formerSlot;
+  }
+
+  /** Says that a record here has no seal yet. `live` and others return this very object until `sealed`. */
+  markDraft({ slot, record }: StoredDraft): void {
+    this.#unsealed.add({ slot, record, cell: this.#cellOfKey(record.key) });
   }
 
   /**
@@ -216,23 +245,21 @@ export class RecordStore {
 
   /** The records of a key, greatest first. */
   live(key: string): readonly SignedRecord[] {
-    if (this.#asked?.key === key) return this.#asked.live;
-    const hot = this.#hot.get(key);
-    if (hot !== null) return hot;
-    const cell = this.#cellOfKey(key);
-    if (cell === NONE) return this.#keep(key, []);
-    const positions = this.#cells.all(cell);
-    const known = positions.length > 1 ? this.#conflicts?.get(key) : null;
-    if (known) return this.#keep(key, known);
-    const live = positions.map((position) => this.#read(position).record);
-    if (live.length > 1) live.sort((a, b) => compareRecords(b, a));
-    // Lost bytes may come back.
-    if (!live.every(isWhole)) return live;
-    this.#keep(key, live);
-    const [only] = live;
-    if (live.length === 1 && only !== undefined && !isShared(only) && only.bytes.length <= HOT_BYTES_MAX)
-      this.#hot.set(key, live);
+    const cached = this.#cache.get(key);
+    if (cached !== null) return cached;
+    const live = this.#unpackKey(key);
+    if (live.every(isWhole)) this.#cache.keepHot(key, live);
     return live;
+  }
+
+  /**
+   * Like `live`, for a key that is about to change: it takes no reader's place in the cache.
+   *
+   * @param kept a record of this key in its stored form, which has the key's path
+   */
+  beforeChange(key: string, kept?: Buffer): readonly SignedRecord[] {
+    if (kept !== undefined) this.#wayOf(key, kept.toString('hex', DIGESTS_AT, DIGESTS_AT + DIGEST_BYTES));
+    return this.#cache.get(key) ?? this.#unpackKey(key);
   }
 
   /** Like `pathOf`, but caches the last hash, because several callers in a row ask for the same key. */
@@ -372,27 +399,17 @@ export class RecordStore {
     }
   }
 
-  /** @returns the cell of its key */
-  #put(slot: number, record: SignedRecord): number {
-    const { print } = this.#wayOf(record.key);
-    const asked = this.#asked?.key === record.key ? this.#asked.live : null;
-    const known = asked?.length === 0 ? NONE : this.#cellOfKey(record.key);
-    const position = this.#packed.add(slot, record);
-    const cell = known === NONE ? this.#cells.add(position) : known;
-    if (known === NONE) {
-      this.#index.byPath.add(print, cell);
-      this.#order.add(cell);
-    } else this.#cells.set(cell, [...this.#cells.all(cell), position]);
-    this.#index.add(record, cell);
-    this.#changed(record.key);
-    this.#newest = { position, slot, record };
-    if (known === NONE) this.#asked = { key: record.key, live: [record] };
-    else if (asked !== null)
-      this.#keep(
-        record.key,
-        [record, ...asked].sort((a, b) => compareRecords(b, a)),
-      );
-    return cell;
+  #unpackKey(key: string): readonly SignedRecord[] {
+    const cell = this.#cellOfKey(key);
+    if (cell === NONE) return this.#cache.keep(key, []);
+    const positions = this.#cells.all(cell);
+    const known = positions.length > 1 ? this.#cache.ofConflict(key) : null;
+    if (known !== null) return this.#cache.keep(key, known);
+    const live = positions.map((position) => this.#read(position).record);
+    if (live.length > 1) live.sort(greatestFirst);
+    // Lost bytes may come back.
+    if (live.every(isWhole)) this.#cache.keep(key, live);
+    return live;
   }
 
   #drop(cell: number, position: Position, record: Indexed): void {
@@ -402,39 +419,18 @@ export class RecordStore {
     if (this.#newest?.position === position) this.#newest = null;
     this.#packed.release(position);
     if (left.length === 0) {
-      this.#index.byPath.remove(this.#wayOf(record.key).print, cell);
+      const way = this.#wayOf(record.key);
+      way.cell = NONE;
+      this.#index.byPath.remove(way.print, cell);
       this.#order.remove(cell);
     }
-    const asked = this.#asked?.key === record.key ? this.#asked.live : null;
-    this.#changed(record.key);
-    if (asked !== null)
-      this.#keep(
-        record.key,
-        asked.filter(({ id }) => id !== record.id),
-      );
-  }
-
-  /** Remembers the records of a key, greatest first. */
-  #keep(key: string, live: readonly SignedRecord[]): readonly SignedRecord[] {
-    // Every received overwrite makes a pair for a moment, which is not worth a copy.
-    const isConflict = live.length > 2 || (live.length === 2 && !live.some(isShared));
-    const isCached = isConflict && live.every(({ bytes }) => bytes.length <= HOT_BYTES_MAX);
-    const kept = isCached && live.some(isShared) ? live.map(unshared) : live;
-    this.#asked = { key, live: kept };
-    if (isCached) (this.#conflicts ??= new HotKeys(CONFLICTS_KEPT)).set(key, kept);
-    return kept;
-  }
-
-  /** Invalidates the cached objects of this key. */
-  #changed(key: string): void {
-    this.#asked = null;
-    this.#hot.delete(key);
-    this.#conflicts?.delete(key);
+    const before = this.#cache.ofLast(record.key);
+    this.#cache.changed(record.key, before?.filter(({ id }) => id !== record.id) ?? null);
   }
 
   #find(id: RecordId): Found | null {
     const { byId } = this.#index;
-    const asked = this.#asked?.live.find((record) => record.id === id);
+    const asked = this.#cache.last.find((record) => record.id === id);
     for (let at = byId.first(this.#index.ofId(id)); at >= 0; at = byId.next(at)) {
       const cell = byId.at(at);
       const positions = this.#cells.all(cell);
@@ -457,21 +453,22 @@ export class RecordStore {
     return draft ?? this.#packed.read(position);
   }
 
-  #wayOf(key: string): { readonly path: string; readonly print: number } {
+  #wayOf(key: string, knownPath?: string): Way {
     if (this.#way?.key === key) return this.#way;
-    const path = pathOf(key);
-    const way = { key, path, print: this.#index.ofPath(path) };
-    this.#way = way;
-    return way;
+    const path = knownPath ?? pathOf(key);
+    this.#way = { key, path, print: this.#index.ofPath(path), cell: NONE };
+    return this.#way;
   }
 
   #cellOfKey(key: string): number {
+    const way = this.#wayOf(key);
     // A lone surrogate would be encoded as another character, and find that one's key.
-    if (!key.isWellFormed()) return NONE;
-    const first = this.#index.byPath.first(this.#wayOf(key).print);
+    if (way.cell !== NONE || !key.isWellFormed()) return way.cell;
+    const first = this.#index.byPath.first(way.print);
     if (first < 0) return NONE;
     const memory = this.#packed.scratch(key.length * 3);
-    return this.#cellOf(first, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
+    way.cell = this.#cellOf(first, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
+    return way.cell;
   }
 
   /** @param first the first entry of `byPath` with the key's fingerprint */

@@ -92,7 +92,7 @@ export class Seals {
       const left = ((words[at] ?? 0) & ~(1 << (SIDES_SHIFT + (up & 1)))) >>> 0;
       words[at] = left;
       if (left > LINK_MASK) return;
-      const place = this.#places.indexOf(pair);
+      const place = this.#places.lastIndexOf(pair, this.#leaves);
       if (place >= 0) this.#places[place] = 0;
       this.#pairs.free(pair);
       this.#live -= PAIR_BYTES + 4;
