@@ -81,6 +81,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
   const admission: Admission = new Admission(step, replica, refusals, crowds, {
     isMet: (id) => contact.knows(id) || members.counts(id),
     lacksTombstone: (id) => reconciler.compareSoon(id),
+    isHealing: () => reconciler.isHealing,
   });
   const current = new CurrentMode(step, options.mode);
   const mode = (): CurrentMode['state'] => current.state;

@@ -30,6 +30,14 @@ describe('a loss', () => {
     expect(loss.isMadeGoodIn(replica)).toBe(true);
   });
 
+  it('is not repaired by an old record of a key that is sound', () => {
+    const { replica, loss } = damaged({ seen: [1, 2, 3], sound: [3], records: 1 });
+    const key = 'sound';
+    replica.merge(record(9, { key, replaces: 8 }), NOW, true);
+    expect(replica.merge(record(1, { key }), NOW, true)).toBe('covered');
+    expect(loss.isMadeGoodIn(replica)).toBe(false);
+  });
+
   it('of several records is repaired only by all of them', () => {
     const { replica, loss } = damaged({ seen: [1, 2, 3], sound: [1], records: 2 });
     replica.merge(record(2), NOW);

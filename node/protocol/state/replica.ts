@@ -165,7 +165,8 @@ export class Replica {
     return { ok: true, records, written };
   }
 
-  merge(record: VerifiedRecord, wallMs: number): MergeOutcome {
+  /** @param isHealing then every new dot in the vector counts as a lost record that has come back (loss.ts) */
+  merge(record: VerifiedRecord, wallMs: number, isHealing = false): MergeOutcome {
     const isSeen = this.#vector.has(record.dot);
     const isFirst = !isSeen && this.#live.isFirst(record);
     if (isSeen && this.#live.records.holds(record)) {
@@ -185,6 +186,8 @@ export class Replica {
     const surplus = surplusOf(record, ofDot, live);
     if (surplus.includes(record)) return 'covered';
     const { outcome, removed } = this.#admit(record, wallMs);
+    // Its successor has overtaken it. A hole in the vector would stay for good, and look like lost gossip.
+    if (outcome === 'covered' && !isHealing) this.#vector.add(record.dot);
     if (outcome !== 'fresh') return outcome;
     this.#live.add(record, removed);
     for (const one of surplus) this.#live.remove(one);

@@ -2,8 +2,8 @@
  * Which dots a node has seen: per author a set of sequences, stored as ranges. An author leaves holes when it restarts,
  * or when a record is replaced before it is sent.
  *
- * A dot enters the vector when its record, with the author's signature, is merged here, or when a collected tombstone
- * that every member had replaced it. Members' claims alone add nothing, because a lie could keep records out. So a dot
+ * A dot enters the vector when its record, with the author's signature, is merged here, even if its successor
+ * came first. Members' claims alone add nothing, because a lie could keep records out. So a dot
  * in the vector without a live record was replaced, and its record never comes back.
  *
  * @see Preguiça et al. 2010, dotted version vectors; Bieniusa et al. 2012, optimized conflict-free replicated set

@@ -20,11 +20,14 @@ export interface Admitted {
   readonly covered: readonly number[];
 }
 
-export interface Senders {
+/** What other rooms know, or must be told. */
+export interface OtherRooms {
   /** this member was heard lately */
   readonly isMet: (id: NodeId) => boolean;
   /** this member sent a deleted value, so it needs a tombstone that was already collected here */
   readonly lacksTombstone: (id: NodeId) => void;
+  /** our store has lost records */
+  readonly isHealing: () => boolean;
 }
 
 export class Admission {
@@ -32,12 +35,12 @@ export class Admission {
   readonly #replica: Replica;
   readonly #refusals: Refusals;
   readonly crowds: Crowds;
-  readonly #senders: Senders;
+  readonly #rooms: OtherRooms;
   /** since when there have been both tombstones and refused records; ms, monotonic */
   #blockedSince: number | null = null;
 
-  constructor(step: Step, replica: Replica, refusals: Refusals, crowds: Crowds, senders: Senders) {
-    this.#senders = senders;
+  constructor(step: Step, replica: Replica, refusals: Refusals, crowds: Crowds, rooms: OtherRooms) {
+    this.#rooms = rooms;
     this.#step = step;
     this.crowds = crowds;
     this.#replica = replica;
@@ -57,7 +60,7 @@ export class Admission {
       }
       const outcome = this.#isOneTooMany(record.dot.author)
         ? 'full'
-        : this.#replica.merge(record, this.#step.wallMs);
+        : this.#replica.merge(record, this.#step.wallMs, this.#rooms.isHealing());
       switch (outcome) {
         case 'fresh':
           fresh.push(record);
@@ -84,7 +87,7 @@ export class Admission {
       }
     }
     const dugUp = this.#replica.evidence.takeDugUp();
-    if (dugUp.length > 0) this.#senders.lacksTombstone(from);
+    if (dugUp.length > 0) this.#rooms.lacksTombstone(from);
     fresh.push(...dugUp);
     return { fresh, refused, covered };
   }
@@ -124,7 +127,7 @@ export class Admission {
   /** An author is remembered forever, so the number of authors that this node never met is limited. */
   #isOneTooMany(author: NodeId): boolean {
     const { vector } = this.#replica;
-    return vector.authorCount >= AUTHORS_MAX && vector.last(author) === 0 && !this.#senders.isMet(author);
+    return vector.authorCount >= AUTHORS_MAX && vector.last(author) === 0 && !this.#rooms.isMet(author);
   }
 
   /** A conflict is reported up to four records, and then each time their number doubles. */

@@ -66,12 +66,15 @@ export class Tombstones {
     if (tombstones >= collectMax) step.setTimer('collect', collectPauseMs);
   }
 
-  /** Tombstones with older stamps may go; ms since the epoch. */
+  /**
+   * Tombstones with older stamps may go; ms since the epoch. Their age counts at the start of the round. Members tick
+   * at different moments, so with the current time each would end the round with other tombstones.
+   */
   #beforeMs(halves: number): number {
-    const { step, view } = this.#modules;
+    const { view } = this.#modules;
     const { collectAfterMs, collectEveryMs, collectUnseenAfterMs, wholeMs, graceMs } = this.#knobs;
-    if (view.active === null) return step.wallMs - collectAfterMs;
     const roundMs = (halves * collectEveryMs) / 2;
+    if (view.active === null) return roundMs - collectAfterMs;
     return roundMs - (view.wholeMs >= wholeMs ? Math.min(collectUnseenAfterMs, graceMs) : graceMs);
   }
 }

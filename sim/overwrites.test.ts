@@ -1,0 +1,52 @@
+/** What overwrites and deletes cost a healthy cluster, beyond their gossip (ADR 79). */
+import { distantWorld } from '../test/support/distant-world.ts';
+import { haveEqualRoots, startHosts } from './cluster.ts';
+
+const SEED = 1;
+const STARTED_MS = 10_000;
+const LOOK_EVERY_MS = 20;
+
+it('a value that its delete overtakes leaves no hole, so sessions repeat little of the gossip', () => {
+  const { world, hosts, churn, movedSince } = cluster(30);
+  churn(3_000, 5);
+  world.runTo(world.now + 1_000);
+  expect(hosts.map(({ core }) => core.state.vector.size)).toEqual(hosts.map(() => hosts.length));
+  expect(movedSince(STARTED_MS)).toBeLessThan(400);
+}, 60_000);
+
+it('members end each round of the collection with the same tombstones', () => {
+  const { world, hosts, churn } = cluster(2);
+  churn(2_000, 3);
+  let unlikeMs = 0;
+  for (let ms = 0; ms < 16_000; ms += LOOK_EVERY_MS) {
+    world.runTo(world.now + LOOK_EVERY_MS);
+    if (!haveEqualRoots(hosts)) unlikeMs += LOOK_EVERY_MS;
+  }
+  expect(hosts.map(({ core }) => core.state.tombstoneCount)).toEqual(hosts.map(() => 0));
+  expect(unlikeMs).toBeLessThan(1_000);
+}, 60_000);
+
+function cluster(latencyMs: number) {
+  const world = distantWorld(SEED, latencyMs);
+  const hosts = startHosts(world, SEED, 4);
+  world.runTo(STARTED_MS);
+  let keys = 0;
+  /** The members take turns to write a new key and delete it. */
+  const churn = (count: number, everyMs: number): void => {
+    for (const end = keys + count; keys < end; keys += 1) {
+      const key = `key/${keys}`;
+      const host = hosts[keys % hosts.length];
+      host?.write([{ key, value: '1' }], () => host.write([{ key, value: null }], () => {}));
+      world.runTo(world.now + everyMs);
+    }
+  };
+  /** Records in sessions. */
+  const movedSince = (since: number): number =>
+    hosts
+      .flatMap(({ events }) => events.filter(({ at }) => at > since))
+      .reduce(
+        (sum, { event }) => sum + (event.type === 'reconciliation' ? event.pulled + event.pushed : 0),
+        0,
+      );
+  return { world, hosts, churn, movedSince };
+}
