@@ -1,6 +1,6 @@
 /** A queue or a session store writes and deletes without a pause, so its members never see equal roots. */
-import { SESSION_DEFAULTS } from '../node/protocol/sync/knobs.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
+import { lengthenVectors } from '../test/support/long-vector.ts';
 import { itInFull } from '../test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -59,17 +59,8 @@ itInFull(
   'collects them although the version vector of a member is too long to send',
   () => {
     const { world, hosts } = steady();
-    const [first, second] = hosts;
-    second?.kill();
-    // Every second record is overwritten while `second` is away.
-    for (let from = 0; from < 10_000; from += 100) {
-      const entries = Array.from({ length: 100 }, (_, i) => ({ key: `k${from + i}`, value: '1' }));
-      for (const some of [entries, entries.filter((_, i) => i % 2 === 0)]) first?.write(some, () => {});
-      world.runTo(world.now + ROUND_MS);
-    }
-    second?.start();
-    world.runTo(world.now + 15_000);
-    expect(second?.core.state.vector.size).toBeGreaterThan(SESSION_DEFAULTS.rangesMax);
+    const [first] = hosts;
+    lengthenVectors(world, first, hosts.slice(1, 2));
     overwrite(world, hosts);
     world.runTo(world.now + 3_000);
     first?.write([{ key: 'k1', value: null }], () => {});

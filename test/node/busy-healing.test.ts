@@ -3,8 +3,11 @@ import { Loss } from '../../node/protocol/state/loss.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { Healing } from '../../node/runtime/healing.ts';
 import { startHosts } from '../../sim/cluster.ts';
+import type { Host } from '../../sim/host.ts';
 import { distantWorld } from '../support/distant-world.ts';
 import { HandClock } from '../support/hand-clock.ts';
+import { lengthenVectors } from '../support/long-vector.ts';
+import { itInFull } from '../support/volume.ts';
 
 const WRITE_EVERY_MS = 25;
 const KEYS = 20;
@@ -16,11 +19,9 @@ it.each(['p2p', 'http'])(
     world.rule = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
     const [a, b, c] = startHosts(world, 1, 3);
     if (a === undefined || b === undefined || c === undefined) throw new RangeError('three hosts are needed');
-    const clock = new HandClock();
     const write = (n: number): void => {
       (n % 2 === 0 ? a : b).write([{ key: `k${n % KEYS}`, value: '1' }], () => {});
       world.runTo(world.now + WRITE_EVERY_MS);
-      clock.pass(WRITE_EVERY_MS);
     };
     world.runTo(10_000);
     const empty = c.backup();
@@ -28,32 +29,72 @@ it.each(['p2p', 'http'])(
     for (let n = 0; n < 100; n += 1) write(n);
     c.kill();
     c.restore(empty);
-    const loss = new Loss({ seen: null, sound: new VersionVector(), records: null, dots: [] });
-    let observed = c.events.length;
-    c.start(loss);
-    const healing = new Healing(
-      {
-        state: c.core.state,
-        peers: () => c.core.peers(),
-        others: () => 2,
-        settled: () => true,
-        mend: async () => undefined,
-        healed() {},
-        clock,
-        logger: { error() {}, warn() {}, info() {}, debug() {} },
-      },
-      { loss, faults: [] },
-    );
-    healing.start();
 
-    for (let n = 0; n < 60_000 / WRITE_EVERY_MS && healing.reason !== null; n += 1) {
-      write(n);
-      for (const { event } of c.events.slice(observed)) healing.observe(event);
-      observed = c.events.length;
-      await Promise.resolve();
-    }
+    const reason = await heal(c, write);
 
-    expect([healing.reason, c.core.state.size()]).toEqual([null, KEYS + 1]);
+    expect([reason, c.core.state.size()]).toEqual([null, KEYS + 1]);
   },
   120_000,
 );
+
+itInFull(
+  'a member that gets neither gossip nor deltas has a hot key when it has healed',
+  async () => {
+    const world = distantWorld(1, 60);
+    const [a, b, c] = startHosts(world, 1, 3);
+    if (a === undefined || b === undefined || c === undefined) throw new RangeError('three hosts are needed');
+    const write = (n: number): void => {
+      a.write([{ key: 'hot', value: '1' }], () => {});
+      if (n % KEYS === 0) b.write([{ key: `new/${world.now}`, value: '1' }], () => {});
+      world.runTo(world.now + WRITE_EVERY_MS);
+    };
+    world.runTo(10_000);
+    lengthenVectors(world, a, [c]);
+    const withoutHotKey = c.backup();
+    for (let n = 0; n < 100; n += 1) write(n);
+    c.kill();
+    c.restore(withoutHotKey);
+    world.rule = (from, to, lung) => (lung === 'p2p' && [from, to].includes(c.number) ? 'drop' : 'pass');
+    world.isDeaf = (host) => host === c.number;
+
+    const reason = await heal(c, write);
+
+    expect([reason, c.core.state.hasValue('hot')]).toEqual([null, true]);
+  },
+  120_000,
+);
+
+/**
+ * Starts a host that does not know what it has lost, and writes until it has healed, for a minute at most.
+ *
+ * @returns why it is still healing, or null
+ */
+async function heal(host: Host, write: (n: number) => void): Promise<string | null> {
+  const clock = new HandClock();
+  const loss = new Loss({ seen: null, sound: new VersionVector(), records: null, dots: [] });
+  let observed = host.events.length;
+  host.start(loss);
+  const healing = new Healing(
+    {
+      state: host.core.state,
+      peers: () => host.core.peers(),
+      others: () => 2,
+      settled: () => true,
+      mend: async () => undefined,
+      healed() {},
+      clock,
+      logger: { error() {}, warn() {}, info() {}, debug() {} },
+    },
+    { loss, faults: [] },
+  );
+  healing.start();
+
+  for (let n = 0; n < 60_000 / WRITE_EVERY_MS && healing.reason !== null; n += 1) {
+    write(n);
+    clock.pass(WRITE_EVERY_MS);
+    for (const { event } of host.events.slice(observed)) healing.observe(event);
+    observed = host.events.length;
+    await Promise.resolve();
+  }
+  return healing.reason;
+}

@@ -145,6 +145,13 @@ export class VersionVector {
     return this.without(this.without(other));
   }
 
+  /** All dots up to the last one of each author. */
+  withoutHoles(): VersionVector {
+    const whole = new VersionVector();
+    for (const author of this.#ranges.keys()) whole.#put(author, [1, this.last(author)]);
+    return whole;
+  }
+
   /** The dots of some authors. */
   ofAuthors(isWanted: (author: NodeId) => boolean): VersionVector {
     const some = new VersionVector();

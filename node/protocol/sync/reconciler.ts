@@ -295,8 +295,9 @@ export class Reconciler {
     const share = this.#shares.shareOf(peer, task, this.#counterparts.size === 1);
     const isShrinking = (): boolean => peer.shrinkage.isUnderWay(replica, step.now);
     const roots = { local, remote };
+    const conditions = { isStuck, isShrinking, isHealing: this.isHealing, ...due };
     const session = new Session(
-      { peer: id, lung, at: step.now, roots, settled, freight, share, isStuck, isShrinking, ...due },
+      { peer: id, lung, at: step.now, roots, settled, freight, share, ...conditions },
       SESSION_DEFAULTS,
     );
     this.#sessions.set(id, session);

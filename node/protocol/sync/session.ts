@@ -23,6 +23,7 @@ import type { Freight } from './freight.ts';
 import { Haul } from './haul.ts';
 import { LEARNT_MAX, type SessionOptions } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
+import { Replacements } from './replacements.ts';
 import type { Comparison } from './stability.ts';
 import { Symbols } from './symbols.ts';
 import { Transfers } from './transfers.ts';
@@ -42,6 +43,8 @@ export interface SessionStart {
   readonly isStuck: boolean;
   /** A full comparison is due (full-comparison.ts). It skips the delta if gossip is bringing those records. */
   readonly full?: 'at_once' | 'after_delta';
+  /** Our store has lost records (replacements.ts). */
+  readonly isHealing?: boolean;
   /** Whether either side is collecting many tombstones now (shrinkage.ts). Default: never. */
   readonly isShrinking?: () => boolean;
 }
@@ -62,6 +65,7 @@ export class Session {
   readonly learnt: SignedRecord[] = [];
   readonly #options: SessionOptions;
   readonly #delta: Delta;
+  readonly #replacements: Replacements;
   #symbols: Symbols | null = null;
   #descent: Descent | null = null;
   #step: Step = { rung: 'equal', reason: 'roots_equal' };
@@ -86,6 +90,7 @@ export class Session {
     this.#options = options;
     this.#delta = new Delta(options, start.settled, start.freight, start.share);
     this.transfers = new Transfers(options, start.freight);
+    this.#replacements = new Replacements(start.share.vector, start.freight);
     this.haul = new Haul(start.share.vector);
   }
 
@@ -120,7 +125,7 @@ export class Session {
 
   /** Records that came. */
   get pulled(): number {
-    return this.#delta.pulled + this.transfers.pulled;
+    return this.#delta.pulled + this.transfers.pulled + this.#replacements.pulled;
   }
 
   /** Records that were sent. */
@@ -196,6 +201,7 @@ export class Session {
     this.roundTrips += 1;
     if (reply.type === 'refused') return `refused_${reply.reason}`;
     this.peerRoot = reply.root;
+    if (this.#replacements.isAsked) return this.#replacements.take(reply);
     if (this.transfers.isAsking) return this.transfers.take(reply, replica);
     if (this.#descent !== null) return this.#descent.take(reply, replica);
     if (this.#symbols !== null) return this.#symbols.take(reply, replica);
@@ -223,10 +229,16 @@ export class Session {
     if (question !== null) return question;
     const failure = this.#symbols?.failure ?? null;
     if (failure !== null && this.#descent === null) this.#descend(failure);
-    const next = this.#descent?.next(replica) ?? this.transfers.next(replica);
+    return this.#descent?.next(replica) ?? this.transfers.next(replica) ?? this.#conclude(replica);
+  }
+
+  /** The transfers of a comparison are over. */
+  #conclude(replica: Replica): SyncRequest | null {
     const { hasGaps, missed } = this.transfers;
-    if (next === null && !hasGaps) this.comparison = { slot: this.#slot, missed };
-    return next;
+    if (hasGaps || this.#replacements.hasGaps) return null;
+    const question = this.start.isHealing && missed.size > 0 ? this.#replacements.next(replica) : null;
+    if (question === null) this.comparison = { slot: this.#slot, missed };
+    return question;
   }
 
   #begin(replica: Replica): void {

@@ -1,0 +1,47 @@
+/**
+ * Fetches what has replaced the records that a comparison missed. A transfer asks by id, so it never gets a key that is
+ * overwritten within each round trip. A healing node must not serve without that key (ADR 78).
+ *
+ * One delta asks for everything written since the session began. Its vector has no holes, so it is never too long.
+ */
+import type { Replica } from '../state/replica.ts';
+import type { VersionVector } from '../state/version-vector.ts';
+import type { Freight } from './freight.ts';
+import type { SyncReply, SyncRequest } from './messages.ts';
+
+export class Replacements {
+  readonly #had: VersionVector;
+  readonly #freight: Freight;
+  isAsked = false;
+  /** they did not fit into one page. A hot key could slip between two pages, so the next session tries again */
+  hasGaps = false;
+  pulled = 0;
+
+  /** @param had what we had seen when the session began */
+  constructor(had: VersionVector, freight: Freight) {
+    this.#had = had;
+    this.#freight = freight;
+  }
+
+  next(replica: Replica): SyncRequest | null {
+    if (this.isAsked) return null;
+    this.isAsked = true;
+    const vector = this.#had.withoutHoles();
+    return {
+      type: 'delta',
+      root: replica.root(),
+      vector,
+      after: null,
+      bytesMax: this.#freight.pull,
+      records: [],
+    };
+  }
+
+  /** @returns what is wrong with the reply; null when nothing is */
+  take(reply: SyncReply): string | null {
+    if (reply.type !== 'missing') return 'wrong_reply_type';
+    this.pulled = reply.records.length;
+    this.hasGaps = reply.after !== null;
+    return null;
+  }
+}
