@@ -1,5 +1,6 @@
 /** Members that are too full to ask for refused records again, and whose clients never pause. */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import { SESSION_DEFAULTS } from '../node/protocol/sync/knobs.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -20,6 +21,20 @@ it('members keep missing a refused value while one member has it', () => {
   write(hosts[0], 'extra/0', null);
   const isAnyContent = (): boolean => hosts.slice(1).some(({ core }) => !core.room().isShort);
   expect(world.runUntil(isAnyContent, world.now + 15_000)).toBe(false);
+}, 60_000);
+
+it('members keep missing a refused value if their comparisons are cut short', () => {
+  const { world, hosts } = refusing();
+  // The passes of the delta and one sketch, but no transfer.
+  const limit = import.meta.jest.replaceProperty(
+    SESSION_DEFAULTS,
+    'roundTripsMax',
+    SESSION_DEFAULTS.passesMax + 1,
+  );
+  const isAnyContent = (): boolean => hosts.some(({ core }) => !core.room().isShort);
+  const wasContent = world.runUntil(isAnyContent, world.now + 30_000);
+  limit.restore();
+  expect(wasContent).toBe(false);
 }, 60_000);
 
 /** Three members at 95 % of their quota. Each has written 3 % more, and has refused what the others wrote. */

@@ -30,5 +30,5 @@ it('ends although a liar keeps listing ids and subtrees, and knows that it is in
     expect(descent.take(reply, replica)).toBeNull();
   }
   expect(listed).toBeLessThanOrEqual(DESCENT_LISTED_MAX + IDS_A_REPLY);
-  expect(transfers.hasGaps).toBe(true);
+  expect([transfers.hasGaps, descent.isCutShort]).toEqual([true, true]);
 });

@@ -21,6 +21,8 @@ export class Descent {
   #asked: readonly string[] | null = null;
   /** ids that the peer has listed and that are not here */
   #wanted = 0;
+  /** some subtrees were left to the next session */
+  isCutShort = false;
 
   /** @param subtreesMax in one question */
   constructor(transfers: Transfers, subtreesMax: number) {
@@ -51,7 +53,8 @@ export class Descent {
     }
     // A liar could go on for ever. What an honest peer has beyond these limits comes in the next session.
     const kept = this.#wanted > DESCENT_LISTED_MAX ? 0 : DESCENT_LISTED_MAX;
-    if (this.#frontier.splice(kept).length > 0) this.#transfers.hasGaps = true;
+    if (this.#frontier.splice(kept).length > 0) this.isCutShort = true;
+    this.#transfers.hasGaps ||= this.isCutShort;
     return null;
   }
 

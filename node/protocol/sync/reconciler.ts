@@ -419,11 +419,14 @@ export class Reconciler {
     });
   }
 
-  /** The session has compared all records. */
-  #compared({ id, full, stability }: Counterpart, { start, transfers, comparison }: Session): void {
+  /** The session has ended with a sketch or a descent. */
+  #compared(
+    { id, full, stability }: Counterpart,
+    { start, transfers, comparison, isCutShort }: Session,
+  ): void {
     full.note(start.at);
     stability.noteComparison(comparison);
-    if (!transfers.hasRefused) this.#modules.refusals.noteCleared(id);
+    if (!transfers.hasRefused && !isCutShort) this.#modules.refusals.noteCleared(id);
     this.#endShortage();
   }
 

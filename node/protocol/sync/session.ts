@@ -123,6 +123,11 @@ export class Session {
     return this.#delta.hasLeft(replica);
   }
 
+  /** The session reached a limit, so the peer may have records that it has not listed. */
+  get isCutShort(): boolean {
+    return this.roundTrips >= this.#options.roundTripsMax || this.#descent?.isCutShort === true;
+  }
+
   /** Records that came. */
   get pulled(): number {
     return this.#delta.pulled + this.transfers.pulled + this.#replacements.pulled;
