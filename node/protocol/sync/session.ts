@@ -225,8 +225,10 @@ export class Session {
       const question = this.#delta.next(replica);
       if (question !== null) return question;
       if (this.start.isShrinking?.() === true) return null;
+      // If the peer states no vector, a delta pushes nothing, and does not show what the peer has (stability.ts).
+      const isFull = this.start.full !== undefined || this.start.settled.seen === null;
       if (this.#delta.isExhausted(replica)) this.#explain('vectors_do_not_explain');
-      else if (this.start.full && !this.hasLeft(replica)) this.#explain('full_comparison');
+      else if (isFull && !this.hasLeft(replica)) this.#explain('full_comparison');
       // Records moved and the roots still differ: most likely both sides wrote meanwhile.
       else return null;
     }
