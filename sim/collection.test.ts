@@ -70,6 +70,32 @@ it('keeps a key deleted although a member says that it has collected the tombsto
   expect([a, b].map(({ core }) => core.state.get('k')?.winner.value)).toEqual([null, null]);
 });
 
+it('keeps a tombstone for an absent member although another one repeats our root', () => {
+  const { a, b, hosts, run, isolate } = cluster(Infinity, Infinity, Infinity);
+  run(1_000, a, { k: '1' });
+  isolate(a);
+  run(100, a, { k: null });
+  tellRoot(a, b, a.core.state.root(), null);
+  run(20_000);
+  expect(a.core.state.tombstoneCount).toBe(1);
+  isolate(null);
+  run(15_000);
+  expect(hosts.some(({ core }) => core.state.hasValue('k'))).toBe(false);
+});
+
+it('never serves a deleted value again although false roots made it collect the tombstone', () => {
+  const { world, a, hosts, run, isolate } = cluster(Infinity, Infinity, Infinity);
+  run(1_000, a, { k: '1' });
+  isolate(a);
+  run(100, a, { k: null });
+  for (const liar of hosts.slice(1)) tellRoot(a, liar, a.core.state.root(), null);
+  run(20_000);
+  expect(a.core.state.tombstoneCount).toBe(0);
+  isolate(null);
+  expect(world.runUntil(() => a.core.state.hasValue('k'), world.now + 15_000)).toBe(false);
+  expect(haveEqualRoots(hosts)).toBe(true);
+});
+
 it('keeps a tombstone although an old root of a member arrives after its newer version vector', () => {
   const { a, b, run, isolate } = cluster(Infinity, Infinity);
   isolate(b);
@@ -129,6 +155,16 @@ it('does not count a record as handed over to a member that was restored and has
   expect(a.core.peers()[0]?.stableSlot).toBeLessThanOrEqual(lastSlot);
 });
 
+it('collects although one member takes no requests, and has collected first', () => {
+  const { world, a, b, hosts, run } = cluster(Infinity, Infinity, Infinity);
+  world.rule = (_from, _to, lung) => (lung === 'http' ? 'pass' : 'drop');
+  world.isDeaf = (host) => host === b.number;
+  run(10_000, a, { k: '1' });
+  run(45_000, a, { k: null });
+  expect(hosts.map(({ core }) => core.state.live('k').length)).toEqual([0, 0, 0]);
+  expect(haveEqualRoots(hosts)).toBe(true);
+});
+
 it('recovers after both sides of a partition filled up with tombstones', () => {
   const { a, b, run, isolate } = cluster(QUOTA, QUOTA);
   isolate(b);
@@ -180,5 +216,5 @@ function cluster(...quotas: readonly number[]) {
     world.rule = (from, to) => (from === host?.number || to === host?.number ? 'drop' : 'pass');
   };
   run(3_000);
-  return { world, a, b, core, run, isolate };
+  return { world, hosts, a, b, core, run, isolate };
 }

@@ -41,14 +41,19 @@ export class Evidence {
       return isForgotten && !this.#hidesValue(record);
     }
     if (grave.id === record.id && !this.#hidesValue(record)) return true;
-    this.#live.digUp(grave);
-    // The vector may have forgotten its dot meanwhile (holes.ts).
-    this.#vector.add(grave.dot);
+    this.#digUp(grave);
     this.#dugUp.push(grave);
     return true;
   }
 
-  /** Tombstones that became live again since the last call. */
+  /** Makes this record live again if it is a collected tombstone. @returns whether it was one */
+  revive({ id, key }: SignedRecord): boolean {
+    const grave = this.#live.graves.of(key).find((one) => one.id === id);
+    if (grave !== undefined) this.#digUp(grave);
+    return grave !== undefined;
+  }
+
+  /** Tombstones that `isReplaced` has revived since the last call. */
   takeDugUp(): readonly SignedRecord[] {
     return this.#dugUp.length === 0 ? this.#dugUp : this.#dugUp.splice(0);
   }
@@ -75,6 +80,12 @@ export class Evidence {
     const graves = this.#live.graves.of(key);
     if (graves.length === 0) return live;
     return [...live, ...graves.filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX)];
+  }
+
+  #digUp(grave: SignedRecord): void {
+    this.#live.digUp(grave);
+    // The vector may have forgotten its dot meanwhile (holes.ts).
+    this.#vector.add(grave.dot);
   }
 
   /**

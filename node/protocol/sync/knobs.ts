@@ -107,6 +107,11 @@ export const EQUAL_ROOTS_WAIT_MS = 10_000;
  * it keeps more tombstones. Lowering it costs sessions between all pairs while vectors are too long for heartbeats.
  */
 export const STABILITY_OVERDUE_MS = 30_000;
+/**
+ * A member with another root that asks nothing for this long probably cannot reach us, in ms. It must exceed
+ * `sessionBackoffMaxMs` with its jitter. Raising it keeps the roots apart for longer after a collection.
+ */
+export const UNASKED_MS = 10_000;
 /** Tombstones that go in one step because a member has collected them (concessions.ts). As `collectMax`: 10 ms. */
 export const CONCEDED_MAX = 500;
 

@@ -23,6 +23,7 @@ import {
   EQUAL_ROOTS_WAIT_MS,
   SESSION_DEFAULTS,
   SESSION_JITTER,
+  UNASKED_MS,
   type SyncKnobs,
 } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
@@ -309,6 +310,8 @@ export class Reconciler {
   take(session: Session, reply: SyncReply): void {
     const { replica, step } = this.#modules;
     session.heardAt = step.now;
+    if (reply.type === 'transferred' && this.#needsEqualRoots(session.start))
+      for (const record of reply.records) if (replica.evidence.revive(record)) session.mustTellRoot = true;
     const wrong = session.take(reply, replica);
     if (wrong === null) this.#continue(session);
     else this.#end(session, wrong);
@@ -329,6 +332,16 @@ export class Reconciler {
     const session = this.#sessions.get(id);
     if (session === undefined || session.start.lung !== lung) return;
     this.#end(session, reason);
+  }
+
+  /**
+   * A member whose requests do not reach us cannot learn that we have collected its tombstones. So we take them back:
+   * equal roots then let both sides collect.
+   */
+  #needsEqualRoots({ peer: id, at, isStuck }: SessionStart): boolean {
+    const peer = this.#counterparts.get(id);
+    const unaskedSince = Math.max(peer?.unlikeSince ?? at, peer?.askedAt ?? -Infinity);
+    return isStuck && at - unaskedSince >= UNASKED_MS;
   }
 
   /** @returns null if no session is due */

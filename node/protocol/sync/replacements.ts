@@ -12,7 +12,8 @@ import type { SyncReply, SyncRequest } from './messages.ts';
 export class Replacements {
   readonly #had: VersionVector;
   readonly #freight: Freight;
-  isAsked = false;
+  #wasAsked = false;
+  isAsking = false;
   /** they did not fit into one page. A hot key could slip between two pages, so the next session tries again */
   hasGaps = false;
   pulled = 0;
@@ -24,8 +25,9 @@ export class Replacements {
   }
 
   next(replica: Replica): SyncRequest | null {
-    if (this.isAsked) return null;
-    this.isAsked = true;
+    if (this.#wasAsked) return null;
+    this.#wasAsked = true;
+    this.isAsking = true;
     const vector = this.#had.withoutHoles();
     return {
       type: 'delta',
@@ -39,6 +41,7 @@ export class Replacements {
 
   /** @returns what is wrong with the reply; null when nothing is */
   take(reply: SyncReply): string | null {
+    this.isAsking = false;
     if (reply.type !== 'missing') return 'wrong_reply_type';
     this.pulled = reply.records.length;
     this.hasGaps = reply.after !== null;

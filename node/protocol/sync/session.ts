@@ -79,6 +79,8 @@ export class Session {
   #slot = 0;
   /** set when a sketch or a descent has ended, and its transfers have left nothing out */
   comparison: Comparison | null = null;
+  /** the peer cannot ask us, so one more question must show it that the roots have become equal */
+  mustTellRoot = false;
   roundTrips = 0;
   /** when part of an answer last arrived, ms monotonic; null: nothing yet */
   heardAt: number | null = null;
@@ -171,7 +173,12 @@ export class Session {
 
   /** @returns the next question, or null when nothing is left to ask */
   next(replica: Replica): SyncRequest | null {
-    if (this.roundTrips >= this.#options.roundTripsMax || this.peerRoot === replica.root()) return null;
+    if (this.roundTrips >= this.#options.roundTripsMax) return null;
+    if (this.peerRoot === replica.root()) {
+      if (!this.mustTellRoot) return null;
+      this.mustTellRoot = false;
+      this.#descend('telling_root');
+    }
     const request = this.#climb(replica);
     if (request !== null) this.#asked += 1;
     return request;
@@ -206,7 +213,7 @@ export class Session {
     this.roundTrips += 1;
     if (reply.type === 'refused') return `refused_${reply.reason}`;
     this.peerRoot = reply.root;
-    if (this.#replacements.isAsked) return this.#replacements.take(reply);
+    if (this.#replacements.isAsking) return this.#replacements.take(reply);
     if (this.transfers.isAsking) return this.transfers.take(reply, replica);
     if (this.#descent !== null) return this.#descent.take(reply, replica);
     if (this.#symbols !== null) return this.#symbols.take(reply, replica);
