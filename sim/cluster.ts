@@ -23,7 +23,7 @@ export interface ClusterPlan {
   readonly keepsEvents: boolean;
 }
 
-/** The P2P redial interval, and the timeout of an exchange or a poll, in ms. Both match the real lungs' defaults. */
+/** The P2P redial interval, and the timeout of an exchange or a poll, in ms. A real exchange may take 2 s. */
 const REDIAL_MS = 250;
 const TIMEOUT_MS = 1_000;
 

@@ -1,6 +1,7 @@
 /** Anti-entropy between distant members whose clients never pause, so that their roots are never equal (ADR 78). */
 import { signRecord } from '../node/protocol/state/record.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
+import { itInFull } from '../test/support/volume.ts';
 import { startHosts } from './cluster.ts';
 
 const WRITE_EVERY_MS = 25;
@@ -40,6 +41,38 @@ describe.each([
     expect(served()).toBe(0);
   }, 60_000);
 });
+
+itInFull(
+  'a restored member drops many deleted values over a slow link',
+  () => {
+    const { world, hosts, a, b, c, writeFor } = distant(1);
+    const keys = Array.from({ length: 10_000 }, (_, i) => `deleted/${i}`);
+    const writeAll = (value: string | null): void => {
+      for (let from = 0; from < keys.length; from += 100) {
+        a.write(
+          keys.slice(from, from + 100).map((key) => ({ key, value })),
+          () => {},
+        );
+        world.runTo(world.now + WRITE_EVERY_MS);
+      }
+      world.runTo(world.now + 30_000);
+    };
+    const served = (): number => keys.filter((key) => c.core.state.hasValue(key)).length;
+    writeAll('1');
+    const backup = c.backup();
+    writeAll(null);
+    expect(a.core.state.tombstoneCount).toBe(0);
+    for (const { exchanges } of hosts) exchanges.lineBytesPerMs = 125;
+    // Sessions with a second member would overload the link (docs/FINDINGS.md).
+    b.kill();
+    c.kill();
+    c.restore(backup);
+    c.start();
+    for (let second = 0; second < 300 && served() > 0; second += 1) writeFor(1_000);
+    expect(served()).toBe(0);
+  },
+  120_000,
+);
 
 it('members find two records with one sequence number', () => {
   const { hosts, a, b, c, writeFor } = distant(1);

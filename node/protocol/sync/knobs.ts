@@ -223,11 +223,15 @@ export const HAUL_MS = 400;
 
 /** Missing ids, and subtrees to compare, that one descent remembers: about 15 MB. Raising it saves sessions. */
 export const DESCENT_LISTED_MAX = 100_000;
+/** What the answer about one subtree takes, unless its keys have siblings: up to `idsBelowKeys` ids. */
+export const SUBTREE_BYTES = 32 * ANSWER_DEFAULTS.idsBelowKeys;
 
 // ── symbols.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** If the first cells do not decode, half as many again are asked for, at least this many. */
 export const MORE_MIN = 16;
+/** Cells of the first request while replies must be short. They fit `LOAD_MIN`, and decode about 250 differences. */
+export const FIRST_CELLS = 400;
 
 // ── loads.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -21,7 +21,7 @@ import { Delta, type Settled, type Share } from './delta.ts';
 import { Descent } from './descent.ts';
 import type { Freight } from './freight.ts';
 import { Haul } from './haul.ts';
-import { LEARNT_MAX, type SessionOptions } from './knobs.ts';
+import { LEARNT_MAX, SUBTREE_BYTES, type SessionOptions } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Replacements } from './replacements.ts';
 import type { Comparison } from './stability.ts';
@@ -268,12 +268,13 @@ export class Session {
   #explain(reason: string): void {
     if (this.start.isStuck) return this.#descend('stuck_before');
     this.#take('sketch', reason);
-    this.#symbols = new Symbols(this.transfers);
+    this.#symbols = new Symbols(this.transfers, this.start.freight.pull);
   }
 
   #descend(reason: string): void {
     this.#take('descent', reason);
-    this.#descent = new Descent(this.transfers, this.#options.subtreesMax);
+    const fitting = Math.ceil(this.start.freight.pull / SUBTREE_BYTES);
+    this.#descent = new Descent(this.transfers, Math.min(this.#options.subtreesMax, fitting));
   }
 
   #take(rung: Rung, reason: string): void {

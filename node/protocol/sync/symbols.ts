@@ -12,12 +12,14 @@ import type { Digest } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import { CELL_BYTES } from '../state/sketch/coded-symbols.ts';
 import { Decoder } from '../state/sketch/decoder.ts';
-import { MORE_MIN } from './knobs.ts';
+import { FIRST_CELLS, MORE_MIN } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import type { Transfers } from './transfers.ts';
 
 export class Symbols {
   readonly #transfers: Transfers;
+  /** in one reply */
+  readonly #cellsMax: number;
   #decoder: Decoder | null = null;
   #received = 0;
   /** the peer's root with the first cells; cells of another state would not fit */
@@ -28,7 +30,9 @@ export class Symbols {
   failure: string | null = null;
   isDecoded = false;
 
-  constructor(transfers: Transfers) {
+  /** @param bytesMax of the cells in one reply */
+  constructor(transfers: Transfers, bytesMax: number) {
+    this.#cellsMax = Math.floor(bytesMax / CELL_BYTES);
     this.#transfers = transfers;
   }
 
@@ -36,7 +40,13 @@ export class Symbols {
     if (this.isDecoded || this.failure !== null) return null;
     const { estimator, symbols } = replica.sketch;
     const more = Math.max(MORE_MIN, Math.ceil(this.#received / 2));
-    const count = this.#received === 0 ? 0 : Math.min(more, symbols.cells - this.#received);
+    // The peer does not know our limit, so it chooses the count only if all cells would fit.
+    const first = symbols.cells <= this.#cellsMax ? 0 : FIRST_CELLS;
+    const count = Math.min(
+      this.#received === 0 ? first : more,
+      this.#cellsMax,
+      symbols.cells - this.#received,
+    );
     if (this.#received > 0 && count === 0) {
       this.failure = 'symbols_exhausted';
       return null;
@@ -45,7 +55,7 @@ export class Symbols {
     return {
       type: 'sketch',
       root: replica.root(),
-      estimator: this.#received === 0 ? estimator.encode() : new Uint8Array(),
+      estimator: count === 0 ? estimator.encode() : new Uint8Array(),
       from: this.#received,
       count,
     };

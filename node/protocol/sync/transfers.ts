@@ -18,6 +18,8 @@ import type { SyncReply, SyncRequest } from './messages.ts';
 export class Transfers {
   readonly #limits: TransferLimits;
   readonly #freight: Freight;
+  /** Sizes do not grow during a session: they would grow until a request fails, and the lists would be lost. */
+  readonly #first: Pick<Freight, 'pull' | 'push'>;
   #want: RecordId[] = [];
   #wantShort: ShortId[] = [];
   #push: RecordId[] = [];
@@ -45,6 +47,7 @@ export class Transfers {
   constructor(limits: TransferLimits, freight: Freight) {
     this.#limits = limits;
     this.#freight = freight;
+    this.#first = { pull: freight.pull, push: freight.push };
   }
 
   /** The peer lists a record that we do not have. */
@@ -78,7 +81,7 @@ export class Transfers {
     const wantMax = Math.min(this.#limits.wantMax, this.#fitting());
     const want = this.#want.slice(0, wantMax);
     const wantShort = this.#wantShort.slice(0, wantMax - want.length);
-    const bytesMax = Math.min(this.#limits.pushBytesMax, this.#freight.push);
+    const bytesMax = Math.min(this.#limits.pushBytesMax, this.#freight.push, this.#first.push);
     const { taken: records, answered: push } = takeRecords(recordsIn(this.#push, replica), bytesMax);
     this.#asking = { want: want.length, short: wantShort.length, push, records };
     return { type: 'transfer', root: replica.root(), want, wantShort, records };
@@ -116,7 +119,7 @@ export class Transfers {
    * the maximum size. The count then doubles while the replies have room, unless long messages were cut off.
    */
   #fitting(): number {
-    const { pull } = this.#freight;
+    const pull = Math.min(this.#freight.pull, this.#first.pull);
     if (pull >= ALL_FREIGHT.pull) return Infinity;
     const { answered, bytes } = this.#last;
     const likely = pull < LINE_MIN ? 0 : answered * Math.min(2, pull / bytes);
