@@ -33,11 +33,11 @@ it.each([
         const reply = answer(asked, { refused: 0, covered: [] }, new VersionVector(), theirs, options);
         for (const record of recordsOf(reply)) ours.merge(trustStored(record), NOW);
         expect(delta.take(reply)).toBeNull();
-        stability.hearUnlike(ours, settled);
+        stability.hearUnlike(ours, settled, 0);
       }
       // The next heartbeat states the whole vector.
       settled.hear(theirs.vector.clone(), theirs.root());
-      stability.hearUnlike(ours, settled);
+      stability.hearUnlike(ours, settled, 0);
     };
     const bytes = disk.get(lost) ?? new Uint8Array();
 

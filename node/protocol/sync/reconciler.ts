@@ -185,7 +185,7 @@ export class Reconciler {
     // Refused records count as pulled until `retryAll`, and one of them may conflict with a tombstone.
     if (refusals.dots.size > 0) return;
     if (settled.forgetAssumed()) this.#sessions.get(id)?.noteWantedAgain();
-    stability.hearUnlike(replica, settled);
+    stability.hearUnlike(replica, settled, step.now);
   }
 
   /** Forgets what had no room, once no reachable neighbour has it. One is not enough: it may be just as full. */
@@ -412,7 +412,7 @@ export class Reconciler {
     const peer = this.#counterparts.get(id);
     if (peer !== undefined) {
       if (failure === null && ['sketch', 'descent'].includes(session.rung)) this.#compared(peer, session);
-      peer.stability.noteSession();
+      peer.stability.noteSession(step.now);
       // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
       const isWaiting = session.start.isShrinking?.() === true;

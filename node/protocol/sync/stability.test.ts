@@ -40,7 +40,7 @@ function listener(): (vector: VersionVector, theirs: VersionVector | null) => nu
   const settled = new Settled();
   return (vector, theirs) => {
     settled.hear(theirs, '0'.repeat(64) as Digest);
-    stability.hearUnlike({ lastSlot: vector.count, vector, *liveDots() {} }, settled);
+    stability.hearUnlike({ lastSlot: vector.count, vector, *liveDots() {} }, settled, 0);
     return stability.slot;
   };
 }

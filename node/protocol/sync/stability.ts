@@ -22,8 +22,8 @@ interface Mark {
   readonly own: VersionVector;
   /** what the member had seen once it had `own`; null: it lacks some of that */
   theirs: VersionVector | null;
-  /** since when it waits without a session, ms monotonic; null: not looked at yet */
-  since: number | null;
+  /** since when it waits without a session, ms monotonic */
+  since: number;
 }
 
 /** A full comparison in which neither side refused a record. */
@@ -47,12 +47,12 @@ export class Stability {
 
   /** Whether heartbeats are not enough: only a session settles holes, or brings a long vector. */
   isOverdue(now: number): boolean {
-    return this.#mark !== null && now - (this.#mark.since ??= now) >= STABILITY_OVERDUE_MS;
+    return this.#mark !== null && now - this.#mark.since >= STABILITY_OVERDUE_MS;
   }
 
   /** A session with the member has ended, so the wait begins again. */
-  noteSession(): void {
-    if (this.#mark !== null) this.#mark.since = null;
+  noteSession(now: number): void {
+    if (this.#mark !== null) this.#mark.since = now;
   }
 
   /** @param comparison null: it left something out */
@@ -72,9 +72,13 @@ export class Stability {
   }
 
   /** The member has another root. */
-  hearUnlike(replica: Pick<Replica, 'lastSlot' | 'vector' | 'liveDots'>, settled: Settled): void {
+  hearUnlike(
+    replica: Pick<Replica, 'lastSlot' | 'vector' | 'liveDots'>,
+    settled: Settled,
+    now: number,
+  ): void {
     const { lastSlot, vector } = replica;
-    const mark = (this.#mark ??= { slot: lastSlot, own: vector.clone(), theirs: null, since: null });
+    const mark = (this.#mark ??= { slot: lastSlot, own: vector.clone(), theirs: null, since: now });
     if (settled.seen === null || settled.lackingThere(mark.own).count > 0) return;
     // `pushed` may date from before a restore, so it only counts for records that were replaced.
     const [lacked] = replica.liveDots(mark.own.without(settled.seen), null);
