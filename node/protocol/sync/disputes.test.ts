@@ -1,6 +1,8 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
+import type { RecordId } from '../ids.ts';
 import { Step } from '../step.ts';
 import { Disputes } from './disputes.ts';
+import { DISPUTED_MAX } from './knobs.ts';
 
 const author = testIdentity(1);
 
@@ -10,6 +12,20 @@ it('reports a value that stays disputed', () => {
 
 it('reports nothing if every session catches another overwrite in transit', () => {
   expect(reportsAfter([1, 2, 3])).toEqual([]);
+});
+
+it('remembers a new value while there is room beside the old ones', () => {
+  const step = new Step(0);
+  const disputes = new Disputes(step);
+  const old = Array.from({ length: DISPUTED_MAX - 1 }, (_, i) => ({ id: `${i}` as RecordId, key: 'old' }));
+  const fresh = testRecord({ author, key: 'new' });
+  step.begin({ monotonicMs: 0, wallMs: 0 });
+  disputes.hear(author.id, old);
+  disputes.hear(author.id, [...old, fresh]);
+  step.end();
+  step.begin({ monotonicMs: 5_000, wallMs: 0 });
+  disputes.hear(author.id, [fresh]);
+  expect(step.end()).toMatchObject([{ event: { type: 'disputed', keys: ['new'] } }]);
 });
 
 /** @param sequences of the disputed record, in sessions that are 5 s apart */

@@ -26,7 +26,8 @@ export class Disputes {
   hear(peer: NodeId, values: readonly Disputed[]): void {
     const { now } = this.#step;
     const before = this.#since;
-    const oldFirst = [...values.filter(({ id }) => before.has(id)), ...values].slice(0, DISPUTED_MAX);
+    const old = values.filter(({ id }) => before.has(id));
+    const oldFirst = [...old, ...values.filter(({ id }) => !before.has(id))].slice(0, DISPUTED_MAX);
     this.#since = new Map(oldFirst.map(({ id }) => [id, before.get(id) ?? now]));
     const persists = [...this.#since.values()].some((since) => now - since >= DISPUTE_PATIENCE_MS);
     if (!persists || now - this.#toldAt < REPORT_EVERY_MS) return;
