@@ -18,7 +18,7 @@ export interface MonitorRoutes {
 /** Replaces the reasons for clients that may not see them. */
 const HIDDEN = 'send a token that may read to see the reasons';
 
-export function monitorRoutes({ api, closing, mayKnowReasons }: RouteContext): MonitorRoutes {
+export function monitorRoutes({ api, mayKnowReasons }: RouteContext): MonitorRoutes {
   return {
     health(request, response) {
       if (hasQuery(request)) parseQuery(request, NoQuery);
@@ -27,7 +27,7 @@ export function monitorRoutes({ api, closing, mayKnowReasons }: RouteContext): M
 
     ready(request, response) {
       if (hasQuery(request)) parseQuery(request, NoQuery);
-      const reasons = closing.aborted ? ['stopping'] : [...api.notReady()];
+      const reasons = [...api.notReady()];
       const isReady = reasons.length === 0;
       const told = mayKnowReasons(request)
         ? { reasons, warnings: [...api.warnings()] }

@@ -125,18 +125,6 @@ describe('signals of a node', () => {
     expect((await talk(`${url}/health`)).status).toBe(200);
   });
 
-  it('SIGTERM ends readiness as soon as writes are refused', async () => {
-    node.start(env);
-    await node.says('LATTICE READY', BUDGET_MS);
-    const put = async (): Promise<number> => (await talk(keyUrl(url, 'key'), 'PUT', { value: 1 })).status;
-    // After this many writes, the port stays open for as long as a stop allows.
-    await Promise.all(Array.from({ length: 200 }, put));
-    expect((await talk(`${url}/ready`)).status).toBe(200);
-    node.kill('SIGTERM');
-    await until(async () => ((await put()) === 503 ? true : null), [node]);
-    expect(await talk(`${url}/ready`)).toMatchObject({ status: 503, body: { reasons: ['stopping'] } });
-  });
-
   it('SIGQUIT stops it as SIGTERM does', async () => {
     node.start(env);
     await node.says('LATTICE READY', BUDGET_MS);
