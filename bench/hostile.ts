@@ -170,9 +170,11 @@ class Victim {
       }
       case 'heartbeat': {
         const { beacon } = sent;
-        const bytes = encodeBeat({ sequence: 1, sentMs: this.#nowMs, echo: null, beacon });
+        const part = beacon.vector && { dots: beacon.vector, isAddition: false, hasMore: false };
+        const bytes = encodeBeat({ sequence: 1, sentMs: this.#nowMs, echo: null, beacon, part });
         const handle = (): number => {
-          this.#step({ type: 'heard', ...from, rttMs: 1, beacon: decodeBeat(bytes).beacon });
+          const vector = decodeBeat(bytes).part?.dots ?? null;
+          this.#step({ type: 'heard', ...from, rttMs: 1, beacon: { ...beacon, vector } });
           return 0;
         };
         return { bytes, handle };

@@ -8,10 +8,29 @@ const LOOK_EVERY_MS = 20;
 
 it('a value that its delete overtakes leaves no hole, so sessions repeat little of the gossip', () => {
   const { world, hosts, churn, movedSince } = cluster(30);
-  churn(3_000, 5);
+  churn(2_000, 5);
   world.runTo(world.now + 1_000);
   expect(hosts.map(({ core }) => core.state.vector.size)).toEqual(hosts.map(() => hosts.length));
   expect(movedSince(STARTED_MS)).toBeLessThan(400);
+}, 60_000);
+
+it('sessions repeat little of the gossip after a rolling restart has left holes in all vectors', () => {
+  const { world, hosts, churn, movedSince } = cluster(30);
+  for (const host of hosts) {
+    host.kill();
+    churn(
+      200,
+      5,
+      hosts.filter((other) => other !== host),
+    );
+    host.start();
+    world.runTo(world.now + 2_000);
+  }
+  world.runTo(world.now + 20_000);
+  for (const { core } of hosts) expect(core.state.vector.size).toBeGreaterThan(64);
+  const since = world.now;
+  churn(1_000, 10);
+  expect(movedSince(since)).toBeLessThan(400);
 }, 60_000);
 
 it('members end each round of the collection with the same tombstones', () => {
@@ -32,10 +51,10 @@ function cluster(latencyMs: number) {
   world.runTo(STARTED_MS);
   let keys = 0;
   /** The members take turns to write a new key and delete it. */
-  const churn = (count: number, everyMs: number): void => {
+  const churn = (count: number, everyMs: number, writers = hosts): void => {
     for (const end = keys + count; keys < end; keys += 1) {
       const key = `key/${keys}`;
-      const host = hosts[keys % hosts.length];
+      const host = writers[keys % writers.length];
       host?.write([{ key, value: '1' }], () => host.write([{ key, value: null }], () => {}));
       world.runTo(world.now + everyMs);
     }

@@ -263,7 +263,11 @@ export class P2pLung {
 /** Bytes for one author without gaps: 32 for its key, plus its sequences as varints (state/version-vector.ts). */
 const VECTOR_RANGE_BYTES = 45;
 
+/** A longer vector costs one range for each author, once the receiver has it (lungs/p2p/vector-parts.ts). */
+const WHOLE_RANGES_MAX = 64;
+
 /** Most messages are heartbeats, so estimate their size from the number of ranges instead of encoding them. */
 function vectorBytes({ vector }: Beacon): number {
-  return vector === null ? 0 : 1 + VECTOR_RANGE_BYTES * vector.size;
+  if (vector === null) return 0;
+  return 1 + VECTOR_RANGE_BYTES * (vector.size <= WHOLE_RANGES_MAX ? vector.size : vector.authorCount);
 }

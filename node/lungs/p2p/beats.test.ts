@@ -18,8 +18,8 @@ const beats = fc.record({
     isWatching: fc.boolean(),
     isResting: fc.boolean(),
     isHealing: fc.boolean(),
-    vector: fc.option(vectors),
   }),
+  part: fc.option(fc.record({ dots: vectors, isAddition: fc.boolean(), hasMore: fc.boolean() })),
 });
 
 describe('a beat on the wire', () => {

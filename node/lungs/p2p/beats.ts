@@ -9,13 +9,16 @@ import { ByteReader, ByteWriter, CodecError } from '../../protocol/codec.ts';
 import type { Digest, NodeId } from '../../protocol/ids.ts';
 import { isNodeId } from '../../protocol/ids.ts';
 import { VersionVector } from '../../protocol/state/version-vector.ts';
-import { reasonOf } from './failures.ts';
+import { isUnsupportedProtocol, reasonOf } from './failures.ts';
 import { FrameError } from '../../errors.ts';
 import { FrameCutter, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from './types.ts';
+import { VectorReceiver, VectorSender, WHOLE_RANGES_MAX, type VectorPart } from './vector-parts.ts';
 import { holdWindowUpdates } from './window-updates.ts';
 
-const BEAT_PROTOCOL = '/aethel/beat/3.0.0';
+export const BEAT_PROTOCOL = '/aethel/beat/3.1.0';
+/** Of older members. It lacks the flags 16 and 32, so long vectors are left out. */
+const FORMER_PROTOCOL = '/aethel/beat/3.0.0';
 
 /**
  * offset  0  u32  sequence, from 1, of this stream
@@ -25,11 +28,13 @@ const BEAT_PROTOCOL = '/aethel/beat/3.0.0';
  *        28  u48  live records
  *        34  32   root
  *        66  u48  sender's wall clock, ms since the epoch; 0: not sent
- *        72  u8   flags: 1 the sender watches the receiver, 2 it rests, 4 its store lost records, 8 lazy
+ *        72  u8   flags: 1 the sender watches the receiver, 2 it rests, 4 its store lost records, 8 lazy,
+ *                 16 the vector adds to the earlier ones, 32 more of it follows (vector-parts.ts)
  *        73       sender's version vector, as in the messages of anti-entropy; empty: not sent
  */
 const BEAT_BYTES = 73;
-/** A vector of 64 authors with 64 ranges takes 3 KiB. Longer ones are not sent. */
+const ADDITION = 16;
+const MORE = 32;
 export const BEAT_BYTES_MAX = 4_096;
 const VECTOR_BYTES_MAX = BEAT_BYTES_MAX - BEAT_BYTES;
 const NO_BYTES = new Uint8Array(0);
@@ -40,7 +45,8 @@ export interface Beat {
   readonly sequence: number;
   readonly sentMs: number;
   readonly echo: { readonly sentMs: number; readonly holdMs: number } | null;
-  readonly beacon: Beacon;
+  readonly beacon: Omit<Beacon, 'vector'>;
+  readonly part: VectorPart | null;
 }
 
 export interface BeatsModules {
@@ -56,6 +62,8 @@ interface Pulse {
   out: Stream | null;
   opening: boolean;
   sequence: number;
+  /** belongs to `out` */
+  vectors: VectorSender;
   /** the newest beacon that came while the stream was opening */
   waiting: Beacon | null;
   /** the newest beacon for this peer */
@@ -76,7 +84,7 @@ export class Beats {
 
   async start(): Promise<void> {
     await this.#modules.stack.handle(
-      BEAT_PROTOCOL,
+      [BEAT_PROTOCOL, FORMER_PROTOCOL],
       (stream, connection) => this.#accept(stream, connection),
       {
         maxInboundStreams: STREAMS_MAX,
@@ -115,16 +123,14 @@ export class Beats {
   async #open(peer: NodeId, pulse: Pulse, connection: Connection): Promise<void> {
     pulse.opening = true;
     try {
-      const stream = await connection.newStream(BEAT_PROTOCOL, {
-        signal: AbortSignal.timeout(this.#streamTimeoutMs),
-        maxOutboundStreams: STREAMS_MAX,
-      });
+      const stream = await this.#newStream(connection);
       if (this.#pulses.get(peer) !== pulse) {
         stream.abort(new Error('peer is gone'));
         return;
       }
       pulse.out = stream;
       pulse.sequence = 0;
+      pulse.vectors = new VectorSender();
       if (pulse.waiting !== null) this.#send(pulse, stream, pulse.waiting);
     } catch {
       pulse.out = null;
@@ -134,13 +140,31 @@ export class Beats {
     }
   }
 
+  /** A stream may propose only one protocol (negotiation.ts). */
+  async #newStream(connection: Connection): Promise<Stream> {
+    const propose = (protocol: string): Promise<Stream> =>
+      connection.newStream(protocol, {
+        signal: AbortSignal.timeout(this.#streamTimeoutMs),
+        maxOutboundStreams: STREAMS_MAX,
+      });
+    try {
+      return await propose(BEAT_PROTOCOL);
+    } catch (error) {
+      if (isUnsupportedProtocol(error)) return propose(FORMER_PROTOCOL);
+      throw error;
+    }
+  }
+
   #send(pulse: Pulse, stream: Stream, beacon: Beacon): boolean {
     if (stream.writableNeedsDrain || stream.writeBufferLength > 0) return false;
     const now = this.#modules.clock.monotonicMs();
     pulse.sequence += 1;
     const echo = pulse.heard === null ? null : { sentMs: pulse.heard.sentMs, holdMs: now - pulse.heard.atMs };
+    const { vector } = beacon;
+    const isTold = vector !== null && (stream.protocol === BEAT_PROTOCOL || vector.size <= WHOLE_RANGES_MAX);
+    const part = isTold ? pulse.vectors.next(vector) : null;
     try {
-      const bytes = encodeBeat({ sequence: pulse.sequence, sentMs: now, echo, beacon });
+      const bytes = encodeBeat({ sequence: pulse.sequence, sentMs: now, echo, beacon, part });
       stream.send(frameOf(bytes));
       this.#modules.onBytes('out', bytes.length);
       return true;
@@ -161,6 +185,7 @@ export class Beats {
     pulse.in = stream;
     const cutter = new FrameCutter(BEAT_BYTES_MAX);
     const received = holdWindowUpdates(stream);
+    const vectors = new VectorReceiver();
     let sequence = 0;
     stream.addEventListener('message', (event) => {
       received(event.data.byteLength);
@@ -170,7 +195,8 @@ export class Beats {
           const beat = decodeBeat(body);
           if (beat.sequence <= sequence) throw new FrameError('beat out of order');
           sequence = beat.sequence;
-          if (this.#pulses.get(peer) === pulse) this.#heard(peer, pulse, beat);
+          const vector = beat.part && vectors.take(beat.part);
+          if (this.#pulses.get(peer) === pulse) this.#heard(peer, pulse, beat, vector);
         }
       } catch (error) {
         this.#modules.onRefused(peer, reasonOf(error));
@@ -187,10 +213,11 @@ export class Beats {
     });
   }
 
-  #heard(peer: NodeId, pulse: Pulse, beat: Beat): void {
+  #heard(peer: NodeId, pulse: Pulse, beat: Beat, vector: VersionVector | null): void {
     const now = this.#modules.clock.monotonicMs();
     pulse.heard = { sentMs: beat.sentMs, atMs: now };
-    this.#modules.onHeard(peer, beat.echo === null ? null : roundTripMs(now, beat.echo), beat.beacon);
+    const rttMs = beat.echo === null ? null : roundTripMs(now, beat.echo);
+    this.#modules.onHeard(peer, rttMs, { ...beat.beacon, vector });
   }
 
   #pulseOf(peer: NodeId): Pulse {
@@ -200,6 +227,7 @@ export class Beats {
       out: null,
       opening: false,
       sequence: 0,
+      vectors: new VectorSender(),
       waiting: null,
       last: null,
       in: null,
@@ -217,8 +245,8 @@ function roundTripMs(now: number, echo: { readonly sentMs: number; readonly hold
 }
 
 export function encodeBeat(beat: Beat): Uint8Array {
-  const { vector } = beat.beacon;
-  const tail = vector === null ? NO_BYTES : vector.write(new ByteWriter(VECTOR_BYTES_MAX)).finish();
+  const { part } = beat;
+  const tail = part === null ? NO_BYTES : part.dots.write(new ByteWriter(VECTOR_BYTES_MAX)).finish();
   const bytes = Buffer.alloc(BEAT_BYTES + tail.length);
   bytes.set(tail, BEAT_BYTES);
   bytes.writeUInt32BE(beat.sequence >>> 0, 0);
@@ -229,10 +257,8 @@ export function encodeBeat(beat: Beat): Uint8Array {
   bytes.write(beat.beacon.root, 34, 32, 'hex');
   bytes.writeUIntBE(beat.beacon.wallMs ?? 0, 66, 6);
   const { isWatching, isResting, isHealing = false, isLazy = false } = beat.beacon;
-  bytes.writeUInt8(
-    Number(isWatching) + 2 * Number(isResting) + 4 * Number(isHealing) + 8 * Number(isLazy),
-    72,
-  );
+  const flags = Number(isWatching) + 2 * Number(isResting) + 4 * Number(isHealing) + 8 * Number(isLazy);
+  bytes.writeUInt8(flags + (part?.isAddition ? ADDITION : 0) + (part?.hasMore ? MORE : 0), 72);
   return bytes;
 }
 
@@ -244,6 +270,9 @@ export function decodeBeat(body: Uint8Array): Beat {
   const echoMs = bytes.readDoubleBE(12);
   const holdMs = bytes.readDoubleBE(20);
   if (!Number.isFinite(sentMs)) throw new FrameError('beat without a time');
+  const flags = bytes.readUInt8(72);
+  if (flags >= 2 * MORE) throw new FrameError(`beat with the flags ${flags}`);
+  const dots = body.length === BEAT_BYTES ? null : vectorOf(body.subarray(BEAT_BYTES));
   return {
     sequence: bytes.readUInt32BE(0),
     sentMs,
@@ -253,14 +282,13 @@ export function decodeBeat(body: Uint8Array): Beat {
       records: bytes.readUIntBE(28, 6),
       // 0 is the epoch itself and means: not sent
       wallMs: bytes.readUIntBE(66, 6) || null,
-      ...flagsOf(bytes.readUInt8(72)),
-      vector: body.length === BEAT_BYTES ? null : vectorOf(body.subarray(BEAT_BYTES)),
+      ...flagsOf(flags % ADDITION),
     },
+    part: dots && { dots, isAddition: (flags & ADDITION) !== 0, hasMore: (flags & MORE) !== 0 },
   };
 }
 
 function flagsOf(flags: number): Pick<Beacon, 'isWatching' | 'isResting' | 'isHealing' | 'isLazy'> {
-  if (flags > 15) throw new FrameError(`beat with the flags ${flags}`);
   const told = { isWatching: flags % 2 === 1, isResting: flags % 4 >= 2, isHealing: flags % 8 >= 4 };
   return flags >= 8 ? { ...told, isLazy: true } : told;
 }

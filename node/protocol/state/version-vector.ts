@@ -2,9 +2,9 @@
  * Which dots a node has seen: per author a set of sequences, stored as ranges. An author leaves holes when it restarts,
  * or when a record is replaced before it is sent.
  *
- * A dot enters the vector when its record, with the author's signature, is merged here, even if its successor
- * came first. Members' claims alone add nothing, because a lie could keep records out. So a dot
- * in the vector without a live record was replaced, and its record never comes back.
+ * A dot enters the vector when its record, with the author's signature, is merged here, even if its successor came
+ * first. Members' claims alone add nothing, because a lie could keep records out. So a dot in the vector without a live
+ * record was replaced, and its record never comes back.
  *
  * @see Preguiça et al. 2010, dotted version vectors; Bieniusa et al. 2012, optimized conflict-free replicated set
  */
@@ -150,6 +150,16 @@ export class VersionVector {
     const whole = new VersionVector();
     for (const author of this.#ranges.keys()) whole.#put(author, [1, this.last(author)]);
     return whole;
+  }
+
+  /** The first `count` ranges, in the order of `ranges`. */
+  firstRanges(count: number): VersionVector {
+    const first = new VersionVector();
+    for (const { author, from, to } of this.ranges(null)) {
+      if (first.size >= count) break;
+      first.#include(author, from, to);
+    }
+    return first;
   }
 
   /** The dots of some authors. */

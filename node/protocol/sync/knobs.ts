@@ -92,10 +92,11 @@ export const SYNC_DEFAULTS: SyncKnobs = {
 /** The pause after a failed session is shorter or longer by up to this share. A guess. */
 export const SESSION_JITTER = 0.3;
 /**
- * A heartbeat carries our version vector if it has at most this many ranges: 3 KiB with that many authors, about 250
- * bytes with five.
+ * Heartbeats carry our version vector up to this many authors and ranges; a long one travels in parts (ADR 79). Members
+ * refuse more, so raising them changes the protocol. Beyond them, sessions repeat a part of the gossip.
  */
-export const BEACON_RANGES_MAX = 64;
+export const BEACON_AUTHORS_MAX = 64;
+export const BEACON_RANGES_MAX = 4_096;
 /**
  * After roots have differed for this long, version vectors decide which records a member has (stability.ts), in ms.
  * No tombstone is collected earlier anyway (`collectAfterMs`). Raising it keeps more tombstones under steady writes,

@@ -19,6 +19,7 @@ import { Concessions } from './concessions.ts';
 import { newCounterpart, type Counterpart } from './counterpart.ts';
 import type { Exchanges } from './exchanges.ts';
 import {
+  BEACON_AUTHORS_MAX,
   BEACON_RANGES_MAX,
   EQUAL_ROOTS_WAIT_MS,
   SESSION_DEFAULTS,
@@ -108,7 +109,8 @@ export class Reconciler {
     const { replica } = this.#modules;
     const { vector } = replica;
     const root = replica.root();
-    const isTold = this.#counterparts.get(id)?.root !== root && vector.size <= BEACON_RANGES_MAX;
+    const fits = vector.authorCount <= BEACON_AUTHORS_MAX && vector.size <= BEACON_RANGES_MAX;
+    const isTold = fits && this.#counterparts.get(id)?.root !== root;
     return {
       root,
       records: replica.recordCount(),

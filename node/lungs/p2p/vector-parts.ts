@@ -1,0 +1,61 @@
+/**
+ * Sends version vectors that are too long for one heartbeat. A stream loses nothing, so each beat carries only dots
+ * that the earlier ones lacked. Once the receiver has caught up, that is one range for each author who writes (ADR 79).
+ *
+ * A sender and a receiver belong to one stream.
+ */
+import { FrameError } from '../../errors.ts';
+import { VersionVector } from '../../protocol/state/version-vector.ts';
+import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX } from '../../protocol/sync/knobs.ts';
+
+/** A vector with up to this many ranges is sent whole. */
+export const WHOLE_RANGES_MAX = 64;
+/** With `BEACON_AUTHORS_MAX` authors, a part takes 3,713 bytes at most. */
+const PART_RANGES_MAX = 96;
+/** The sum of the parts may still have holes that the vector has closed. */
+const SUM_RANGES_MAX = 2 * BEACON_RANGES_MAX;
+
+export interface VectorPart {
+  readonly dots: VersionVector;
+  /** it adds to the earlier parts; otherwise it replaces them */
+  readonly isAddition: boolean;
+  /** the sum is not the sender's vector yet */
+  readonly hasMore: boolean;
+}
+
+export class VectorSender {
+  #sent: VersionVector | null = null;
+
+  /** The result must reach the receiver, unless the stream ends. */
+  next(vector: VersionVector): VectorPart {
+    const before = this.#sent;
+    const isAddition =
+      before !== null &&
+      vector.size > WHOLE_RANGES_MAX &&
+      before.size + PART_RANGES_MAX <= SUM_RANGES_MAX &&
+      before.isWithin(vector);
+    const lacking = isAddition ? vector.without(before) : vector;
+    const hasMore = lacking.size > PART_RANGES_MAX;
+    const dots = hasMore ? lacking.firstRanges(PART_RANGES_MAX) : lacking;
+    this.#sent = hasMore ? vector.without(lacking.without(dots)) : vector.clone();
+    return { dots, isAddition, hasMore };
+  }
+}
+
+export class VectorReceiver {
+  #sum = new VersionVector();
+
+  /**
+   * @returns the sender's vector; null while parts are missing
+   * @throws FrameError when a part or the sum exceeds the limits
+   */
+  take({ dots, isAddition, hasMore }: VectorPart): VersionVector | null {
+    if (dots.size > PART_RANGES_MAX) throw new FrameError(`beat with ${dots.size} ranges`);
+    if (isAddition) this.#sum.join(dots);
+    else this.#sum = dots.clone();
+    const { size, authorCount } = this.#sum;
+    if (size > SUM_RANGES_MAX || authorCount > BEACON_AUTHORS_MAX)
+      throw new FrameError(`beats with ${size} ranges of ${authorCount} authors`);
+    return hasMore ? null : this.#sum.clone();
+  }
+}
