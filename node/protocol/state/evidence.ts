@@ -32,7 +32,7 @@ export class Evidence {
     const wasHere = !isTwin && this.#vector.has(record.dot);
     if (!wasHere && graves.count === 0) return false;
     // Stamps are not compared for a record seen before: it may date from a time when clocks were wrong.
-    if (wasHere && records.live(record.key).some((one) => knows(one, record))) return true;
+    if (wasHere && isOutdated(record, records.live(record.key))) return true;
     const grave = graves
       .of(record.key)
       .find((one) => one.id === record.id || isCovered(record, one) || (wasHere && knows(one, record)));
@@ -53,6 +53,16 @@ export class Evidence {
     return grave !== undefined;
   }
 
+  /**
+   * A tombstone that a live record replaces still deletes what it names. A liar's record may name the tombstone and not
+   * the deleted value, which the members that have collected the tombstone refuse.
+   */
+  applyCovered(record: SignedRecord): 'covered' {
+    if (record.value !== null) return 'covered';
+    const isReplaced = this.#live.records.live(record.key).some((by) => isCovered(record, by));
+    return isReplaced ? this.#live.passOver(record) : 'covered';
+  }
+
   /** Tombstones that `isReplaced` has revived since the last call. */
   takeDugUp(): readonly SignedRecord[] {
     return this.#dugUp.length === 0 ? this.#dugUp : this.#dugUp.splice(0);
@@ -69,7 +79,7 @@ export class Evidence {
     const record = records.record(id);
     if (record === null) return true;
     const isCollectable = record.value === null && !this.#hidesValue(record);
-    const isShown = isCollectable || records.live(record.key).some((one) => knows(one, record));
+    const isShown = isCollectable || isOutdated(record, records.live(record.key));
     // seam: drop-replaced
     if (isShown) this.#live.letGo(record);
     return isShown;
@@ -102,4 +112,17 @@ export class Evidence {
         !isCovered(one, record),
     );
   }
+}
+
+/**
+ * Whether another live record replaces this one, whatever the stamps. Without a greater stamp, it must also know each
+ * live record that this one knows, as a closed context does. Otherwise a liar's records could refuse each other in a
+ * circle, and members that hold different ones would never agree.
+ */
+function isOutdated(record: SignedRecord, live: readonly SignedRecord[]): boolean {
+  return live.some(
+    (by) =>
+      isCovered(record, by) ||
+      (knows(by, record) && live.every((one) => !knows(record, one) || knows(by, one))),
+  );
 }

@@ -9,6 +9,7 @@ import { Deadlines } from './deadlines.ts';
 import { expiryOf, isExpiry } from './expiry.ts';
 import { withoutBody } from './former-record.ts';
 import { Graves } from './graves.ts';
+import { surplusOf } from './incidents.ts';
 import { buried, DIGEST_BYTES, DIGESTS_AT, KeptRecord } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
 import { LOADED_PIECE_RECORDS } from './knobs.ts';
@@ -18,7 +19,7 @@ import { MerkleTrie } from './memory/merkle-trie.ts';
 import type { AtHand } from './memory/packed-records.ts';
 import { RecordStore } from './memory/record-store.ts';
 import { TrieLoad } from './memory/trie-load.ts';
-import { covers, SIBLINGS_MAX } from './merge.ts';
+import { covers, isCovered, SIBLINGS_MAX } from './merge.ts';
 import type { TrieView } from './merkle.ts';
 import { PendingChanges, type RecordChanges } from './pending-changes.ts';
 import { ID_AT, type ReceivedRecord } from './received-record.ts';
@@ -182,6 +183,12 @@ export class LiveRecords {
     this.#reindex(record.key, before);
   }
 
+  /** Removes what a record replaces without adding it, so that this node agrees with those that took it earlier. */
+  passOver(record: SignedRecord): 'covered' {
+    for (const one of this.#store.live(record.key)) if (isCovered(one, record)) this.remove(one);
+    return 'covered';
+  }
+
   /** Collects a tombstone: it is no longer live, but still kept; see `Graves`. */
   bury(tombstone: SignedRecord): void {
     this.remove(tombstone);
@@ -201,7 +208,9 @@ export class LiveRecords {
   /** Makes a collected tombstone live again, because a member still has the value that it replaced. */
   digUp(tombstone: SignedRecord): void {
     this.#dropGrave(tombstone);
+    const twins = surplusOf(tombstone, this.#store.ofDot(tombstone.dot), NO_RECORDS);
     this.add(tombstone, []);
+    for (const twin of twins) if (twin !== tombstone) this.remove(twin);
     this.#trim(tombstone.key);
   }
 

@@ -66,11 +66,11 @@ export function isCovered(record: SignedRecord, by: SignedRecord): boolean {
 }
 
 /** Whether the first record claims to replace the second one. */
-export function knows(
-  { context }: SignedRecord,
-  { dot: { author, sequence }, stamp }: SignedRecord,
-): boolean {
-  if (replacedUntil(context) >= stamp.wallMs) return true;
+export function knows(by: SignedRecord, record: SignedRecord): boolean {
+  const { context } = by;
+  const { author, sequence } = record.dot;
+  // The time in a context may be that of its own record.
+  if (replacedUntil(context) >= record.stamp.wallMs) return by.id !== record.id;
   const entry = entryOf(context, author);
   // seam: context-covers
   return entry !== null && entry.sequence >= sequence;

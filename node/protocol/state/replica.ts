@@ -175,7 +175,7 @@ export class Replica {
     }
     const ofDot = isSeen ? this.recordsOf(record.dot) : [];
     // seam: covered-stays-covered
-    if (this.evidence.isReplaced(record, ofDot.length > 0)) return 'covered';
+    if (this.evidence.isReplaced(record, ofDot.length > 0)) return this.evidence.applyCovered(record);
     if (this.#isAhead(record.stamp, wallMs)) return 'ahead';
     if (!this.quotas.mayMerge(record, this.#liveOf)) return 'full';
     if (isFirst) return this.#addFirst(record, wallMs);
@@ -184,11 +184,14 @@ export class Replica {
     if (isOneTooMany(live, record)) return 'crowded';
     // seam: surplus-of-dot
     const surplus = surplusOf(record, ofDot, live);
-    if (surplus.includes(record)) return 'covered';
+    if (surplus.includes(record)) return this.#live.passOver(record);
     const { outcome, removed } = this.#admit(record, wallMs);
-    // Its successor has overtaken it. A hole in the vector would stay for good, and look like lost gossip.
-    if (outcome === 'covered' && !isHealing) this.#vector.add(record.dot);
-    if (outcome !== 'fresh') return outcome;
+    if (outcome === 'known') return outcome;
+    if (outcome === 'covered') {
+      // Its successor has overtaken it. A hole in the vector would stay for good, and look like lost gossip.
+      if (!isHealing) this.#vector.add(record.dot);
+      return this.evidence.applyCovered(record);
+    }
     this.#live.add(record, removed);
     for (const one of surplus) this.#live.remove(one);
     this.#clock = observe(this.#clock, record.stamp, wallMs);
