@@ -47,7 +47,7 @@ describe('verify-proof', () => {
       expect(code).toBe(1);
       expect(stdout).toMatch(/^invalid: .+\.\n$/);
     }
-    expect(outputs).toHaveLength(5);
+    expect(outputs).toHaveLength(7);
   });
 
   it('refuses a second expected signer instead of forgetting the first', async () => {

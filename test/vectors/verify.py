@@ -7,6 +7,7 @@ that it does not agree with.
 """
 import base64
 import json
+import re
 import sys
 from dataclasses import dataclass
 from hashlib import sha256
@@ -16,6 +17,8 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 STAMP_AT = 1 + 1 + 32 + 8
+ANYBODY = bytes(32)
+PRIME = 2**255 - 19
 BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
 
 
@@ -64,7 +67,9 @@ class Reader:
 class Record:
     author: bytes
     sequence: int
+    stamp: 'tuple[int, int]'
     key: str
+    context: 'dict[bytes, int]'
     value: 'str | None'
     body: bytes
     seal: bytes
@@ -73,18 +78,28 @@ class Record:
     def id(self):
         return sha256(b'aethel/id/v1\0' + self.body).digest()
 
+    @property
+    def rank(self):
+        """The greatest record wins a conflict."""
+        is_expiry = self.value is None and self.stamp[1] == 0xFFFF
+        return not is_expiry, self.stamp, self.author, self.id
+
+    def covers(self, other):
+        is_named = self.context.get(other.author, 0) >= other.sequence
+        return (is_named or self.context.get(ANYBODY, -1) >= other.stamp[0]) and self.stamp > other.stamp
+
 
 def read_record(data):
     reader = Reader(data)
     require(reader.number(1) == 1, 'another version')
     flags = reader.number(1)
     author, sequence = reader.bytes(32), reader.number(8)
-    reader.bytes(6 + 2)
+    stamp = reader.number(6), reader.number(2)
     key = reader.bytes(reader.number(2)).decode()
-    reader.bytes(reader.number(2) * (32 + 8))
+    context = {reader.bytes(32): reader.number(8) for _ in range(reader.number(2))}
     value = reader.bytes(reader.number(4)).decode()
     body = data[: reader.at]
-    return Record(author, sequence, key, None if flags == 1 else value, body, reader.rest())
+    return Record(author, sequence, stamp, key, context, None if flags == 1 else value, body, reader.rest())
 
 
 @dataclass(frozen=True)
@@ -137,10 +152,17 @@ def verify_record(record):
 
 
 def verify(public_key, signature, message):
+    require(not is_weak(public_key) and not is_weak(signature[:32]), 'a point that libsodium refuses')
     try:
         Ed25519PublicKey.from_public_bytes(public_key).verify(signature, message)
     except InvalidSignature:
         raise Refused('not signed by its author') from None
+
+
+def is_weak(point):
+    """Whether it is not canonical, or has the order 1, 2, 4 or 8. OpenSSL lets anybody sign for such a key."""
+    y = int.from_bytes(point, 'little') % 2**255
+    return y <= 1 or y >= PRIME - 1 or (121665 * y**4 - 121666 * (2 * y**2 - 1)) % PRIME == 0
 
 
 def verify_log(statements):
@@ -210,22 +232,26 @@ def verify_acknowledgement(member, ids, signature):
 # ── proofs ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 
-def verify_proof(document):
+def verify_proof(document, signer):
     """Returns the value that the signed root has under the key; None for a tombstone or a key that is not there."""
     root, peer_id, key = document['root'], document['peer_id'], document['key']
+    require(peer_id == signer, 'signed by another node')
     text = f'aethel/state/v1\n{root}\n{document["timestamp"]}\n{peer_id}'
     verify(public_key_of(peer_id), base64.b64decode(document['signature']), text.encode())
 
     path = sha256(b'aethel/path/v1\0' + key.encode()).hexdigest()
     siblings, entries = document['path']['siblings'], document['path']['entries']
     require(all(entry['path'].startswith(path[: len(siblings)]) for entry in entries), 'another bucket')
+    paths = [entry['path'] for entry in entries]
+    require(paths == sorted(set(paths)) and len(paths) <= 16, 'a bucket that no trie has')
+    require(len(siblings) <= 64 and all(len(level) == 15 for level in siblings), 'a level that no trie has')
     bucket = b'\0'
     for entry in entries:
-        bucket += bytes.fromhex(entry['path']) + len(entry['ids']).to_bytes(2, 'big')
-        bucket += b''.join(map(bytes.fromhex, entry['ids']))
+        bucket += digest_of(entry['path']) + len(entry['ids']).to_bytes(2, 'big')
+        bucket += b''.join(map(digest_of, entry['ids']))
     digest = sha256(bucket).digest()
     for depth in reversed(range(len(siblings))):
-        children = [bytes.fromhex(sibling) for sibling in siblings[depth]]
+        children = [digest_of(sibling) for sibling in siblings[depth]]
         children.insert(int(path[depth], 16), digest)
         digest = sha256(b'\1' + b''.join(children)).digest()
     require(digest.hex() == root, 'a path to another root')
@@ -236,7 +262,14 @@ def verify_proof(document):
         require(record.key == key, 'a record of another key')
     live = next((entry['ids'] for entry in entries if entry['path'] == path), [])
     require(sorted(record.id.hex() for record in records) == live, 'other records than the root has')
+    require(not any(one.covers(other) for one in records for other in records), 'a record that was replaced')
+    require(all(one.rank > other.rank for one, other in zip(records, records[1:])), 'records in another order')
     return records[0].value if records else None
+
+
+def digest_of(text):
+    require(re.fullmatch('[0-9a-f]{64}', text), 'not 64 lower-case hex digits')
+    return bytes.fromhex(text)
 
 
 def public_key_of(peer_id):
@@ -321,6 +354,7 @@ def check_records():
         record = read_record(bytes.fromhex(vector['bytes']))
         require(record.id.hex() == vector['id'], 'another id')
         verify_record(record)
+    expect_refusal(lambda: verify(b'\1' + bytes(31), b'\1' + bytes(63), b'anything'), 'a key of small order')
 
 
 def check_commits():
@@ -334,6 +368,10 @@ def check_commits():
         for message in vector['messages']:
             read = read_records(Reader(bytes.fromhex(message['bytes'])))
             require(read == [records[index] for index in message['records']], 'other records in a message')
+    record = read_record(records[0])
+    seals = {'a forged path': record.seal[:-32] + bytes(32), 'a wrong count': bytes([0, 15]) + record.seal[2:]}
+    for what, seal in seals.items():
+        expect_refusal(lambda: verify_record(read_record(record.body + seal)), what)
     verify_log(log)
     expect_refusal(lambda: verify_log([log[0], log[2]]), 'a withheld commit')
     expect_refusal(lambda: verify_log([log[1], log[0]]), 'commits in another order')
@@ -371,8 +409,11 @@ def check_logs():
 
 
 def check_proofs():
-    for vector in vectors('proof-v1.json')['valid']:
-        require(verify_proof(vector['document']) == vector['value'], 'another value')
+    proofs = vectors('proof-v1.json')
+    for vector in proofs['valid']:
+        require(verify_proof(vector['document'], proofs['peer_id']) == vector['value'], 'another value')
+    for vector in proofs['invalid']:
+        expect_refusal(lambda: verify_proof(vector['document'], proofs['peer_id']), vector['name'])
 
 
 def expect_refusal(check, what):

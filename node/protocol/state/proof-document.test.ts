@@ -178,11 +178,7 @@ describe('proof document', () => {
     });
 
     it('a node that keeps what was replaced', () => {
-      const [old, fresh] = [older(), replacing()];
-      const trie = new MerkleTrie();
-      trie.set(pathOf('greeting'), [old.id, fresh.id]);
-      const both: ProofSource = { trie, get: () => ({ winner: fresh, siblings: [old] }) };
-      const document = proofDocument(both, 'greeting', signRoot(trie.root(), NOW, ada));
+      const document = withReplaced();
       expect(reasonOf(verifyDocument(document, ada.id))).toBe(
         'Record 2 is replaced by one before it, so it is not live.',
       );
@@ -223,6 +219,10 @@ function goldenVectors() {
     };
   });
   const greeting = documentOf('greeting');
+  const capitals = greeting.path.entries.map(({ path, ids }) => ({
+    path: path.slice(0, 1) + path.slice(1).toUpperCase(),
+    ids,
+  }));
   const invalid = [
     { name: 'another time', document: { ...greeting, timestamp: NOW + 1 } },
     { name: 'the record missing', document: { ...greeting, records: [] } },
@@ -235,8 +235,21 @@ function goldenVectors() {
       name: 'the loser first',
       document: { ...documentOf('disputed'), records: documentOf('disputed').records.toReversed() },
     },
+    {
+      name: 'a key hidden by capital hex digits',
+      document: { ...greeting, records: [], path: { ...greeting.path, entries: capitals } },
+    },
+    { name: 'a replaced record as a sibling', document: withReplaced() },
   ];
   return { peer_id: ada.id, valid, invalid };
+}
+
+function withReplaced(): ProofDocument {
+  const [old, fresh] = [older(), replacing()];
+  const trie = new MerkleTrie();
+  trie.set(pathOf('greeting'), [old.id, fresh.id]);
+  const both: ProofSource = { trie, get: () => ({ winner: fresh, siblings: [old] }) };
+  return proofDocument(both, 'greeting', signRoot(trie.root(), NOW, ada));
 }
 
 function documentOf(key: string, timestamp = NOW): ProofDocument {
