@@ -51,7 +51,7 @@ export class FingerprintMap {
     const at = this.#lowerBound(fingerprint);
     let end = at;
     while (table[end] !== 0) end += 2;
-    table.copyWithin(at + 2, at, end);
+    if (end > at) table.copyWithin(at + 2, at, end);
     table[at] = number + 1;
     table[at + 1] = fingerprint;
     this.#size += 1;
@@ -74,7 +74,7 @@ export class FingerprintMap {
     }
     let end = at + 2;
     while (end < table.length && table[end] !== 0 && this.#homeOf(table[end + 1] ?? 0) < end) end += 2;
-    table.copyWithin(at, at + 2, end);
+    if (end > at + 2) table.copyWithin(at, at + 2, end);
     table[end - 2] = 0;
     table[end - 1] = 0;
     this.#size -= 1;

@@ -174,7 +174,7 @@ export class RecordStore {
     this.#index.byId.add(this.#index.ofShort(short), cell);
     this.#index.addDot(record.dot, cell);
     this.#order.add(cell);
-    this.#cache.changed(record.key, [record]);
+    this.#cache.keep(record.key, [record]);
   }
 
   /** Like `put` and `remove`, for the usual overwrite. @param former the key's only record. @returns its slot */
