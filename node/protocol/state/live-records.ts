@@ -177,7 +177,7 @@ export class LiveRecords {
   }
 
   remove(record: SignedRecord): void {
-    const before = this.#store.live(record.key);
+    const before = this.#store.beforeChange(record.key);
     this.#noteBefore(record.key, before);
     this.#forget(record.id);
     this.#reindex(record.key, before);
@@ -234,7 +234,7 @@ export class LiveRecords {
   collect(limits: CollectLimits): number {
     return this.#tombstones.collect(limits, this.#lastSlot, (id) => {
       const record = this.#store.record(id);
-      const live = record === null ? [] : this.#store.live(record.key);
+      const live = record === null ? [] : this.#store.beforeChange(record.key);
       const isStable = ({ id: other }: SignedRecord): boolean =>
         (this.#store.slotOf(other) ?? Infinity) <= limits.stableSlot;
       const isOver = live.every((one) => one.value === null && isStable(one));

@@ -113,12 +113,12 @@ export const STABILITY_OVERDUE_MS = 30_000;
  * `sessionBackoffMaxMs` with its jitter. Raising it keeps the roots apart for longer after a collection.
  */
 export const UNASKED_MS = 10_000;
-/** Tombstones that go in one step because a member has collected them (concessions.ts). As `collectMax`: 10 ms. */
+/** Tombstones that go in one step because a member has collected them (concessions.ts). About 20 ms. */
 export const CONCEDED_MAX = 500;
 
 // ── shrinkage.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** A state that loses this many records between two heartbeats is being collected. Half of `collectMax`, a guess. */
+/** A state that loses this many records between two heartbeats is being collected. A guess. */
 export const SHRINK_RECORDS_MIN = 250;
 /** Sketches and descents wait this long afterwards. As `collectEveryMs`: the collection pauses for half a round. */
 export const SHRINK_HOLD_MS = 4_000;

@@ -78,8 +78,8 @@ export class RecordStore {
   readonly #order: KeyOrder;
   readonly #unsealed = new UnsealedRecords();
   readonly #cache: LiveCache;
-  /** the record that was put last, which is asked for at once */
-  #newest: (StoredRecord & { readonly position: Position }) | null = null;
+  /** the record that was put or unpacked last, which is often asked for again at once */
+  #latest: (StoredRecord & { readonly position: Position }) | null = null;
   /** of the last key whose path was asked for */
   #way: Way | null = null;
 
@@ -158,7 +158,7 @@ export class RecordStore {
       this.#order.add(way.cell);
     } else this.#cells.set(way.cell, [...this.#cells.all(way.cell), position]);
     this.#index.add(record, way.cell);
-    this.#newest = { position, slot, record };
+    this.#latest = { position, slot, record };
     this.#cache.changed(key, isFirst ? [record] : before && [record, ...before].sort(greatestFirst));
   }
 
@@ -187,7 +187,7 @@ export class RecordStore {
     this.#index.add(record, cell);
     this.#index.remove(former, cell);
     this.#unsealed.remove(formerSlot);
-    this.#newest = { position, slot, record };
+    this.#latest = { position, slot, record };
     this.#packed.release(formerAt);
     this.#cache.changed(record.key, [record]);
     return formerSlot;
@@ -252,11 +252,7 @@ export class RecordStore {
     return live;
   }
 
-  /**
-   * Like `live`, for a key that is about to change: it takes no reader's place in the cache.
-   *
-   * @param kept a record of this key in its stored form, which has the key's path
-   */
+  /** Like `live`, but takes no reader's place in the cache. @param kept a stored form with the key's path */
   beforeChange(key: string, kept?: Buffer): readonly SignedRecord[] {
     if (kept !== undefined) this.#wayOf(key, kept.toString('hex', DIGESTS_AT, DIGESTS_AT + DIGEST_BYTES));
     return this.#cache.get(key) ?? this.#unpackKey(key);
@@ -416,7 +412,7 @@ export class RecordStore {
     this.#index.remove(record, cell);
     const left = this.#cells.all(cell).filter((other) => other !== position);
     this.#cells.set(cell, left);
-    if (this.#newest?.position === position) this.#newest = null;
+    if (this.#latest?.position === position) this.#latest = null;
     this.#packed.release(position);
     if (left.length === 0) {
       const way = this.#wayOf(record.key);
@@ -448,9 +444,11 @@ export class RecordStore {
   }
 
   #read(position: Position): StoredRecord {
-    if (this.#newest?.position === position) return this.#newest;
+    if (this.#latest?.position === position) return this.#latest;
     const draft = this.#unsealed.isEmpty ? undefined : this.#unsealed.find(this.#packed.slotOf(position));
-    return draft ?? this.#packed.read(position);
+    const stored = draft ?? this.#packed.read(position);
+    if (isWhole(stored.record)) this.#latest = { position, slot: stored.slot, record: stored.record };
+    return stored;
   }
 
   #wayOf(key: string, knownPath?: string): Way {
@@ -488,7 +486,7 @@ export class RecordStore {
 
   /** A record has moved. A block does not name its cell, so the cell is found by the record's dot. */
   #moved(to: Position, from: Position, dot: Dot): void {
-    this.#newest = null;
+    this.#latest = null;
     const { byDot } = this.#index;
     for (let at = byDot.first(this.#index.ofDot(dot)); at >= 0; at = byDot.next(at))
       if (this.#cells.replace(byDot.at(at), from, to)) return;
