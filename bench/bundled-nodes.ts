@@ -90,7 +90,7 @@ export function imageSettings(): Readonly<Record<string, string>> {
  * @returns whether that happened within the limit
  */
 export async function untilUnited(
-  places: readonly Place[],
+  places: readonly Pick<Place, 'http'>[],
   limitMs: number,
   signal?: AbortSignal,
 ): Promise<boolean> {

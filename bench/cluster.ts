@@ -12,22 +12,27 @@ import { DELTA_BAR, deltaRow } from './cluster/delta.ts';
 import { startEtcd } from './cluster/etcd.ts';
 import { FIGURES, Results } from './cluster/figures.ts';
 import { Ground } from './cluster/ground.ts';
-import { alone, gap, idle, one, readable, spread, warmUp } from './cluster/measures.ts';
+import { alone, gap, idle, one, overwrite, readable, spread, warmUp } from './cluster/measures.ts';
 import { startNats } from './cluster/nats.ts';
 import { profileRows } from './cluster/profile.ts';
+import { inContainers, inProcesses } from './cluster/profiled.ts';
 import { InterruptedError, type Row, type RunOptions, type Suite } from './suite.ts';
 import { SNAPSHOT_BARS, snapshotRows } from './sync-snapshot.ts';
 
 /** Measured in turns, round after round, by the names that `--only` takes. */
 const IN_ROUNDS = { one, spread, alone, readable } as const;
-const PARTS: readonly string[] = ['idle', ...Object.keys(IN_ROUNDS), 'gap', 'delta', 'snapshot'];
+const PARTS: readonly string[] = ['idle', ...Object.keys(IN_ROUNDS), 'overwrite', 'gap', 'delta', 'snapshot'];
 /** These start no cluster. */
 const OWN_PARTS: readonly string[] = ['delta', 'snapshot'];
 const ALL = 'all';
-/** Runs only on request, because it compares nothing. */
-const PROFILE = 'profile';
+/** These run only on request, because they compare nothing. */
+const PROFILES = new Map([
+  ['profile', inProcesses],
+  ['profile-containers', inContainers],
+]);
 /** The parts without faults, with minimal nodes (bare-node.ts) as an extra contender. */
 const FLOOR = 'floor';
+const EXTRAS = [...PROFILES.keys(), FLOOR];
 const SNAPSHOT_RECORDS = 100_000;
 const WITH_MAJORITY = ', w=majority';
 /** These parts also run with `w=majority`, to match etcd's guarantee. The others do not depend on `w`. */
@@ -38,7 +43,7 @@ export const cluster: Suite = {
   describe: 'what a replicated write costs: five nodes beside etcd and NATS JetStream',
   packages: [],
   size: { what: 'rounds', usual: 2 },
-  options: { only: { value: ALL, describe: `one part of it: ${PARTS.join(', ')}; or profile, or floor` } },
+  options: { only: { value: ALL, describe: `one part of it: ${PARTS.join(', ')}; or ${EXTRAS.join(', ')}` } },
   bars: [
     ...Object.values(FIGURES).flatMap(({ what, bar }) => (bar === undefined ? [] : [{ what, ...bar }])),
     DELTA_BAR,
@@ -55,17 +60,16 @@ function partOf(what: string): string {
 
 async function run({ n, say, note, options }: RunOptions): Promise<readonly Row[]> {
   const only = options['only'] ?? ALL;
-  if (![ALL, PROFILE, FLOOR, ...PARTS].includes(only))
-    throw new UsageError(
-      `--only is ${PARTS.join(', ')}, ${PROFILE} or ${FLOOR}, not ${JSON.stringify(only)}`,
-    );
+  if (![ALL, ...EXTRAS, ...PARTS].includes(only))
+    throw new UsageError(`--only is one of ${[...PARTS, ...EXTRAS].join(', ')}, not ${JSON.stringify(only)}`);
   const isFloor = only === FLOOR;
   const parts = PARTS.filter(
     (part) => only === ALL || only === part || (isFloor && (part === 'idle' || part in IN_ROUNDS)),
   );
   const { signal, exitCode } = listenForInterrupts();
   try {
-    if (only === PROFILE) return await profileRows(say, signal);
+    const world = PROFILES.get(only);
+    if (world !== undefined) return await profileRows(world, say, signal);
     const rows: Row[] = [];
     if (!OWN_PARTS.includes(only))
       rows.push(...(await compare({ parts, isFloor, rounds: n, say, note, signal })));
@@ -126,6 +130,10 @@ async function compare({ parts, isFloor, rounds, say, note, signal }: Comparison
           results.add(contender.name, await measure(contender));
         }
       }
+    }
+    if (parts.includes('overwrite')) {
+      say('overwrites');
+      for (const contender of contenders) results.add(contender.name, await overwrite(contender));
     }
     if (parts.includes('gap')) {
       for (const contender of contenders) {

@@ -12,9 +12,14 @@ export function cpuMsOf(pid: number | undefined): number {
 
 /** Processor time by thread name; threads with the same name are summed. */
 export function threadCpuMsOf(pid: number | undefined): ReadonlyMap<string, number> {
+  const stats = readdirSync(`/proc/${pid}/task`).map((thread) => procFile(pid, `task/${thread}/stat`));
+  return threadCpuMsIn(stats.join(''));
+}
+
+/** The same from the threads' `stat` files, one line each. */
+export function threadCpuMsIn(stats: string): ReadonlyMap<string, number> {
   const threads = new Map<string, number>();
-  for (const thread of readdirSync(`/proc/${pid}/task`)) {
-    const stat = procFile(pid, `task/${thread}/stat`);
+  for (const stat of stats.trim().split('\n')) {
     const name = /\((.*)\)/.exec(stat)?.[1] ?? '';
     threads.set(name, (threads.get(name) ?? 0) + cpuMsIn(stat));
   }

@@ -45,7 +45,7 @@ export const write: Suite = {
     generator: { value: 'auto', describe: 'wrk or autocannon; auto takes wrk where it is installed' },
   },
   bars: [
-    { what: WRITES, against: SAME_PUT, limit: { atLeast: 0.5 } },
+    { what: WRITES, against: SAME_PUT, limit: { atLeast: 0.6 } },
     { what: BATCHES, against: null, limit: { atLeast: 20_000 } },
     { what: READS, against: SAME_GET, limit: { atLeast: 0.8 } },
   ],

@@ -25,6 +25,8 @@ export const FIGURES = {
   aloneP50: figure('alone', 'one client, p50', 'ms', 'lower', atLeast(2)),
   aloneP99: figure('alone', 'one client, p99', 'ms', 'lower', atLeast(2)),
   readable: figure('readable', 'sent → readable on all five, p50', 'ms', 'lower', atLeast(1)),
+  overwrite: figure('overwrite', 'overwrites of 5,000 keys through one node', '1/s', 'higher'),
+  overwriteCpuUs: figure('overwrite', '… processor of all five, per overwrite', 'µs', 'lower'),
   calmGap: figure('gap', 'no write acknowledged, nobody struck', 'ms', 'lower'),
   frozenGap: figure('gap', 'no write acknowledged, one node frozen', 'ms', 'lower', atMost(100)),
   killedGap: figure('gap', 'no write acknowledged, one node killed', 'ms', 'lower', atMost(100)),

@@ -21,15 +21,23 @@ const LAYERS: readonly (readonly [layer: string, files: RegExp])[] = [
   ['libp2p: Noise', /^node_modules\/@chainsafe\/libp2p-noise\/|^node\/lungs\/p2p\/noise-crypto/],
   ['libp2p: private network', /^node\/lungs\/p2p\/pnet\.ts/],
   ['libp2p: streams and events', /^node_modules\/(@libp2p|libp2p|@chainsafe|main-event)\//],
-  ['heartbeats and health', /^node\/lungs\/p2p\/beats|^node\/protocol\/(contact|monitor|mode|upkeep)\//],
+  ['heartbeats and health', /^node\/lungs\/p2p\/beats|^node\/protocol\/(contact|mode)\//],
   ['lungs', /^node\/lungs\//],
   ['signatures', /^node\/signing\/|signature[^/]*\.ts$/],
-  ['storage', /^node\/storage\/|^node_modules\/lmdb\//],
-  ['Merkle trie and sketch', /^node\/protocol\/state\/(memory\/merkle|merkle|sketch)/],
-  ['records: encoding, merge', /^node\/protocol\/(state\/|codec|gossip\/batch)/],
+  ['storage: journal', /^node\/storage\/(journal|writing)/],
+  ['storage: LMDB', /^node\/storage\/|^node_modules\/lmdb\//],
+  ['Merkle trie and sketch', /^node\/protocol\/state\/(memory\/(merkle|trie|bucket|waiting)|merkle|sketch)/],
+  [
+    'records: encoding, decoding',
+    /^node\/protocol\/(record-list|gossip\/batch|state\/(received|commit|author))/,
+  ],
+  ['records: merge', /^node\/protocol\/(state\/|upkeep\/admission)/],
   ['gossip, sessions, acknowledgements', /^node\/protocol\//],
   ['runtime', /^node\//],
 ];
+
+/** Several layers use these files. */
+const HELPERS = /^node\/protocol\/(codec|ids|pieces|state\/(record|kept-record|memory\/hash-words))\.ts/;
 
 const WRITES = /^(writeBuffer|writev|write(Utf8|Latin1|Ascii|Ucs2)String)$/;
 
@@ -42,6 +50,7 @@ export function layerOf(stack: readonly Frame[]): string {
   const innermost = stack[0]?.name ?? '';
   if (innermost === GARBAGE_COLLECTION) return 'garbage collection';
   for (const { file } of stack) {
+    if (HELPERS.test(file)) continue;
     const layer = LAYERS.find(([, files]) => files.test(file))?.[0];
     if (layer !== undefined)
       return WRITES.test(innermost) && layer.startsWith('libp2p') ? SOCKET_WRITES : layer;

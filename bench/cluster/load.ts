@@ -26,14 +26,19 @@ export interface Driven {
   readonly cpuMs: number;
 }
 
-/** @param servers one for each client: where it writes */
-export async function drive(contender: Contender, servers: readonly number[], ms: number): Promise<Driven> {
+/** @param servers one for each client: where it writes. @param nextKey called for each write */
+export async function drive(
+  contender: Contender,
+  servers: readonly number[],
+  ms: number,
+  nextKey: () => string = newKey,
+): Promise<Driven> {
   const cpuBefore = cpuOf(contender);
   const startedAt = performance.now();
   const latenciesMs: number[] = [];
   const client = async (server: number): Promise<void> => {
     for (let at = performance.now(); at < startedAt + ms;) {
-      await contender.put(server, newKey());
+      await contender.put(server, nextKey());
       const now = performance.now();
       latenciesMs.push(now - at);
       at = now;

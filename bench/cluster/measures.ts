@@ -1,4 +1,5 @@
 /** What is measured of each cluster, one function for each value of `--only`. */
+import { randomInt } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { quantile } from '../../chaos/checkers/quantile.ts';
 import { residentBytesOf } from '../proc.ts';
@@ -19,6 +20,7 @@ const WRITE_EVERY_STRUCK_MS = 20;
 /** Polling for a write loads the servers, so only every fifth write is tracked. */
 const LOOK_FOR_EVERY = 5;
 const FEW_KEYS = 1_000;
+const OVERWRITTEN_KEYS = 5_000;
 /** Time for our nodes to start resting. */
 const REST_MS = 8_000;
 const IDLE_MS = 10_000;
@@ -55,6 +57,17 @@ export async function one(contender: Contender): Promise<Figures> {
     LOAD_MS,
   );
   return { one: writes / seconds, oneSettled: writes / settledSeconds, oneCpuUs: (1_000 * cpuMs) / writes };
+}
+
+/** Like `one`, for keys that exist, in random order: balances or sessions. The warm-up writes each key first. */
+export async function overwrite(contender: Contender): Promise<Figures> {
+  const leader = await contender.leader();
+  const servers = Array.from({ length: CLIENTS }, () => leader);
+  let count = 0;
+  const nextKey = (): string => `account-${count < OVERWRITTEN_KEYS ? count++ : randomInt(OVERWRITTEN_KEYS)}`;
+  await drive(contender, servers, WARM_MS, nextKey);
+  const { writes, seconds, cpuMs } = await drive(contender, servers, 2 * LOAD_MS, nextKey);
+  return { overwrite: writes / seconds, overwriteCpuUs: (1_000 * cpuMs) / writes };
 }
 
 const SPREAD = Array.from({ length: CLIENTS }, (_, i) => i % SERVERS);

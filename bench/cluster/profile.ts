@@ -3,19 +3,14 @@
  * by V8's profiler; its shares are applied to the time that Linux counts for that thread. Other threads are reported by
  * name. Sampling itself costs time, so the sum is above what the other parts of this suite find.
  */
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { endNodes, imageSettings } from '../bundled-nodes.ts';
-import { threadCpuMsOf } from '../proc.ts';
 import type { Row } from '../suite.ts';
-import { startAethel } from './aethel.ts';
-import { SERVERS, type Contender } from './contender.ts';
+import { SERVERS } from './contender.ts';
 import { sharesOf, type CpuProfile } from './cpu-profile.ts';
-import { Ground } from './ground.ts';
 import { drive } from './load.ts';
+import type { Profiled, ProfiledWorld } from './profiled.ts';
 
 const CLIENTS = 64;
-const WARM_MS = 3_000;
+const WARM_MS = 8_000;
 const LOAD_MS = 4_000;
 
 /** By the server that each client writes to. */
@@ -41,39 +36,35 @@ interface Load {
   readonly threads: readonly ReadonlyMap<string, number>[];
 }
 
-export async function profileRows(say: (line: string) => void, signal: AbortSignal): Promise<readonly Row[]> {
-  const ground = new Ground(signal);
-  try {
-    const directory = join(ground.directory, 'profiles');
-    const options = `${imageSettings()['NODE_OPTIONS'] ?? ''} --cpu-prof --cpu-prof-dir=${directory}`;
-    const [ours] = await startAethel(ground, { NODE_OPTIONS: options });
+export function profileRows(
+  world: ProfiledWorld,
+  say: (line: string) => void,
+  signal: AbortSignal,
+): Promise<readonly Row[]> {
+  return world(signal, async (nodes) => {
+    signal.throwIfAborted();
+    signal.addEventListener('abort', () => nodes.contender.close());
     const loads: Load[] = [];
     for (const [name, serverOf] of Object.entries(LOADS)) {
       say(`writes ${name}`);
       const servers = Array.from({ length: CLIENTS }, (_, client) => serverOf(client));
-      await drive(ours, servers, WARM_MS);
-      loads.push(await measure(ours, name, servers));
+      await drive(nodes.contender, servers, WARM_MS);
+      loads.push(await measure(nodes, name, servers));
     }
-    ours.close();
-    // A node writes its profile only when it exits normally.
-    await endNodes(ours.servers);
-    return rowsOf(
-      loads,
-      ours.servers.map(({ pid }) => profileOf(directory, pid)),
-    );
-  } finally {
-    await ground.close();
-  }
+    nodes.contender.close();
+    const profiles = (await nodes.profiles()).map((text) => JSON.parse(text) as CpuProfile);
+    return rowsOf(loads, profiles);
+  });
 }
 
-async function measure(ours: Contender, name: string, servers: readonly number[]): Promise<Load> {
-  const before = ours.servers.map(({ pid }) => threadCpuMsOf(pid));
+async function measure(nodes: Profiled, name: string, servers: readonly number[]): Promise<Load> {
+  const before = await nodes.threads();
   const fromUs = monotonicUs();
-  const { writes } = await drive(ours, servers, LOAD_MS);
+  const { writes } = await drive(nodes.contender, servers, LOAD_MS);
   const toUs = monotonicUs();
-  const threads = ours.servers.map(({ pid }, server) => {
+  const threads = (await nodes.threads()).map((after, server) => {
     const used = Array.from(
-      threadCpuMsOf(pid),
+      after,
       ([thread, ms]) => [thread, ms - (before[server]?.get(thread) ?? 0)] as const,
     );
     return new Map(used);
@@ -83,13 +74,6 @@ async function measure(ours: Contender, name: string, servers: readonly number[]
 
 function monotonicUs(): number {
   return Number(process.hrtime.bigint() / 1_000n);
-}
-
-function profileOf(directory: string, pid: number | undefined): CpuProfile {
-  // CPU.<date>.<time>.<process>.<thread>.<number>.cpuprofile; the main thread is 0
-  const file = readdirSync(directory).find((name) => name.includes(`.${pid}.0.`));
-  if (file === undefined) throw new Error(`process ${pid} left no profile`);
-  return JSON.parse(readFileSync(join(directory, file), 'utf8')) as CpuProfile;
 }
 
 /** µs per write; the most expensive first. */
