@@ -1,6 +1,7 @@
 /** Healing on a simulated member while the others never pause their writes, so that no roots are equal (ADR 78). */
 import { Loss } from '../../node/protocol/state/loss.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
+import { ANSWER_DEFAULTS } from '../../node/protocol/sync/knobs.ts';
 import { Healing } from '../../node/runtime/healing.ts';
 import { startHosts } from '../../sim/cluster.ts';
 import type { Host } from '../../sim/host.ts';
@@ -11,6 +12,8 @@ import { itInFull } from '../support/volume.ts';
 
 const WRITE_EVERY_MS = 25;
 const KEYS = 20;
+
+afterEach(() => import.meta.jest.restoreAllMocks());
 
 it.each(['p2p', 'http'])(
   'a member that lost its whole store heals over %s',
@@ -60,6 +63,35 @@ itInFull(
     const reason = await heal(c, write);
 
     expect([reason, c.core.state.hasValue('hot')]).toEqual([null, true]);
+  },
+  120_000,
+);
+
+itInFull(
+  'a member with a long vector heals although gossip brings more than a page during each comparison',
+  async () => {
+    const world = distantWorld(1, 100);
+    const [a, b, c] = startHosts(world, 1, 3);
+    if (a === undefined || b === undefined || c === undefined) throw new RangeError('three hosts are needed');
+    const write = (n: number): void => {
+      for (const host of [a, b])
+        host.write(
+          [
+            { key: `warm/${host.number}/${n % 100}`, value: '1' },
+            { key: `hot/${host.number}`, value: '1' },
+          ],
+          () => {},
+        );
+      world.runTo(world.now + WRITE_EVERY_MS);
+    };
+    world.runTo(10_000);
+    lengthenVectors(world, a, [c]);
+    c.kill();
+    for (let n = 0; n < 10; n += 1) write(n);
+    // Small pages stand in for a heavy load.
+    import.meta.jest.replaceProperty(ANSWER_DEFAULTS, 'recordsMax', 30);
+
+    expect(await heal(c, write)).toBeNull();
   },
   120_000,
 );

@@ -2,11 +2,12 @@
  * Fetches what has replaced the records that a comparison missed. A transfer asks by id, so it never gets a key that is
  * overwritten within each round trip. A healing node must not serve without that key (ADR 78).
  *
- * One delta asks for everything written since the session began. Its vector has no holes, so it is never too long.
+ * One delta asks for what was written since the session began. Its vector omits older holes, so it can be sent.
  */
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Freight } from './freight.ts';
+import { SESSION_DEFAULTS } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 
 export class Replacements {
@@ -29,6 +30,8 @@ export class Replacements {
     this.#wasAsked = true;
     this.isAsking = true;
     const vector = this.#had.withoutHoles();
+    // Under load, the records that gossip has brought meanwhile would overfill the page every time.
+    vector.join(replica.vector.without(vector).firstRanges(SESSION_DEFAULTS.rangesMax));
     return {
       type: 'delta',
       root: replica.root(),
