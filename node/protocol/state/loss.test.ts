@@ -1,4 +1,5 @@
 import { Loss } from './loss.ts';
+import { contextOf } from './merge.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 import { VersionVector } from './version-vector.ts';
@@ -36,6 +37,33 @@ describe('a loss', () => {
     replica.merge(record(9, { key, replaces: 8 }), NOW, true);
     expect(replica.merge(record(1, { key }), NOW, true)).toBe('covered');
     expect(loss.isMadeGoodIn(replica)).toBe(false);
+  });
+
+  it.each([
+    { what: 'a sound record', replaces: 3, records: 1 },
+    { what: 'the successor of a sound record', replaces: 8, records: 1 },
+    { what: 'one of two lost records', replaces: 2, records: 2 },
+  ])('is not repaired by a write over $what whose key had another author before', ({ replaces, records }) => {
+    const { replica, loss } = damaged({ seen: [1, 2, 3], sound: [3], records });
+    const former = { author: testIdentity(3).id, sequence: 1 };
+    loss.seen?.add(former);
+    const context = contextOf([{ ...record(replaces), context: [former] }]);
+    const key = replaces === 2 ? 'key-2' : 'key-3';
+    replica.merge(testRecord({ author, sequence: 9, key, context, stamp: record(9).stamp }), NOW, true);
+    expect(loss.isMadeGoodIn(replica)).toBe(false);
+  });
+
+  it('is not repaired by a write that conflicts with a sound record', () => {
+    const { replica, loss } = damaged({ seen: [1, 2, 3], sound: [3], records: 1 });
+    replica.merge(record(9, { key: 'key-3', replaces: 1 }), NOW, true);
+    expect(loss.isMadeGoodIn(replica)).toBe(false);
+  });
+
+  it('with a known dot is repaired by any record that names it', () => {
+    const { replica, loss } = damaged({ seen: [1, 2], sound: [1], records: 1, lost: [2] });
+    const other = testRecord({ author: testIdentity(3), key: 'key-2', context: [record(2).dot] });
+    replica.merge(testRecord({ author, sequence: 9, key: 'key-2', context: contextOf([other]) }), NOW, true);
+    expect(loss.isMadeGoodIn(replica)).toBe(true);
   });
 
   it('of several records is repaired only by all of them', () => {

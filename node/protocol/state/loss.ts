@@ -10,7 +10,7 @@
 import { ByteReader, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../ids.ts';
 import { LOSS_LOOKUPS_MAX } from './knobs.ts';
-import type { Dot } from './record.ts';
+import type { Dot, SignedRecord } from './record.ts';
 import type { Replica } from './replica.ts';
 import { VersionVector } from './version-vector.ts';
 
@@ -25,11 +25,15 @@ export interface LossFacts {
   readonly dots: readonly Dot[];
 }
 
+type State = Pick<Replica, 'live' | 'recordsOf' | 'vector'>;
+
 export class Loss {
   readonly #facts: LossFacts;
+  readonly #hints = new VersionVector();
 
   constructor(facts: LossFacts) {
     this.#facts = facts;
+    for (const dot of facts.dots) if (facts.seen?.has(dot)) this.#hints.add(dot);
   }
 
   /** The version vector from before the loss; null when it is lost. */
@@ -38,11 +42,11 @@ export class Loss {
   }
 
   /** Whether enough records, or replacements for them, came back to match the number lost, including all known dots. */
-  isMadeGoodIn(replica: Pick<Replica, 'vector' | 'recordsOf'>): boolean {
-    const { seen, records, dots } = this.#facts;
+  isMadeGoodIn(replica: State): boolean {
+    const { seen, records } = this.#facts;
     if (seen === null || records === null) return false;
-    const back = this.#back(seen, replica);
-    return back.count >= records && dots.every((dot) => !seen.has(dot) || back.has(dot));
+    const back = this.#back(seen, replica, (record) => this.#lostUnder(record, seen, replica));
+    return back.count >= records && this.#hints.isWithin(back);
   }
 
   /**
@@ -50,15 +54,20 @@ export class Loss {
    *
    * @param member version vector of a member that lost nothing and has the same records; null when it sent none
    */
-  unseenBy(replica: Pick<Replica, 'vector' | 'recordsOf'>, member: VersionVector | null): VersionVector {
+  unseenBy(replica: State, member: VersionVector | null): VersionVector {
     const { seen, sound } = this.#facts;
     if (seen === null) return new VersionVector();
-    const open = seen.without(sound).without(this.#back(seen, replica)).without(replica.vector);
+    const back = this.#back(seen, replica, ({ context }) => context);
+    const open = seen.without(sound).without(back).without(replica.vector);
     return member === null ? open : open.without(member);
   }
 
-  /** Dots of the loss that came back, or that new records replace. */
-  #back(seen: VersionVector, replica: Pick<Replica, 'vector' | 'recordsOf'>): VersionVector {
+  /** Dots of the loss that came back, or that new records replace. @param replacedBy which of a context count */
+  #back(
+    seen: VersionVector,
+    replica: State,
+    replacedBy: (record: SignedRecord) => readonly Dot[],
+  ): VersionVector {
     const { sound } = this.#facts;
     const fresh = replica.vector.without(sound);
     const unknown = fresh.without(seen);
@@ -66,10 +75,21 @@ export class Loss {
     let lookups = 0;
     for (const dot of unknown.dots(null)) {
       if ((lookups += 1) > LOSS_LOOKUPS_MAX) break;
-      for (const { context } of replica.recordsOf(dot))
-        for (const replaced of context) if (seen.has(replaced) && !sound.has(replaced)) back.add(replaced);
+      for (const replaced of replica.recordsOf(dot).flatMap(replacedBy))
+        if (seen.has(replaced) && !sound.has(replaced)) back.add(replaced);
     }
     return back;
+  }
+
+  /**
+   * One dot for each lost record that this one replaces. A context also names records that were replaced before the
+   * loss, and those must not count. Without a hint, it counts once, and only if its key has kept nothing.
+   */
+  #lostUnder({ key, context }: SignedRecord, seen: VersionVector, replica: State): readonly Dot[] {
+    const hinted = context.filter((dot) => this.#hints.has(dot));
+    if (hinted.length > 0 || context.length === 0) return hinted;
+    const isAllMissing = context.every((dot) => seen.has(dot) && !replica.vector.has(dot));
+    return isAllMissing && replica.live(key).length === 1 ? context.slice(0, 1) : [];
   }
 }
 
