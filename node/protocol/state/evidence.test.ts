@@ -31,6 +31,19 @@ describe('what shows that a record was replaced', () => {
     }
   });
 
+  it('is not revived for equal roots beside a record that replaces it', () => {
+    const replica = replicaOf();
+    const tombstone = testRecord({ author: bob, value: null, context: [value.dot], stamp: at(2_000) });
+    replica.merge(tombstone, NOW);
+    replica.evidence.concede(tombstone.id);
+    // Bob has forgotten his tombstone, and then written the key twice.
+    const context = [{ author: bob.id, sequence: 2 }];
+    const later = testRecord({ author: bob, sequence: 3, context, stamp: at(3_000) });
+    replica.merge(later, NOW);
+    replica.evidence.revive(tombstone);
+    expect(replica.live(value.key).map(({ id }) => id)).toEqual([later.id]);
+  });
+
   it('is kept until the value is dropped, if a wrong clock gave the tombstone the lower stamp', () => {
     const early = testRecord({ author: ada, value: null, sequence: 2, context: [value.dot], stamp: at(500) });
     const replica = replicaOf();

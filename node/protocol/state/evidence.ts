@@ -46,11 +46,12 @@ export class Evidence {
     return true;
   }
 
-  /** Makes this record live again if it is a collected tombstone. @returns whether it was one */
+  /** Makes this record live again if it is a collected tombstone that nothing replaces. @returns whether it did */
   revive({ id, key }: SignedRecord): boolean {
     const grave = this.#live.graves.of(key).find((one) => one.id === id);
-    if (grave !== undefined) this.#digUp(grave);
-    return grave !== undefined;
+    if (grave === undefined || this.#isCovered(grave)) return false;
+    this.#digUp(grave);
+    return true;
   }
 
   /**
@@ -58,9 +59,7 @@ export class Evidence {
    * the deleted value, which the members that have collected the tombstone refuse.
    */
   applyCovered(record: SignedRecord): 'covered' {
-    if (record.value !== null) return 'covered';
-    const isReplaced = this.#live.records.live(record.key).some((by) => isCovered(record, by));
-    return isReplaced ? this.#live.passOver(record) : 'covered';
+    return record.value === null && this.#isCovered(record) ? this.#live.passOver(record) : 'covered';
   }
 
   /** Tombstones that `isReplaced` has revived since the last call. */
@@ -90,6 +89,10 @@ export class Evidence {
     const graves = this.#live.graves.of(key);
     if (graves.length === 0) return live;
     return [...live, ...graves.filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX)];
+  }
+
+  #isCovered(record: SignedRecord): boolean {
+    return this.#live.records.live(record.key).some((by) => isCovered(record, by));
   }
 
   #digUp(grave: SignedRecord): void {
