@@ -13,7 +13,13 @@ import { isUnsupportedProtocol, reasonOf } from './failures.ts';
 import { FrameError } from '../../errors.ts';
 import { FrameCutter, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from './types.ts';
-import { VectorReceiver, VectorSender, WHOLE_RANGES_MAX, type VectorPart } from './vector-parts.ts';
+import {
+  AdditionRate,
+  VectorReceiver,
+  VectorSender,
+  WHOLE_RANGES_MAX,
+  type VectorPart,
+} from './vector-parts.ts';
 import { holdWindowUpdates } from './window-updates.ts';
 
 export const BEAT_PROTOCOL = '/aethel/beat/3.1.0';
@@ -69,6 +75,7 @@ interface Pulse {
   /** the newest beacon for this peer */
   last: Beacon | null;
   in: Stream | null;
+  readonly additions: AdditionRate;
   heard: { readonly sentMs: number; readonly atMs: number } | null;
 }
 
@@ -195,6 +202,7 @@ export class Beats {
           const beat = decodeBeat(body);
           if (beat.sequence <= sequence) throw new FrameError('beat out of order');
           sequence = beat.sequence;
+          if (beat.part?.isAddition) pulse.additions.charge(this.#modules.clock.monotonicMs());
           const vector = beat.part && vectors.take(beat.part);
           if (this.#pulses.get(peer) === pulse) this.#heard(peer, pulse, beat, vector);
         }
@@ -231,6 +239,7 @@ export class Beats {
       waiting: null,
       last: null,
       in: null,
+      additions: new AdditionRate(),
       heard: null,
     };
     this.#pulses.set(peer, pulse);

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
-import { realClock, until } from '../../../test/contract/lung-kit.ts';
+import { until } from '../../../test/contract/lung-kit.ts';
+import { HandClock } from '../../../test/support/hand-clock.ts';
 import { connectedPair, stopAll } from '../../../test/support/p2p-stack.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import { FrameError } from '../../errors.ts';
@@ -70,17 +71,27 @@ describe('between two stacks', () => {
     expect(await sizesOf([63, 64, 65, 65])).toEqual([63, 64, null, null]);
   });
 
+  it('a flood of additions is refused, also on a new stream, until a second has passed', async () => {
+    const { sizesOf, clock } = await pair();
+    const sizes = Array.from({ length: 101 }, () => 65);
+    expect(await sizesOf([...sizes, 65])).toEqual([...sizes, 'refused']);
+    expect(await sizesOf([65, 65])).toEqual([65, 'refused']);
+    clock.pass(1_000);
+    expect(await sizesOf([65, 65])).toEqual([65, 65]);
+  });
+
   async function pair() {
     const { listener, dialler, dialled, accepted } = await connectedPair(stacks);
-    const heard: (number | null)[] = [];
+    const heard: (number | null | 'refused')[] = [];
+    const clock = new HandClock();
     const beatsOf = (stack: Stack, connection: Connection): Beats =>
       new Beats(
         {
           stack,
-          clock: realClock,
+          clock,
           connectionTo: () => connection,
           onHeard: (_peer, _rttMs, { vector }) => heard.push(vector?.size ?? null),
-          onRefused: () => undefined,
+          onRefused: () => heard.push('refused'),
           onBytes: () => undefined,
         },
         { streamTimeoutMs: 10_000 },
@@ -88,14 +99,16 @@ describe('between two stacks', () => {
     await beatsOf(listener, accepted).start();
     const sender = beatsOf(dialler, dialled);
     /** Sends vectors of these sizes. @returns the sizes that arrived */
-    const sizesOf = async (sizes: readonly number[]): Promise<readonly (number | null)[]> => {
+    const sizesOf = async (sizes: readonly number[]): Promise<typeof heard> => {
       for (const [n, size] of sizes.entries()) {
         sender.beat(listener.peerId.toString() as NodeId, { ...BEACON, vector: holey(1, size) });
         await until('the beat arrives', () => heard.length > n);
       }
+      const isClosed = (): boolean => dialled.streams.every(({ protocol }) => protocol !== BEAT_PROTOCOL);
+      if (heard.includes('refused')) await until('the stream ends', isClosed);
       return heard.splice(0);
     };
-    return { sizesOf, dialled, listener };
+    return { sizesOf, dialled, listener, clock };
   }
 });
 

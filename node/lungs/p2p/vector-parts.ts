@@ -14,6 +14,8 @@ export const WHOLE_RANGES_MAX = 64;
 const PART_RANGES_MAX = 96;
 /** The sum of the parts may still have holes that the vector has closed. */
 const SUM_RANGES_MAX = 2 * BEACON_RANGES_MAX;
+/** A member sends four a second by default. One may take 0.4 ms, which no share of ADR 43 counts. */
+const ADDITIONS_PER_SECOND_MAX = 100;
 
 export interface VectorPart {
   readonly dots: VersionVector;
@@ -57,5 +59,21 @@ export class VectorReceiver {
     if (size > SUM_RANGES_MAX || authorCount > BEACON_AUTHORS_MAX)
       throw new FrameError(`beats with ${size} ranges of ${authorCount} authors`);
     return hasMore ? null : this.#sum.clone();
+  }
+}
+
+/** Limits one peer's additions on all its streams, because each costs time by the size of the sum. */
+export class AdditionRate {
+  #sinceMs = -Infinity;
+  #count = 0;
+
+  /** @throws FrameError when there are too many. An honest sender then starts again on a new stream */
+  charge(nowMs: number): void {
+    if (nowMs - this.#sinceMs >= 1_000) {
+      this.#sinceMs = nowMs;
+      this.#count = 0;
+    }
+    this.#count += 1;
+    if (this.#count > ADDITIONS_PER_SECOND_MAX) throw new FrameError('too many beats that add to a vector');
   }
 }
