@@ -56,11 +56,12 @@ itInFull.each([
 );
 
 itInFull(
-  'collects them although the version vector of a member is too long to send',
+  'collects them although the version vectors of two members are too long to send',
   () => {
     const { world, hosts } = steady();
     const [first] = hosts;
-    lengthenVectors(world, first, hosts.slice(1, 2));
+    // A single such member would collect by the vectors of the others, and they would follow it.
+    lengthenVectors(world, first, hosts.slice(1));
     overwrite(world, hosts);
     world.runTo(world.now + 3_000);
     first?.write([{ key: 'k1', value: null }], () => {});
