@@ -11,23 +11,33 @@
 import type { ByteReader, ByteWriter } from '../codec.ts';
 import { CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
+import { firstTouching, insert, longestOf, NONE, type Ranges } from './ranges.ts';
 import type { Dot } from './record.ts';
-
-/** Sorted, disjoint, not adjacent: from, to, from, to, …, both inclusive. */
-type Ranges = number[];
+import {
+  allOf,
+  areEqual,
+  copyOf,
+  countFrom,
+  covers,
+  differenceOf,
+  recentOf,
+  sizeOf,
+  touchesOld,
+  type Sequences,
+} from './sequences.ts';
 
 const VECTOR_LIMITS = { authorsMax: 4_096, rangesMax: 24_576 } as const;
 
-const EMPTY: ReadonlyMap<NodeId, Ranges> = new Map();
+const EMPTY: ReadonlyMap<NodeId, Sequences> = new Map();
 
 /**
  * A clone shares its memory with the original until one of the two changes: vectors are cloned for every message and
  * rarely changed.
  */
 export class VersionVector {
-  #ranges: ReadonlyMap<NodeId, Ranges> = EMPTY;
+  #ranges: ReadonlyMap<NodeId, Sequences> = EMPTY;
   /** the same map while no other vector shares it; null when it is shared and must not change */
-  #changing: Map<NodeId, Ranges> | null = null;
+  #changing: Map<NodeId, Sequences> | null = null;
   /** authors whose ranges no other vector shares; null: all of them */
   #own: Set<NodeId> | null = null;
   /** ranges of all authors */
@@ -39,7 +49,7 @@ export class VersionVector {
 
   has({ author, sequence }: Dot): boolean {
     const ranges = this.#ranges.get(author);
-    return ranges !== undefined && isIn(ranges, sequence);
+    return ranges !== undefined && covers(ranges, sequence, sequence);
   }
 
   add({ author, sequence }: Dot): void {
@@ -49,14 +59,15 @@ export class VersionVector {
   /** Adds all dots of the other vector. */
   join(other: VersionVector): void {
     if (other.#ranges === this.#ranges) return;
-    for (const [author, ranges] of other.#ranges) {
+    for (const [author, sequences] of other.#ranges) {
+      const ranges = allOf(sequences);
       for (let i = 0; i < ranges.length; i += 2) this.#include(author, ranges[i] ?? 0, ranges[i + 1] ?? 0);
     }
   }
 
   /** Greatest sequence seen of this author; 0 when none. */
   last(author: NodeId): number {
-    return this.#ranges.get(author)?.at(-1) ?? 0;
+    return recentOf(this.#of(author)).at(-1) ?? 0;
   }
 
   /** Sorted by name. */
@@ -74,15 +85,12 @@ export class VersionVector {
   }
 
   rangesOf(author: NodeId): number {
-    return (this.#ranges.get(author)?.length ?? 0) / 2;
+    return sizeOf(this.#of(author));
   }
 
   /** Number of this author's dots. */
   countOf(author: NodeId): number {
-    const ranges = this.#ranges.get(author) ?? NONE;
-    let count = 0;
-    for (let i = 0; i < ranges.length; i += 2) count += (ranges[i + 1] ?? 0) - (ranges[i] ?? 0) + 1;
-    return count;
+    return countFrom(this.#of(author), 1);
   }
 
   /** Number of dots. */
@@ -96,8 +104,7 @@ export class VersionVector {
     for (const [author, ranges] of this.#ranges) {
       if (after !== null && author < after.author) continue;
       const least = after?.author === author ? after.sequence + 1 : 1;
-      for (let i = 0; i < ranges.length; i += 2)
-        count += Math.max(0, (ranges[i + 1] ?? 0) - Math.max(least, ranges[i] ?? 0) + 1);
+      count += countFrom(ranges, least);
     }
     return count;
   }
@@ -110,7 +117,7 @@ export class VersionVector {
    * @returns how many were forgotten
    */
   forgetOldest(author: NodeId, max: number, mayGo: (from: number, to: number) => boolean): number {
-    const ranges = this.#ranges.get(author) ?? NONE;
+    const ranges = allOf(this.#of(author));
     const left: Ranges = [];
     let forgotten = 0;
     for (let i = 0; i < ranges.length; i += 2) {
@@ -132,9 +139,7 @@ export class VersionVector {
     const rest = new VersionVector();
     if (other.#ranges === this.#ranges) return rest;
     for (const [author, ranges] of this.#ranges) {
-      const theirs = other.#ranges.get(author) ?? NONE;
-      if (areWithin(ranges, theirs)) continue;
-      const left = cutOut(ranges, theirs);
+      const left = differenceOf(ranges, other.#of(author));
       if (left.length > 0) rest.#put(author, left);
     }
     return rest;
@@ -165,17 +170,15 @@ export class VersionVector {
   /** The dots of some authors. */
   ofAuthors(isWanted: (author: NodeId) => boolean): VersionVector {
     const some = new VersionVector();
-    for (const [author, ranges] of this.#ranges) if (isWanted(author)) some.#put(author, [...ranges]);
+    for (const [author, ranges] of this.#ranges) if (isWanted(author)) some.#put(author, copyOf(ranges));
     return some;
   }
 
   /** Whether the other vector has all dots of this one. */
   isWithin(other: VersionVector): boolean {
     if (other.#ranges === this.#ranges) return true;
-    for (const [author, ranges] of this.#ranges) {
-      const theirs = other.#ranges.get(author) ?? NONE;
-      if (!areWithin(ranges, theirs) && cutOut(ranges, theirs).length > 0) return false;
-    }
+    for (const [author, ranges] of this.#ranges)
+      if (differenceOf(ranges, other.#of(author)).length > 0) return false;
     return true;
   }
 
@@ -192,7 +195,7 @@ export class VersionVector {
     for (const author of this.authors()) {
       if (after !== null && author < after.author) continue;
       const least = after?.author === author ? after.sequence + 1 : 1;
-      const ranges = this.#ranges.get(author) ?? [];
+      const ranges = allOf(this.#of(author));
       for (
         let i = after?.author === author ? firstTouching(ranges, least + 1) : 0;
         i < ranges.length;
@@ -207,7 +210,7 @@ export class VersionVector {
 
   /** The dot before this one, in the order of `dots`; null when there is none. */
   before({ author, sequence }: Dot): Dot | null {
-    const ranges = this.#ranges.get(author) ?? NONE;
+    const ranges = allOf(this.#of(author));
     const at = firstTouching(ranges, sequence);
     if ((ranges[at] ?? Infinity) < sequence)
       return { author, sequence: Math.min(ranges[at + 1] ?? 0, sequence - 1) };
@@ -219,10 +222,7 @@ export class VersionVector {
 
   equals(other: VersionVector): boolean {
     if (this.#ranges.size !== other.#ranges.size) return false;
-    for (const [author, ranges] of this.#ranges) {
-      const theirs = other.#ranges.get(author);
-      if (theirs?.length !== ranges.length || ranges.some((bound, i) => theirs[i] !== bound)) return false;
-    }
+    for (const [author, ranges] of this.#ranges) if (!areEqual(ranges, other.#of(author))) return false;
     return true;
   }
 
@@ -252,11 +252,11 @@ export class VersionVector {
     isNeeded: ((author: NodeId) => boolean) | null = null,
   ): ByteWriter {
     const authors = this.#firstAuthors(preferred, isNeeded);
-    const sizes = authors.map((author) => (this.#ranges.get(author)?.length ?? 0) / 2);
+    const sizes = authors.map((author) => this.rangesOf(author));
     const most = fairShare(sizes, VECTOR_LIMITS.rangesMax);
     writer.varint(authors.length);
     for (const author of authors) {
-      const ranges = longestOf(this.#ranges.get(author) ?? NONE, most);
+      const ranges = longestOf(allOf(this.#of(author)), most);
       writer.bytes(publicKeyOf(author)).varint(ranges.length / 2);
       let end = 0;
       for (let i = 0; i < ranges.length; i += 2) {
@@ -341,7 +341,7 @@ export class VersionVector {
 
   #include(author: NodeId, from: number, to: number): void {
     const known = this.#ranges.get(author);
-    if (known !== undefined && holds(known, from, to)) return;
+    if (known !== undefined && covers(known, from, to)) return;
     const all = this.#part();
     this.#count = null;
     if (known === undefined) {
@@ -350,35 +350,26 @@ export class VersionVector {
       this.#authors = null;
       return;
     }
-    const ranges = this.#ownRanges(all, author, known);
-    const last = ranges.length - 1;
-    // The usual case: the author's next sequence.
-    if (from === (ranges[last] ?? 0) + 1) {
-      ranges[last] = to;
-      return;
-    }
-    // The ranges that touch [from, to], adjacent ones included, become one with it.
-    const first = firstTouching(ranges, from);
-    let end = first;
-    let low = from;
-    let high = to;
-    while (end < ranges.length && (ranges[end] ?? 0) <= to + 1) {
-      low = Math.min(low, ranges[end] ?? low);
-      high = Math.max(high, ranges[end + 1] ?? high);
-      end += 2;
-    }
-    ranges.splice(first, end - first, low, high);
-    this.#size += 1 - (end - first) / 2;
+    const own = this.#ownRanges(all, author, known);
+    if (touchesOld(own, from)) {
+      const ranges = allOf(own);
+      all.set(author, ranges);
+      this.#size += insert(ranges, from, to);
+    } else this.#size += insert(recentOf(own), from, to);
+  }
+
+  #of(author: NodeId): Sequences {
+    return this.#ranges.get(author) ?? NONE;
   }
 
   /** Adds an author. */
-  #put(author: NodeId, ranges: Ranges): void {
+  #put(author: NodeId, ranges: Sequences): void {
     this.#part().set(author, ranges);
-    this.#size += ranges.length / 2;
+    this.#size += sizeOf(ranges);
   }
 
   /** Copies a shared map before this vector changes. @returns its own map */
-  #part(): Map<NodeId, Ranges> {
+  #part(): Map<NodeId, Sequences> {
     if (this.#changing !== null) return this.#changing;
     this.#own = this.#ranges.size === 0 ? null : new Set();
     this.#changing = new Map(this.#ranges);
@@ -386,9 +377,9 @@ export class VersionVector {
     return this.#changing;
   }
 
-  #ownRanges(all: Map<NodeId, Ranges>, author: NodeId, known: Ranges): Ranges {
+  #ownRanges(all: Map<NodeId, Sequences>, author: NodeId, known: Sequences): Sequences {
     if (this.#own === null || this.#own.has(author)) return known;
-    const ranges = [...known];
+    const ranges = copyOf(known);
     all.set(author, ranges);
     this.#own.add(author);
     return ranges;
@@ -405,77 +396,4 @@ function fairShare(sizes: readonly number[], total: number): number {
     others -= 1;
   }
   return total;
-}
-
-/** The `max` longest ranges, in their order. Among equally long ones, the earliest are kept. */
-function longestOf(ranges: Ranges, max: number): Ranges {
-  if (ranges.length <= 2 * max) return ranges;
-  const spanAt = (i: number): number => (ranges[i + 1] ?? 0) - (ranges[i] ?? 0);
-  const spans = new Float64Array(ranges.length / 2).map((_, n) => spanAt(2 * n));
-  const longest = spans.sort().subarray(spans.length - max);
-  const least = longest[0] ?? Infinity;
-  let ties = longest.lastIndexOf(least) + 1;
-  const kept: Ranges = [];
-  for (let i = 0; i < ranges.length; i += 2) {
-    const isTie = ties > 0 && spanAt(i) === least;
-    if (isTie) ties -= 1;
-    if (isTie || spanAt(i) > least) kept.push(ranges[i] ?? 0, ranges[i + 1] ?? 0);
-  }
-  return kept;
-}
-
-const NONE: Ranges = [];
-
-/** A quick check; false proves nothing. */
-function areWithin(ranges: Ranges, others: Ranges): boolean {
-  if (ranges === others) return true;
-  return ranges.length === 2 && holds(others, ranges[0] ?? 0, ranges[1] ?? 0);
-}
-
-/** Whether one range covers all of `from` to `to`. */
-function holds(ranges: Ranges, from: number, to: number): boolean {
-  const first = firstTouching(ranges, from);
-  for (let i = first; i < ranges.length && (ranges[i] ?? 0) <= from; i += 2)
-    if ((ranges[i + 1] ?? 0) >= to) return true;
-  return false;
-}
-
-/** @returns the even index of the first range that ends at `from - 1` or later */
-function firstTouching(ranges: Ranges, from: number): number {
-  let low = 0;
-  let high = ranges.length / 2;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((ranges[2 * middle + 1] ?? 0) < from - 1) low = middle + 1;
-    else high = middle;
-  }
-  return 2 * low;
-}
-
-/** @returns the parts of the ranges that the others do not cover */
-function cutOut(ranges: Ranges, others: Ranges): Ranges {
-  const left: Ranges = [];
-  let at = 0;
-  for (let i = 0; i < ranges.length; i += 2) {
-    let from = ranges[i] ?? 0;
-    const to = ranges[i + 1] ?? 0;
-    while (at < others.length && (others[at + 1] ?? 0) < from) at += 2;
-    for (let j = at; from <= to && j < others.length && (others[j] ?? 0) <= to; j += 2) {
-      if ((others[j] ?? 0) > from) left.push(from, (others[j] ?? 0) - 1);
-      from = (others[j + 1] ?? 0) + 1;
-    }
-    if (from <= to) left.push(from, to);
-  }
-  return left;
-}
-
-function isIn(ranges: Ranges, sequence: number): boolean {
-  let low = 0;
-  let high = ranges.length / 2;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((ranges[2 * middle + 1] ?? 0) < sequence) low = middle + 1;
-    else high = middle;
-  }
-  return low < ranges.length / 2 && (ranges[2 * low] ?? 0) <= sequence;
 }

@@ -18,7 +18,11 @@ import type { Freight } from './freight.ts';
 import type { DeltaLimits } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 
-/** What was settled with one peer since it was met; forgotten when one of the two restarts. */
+/**
+ * What was settled with one peer since it was met; forgotten when one of the two restarts.
+ *
+ * Differences subtract the settled dots first. The rest is recent, so the old holes of a long vector cost no time.
+ */
 export class Settled {
   #seen: VersionVector | null = null;
   #root: Digest | null = null;
@@ -41,12 +45,12 @@ export class Settled {
 
   /** What the peer has and we lack; null while it does not say. @param vector what we have seen */
   lackingHere(vector: VersionVector): VersionVector | null {
-    return this.#seen?.without(vector).without(this.pulled) ?? null;
+    return this.#seen?.without(this.pulled).without(vector) ?? null;
   }
 
   /** What we have and the peer lacks, as far as it says. */
   lackingThere(vector: VersionVector): VersionVector {
-    return vector.without(this.#seen ?? vector).without(this.pushed);
+    return this.#seen === null ? new VersionVector() : vector.without(this.pushed).without(this.#seen);
   }
 
   /** Both roots are equal, so both sides have the same live records. @param vector what we have seen */
@@ -54,7 +58,7 @@ export class Settled {
     this.pushed = vector.clone();
     if (this.#seen === null) return;
     const certain = this.isCurrent(root) ? this.#seen : this.pulled.without(this.#assumed);
-    this.#assumed = this.#seen.without(vector).without(certain);
+    this.#assumed = this.#seen.without(certain).without(vector);
     this.pulled = this.#seen.clone();
   }
 

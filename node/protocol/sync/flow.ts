@@ -40,7 +40,7 @@ export class Flow {
       // A record that was replaced before it arrived leaves a hole in the vector for good. Sessions settle such dots.
       const hasArrived =
         settled.lackingThere(mark.own).size === 0 &&
-        (mark.theirs?.without(own).isWithin(settled.pulled) ?? true);
+        (mark.theirs?.without(settled.pulled).isWithin(own) ?? true);
       const hasMoved = !mark.own.equals(own) || mark.theirs?.equals(theirs) === false;
       if (!hasArrived || !hasMoved) return false;
     }

@@ -219,7 +219,7 @@ export class Reconciler {
     if (peer === undefined) return;
     peer.askedAt = this.#modules.step.now;
     if (question?.type !== 'delta') return;
-    const lacking = question.vector.without(this.#modules.replica.vector).without(peer.settled.pulled);
+    const lacking = question.vector.without(peer.settled.pulled).without(this.#modules.replica.vector);
     peer.isAhead = lacking.count > this.#knobs.fetchMin;
     if (!peer.isAhead) return;
     peer.isUrgent = true;
@@ -351,6 +351,8 @@ export class Reconciler {
     const { now } = this.#modules.step;
     const { settleAssistedMs, sessionsMax } = this.#knobs;
     const { reach, replica, beatDelayMs, pollDelayMs, stretch } = this.#modules;
+    // Comparing a long vector in every tick would take milliseconds, and no session may begin yet.
+    if (now < peer.notBefore && replica.vector.size > BEACON_RANGES_MAX) return null;
     const settleMs = stretch() * this.#knobs.settleMs + beatDelayMs();
     const isCarried = peer.flow.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled);
     const isAssisted = reach.isAssisted(peer.id);
