@@ -45,6 +45,17 @@ it('members end each round of the collection with the same tombstones', () => {
   expect(unlikeMs).toBeLessThan(1_000);
 }, 60_000);
 
+it('a round collects all tombstones of its age, although roots have differed since', () => {
+  const { world, hosts, churn } = cluster(30);
+  world.runTo(12_000);
+  churn(1_250, 10);
+  const collected = hosts.map(({ events }) =>
+    events.reduce((sum, { event }) => sum + (event.type === 'collected' ? event.tombstones : 0), 0),
+  );
+  // The round at 24 s takes the deletes before 14 s.
+  expect(collected).toEqual(hosts.map(() => 200));
+}, 60_000);
+
 function cluster(latencyMs: number) {
   const world = distantWorld(SEED, latencyMs);
   const hosts = startHosts(world, SEED, 4);

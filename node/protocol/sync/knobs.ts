@@ -99,10 +99,10 @@ export const BEACON_AUTHORS_MAX = 64;
 export const BEACON_RANGES_MAX = 4_096;
 /**
  * After roots have differed for this long, version vectors decide which records a member has (stability.ts), in ms.
- * No tombstone is collected earlier anyway (`collectAfterMs`). Raising it keeps more tombstones under steady writes,
- * and delays a node that heals or leaves.
+ * They must decide half a round before a tombstone is old enough: within 8 s (`collectAfterMs`, `collectEveryMs`).
+ * Otherwise members collect different tombstones. Raising it also delays a node that heals or leaves.
  */
-export const EQUAL_ROOTS_WAIT_MS = 10_000;
+export const EQUAL_ROOTS_WAIT_MS = 6_000;
 /**
  * A member that is no neighbour gets a session once it has held back tombstones for this long, in ms. A guess. Raising
  * it keeps more tombstones. Lowering it costs sessions between all pairs while vectors are too long for heartbeats.
