@@ -1,5 +1,6 @@
 /** What overwrites and deletes cost a healthy cluster, beyond their gossip (ADR 79). */
 import { distantWorld } from '../test/support/distant-world.ts';
+import { testIdentity, testRecord } from '../test/support/records.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 
 const SEED = 1;
@@ -54,6 +55,19 @@ it('a round collects all tombstones of its age, although roots have differed sin
   );
   // The round at 24 s takes the deletes before 14 s.
   expect(collected).toEqual(hosts.map(() => 200));
+}, 60_000);
+
+it('sessions repeat little of the gossip after 100 past members have written', () => {
+  const { world, hosts, churn, movedSince } = cluster(30);
+  const records = Array.from({ length: 100 }, (_, n) =>
+    testRecord({ author: testIdentity(n + 1), key: `past/${n}` }),
+  );
+  for (const host of hosts) host.plant(records);
+  world.runTo(world.now + 2_000);
+  for (const { core } of hosts) expect(core.state.vector.authorCount).toBeGreaterThanOrEqual(100);
+  const since = world.now;
+  churn(400, 10);
+  expect(movedSince(since)).toBeLessThan(100);
 }, 60_000);
 
 function cluster(latencyMs: number) {

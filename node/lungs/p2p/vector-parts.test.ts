@@ -2,9 +2,8 @@ import fc from 'fast-check';
 import { until } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../test/support/hand-clock.ts';
 import { connectedPair, stopAll } from '../../../test/support/p2p-stack.ts';
-import { testIdentity } from '../../../test/support/records.ts';
 import { FrameError } from '../../errors.ts';
-import type { Digest, NodeId } from '../../protocol/ids.ts';
+import { nodeIdOf, PUBLIC_KEY_BYTES, type Digest, type NodeId } from '../../protocol/ids.ts';
 import { VersionVector } from '../../protocol/state/version-vector.ts';
 import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX } from '../../protocol/sync/knobs.ts';
 import { BEAT_PROTOCOL, Beats, decodeBeat, encodeBeat } from './beats.ts';
@@ -40,6 +39,16 @@ describe('a vector in parts', () => {
     });
     expect(beats.at(-1)?.got?.equals(vector)).toBe(true);
     expect(beats.at(-1)?.bytes).toBe(stream()(holey(2, 1)).bytes);
+  });
+
+  it('arrives with the most authors and long numbers, and then past authors cost nothing', () => {
+    const send = stream();
+    const all = new VersionVector();
+    for (let n = 1; n <= BEACON_AUTHORS_MAX; n += 1) all.join(holey(n, 1, 2 ** 52));
+    const vector = all.withoutHoles();
+    const beats = Array.from({ length: 20 }, () => send(vector));
+    expect(beats.at(-1)?.got?.equals(vector)).toBe(true);
+    expect(beats.at(-1)?.bytes).toBe(stream()(new VersionVector()).bytes);
   });
 
   it.each([
@@ -114,7 +123,7 @@ describe('between two stacks', () => {
 
 /** Every second sequence of one author. */
 function holey(author: number, count: number, from = 1): VersionVector {
-  const { id } = testIdentity(author);
+  const id = nodeIdOf(Buffer.from(String(author).padStart(PUBLIC_KEY_BYTES)));
   const vector = new VersionVector();
   for (let n = 0; n < count; n += 1) vector.add({ author: id, sequence: from + 2 * n });
   return vector;

@@ -6,11 +6,11 @@
  */
 import { FrameError } from '../../errors.ts';
 import { VersionVector } from '../../protocol/state/version-vector.ts';
-import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX } from '../../protocol/sync/knobs.ts';
+import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX, BEACON_WRITERS_MAX } from '../../protocol/sync/knobs.ts';
 
 /** A vector with up to this many ranges is sent whole. */
 export const WHOLE_RANGES_MAX = 64;
-/** With `BEACON_AUTHORS_MAX` authors, a part takes 3,713 bytes at most. */
+/** With `BEACON_WRITERS_MAX` authors, a part takes 3,713 bytes at most. */
 const PART_RANGES_MAX = 96;
 /** The sum of the parts may still have holes that the vector has closed. */
 const SUM_RANGES_MAX = 2 * BEACON_RANGES_MAX;
@@ -37,8 +37,9 @@ export class VectorSender {
       before.size + PART_RANGES_MAX <= SUM_RANGES_MAX &&
       before.isWithin(vector);
     const lacking = isAddition ? vector.without(before) : vector;
-    const hasMore = lacking.size > PART_RANGES_MAX;
-    const dots = hasMore ? lacking.firstRanges(PART_RANGES_MAX) : lacking;
+    const rangesMax = lacking.authorCount > BEACON_WRITERS_MAX ? BEACON_WRITERS_MAX : PART_RANGES_MAX;
+    const hasMore = lacking.size > rangesMax;
+    const dots = hasMore ? lacking.firstRanges(rangesMax) : lacking;
     this.#sent = hasMore ? vector.without(lacking.without(dots)) : vector.clone();
     return { dots, isAddition, hasMore };
   }

@@ -95,8 +95,13 @@ export const SESSION_JITTER = 0.3;
  * Heartbeats carry our version vector up to this many authors and ranges; a long one travels in parts (ADR 79). Members
  * refuse more, so raising them changes the protocol. Beyond them, sessions repeat a part of the gossip.
  */
-export const BEACON_AUTHORS_MAX = 64;
+export const BEACON_AUTHORS_MAX = 1_024;
 export const BEACON_RANGES_MAX = 4_096;
+/**
+ * An author who writes adds 45 bytes to each heartbeat, and a past author adds none. So the vector is left out if both
+ * its authors and the members exceed this number, which fits one heartbeat.
+ */
+export const BEACON_WRITERS_MAX = 64;
 /**
  * After roots have differed for this long, version vectors decide which records a member has (stability.ts), in ms.
  * They must decide half a round before a tombstone is old enough: within 8 s (`collectAfterMs`, `collectEveryMs`).

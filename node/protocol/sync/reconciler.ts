@@ -21,6 +21,7 @@ import type { Exchanges } from './exchanges.ts';
 import {
   BEACON_AUTHORS_MAX,
   BEACON_RANGES_MAX,
+  BEACON_WRITERS_MAX,
   EQUAL_ROOTS_WAIT_MS,
   SESSION_DEFAULTS,
   SESSION_JITTER,
@@ -109,7 +110,8 @@ export class Reconciler {
     const { replica } = this.#modules;
     const { vector } = replica;
     const root = replica.root();
-    const fits = vector.authorCount <= BEACON_AUTHORS_MAX && vector.size <= BEACON_RANGES_MAX;
+    const authorsMax = this.#counterparts.size < BEACON_WRITERS_MAX ? BEACON_AUTHORS_MAX : BEACON_WRITERS_MAX;
+    const fits = vector.authorCount <= authorsMax && vector.size <= BEACON_RANGES_MAX;
     const isTold = fits && this.#counterparts.get(id)?.root !== root;
     return {
       root,
