@@ -98,8 +98,8 @@ export const SESSION_JITTER = 0.3;
 export const BEACON_AUTHORS_MAX = 1_024;
 export const BEACON_RANGES_MAX = 4_096;
 /**
- * An author who writes adds 45 bytes to each heartbeat, and a past author adds none. So the vector is left out if both
- * its authors and the members exceed this number, which fits one heartbeat.
+ * An author who writes adds 45 bytes to each heartbeat, and a past author adds none. This many fit one heartbeat.
+ * A vector with more authors is sent only in a full mesh with at most this many members.
  */
 export const BEACON_WRITERS_MAX = 64;
 /**

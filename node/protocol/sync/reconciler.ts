@@ -110,7 +110,8 @@ export class Reconciler {
     const { replica } = this.#modules;
     const { vector } = replica;
     const root = replica.root();
-    const authorsMax = this.#counterparts.size < BEACON_WRITERS_MAX ? BEACON_AUTHORS_MAX : BEACON_WRITERS_MAX;
+    const isSmall = this.#modules.isFullMesh() && this.#counterparts.size < BEACON_WRITERS_MAX;
+    const authorsMax = isSmall ? BEACON_AUTHORS_MAX : BEACON_WRITERS_MAX;
     const fits = vector.authorCount <= authorsMax && vector.size <= BEACON_RANGES_MAX;
     const isTold = fits && this.#counterparts.get(id)?.root !== root;
     return {
