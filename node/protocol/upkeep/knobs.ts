@@ -32,7 +32,7 @@ export interface UpkeepKnobs {
   readonly collectUnseenAfterMs: number;
   /** Default 60000 ms: a member that returns has caught up by then. */
   readonly wholeMs: number;
-  /** Tombstones collected in one step. Default 128, about 5 ms. A write waits for several such steps. */
+  /** Tombstones collected in one step. Default 500, about 20 ms. Lowering it makes a busy member fall behind. */
   readonly collectMax: number;
   /**
    * Pause after a step that collected `collectMax` tombstones. Default 5 ms, a guess. Raising it leaves more time for
@@ -65,7 +65,7 @@ export const UPKEEP_DEFAULTS: UpkeepKnobs = {
   collectEveryMs: 4_000,
   collectUnseenAfterMs: 3_600_000,
   wholeMs: 60_000,
-  collectMax: 128,
+  collectMax: 500,
   collectPauseMs: 5,
   scrubBytesPerSecond: 262_144,
   scrubTickBytesMax: 131_072,
