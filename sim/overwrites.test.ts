@@ -2,6 +2,7 @@
 import { distantWorld } from '../test/support/distant-world.ts';
 import { testIdentity, testRecord } from '../test/support/records.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
+import { CALM_AFTER_MS, startLattice } from './large.ts';
 
 const SEED = 1;
 const STARTED_MS = 10_000;
@@ -59,9 +60,7 @@ it('a round collects all tombstones of its age, although roots have differed sin
 
 it('sessions repeat little of the gossip after 100 past members have written', () => {
   const { world, hosts, churn, movedSince } = cluster(30);
-  const records = Array.from({ length: 100 }, (_, n) =>
-    testRecord({ author: testIdentity(n + 1), key: `past/${n}` }),
-  );
+  const records = ofPastMembers(100);
   for (const host of hosts) host.plant(records);
   world.runTo(world.now + 2_000);
   for (const { core } of hosts) expect(core.state.vector.authorCount).toBeGreaterThanOrEqual(100);
@@ -69,6 +68,31 @@ it('sessions repeat little of the gossip after 100 past members have written', (
   churn(400, 10);
   expect(movedSince(since)).toBeLessThan(100);
 }, 60_000);
+
+it.each([
+  { nodes: 4, carried: true },
+  { nodes: 20, carried: false },
+])('heartbeats of $nodes members carry a vector of 100 authors: $carried', ({ nodes, carried }) => {
+  const { world, hosts } = startLattice(SEED, nodes);
+  world.runTo(CALM_AFTER_MS);
+  const authors: number[] = [];
+  for (const host of hosts.slice(0, 1)) {
+    const beat = host.p2p.beat.bind(host.p2p);
+    host.p2p.beat = (peer, beacon) => {
+      authors.push(beacon.vector?.authorCount ?? 0);
+      beat(peer, beacon);
+    };
+    host.plant(ofPastMembers(100));
+  }
+  expect(world.runUntil(() => authors.length > 0, world.now + 10_000)).toBe(true);
+  expect(Math.max(...authors) >= 100).toBe(carried);
+});
+
+function ofPastMembers(count: number) {
+  return Array.from({ length: count }, (_, n) =>
+    testRecord({ author: testIdentity(n + 1), key: `past/${n}` }),
+  );
+}
 
 function cluster(latencyMs: number) {
   const world = distantWorld(SEED, latencyMs);
