@@ -30,7 +30,7 @@ describe('verify-proof', () => {
     const outputs = await Promise.all(
       vectors.valid.map(({ document }) => verify(['--peer-id', vectors.peer_id], document)),
     );
-    expect(outputs.map(({ code }) => code)).toEqual([0, 0, 0, 0]);
+    expect(outputs.map(({ code }) => code)).toEqual([0, 0, 0, 0, 0]);
     const [value, conflict, tombstone, absent] = outputs.map(({ stdout }) => stdout);
     expect(value).toMatch(/^valid: the key "greeting" has the value "hello"\n/);
     expect(value).toContain('conflict: no');

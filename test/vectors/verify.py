@@ -262,7 +262,8 @@ def verify_proof(document, signer):
         require(record.key == key, 'a record of another key')
     live = next((entry['ids'] for entry in entries if entry['path'] == path), [])
     require(sorted(record.id.hex() for record in records) == live, 'other records than the root has')
-    require(not any(one.covers(other) for one in records for other in records), 'a record that was replaced')
+    values = [record for record in records if record.value is not None]
+    require(not any(one.covers(value) for one in records for value in values), 'a value that was replaced')
     require(all(one.rank > other.rank for one, other in zip(records, records[1:])), 'records in another order')
     return records[0].value if records else None
 

@@ -208,11 +208,18 @@ describe('proof document', () => {
 });
 
 function goldenVectors() {
-  const valid = ['greeting', 'disputed', 'deleted', 'nowhere'].map((key) => {
-    const document = documentOf(key);
+  const context = [{ author: bob.id, sequence: 1 }];
+  const tombstone = testRecord({ author: ada, key: 'greeting', value: null, context });
+  const valid = [
+    ...['greeting', 'disputed', 'deleted', 'nowhere'].map((key) => ({
+      name: key,
+      document: documentOf(key),
+    })),
+    { name: 'a replaced tombstone as a sibling', document: withReplaced(tombstone) },
+  ].map(({ name, document }) => {
     const verdict = verifyDocument(document, ada.id);
     return {
-      name: key,
+      name,
       state: verdict.ok ? verdict.state : verdict.reason,
       value: winnerOf(verdict)?.value ?? null,
       document,
@@ -244,8 +251,8 @@ function goldenVectors() {
   return { peer_id: ada.id, valid, invalid };
 }
 
-function withReplaced(): ProofDocument {
-  const [old, fresh] = [older(), replacing()];
+function withReplaced(old = older()): ProofDocument {
+  const fresh = replacing();
   const trie = new MerkleTrie();
   trie.set(pathOf('greeting'), [old.id, fresh.id]);
   const both: ProofSource = { trie, get: () => ({ winner: fresh, siblings: [old] }) };

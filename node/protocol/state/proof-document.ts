@@ -9,7 +9,7 @@
 import { CodecError } from '../codec.ts';
 import { isNodeId, publicKeyOf } from '../ids.ts';
 import type { Digest, NodeId } from '../ids.ts';
-import { mergeKey } from './merge.ts';
+import { compareRecords, isCovered } from './merge.ts';
 import { pathOf } from './merkle.ts';
 import { parseProof, prove, verifyProof } from './proof.ts';
 import type { MerkleProof, ProvableTrie } from './proof.ts';
@@ -157,20 +157,22 @@ function judge(json: unknown, peerId: NodeId | null): DocumentVerdict {
   return { ok: true, key, state, winner, siblings, signed };
 }
 
-/** Merges the records again: none may replace another, and the order must be the same. */
+/**
+ * No value may be replaced by another record, and the order must be that of the merge. A replaced tombstone is allowed:
+ * an honest node needs it if a liar's record names the tombstone, but not the deleted value (evidence.ts).
+ */
 function whyNotLive(records: readonly SignedRecord[]): string | null {
-  let live: readonly SignedRecord[] = [];
   for (const [i, record] of records.entries()) {
-    const merged = mergeKey(live, record);
-    if (merged.outcome === 'known') return `Record ${i + 1} is there already.`;
-    if (merged.outcome === 'covered')
+    const before = records.slice(0, i);
+    if (before.some(({ id }) => id === record.id)) return `Record ${i + 1} is there already.`;
+    if (record.value !== null && before.some((by) => isCovered(record, by)))
       return `Record ${i + 1} is replaced by one before it, so it is not live.`;
-    if (merged.removed.length > 0) return `Record ${i + 1} replaces one before it.`;
-    live = merged.live;
+    if (before.some((one) => one.value !== null && isCovered(one, record)))
+      return `Record ${i + 1} replaces one before it.`;
+    if (before.some((one) => compareRecords(one, record) < 0))
+      return 'The records are not in order: the winner comes first, then the others, greatest first.';
   }
-  return live.every((record, i) => record === records[i])
-    ? null
-    : 'The records are not in order: the winner comes first, then the others, greatest first.';
+  return null;
 }
 
 interface Parsed {
