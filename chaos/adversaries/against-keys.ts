@@ -53,7 +53,7 @@ export const AGAINST_KEYS: readonly Adversary[] = [
       };
       await arena.forbid(`a node keeps more than ${SAME_DOT_MAX} of them`, keepsMany, FLOOD_MS);
       await restart(first);
-      const accusations = (await first.logs()).match(/equivocation: \S+ signed two records/g) ?? [];
+      const accusations = (await first.logs()).match(/equivocation: \S+ signed its sequence/g) ?? [];
       if (accusations.length !== 1) throw new Harm(`the log has ${accusations.length} accusations`);
     },
   },

@@ -203,7 +203,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): Told {
         level: 'error',
         tag: 'RECONCILIATION',
         lines: [
-          `equivocation: ${event.author} signed two records under its sequence ${event.sequence}; both are kept`,
+          `equivocation: ${event.author} signed its sequence ${event.sequence} twice`,
           `  One: ${event.evidence[0].slice(-128)} (signature; all that was signed is in the event)`,
           `  Other: ${event.evidence[1].slice(-128)}`,
         ],

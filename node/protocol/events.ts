@@ -92,12 +92,12 @@ export type LatticeEvent =
    * seen them
    */
   | { readonly type: 'crowded'; readonly key: string; readonly siblings: number }
-  /** an author signed two records under one dot; both are kept */
+  /** an author signed one sequence twice; the records of both statements are kept */
   | {
       readonly type: 'equivocation';
       readonly author: NodeId;
       readonly sequence: number;
-      /** the author's signed statements for both records, see `evidenceOf` */
+      /** the author's signed statements, see `evidenceOf` */
       readonly evidence: readonly [string, string];
     }
   /**

@@ -7,13 +7,15 @@ import { ADVERSARIES } from '../../chaos/adversaries/table.ts';
 import { startProcessCluster } from '../../chaos/worlds/processes/cluster.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
+import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
-import { testIdentity, testRecord } from '../support/records.ts';
+import { testCommits, testIdentity, testRecord } from '../support/records.ts';
 import { SealedMember } from '../support/sealed-member.ts';
 
 const built = process.env['BUILT_NODE'];
 const options = { runId: `liar-${process.pid}`, ...(built !== undefined && { main: built }) };
 const { signal } = new AbortController();
+const author = testIdentity(98);
 
 it.each(ADVERSARIES)(
   '$name does no harm: $tries',
@@ -30,20 +32,11 @@ it.each(ADVERSARIES)(
 );
 
 it('stamps that are ahead take nobody further than a minute, and win against no later write', async () => {
-  const cluster = await startProcessCluster({ ...options, nodes: HONEST });
-  try {
-    const arena = new Arena(cluster, null, signal);
+  await withLiar(async (arena, send) => {
     const [first] = arena.honest;
-    await arena.fill();
-    const key = Buffer.from(readFileSync(join(cluster.directory, 'cluster.key'), 'latin1'), 'hex');
-    const author = testIdentity(98);
-    const liar = await SealedMember.meet(first.url, memberKeyOf(key).psk, author);
-    const push = async (name: string, aheadMs: number, sequence: number): Promise<void> => {
+    const push = (key: string, aheadMs: number, sequence: number): Promise<void> => {
       const stamp = { wallMs: Date.now() + aheadMs, counter: 0 };
-      const records = [testRecord({ author, key: name, value: '"ahead"', sequence, stamp })];
-      const root = 'f'.repeat(64) as Digest;
-      const message = encodeRequest({ type: 'transfer', root, want: [], wantShort: [], records });
-      expect(await liar.send(liar.exchange(message))).toBe(200);
+      return send([testRecord({ author, key, value: '"ahead"', sequence, stamp })]);
     };
     await push('ahead/70', 70_000, 1);
     await push('ahead/50', 50_000, 2);
@@ -55,8 +48,35 @@ it('stamps that are ahead take nobody further than a minute, and win against no 
         'the later write wins',
         async () => (await arena.get(node, 'ahead/50')).body['value'] === 'ahead/50',
       );
+  });
+}, 90_000);
+
+it('every member accuses the author of two commits with one sequence, although no dot comes twice', async () => {
+  await withLiar(async (arena, send) => {
+    await send(testCommits(author, [2], 'one/').flat().slice(0, 1));
+    await send(testCommits(author, [2], 'other/').flat().slice(1));
+    for (const node of arena.honest)
+      await arena.untilLogged(node, `equivocation: ${author.id} signed its sequence 1 twice`);
+  });
+}, 90_000);
+
+/** @param attack its `send` pushes records to the first node, as `author` */
+async function withLiar(
+  attack: (arena: Arena, send: (records: readonly SignedRecord[]) => Promise<void>) => Promise<void>,
+): Promise<void> {
+  const cluster = await startProcessCluster({ ...options, nodes: HONEST });
+  try {
+    const arena = new Arena(cluster, null, signal);
+    await arena.fill();
+    const key = Buffer.from(readFileSync(join(cluster.directory, 'cluster.key'), 'latin1'), 'hex');
+    const liar = await SealedMember.meet(arena.honest[0].url, memberKeyOf(key).psk, author);
+    await attack(arena, async (records) => {
+      const root = 'f'.repeat(64) as Digest;
+      const message = encodeRequest({ type: 'transfer', root, want: [], wantShort: [], records });
+      expect(await liar.send(liar.exchange(message))).toBe(200);
+    });
     await arena.demandUnharmed();
   } finally {
     expect((await cluster.close()).leftovers).toEqual([]);
   }
-}, 90_000);
+}

@@ -1,20 +1,24 @@
 /**
- * Incidents that an operator should know about: two records under one dot, and keys with too many siblings. Collected
- * during a step.
+ * Incidents that an operator should know about: a sequence that was signed twice, and keys with too many siblings.
+ * Collected during a step.
  */
+import { evidenceOf } from './contradiction.ts';
 import { ACCUSED_DOTS_MAX, INCIDENTS_MAX } from './knobs.ts';
 import { isBlind, mergeKey, SIBLINGS_MAX } from './merge.ts';
-import type { SignedRecord } from './record.ts';
+import { RecentCommits, type Overlap } from './recent-commits.ts';
+import type { Dot, SignedRecord, VerifiedRecord } from './record.ts';
 import { isReserved } from './reserved.ts';
 
 export type Incident =
   /** its author signed twice. Both are kept, so that replicas still converge */
-  | { readonly type: 'equivocation'; readonly one: SignedRecord; readonly other: SignedRecord }
+  | ({ readonly type: 'equivocation'; readonly author: Dot['author'] } & Overlap)
   /** this many records of the key were replaced by one whose author may not have seen them */
   | { readonly type: 'crowded'; readonly key: string; readonly siblings: number };
 
 export class Incidents {
-  #found: Incident[] = [];
+  /** Evaluated in `take`, because a local record gets its seal only at the end of its step. */
+  readonly #found: (() => Incident)[] = [];
+  readonly #commits = new RecentCommits();
   /** dots that were reported, oldest first */
   readonly #accused = new Set<string>();
 
@@ -26,12 +30,13 @@ export class Incidents {
   look(record: SignedRecord, ofDot: readonly SignedRecord[]): void {
     const [one, ...more] = ofDot.filter(({ id }) => id !== record.id);
     if (one === undefined || more.length > 0) return;
-    const dot = `${record.dot.author} ${record.dot.sequence}`;
-    if (this.#accused.has(dot)) return;
-    const [oldest = ''] = this.#accused;
-    if (this.#accused.size >= ACCUSED_DOTS_MAX) this.#accused.delete(oldest);
-    this.#accused.add(dot);
-    this.note({ type: 'equivocation', one, other: record });
+    this.#accuse(record.dot, () => [evidenceOf(one), evidenceOf(record)]);
+  }
+
+  /** Compares the commit of a record that came in a message with the recent ones of its author. */
+  lookAtCommit({ dot: { author }, signed }: VerifiedRecord): void {
+    const overlap = signed === undefined ? null : this.#commits.add(author, signed);
+    if (overlap !== null) this.#accuse({ author, sequence: overlap.sequence }, () => overlap.evidence);
   }
 
   /** @param removed what the record replaces */
@@ -41,13 +46,20 @@ export class Incidents {
   }
 
   note(incident: Incident): void {
-    if (this.#found.length < INCIDENTS_MAX) this.#found.push(incident);
+    if (this.#found.length < INCIDENTS_MAX) this.#found.push(() => incident);
   }
 
   take(): readonly Incident[] {
-    const found = this.#found;
-    if (found.length > 0) this.#found = [];
-    return found;
+    return this.#found.splice(0).map((make) => make());
+  }
+
+  #accuse({ author, sequence }: Dot, evidence: () => Overlap['evidence']): void {
+    const dot = `${author} ${sequence}`;
+    if (this.#accused.has(dot) || this.#found.length >= INCIDENTS_MAX) return;
+    const [oldest = ''] = this.#accused;
+    if (this.#accused.size >= ACCUSED_DOTS_MAX) this.#accused.delete(oldest);
+    this.#accused.add(dot);
+    this.#found.push(() => ({ type: 'equivocation', author, sequence, evidence: evidence() }));
   }
 }
 

@@ -82,6 +82,10 @@ export const DEADLINE_BYTES = 240;
 export const INCIDENTS_MAX = 100;
 /** Equivocations remembered, so that each is reported once. A guess; they take about 100 KB. */
 export const ACCUSED_DOTS_MAX = 1_024;
+/** Commits of one author that each new one is compared with. A guess; each takes about 300 bytes. */
+export const RECENT_COMMITS_MAX = 128;
+/** Authors whose commits are remembered, about 2.5 MB in all. A guess: more than write at a time. */
+export const RECENT_AUTHORS_MAX = 64;
 
 // ── loss.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -4,7 +4,7 @@ import { toEnd } from '../pieces.ts';
 import { compareStamps } from './clock.ts';
 import { CodecError } from '../codec.ts';
 import { canonicalOf, keptForm } from './kept-record.ts';
-import { doContradict, storyOfRecord } from './contradiction.ts';
+import { doContradict, evidenceOf, storyOfRecord } from './contradiction.ts';
 import type { WriteResult } from './outcomes.ts';
 import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
@@ -505,18 +505,20 @@ describe('what a replica writes', () => {
     const replica = replicaOf(ada);
     const [draft] = recordsOf(replica.write([{ key: 'k', value: '1' }], null, 10));
     if (draft === undefined) return;
-    replica.merge(testRecord({ author: ada, key: 'twin', sequence: draft.dot.sequence }), 10);
+    const twin = testRecord({ author: ada, key: 'twin', sequence: draft.dot.sequence });
+    replica.merge(twin, 10);
     const [found] = replica.takeIncidents();
     if (found?.type !== 'equivocation') throw new Error('nobody was accused');
-    const [one, other] = [found.one, found.other].map((record) => verifyRecord(record));
+    expect(found.evidence).toEqual([draft, twin].map(evidenceOf));
+    const [one, other] = [draft, twin].map((record) => verifyRecord(record));
     expect(one && other && doContradict(storyOfRecord(one), storyOfRecord(other))).toBe(true);
   });
 
   it('accuses once, however many records an author signs under one dot', () => {
     const replica = replicaOf(ada);
-    for (const key of ['a', 'b', 'c', 'd'])
-      replica.merge(testRecord({ author: bob, key, sequence: 7 }), 1_000);
-    expect(replica.takeIncidents()).toMatchObject([{ one: { key: 'a' }, other: { key: 'b' } }]);
+    const records = ['a', 'b', 'c', 'd'].map((key) => testRecord({ author: bob, key, sequence: 7 }));
+    for (const record of records) replica.merge(record, 1_000);
+    expect(replica.takeIncidents()).toMatchObject([{ evidence: records.slice(0, 2).map(evidenceOf) }]);
   });
 });
 

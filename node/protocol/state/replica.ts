@@ -167,6 +167,7 @@ export class Replica {
 
   /** @param isHealing then every new dot in the vector counts as a lost record that has come back (loss.ts) */
   merge(record: VerifiedRecord, wallMs: number, isHealing = false): MergeOutcome {
+    this.#incidents.lookAtCommit(record);
     const isSeen = this.#vector.has(record.dot);
     const isFirst = !isSeen && this.#live.isFirst(record);
     if (isSeen && this.#live.records.holds(record)) {

@@ -1,7 +1,6 @@
 /** Handles incoming records. Each is merged, or refused for now and remembered, so that it is not requested again. */
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
-import { evidenceOf } from '../state/contradiction.ts';
 import { contenders } from '../state/key-view.ts';
 import type { SignedRecord, VerifiedRecord } from '../state/record.ts';
 import { isInPlace } from '../state/reserved.ts';
@@ -110,18 +109,9 @@ export class Admission {
     return isDue;
   }
 
-  /** Emits what was found in this step: authors that signed two records under one dot, and crowded keys. */
+  /** Emits what was found in this step: authors that signed a sequence twice, and crowded keys. */
   tell(): void {
-    for (const incident of this.#replica.takeIncidents()) {
-      if (incident.type === 'crowded') {
-        this.#step.emit(incident);
-        continue;
-      }
-      const { one, other } = incident;
-      const { author, sequence } = one.dot;
-      const evidence = [evidenceOf(one), evidenceOf(other)] as const;
-      this.#step.emit({ type: 'equivocation', author, sequence, evidence });
-    }
+    for (const incident of this.#replica.takeIncidents()) this.#step.emit(incident);
   }
 
   /** An author is remembered forever, so the number of authors that this node never met is limited. */
