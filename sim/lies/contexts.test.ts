@@ -1,6 +1,7 @@
 /** A liar signs records with contexts that no honest author writes. The others must agree, and keep their writes. */
 import { hash } from 'node:crypto';
 import { nodeIdOf } from '../../node/protocol/ids.ts';
+import { expiryStampAfter } from '../../node/protocol/state/expiry.ts';
 import { ANYBODY } from '../../node/protocol/state/merge.ts';
 import type { Dot, VerifiedRecord } from '../../node/protocol/state/record.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
@@ -56,6 +57,26 @@ it('members agree although a collected tombstone returns to a dot that is full',
 
   expect(greater).toHaveLength(8);
   expect(agreeAfter([[...greater, sibling, value], []], tombstone)).toBe(true);
+});
+
+it('the roots come to rest although the tombstone of an expiry names a newer value', () => {
+  const world = new World({ ...WORLD_DEFAULTS, seed: 405 });
+  const hosts = startHosts(world, 405, 3);
+  const value = testRecord({ author: eve, stamp: at(5_000) });
+  const stamp = expiryStampAfter(at(1_000));
+  const expiry = testRecord({ author: mallory, value: null, context: [value.dot], stamp });
+  world.runTo(3_000);
+  hosts[1]?.step({ type: 'gossip', peer: eve.id, records: [value, expiry] });
+  world.runTo(60_000);
+
+  const roots = new Set<string>();
+  while (world.now < 120_000) {
+    world.runTo(world.now + 50);
+    for (const { core } of hosts) roots.add(core.state.root());
+  }
+
+  expect(roots.size).toBe(1);
+  for (const { core } of hosts) expect(core.state.get(value.key)?.winner.id).toBe(value.id);
 });
 
 it('no member drops a write on a liar’s word, although the write’s context includes its own time', () => {

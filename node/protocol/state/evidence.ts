@@ -5,7 +5,7 @@
 import type { RecordId } from '../ids.ts';
 import { KNOWN_CONTEXT_MAX } from './knobs.ts';
 import type { LiveRecords } from './live-records.ts';
-import { compareRecords, isCovered, knows } from './merge.ts';
+import { hidesValue, isCovered, knows } from './merge.ts';
 import type { SignedRecord } from './record.ts';
 import type { VersionVector } from './version-vector.ts';
 
@@ -101,19 +101,8 @@ export class Evidence {
     this.#vector.add(grave.dot);
   }
 
-  /**
-   * Whether this is a tombstone that wins a conflict with a live value, or that replaces one despite a lower stamp.
-   * Without it, the value would stay.
-   */
   #hidesValue(record: SignedRecord): boolean {
-    if (record.value !== null) return false;
-    const live = this.#live.records.live(record.key);
-    return live.some(
-      (one) =>
-        one.value !== null &&
-        (compareRecords(record, one) > 0 || knows(record, one)) &&
-        !isCovered(one, record),
-    );
+    return record.value === null && hidesValue(record, this.#live.records.live(record.key));
   }
 }
 

@@ -19,7 +19,7 @@ import { MerkleTrie } from './memory/merkle-trie.ts';
 import type { AtHand } from './memory/packed-records.ts';
 import { RecordStore } from './memory/record-store.ts';
 import { TrieLoad } from './memory/trie-load.ts';
-import { covers, isCovered, SIBLINGS_MAX } from './merge.ts';
+import { covers, hidesValue, isCovered, SIBLINGS_MAX } from './merge.ts';
 import type { TrieView } from './merkle.ts';
 import { PendingChanges, type RecordChanges } from './pending-changes.ts';
 import { ID_AT, type ReceivedRecord } from './received-record.ts';
@@ -238,10 +238,11 @@ export class LiveRecords {
       const isStable = ({ id: other }: SignedRecord): boolean =>
         (this.#store.slotOf(other) ?? Infinity) <= limits.stableSlot;
       const isOver = live.every((one) => one.value === null && isStable(one));
-      // The tombstone of an expiry hides no sibling, so it need not stay beside them.
-      const gone = isOver ? live : live.filter((one) => isExpiry(one) && isStable(one));
+      // The tombstone of an expiry need not stay beside siblings. But if it names one, `Evidence` would revive it.
+      const mayGoAlone = (one: SignedRecord): boolean => isExpiry(one) && !hidesValue(one, live);
+      const gone = isOver ? live : live.filter((one) => mayGoAlone(one) && isStable(one));
       for (const one of gone) this.bury(one);
-      if (record !== null && !isExpiry(record) && live.some(({ value }) => value !== null))
+      if (record !== null && !mayGoAlone(record) && live.some(({ value }) => value !== null))
         this.#tombstones.hold(this.#store.slotOf(id) ?? 0);
       return gone.length;
     });

@@ -85,6 +85,20 @@ export function covers(by: SignedRecord, record: SignedRecord): boolean {
   );
 }
 
+/**
+ * Whether this is a tombstone that wins a conflict with a live value, or that replaces one despite a lower stamp.
+ * Without it, the value would stay.
+ */
+export function hidesValue(record: SignedRecord, live: readonly SignedRecord[]): boolean {
+  if (record.value !== null) return false;
+  return live.some(
+    (one) =>
+      one.value !== null &&
+      (compareRecords(record, one) > 0 || knows(record, one)) &&
+      !isCovered(one, record),
+  );
+}
+
 /** Whether `by`, which replaces `record`, may not have seen it: it replaces all that is older. */
 export function isBlind({ context }: SignedRecord, { dot }: SignedRecord): boolean {
   return (entryOf(context, dot.author)?.sequence ?? 0) < dot.sequence;
