@@ -8,8 +8,10 @@ import { openStore } from '../../test/support/open-store.ts';
 import type { StoreBatch } from '../ports.ts';
 import { useDirectory } from '../../test/support/directory.ts';
 import { encodeMark, Journal } from './journal.ts';
-import { JOURNAL_KEY, openDatabase } from './lmdb-environment.ts';
+import { JournaledWriter } from './journaled-writer.ts';
+import { JOURNAL_KEY, openDatabase, statsOf } from './lmdb-environment.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
+import { LmdbWriter } from './lmdb-writer.ts';
 import { encodeBatch } from './writing-message.ts';
 
 const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));
@@ -126,6 +128,43 @@ describe('a store with a journal', () => {
     },
     40_000,
   );
+
+  it.each([
+    ['new keys', false],
+    ['overwrites', true],
+  ])('takes %s while a commit of LMDB hangs, and has reserved room for them', async (_, isOverwrite) => {
+    const db = openDatabase(dir);
+    const lmdb = new LmdbWriter(db, dir);
+    const writer = new JournaledWriter(lmdb, dir, { waits: true });
+    const commit = db.batch.bind(db);
+    let slot = 0;
+    const write = (): Promise<void> => {
+      const put = Array.from({ length: 50 }, () => ({ slot: ++slot, bytes: Buffer.alloc(400) }));
+      const remove = isOverwrite && slot > 1_000 ? put.map((one) => one.slot - 1_000) : [];
+      return writer.write({ ...batch(slot), put, remove });
+    };
+    for (let round = 0; round < 12; round += 1) {
+      while (!writer.isDue) await write();
+      const [reached, freed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      db.batch = async (action) => {
+        reached.resolve();
+        await freed.promise;
+        return commit(action);
+      };
+      const settled = writer.settle();
+      await reached.promise;
+      const { size } = await stat(join(dir, 'data.mdb'));
+      // A write that waits for the commit never ends.
+      await write();
+      freed.resolve();
+      await settled;
+      await writer.settle();
+      expect((statsOf(db).lastPageNumber + 1) * statsOf(db).pageSize).toBeLessThanOrEqual(size);
+    }
+    await writer.close();
+    await lmdb.close();
+    await db.close();
+  });
 
   it('works without a journal where there can be none', async () => {
     await (await LmdbStorage.open(dir)).close();

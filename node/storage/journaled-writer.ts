@@ -27,7 +27,7 @@ export class JournaledWriter {
   #fillingSince = 0;
   /** in the other half */
   #leaving: StoreBatch[] = [];
-  /** what all of them will change in LMDB */
+  /** what they will change in LMDB, except those that it is writing now: `LmdbWriter` has set room aside for these */
   #size = new PendingSize();
   #settling: Promise<void> | null = null;
   #isBegun = false;
@@ -125,10 +125,23 @@ export class JournaledWriter {
       this.#filling = [];
       journal.turn();
     }
-    await this.#writer.write(this.#leaving, { journal: encodeMark(journal.mark) });
-    this.#leaving = [];
-    this.#size = new PendingSize();
-    for (const batch of this.#filling) this.#size.add(batch, this.#writer.slotMax);
+    const written = this.#writer.write(this.#leaving, {
+      journal: encodeMark(journal.mark),
+      growsAhead: true,
+    });
+    this.#size = this.#sizeOf(this.#filling);
+    try {
+      await written;
+      this.#leaving = [];
+    } finally {
+      this.#size = this.#sizeOf([...this.#leaving, ...this.#filling]);
+    }
+  }
+
+  #sizeOf(batches: readonly StoreBatch[]): PendingSize {
+    const size = new PendingSize();
+    for (const batch of batches) size.add(batch, this.#writer.slotMax);
+    return size;
   }
 
   /**

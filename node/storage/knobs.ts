@@ -59,6 +59,11 @@ export const STORAGE_KNOBS = {
   preallocatedBytes: 1_048_576,
   /** It grows when less than this is free for the next commit. Default 256 KiB. Below `preallocatedBytes`. */
   preallocatedBytesMin: 262_144,
+  /**
+   * Before the journal is written to LMDB, the file gets room for two more such writes, but at most this much. Then
+   * clients do not wait for it to grow (ADR 80). Default 2 MiB: `journalDueBytes` of new keys need about 0.7 MiB.
+   */
+  spareBytesMax: 2_097_152,
 
   /**
    * Longest pause between two checks of the state directory (state-watch.ts). Default 500 ms. Most checks run together

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { StoreBatch } from '../ports.ts';
 import { StorageFailedError } from '../errors.ts';
+import { STORAGE_KNOBS } from './knobs.ts';
 import {
   JOURNAL_KEY,
   META_KEY,
@@ -17,7 +18,7 @@ import {
 } from './lmdb-environment.ts';
 import { FILE_NAME } from './lmdb-salvage.ts';
 import { OpenFile } from './open-file.ts';
-import { Preallocation, commitBytesMax, type CommitSize } from './preallocation.ts';
+import { Preallocation, commitBytesMax, type CommitSize, type Room } from './preallocation.ts';
 import { seal, sealOf, writtenSealOf } from './seal.ts';
 import { metaAfter, type Described } from './store-meta.ts';
 import { logChanges } from './stored-log.ts';
@@ -33,12 +34,14 @@ interface Loss {
 
 const NO_LOSS: Loss = { damaged: new Set(), tally: TALLY_ZERO };
 
-/** What a write changes beside the batches. */
+/** What a write does beside storing the batches. */
 interface Beside {
   /** The mark of the journal's frames that LMDB lacks; null: it lacks none. Default unchanged. */
   readonly journal?: Buffer | null;
   /** Further records that are lost. Default 0. */
   readonly missing?: number;
+  /** Whether the file should also get room for the next write, so that `reserve` need not extend it. Default false. */
+  readonly growsAhead?: boolean;
 }
 
 /** The result of a group: each slot's last value (null: none), and the description of the store after it. */
@@ -85,7 +88,8 @@ export class LmdbWriter {
    * @param batches null: drop what the last load found damaged
    * @throws what `failureOf` names
    */
-  async write(batches: readonly (StoreBatch | null)[], { journal, missing = 0 }: Beside = {}): Promise<void> {
+  async write(batches: readonly (StoreBatch | null)[], beside: Beside = {}): Promise<void> {
+    const { journal, missing = 0, growsAhead = false } = beside;
     const described = this.#begin();
     const slotMax = this.#slotMax;
     const plan = this.#plan(batches, described, missing);
@@ -100,7 +104,10 @@ export class LmdbWriter {
       logEntries: commits.length,
     };
     try {
-      this.#usedBytesMax += await this.#makeRoom(size);
+      const room = this.#roomFor(size, growsAhead);
+      // Before the first await, so that `hasRoomFor` counts this write from its start.
+      this.#usedBytesMax += room.needBytes;
+      await this.#preallocation.extend(room);
       await this.#commit(plan.slots, others);
       this.assertLinked();
     } catch (error) {
@@ -111,13 +118,9 @@ export class LmdbWriter {
     this.loss = plan.loss;
   }
 
-  /** Whether a write of this size fits into the file as it is. */
+  /** Whether a write of this size fits into the file as it is, after the write under way. */
   hasRoomFor(size: CommitSize): boolean {
-    const usedBytes = this.#usedBytesMax;
-    return this.#preallocation.has(
-      usedBytes,
-      commitBytesMax(size, { usedBytes, pageBytes: this.#pageBytes }),
-    );
+    return this.#preallocation.has(this.#estimate(size, false));
   }
 
   /**
@@ -127,7 +130,7 @@ export class LmdbWriter {
    */
   async reserve(size: CommitSize): Promise<void> {
     this.#begin();
-    await this.#makeRoom(size);
+    await this.#preallocation.extend(this.#roomFor(size, false));
   }
 
   /** The greatest slot in use, a write under way included; -1 before the first. */
@@ -162,17 +165,21 @@ export class LmdbWriter {
     await this.#preallocation.close();
   }
 
-  /** Extends the file for the next commit (preallocation.ts). @returns how many bytes the commit may take at most */
-  async #makeRoom(size: CommitSize): Promise<number> {
-    const needAt = (usedBytes: number): number =>
-      commitBytesMax(size, { usedBytes, pageBytes: this.#pageBytes });
-    if (!this.#preallocation.has(this.#usedBytesMax, needAt(this.#usedBytesMax))) {
-      const { lastPageNumber, pageSize } = statsOf(this.#db);
-      this.#pageBytes = pageSize;
-      this.#usedBytesMax = (lastPageNumber + 1) * pageSize;
-      await this.#preallocation.extend(this.#usedBytesMax, needAt(this.#usedBytesMax));
-    }
-    return needAt(this.#usedBytesMax);
+  /** What the next commit needs of the file. LMDB is asked for its size only if the estimate does not fit. */
+  #roomFor(size: CommitSize, growsAhead: boolean): Room {
+    const estimate = this.#estimate(size, growsAhead);
+    if (this.#preallocation.has(estimate)) return estimate;
+    const { lastPageNumber, pageSize } = statsOf(this.#db);
+    this.#pageBytes = pageSize;
+    this.#usedBytesMax = (lastPageNumber + 1) * pageSize;
+    return this.#estimate(size, growsAhead);
+  }
+
+  #estimate(size: CommitSize, growsAhead: boolean): Room {
+    const usedBytes = this.#usedBytesMax;
+    const needBytes = commitBytesMax(size, { usedBytes, pageBytes: this.#pageBytes });
+    const spareBytes = growsAhead ? Math.min(2 * needBytes, STORAGE_KNOBS.spareBytesMax) : 0;
+    return { usedBytes, needBytes, spareBytes };
   }
 
   /** Resolves when all of it is durable. */

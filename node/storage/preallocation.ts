@@ -19,6 +19,16 @@ const { preallocatedBytes: GROWTH_BYTES, preallocatedBytesMin: LEFT_BYTES_MIN } 
 /** Never written, so it takes no memory. A new buffer for each use would trigger full garbage collections. */
 const ZEROS = Buffer.alloc(GROWTH_BYTES);
 
+/** What a commit asks of the file. */
+export interface Room {
+  /** end of the pages in use */
+  readonly usedBytes: number;
+  /** what the commit may write behind them */
+  readonly needBytes: number;
+  /** room for later commits, which is taken only if the disk has it */
+  readonly spareBytes: number;
+}
+
 export class Preallocation {
   readonly #file: string;
   #handle: FileHandle | null = null;
@@ -30,20 +40,18 @@ export class Preallocation {
   }
 
   /** Whether the file is long enough already. See `extend`. */
-  has(usedBytes: number, needBytes: number): boolean {
-    return this.#endsAt >= wantedEnd(usedBytes, needBytes);
+  has(room: Room): boolean {
+    return this.#endsAt >= wantedEnd(room);
   }
 
   /**
    * Extends the file if necessary. No commit may be under way.
    *
-   * @param usedBytes end of the pages in use
-   * @param needBytes what the next commit may write behind them
    * @throws the system's error (ENOSPC, EIO, …) when there is not enough space
    */
-  async extend(usedBytes: number, needBytes: number): Promise<void> {
-    if (this.has(usedBytes, needBytes)) return;
-    const wanted = wantedEnd(usedBytes, needBytes);
+  async extend(room: Room): Promise<void> {
+    if (this.has(room)) return;
+    const wanted = wantedEnd(room);
     this.#handle ??= await open(this.#file, 'r+');
     this.#endsAt = (await this.#handle.stat()).size;
     try {
@@ -52,7 +60,7 @@ export class Preallocation {
         this.#endsAt += bytesWritten;
       }
     } catch (error) {
-      if (this.#endsAt < usedBytes + needBytes) throw error;
+      if (this.#endsAt < room.usedBytes + room.needBytes) throw error;
     }
   }
 
@@ -61,8 +69,8 @@ export class Preallocation {
   }
 }
 
-function wantedEnd(usedBytes: number, needBytes: number): number {
-  return usedBytes + Math.max(needBytes, LEFT_BYTES_MIN);
+function wantedEnd({ usedBytes, needBytes, spareBytes }: Room): number {
+  return usedBytes + Math.max(needBytes + spareBytes, LEFT_BYTES_MIN);
 }
 
 /** What a commit will change. */
