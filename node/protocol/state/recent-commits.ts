@@ -24,9 +24,17 @@ interface Commit {
   readonly signature: string;
 }
 
+/** What is remembered of one author. */
+interface History {
+  /** oldest first */
+  readonly commits: Commit[];
+  /** no remembered commit has a greater sequence */
+  sequenceMax: number;
+}
+
 export class RecentCommits {
-  /** Authors and their commits, both oldest first. */
-  readonly #byAuthor = new Map<NodeId, Commit[]>();
+  /** oldest first */
+  readonly #byAuthor = new Map<NodeId, History>();
   #latest: Signed | null = null;
 
   /**
@@ -38,27 +46,24 @@ export class RecentCommits {
     if (signed === this.#latest) return null;
     this.#latest = signed;
     const commit = commitOf(signed);
-    const known = this.#commitsOf(author);
-    let rival: Commit | null = null;
-    for (const other of known) {
-      if (other.last < commit.first || commit.last < other.first) continue;
-      if (other.statement === commit.statement) return null;
-      rival = other;
-    }
-    if (known.length >= RECENT_COMMITS_MAX) known.shift();
-    known.push(commit);
-    if (rival === null) return null;
+    const history = this.#historyOf(author);
+    const overlapping = overlappingIn(history, commit);
+    if (overlapping.some(({ statement }) => statement === commit.statement)) return null;
+    if (history.commits.push(commit) > RECENT_COMMITS_MAX) history.commits.shift();
+    history.sequenceMax = Math.max(history.sequenceMax, commit.last);
+    const rival = overlapping.at(-1);
+    if (rival === undefined) return null;
     return { sequence: Math.max(rival.first, commit.first), evidence: [hexOf(rival), hexOf(commit)] };
   }
 
-  #commitsOf(author: NodeId): Commit[] {
+  #historyOf(author: NodeId): History {
     const known = this.#byAuthor.get(author);
     if (known !== undefined) return known;
     const [oldest = author] = this.#byAuthor.keys();
     if (this.#byAuthor.size >= RECENT_AUTHORS_MAX) this.#byAuthor.delete(oldest);
-    const commits: Commit[] = [];
-    this.#byAuthor.set(author, commits);
-    return commits;
+    const history = { commits: [], sequenceMax: 0 };
+    this.#byAuthor.set(author, history);
+    return history;
   }
 }
 
@@ -70,6 +75,11 @@ function commitOf({ message, signature }: Signed): Commit {
     statement: bufferOf(message).toString('latin1'),
     signature: bufferOf(signature).toString('latin1'),
   };
+}
+
+/** Most commits follow all earlier ones, and need no search. */
+function overlappingIn({ commits, sequenceMax }: History, { first, last }: Commit): readonly Commit[] {
+  return first > sequenceMax ? [] : commits.filter((other) => other.first <= last && first <= other.last);
 }
 
 function hexOf({ statement, signature }: Commit): string {
