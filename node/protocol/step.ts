@@ -46,9 +46,14 @@ export class Step {
     return this.#now.wallMs;
   }
 
+  /** How late this process's timers have fired lately, ms. */
+  get lagMs(): number {
+    return this.#now.lagMs ?? 0;
+  }
+
   /** How much slower this process is than one on a machine that is merely in full use, ms. */
   get slownessMs(): number {
-    return Math.max(0, (this.#now.lagMs ?? 0) - this.#usualLagMs);
+    return Math.max(0, this.lagMs - this.#usualLagMs);
   }
 
   /** The same, but a peak fades slowly. */

@@ -182,7 +182,7 @@ export class Gossip {
       this.#rumors.offer(this.#announcements.take().filter(isLacked), step.now);
     if (!reach.mayUse('p2p')) this.#rumors.clear();
     if (this.#acks.isHeldUp) this.#rumors.hurry();
-    const { batch, againMs } = this.#rumors.due(step.now);
+    const { batch, againMs } = this.#rumors.due(step.now, step.lagMs);
     if (batch !== null) {
       const number = this.#acks.publish(batch);
       step.say({ type: 'publish', records: batch, awaited: number === null ? null : { by: self, number } });

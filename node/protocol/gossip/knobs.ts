@@ -45,6 +45,18 @@ export interface RumorsOptions {
   readonly calmRecords: number;
   /** Each further record in 100 ms lengthens the gap by this much. Default 1.5 ms: 20 ms at 250 writes a second. */
   readonly recordGapMs: number;
+  /**
+   * Timer lag lengthens the gap only if all members together write this many records in 100 ms. Default 5, a guess:
+   * fewer messages take too little time to cause the lag.
+   */
+  readonly lagRecords: number;
+  /** Timers this late are no sign of a busy machine. Default 4 ms, a guess: a time slice or two of Linux. */
+  readonly calmLagMs: number;
+  /**
+   * The gap is at least this many times the further lag. Default 3 (measured, ADR 80). Raising it saves processor time
+   * on a busy machine, and delays gossip after a pause such as a garbage collection.
+   */
+  readonly lagGapTimes: number;
   /** Longest gap, in ms. Default 50: half of the budget for gossip's p99. Raising it saves processor time. */
   readonly gapMsMax: number;
   /** Gap after a full batch, in ms: nothing is gained by waiting longer. Default 20. */
@@ -63,6 +75,9 @@ export interface RumorsOptions {
 export const RUMORS_DEFAULTS: RumorsOptions = {
   calmRecords: 11,
   recordGapMs: 1.5,
+  lagRecords: 5,
+  calmLagMs: 4,
+  lagGapTimes: 3,
   gapMsMax: 50,
   fullGapMs: 20,
   batchBytesMax: 262_144,

@@ -31,6 +31,21 @@ describe('the gap between two batches', () => {
     expect(rumors.due(1_000).batch).toHaveLength(1);
   });
 
+  it.each([
+    { lagMs: 4, own: 10, others: 0, gapMs: null },
+    { lagMs: 8, own: 10, others: 0, gapMs: 12 },
+    { lagMs: 8, own: 2, others: 6, gapMs: 48 },
+    { lagMs: 2_000, own: 10, others: 0, gapMs: 50 },
+    { lagMs: 2_000, own: 2, others: 2, gapMs: null },
+  ])('follows the lag of timers, unless little is written: %j', ({ lagMs, own, others, gapMs }) => {
+    const rumors = new Rumors({ ...OPTIONS, lagRecords: 5, calmLagMs: 4, lagGapTimes: 3 });
+    rumors.heard(others, 0);
+    rumors.offer(recordsOf(own), 0);
+    expect(rumors.due(0, lagMs).batch).toHaveLength(own);
+    rumors.offer(recordsOf(1), 0);
+    expect(rumors.due(0, lagMs).againMs).toBe(gapMs);
+  });
+
   it('does not delay what a writer waits for', () => {
     const rumors = new Rumors(OPTIONS);
     rumors.offer(recordsOf(100), 0);

@@ -1,7 +1,7 @@
 /**
  * Rumor mongering: fresh records leave in batches. Every batch of every author costs every node, so the gap between
  * two batches depends on the write rate of the whole cluster. In a quiet cluster each record leaves at once, and a busy
- * one sends few messages.
+ * one sends few messages. A node that is short of processor time also waits longer (ADR 80).
  */
 import type { SignedRecord } from '../state/record.ts';
 import { RECENT_MS, type RumorsOptions } from './knobs.ts';
@@ -13,6 +13,8 @@ export class Rumors {
   readonly #waiting: WaitingRecords;
   /** records that all members wrote, as far as gossip brings them */
   readonly #recent = new RecentCount(RECENT_MS);
+  /** those of them that leave from here */
+  readonly #offered = new RecentCount(RECENT_MS);
   #lastAt = Number.NEGATIVE_INFINITY;
   #gapMs = 0;
 
@@ -24,6 +26,7 @@ export class Rumors {
   /** @param now ms, monotonic, here and below */
   offer(records: readonly SignedRecord[], now: number): void {
     this.#waiting.push(records);
+    this.#offered.add(records.length, now);
     this.#recent.add(records.length, now);
   }
 
@@ -37,22 +40,32 @@ export class Rumors {
     this.#gapMs = 0;
   }
 
-  /** @returns the batch to publish now (null: none), and in how many ms to come back (null: nothing waits) */
-  due(now: number): { readonly batch: readonly SignedRecord[] | null; readonly againMs: number | null } {
+  /**
+   * @param lagMs how late this process's timers have fired lately
+   * @returns the batch to publish now (null: none), and in how many ms to come back (null: nothing waits)
+   */
+  due(
+    now: number,
+    lagMs = 0,
+  ): { readonly batch: readonly SignedRecord[] | null; readonly againMs: number | null } {
     if (this.#waiting.length === 0) return { batch: null, againMs: null };
     const waitMs = this.#lastAt + this.#gapMs - now;
     if (waitMs > 0) return { batch: null, againMs: waitMs };
     const batch = this.#waiting.take(this.#options.batchBytesMax);
     const isFull = this.#waiting.length > 0;
     this.#lastAt = now;
-    this.#gapMs = isFull ? this.#options.fullGapMs : this.#gapAt(now);
+    this.#gapMs = isFull ? this.#options.fullGapMs : this.#gapAt(now, lagMs);
     return { batch, againMs: isFull ? this.#gapMs : null };
   }
 
-  /** ms */
-  #gapAt(now: number): number {
-    const { calmRecords, recordGapMs, gapMsMax } = this.#options;
-    return Math.min(gapMsMax, recordGapMs * Math.max(0, this.#recent.at(now) - calmRecords));
+  /** ms. Lag limits the batches of the whole cluster, so each of four equal authors waits four times as long for it. */
+  #gapAt(now: number, lagMs: number): number {
+    const { calmRecords, recordGapMs, lagRecords, calmLagMs, lagGapTimes, gapMsMax } = this.#options;
+    const records = this.#recent.at(now);
+    const authors = records / Math.max(1, this.#offered.at(now));
+    const rateGapMs = recordGapMs * (records - calmRecords);
+    const lagGapMs = records < lagRecords ? 0 : lagGapTimes * (lagMs - calmLagMs) * authors;
+    return Math.min(gapMsMax, Math.max(0, rateGapMs, lagGapMs));
   }
 
   /** Drops the waiting records when gossip is unusable; anti-entropy will carry them. */
