@@ -129,6 +129,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       },
       committed: (seconds) => metrics.observeCommit(seconds),
       kept: (group) => changes.kept(group),
+      isWatched: (): boolean => changes.isWatched,
     },
     DRIVER_DEFAULTS,
   );
@@ -164,7 +165,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     proxies: () => http.proxiesInUse(),
   });
 
-  reserve.follow(() => driver.settled());
+  reserve.follow(() => driver.eventuallySettled());
   const api = new Api({
     driver,
     reserve,

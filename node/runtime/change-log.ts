@@ -74,6 +74,10 @@ export class ChangeLog {
     return this.#first + this.#changes.length;
   }
 
+  get isWatched(): boolean {
+    return this.#wakes.size > 0;
+  }
+
   has(life: string, position: number): boolean {
     return life === this.#life && position >= this.#first + this.#dropped && position <= this.end;
   }
@@ -94,7 +98,7 @@ export class ChangeLog {
 
   /** Call it when a commit is on disk, before anything else changes. */
   kept(group: Pick<CommitGroup, 'before' | 'changedKeys'>): void {
-    if (this.#wakes.size === 0 && !this.#isAwaited()) return;
+    if (!this.isWatched && !this.#isAwaited()) return;
     const end = this.end;
     try {
       for (const key of group.changedKeys())

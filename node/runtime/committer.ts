@@ -4,7 +4,7 @@
  *
  * It also batches work, because a step and a commit cost about as much for thirty records as for one (ADR 10). The
  * writes of one turn of the event loop become one step; the steps of one turn become one commit. While a commit is
- * under way, the next group gathers.
+ * under way, the next group gathers. Gossiped records wait longer, unless somebody needs them (deferral.ts).
  *
  * A commit that fails is tried again until it succeeds. Meanwhile its writers and all later ones are refused, and
  * members are told nothing that is not durable. A writer that was refused cannot know whether its write will take
@@ -20,6 +20,7 @@ import { KnowledgeLog, type KnowledgePiece } from '../protocol/state/knowledge-l
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { CommitGroup, type HeldEffect } from './commit-group.ts';
 import { Company, COMPANY_DEFAULTS, type CompanyOptions } from './company.ts';
+import { Deferral, DEFERRAL_DEFAULTS, type DeferralOptions } from './deferral.ts';
 import { Watchdog } from './watchdog.ts';
 
 export interface CommitterOptions {
@@ -41,6 +42,7 @@ export interface CommitterOptions {
   /** A commit that takes longer counts as failed. Default 10 s, a guess; CockroachDB ends its process after 20 s. */
   readonly stallMs: number;
   readonly company: CompanyOptions;
+  readonly deferral: DeferralOptions;
 }
 
 export const COMMITTER_DEFAULTS: CommitterOptions = {
@@ -50,6 +52,7 @@ export const COMMITTER_DEFAULTS: CommitterOptions = {
   retryMs: 500,
   stallMs: 10_000,
   company: COMPANY_DEFAULTS,
+  deferral: DEFERRAL_DEFAULTS,
 };
 
 export interface CommitterModules {
@@ -83,6 +86,7 @@ export class Committer {
   /** writes that were stepped since the last commit began */
   #stepped = 0;
   readonly #company: Company;
+  readonly #deferral: Deferral;
   readonly #watchdog: Watchdog;
   readonly #knowledge = new KnowledgeLog();
   /** a step is scheduled for the end of this turn */
@@ -102,6 +106,7 @@ export class Committer {
     this.#modules = modules;
     this.#options = options;
     this.#company = new Company(options.company);
+    this.#deferral = new Deferral(modules.clock, options.deferral);
     this.#watchdog = new Watchdog(modules.clock, options.stallMs, () => {
       const detail = `a write to the disk has not ended within ${options.stallMs} ms`;
       this.#fail(new StorageFailedError({ code: 'STALLED', detail }));
@@ -186,19 +191,22 @@ export class Committer {
     });
   }
 
-  /** Adds a step's changes to the group that is committed next. */
-  persist(effect: Extract<Effect, { readonly type: 'persist' }>): void {
+  /** Adds a step's changes to the group that is committed next. @param mayWait see deferral.ts */
+  persist(effect: Extract<Effect, { readonly type: 'persist' }>, mayWait: boolean): void {
     this.#gathering ??= new CommitGroup();
     if (!this.#isRunning) {
       this.#isRunning = true;
       void this.#run(this.#gathering);
     }
     this.#gathering.add(effect);
+    if (mayWait) this.#deferral.grow(this.#gathering.bytes);
+    else this.#deferral.end();
     if (this.#gathering.size >= this.#options.commitRecords) this.#leave();
   }
 
   /** Performs an effect once everything that was stepped before it is durable. */
   release(effect: HeldEffect): void {
+    this.#hurry();
     const group = this.#gathering ?? this.#committing;
     if (group === null) this.#modules.perform(effect);
     else if (this.#failure !== null && effect.type !== 'reply') this.#modules.performDurable(effect);
@@ -211,6 +219,12 @@ export class Committer {
    * @returns false when the store refuses commits
    */
   settled(): boolean | Promise<boolean> {
+    this.#hurry();
+    return this.eventuallySettled();
+  }
+
+  /** Like `settled`, but gossiped records go on waiting for others. */
+  eventuallySettled(): boolean | Promise<boolean> {
     if (this.#failure !== null) return false;
     const group = this.#gathering ?? this.#committing;
     if (group === null) return true;
@@ -249,10 +263,17 @@ export class Committer {
     this.stepWrites();
   }
 
+  /** Somebody waits for everything that was stepped so far. */
+  #hurry(): void {
+    if (this.#gathering !== null) this.#deferral.end();
+  }
+
   /** Commits group after group until nothing waits; never rejects. */
   async #run(first: CommitGroup): Promise<void> {
     await this.#gatherMore(first);
     while (this.#gathering !== null) {
+      if (!this.#deferral.isDue) await this.#deferral.wait();
+      this.#deferral.restart();
       const group = this.#gathering;
       this.#committing = group;
       this.#gathering = null;

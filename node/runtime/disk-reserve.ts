@@ -86,7 +86,7 @@ export class DiskReserve implements DiskRoom {
     return answer;
   }
 
-  /** The driver is made after the core, which needs this reserve. @param settled see `Driver.settled` */
+  /** The driver is made after the core, which needs this reserve. @param settled see `Driver.eventuallySettled` */
   follow(settled: () => boolean | Promise<boolean>): void {
     this.#settled = settled;
   }

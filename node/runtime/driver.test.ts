@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { HandClock } from '../../test/support/hand-clock.ts';
 import { MemoryStorage, newMemoryDisk } from '../../test/support/memory-storage.ts';
 import type { Clock, Keeper, KeptBatch, Lung, LungEffect, Storage } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
@@ -500,6 +501,85 @@ describe('the driver', () => {
   });
 });
 
+describe('gossiped records', () => {
+  const { intervalMs, bytesMax } = COMMITTER_DEFAULTS.deferral;
+  const peer = testIdentity(2).id;
+  const recordsOf = (sequence: number, value = '1'): VerifiedRecord[] => [
+    testRecord({ author: testIdentity(2), sequence, key: `k${sequence}`, value }),
+  ];
+
+  /** A node that has just committed k1, and has received k2 and k3 since. */
+  async function deferring(options: MakeOptions = {}) {
+    const [keeper, clock] = [new LoggingKeeper(), new HandClock()];
+    const made = make({ keeper, clock, ...options });
+    const stored = async (): Promise<readonly string[]> => {
+      for (let turns = 0; turns < 10; turns += 1) await turn();
+      return keeper.keys;
+    };
+    for (const sequence of [1, 2, 3]) {
+      made.driver.dispatch({ type: 'gossip', peer, records: recordsOf(sequence) });
+      await stored();
+    }
+    return { ...made, clock, stored };
+  }
+
+  it('are committed at once by a quiet node, and then once in an interval', async () => {
+    const { driver, clock, stored } = await deferring();
+    const settled = driver.eventuallySettled();
+    clock.pass(intervalMs - 1);
+    driver.dispatch({ type: 'gossip', peer, records: recordsOf(4) });
+    expect(await stored()).toEqual(['k1']);
+    clock.pass(1);
+    expect(await settled).toBe(true);
+    expect(await stored()).toEqual(['k1', 'k2', 'k3', 'k4']);
+  });
+
+  it.each<[string, (made: ReturnType<typeof make>) => unknown]>([
+    ['a reader', (made) => new Reads(made).read('k2')],
+    ['a writer', ({ driver }) => driver.write([{ key: 'own', value: '1' }], null)],
+    ['a stop', ({ driver }) => driver.stop(1_000)],
+    [
+      'an author that wants an acknowledgement',
+      ({ driver }) =>
+        driver.dispatch({ type: 'gossip', peer, records: recordsOf(3), awaited: { by: peer, number: 1 } }),
+    ],
+    [
+      'records of a session',
+      ({ driver }) => driver.dispatch({ type: 'asking', peer, lung: 'p2p', records: recordsOf(4) }),
+    ],
+    [
+      'many bytes',
+      ({ driver }) => {
+        const records = [4, 5, 6, 7].flatMap((sequence) =>
+          recordsOf(sequence, `"${'v'.repeat(bytesMax / 4)}"`),
+        );
+        driver.dispatch({ type: 'gossip', peer, records });
+      },
+    ],
+  ])('are committed at once for %s', async (_, act) => {
+    const made = await deferring();
+    expect(await made.stored()).toEqual(['k1']);
+    await act(made);
+    expect((await made.stored()).slice(0, 3)).toEqual(['k1', 'k2', 'k3']);
+  });
+
+  it('are committed at once for a reader who came during the commit before', async () => {
+    const { driver, store } = make();
+    driver.dispatch({ type: 'gossip', peer, records: recordsOf(1) });
+    await store.asked(1);
+    driver.dispatch({ type: 'gossip', peer, records: recordsOf(2) });
+    void driver.settled();
+    store.finish();
+    await store.asked(2);
+    expect(store.batches.map(keysOf)).toEqual([['k1'], ['k2']]);
+  });
+
+  it('do not wait while the node has watchers', async () => {
+    const { stored } = await deferring({ isWatched: () => true });
+    expect(await stored()).toEqual(['k1', 'k2', 'k3']);
+  });
+});
+
 function keysOf({ put }: KeptBatch): readonly string[] {
   return Array.from(put.values(), ({ key }) => key);
 }
@@ -547,13 +627,16 @@ class HeldKeeper implements Keeper {
 
 interface MakeOptions {
   readonly keeper?: Keeper;
+  /** for monotonic time and timers. Default: time stands still, and `fire` runs timers */
+  readonly clock?: Clock;
+  readonly isWatched?: () => boolean;
   /** that it knows from an earlier life; the first is that of `linkPeer`. Default 1: to meet one takes a commit. */
   readonly members?: number;
   readonly stepped?: (seconds: number, records: number) => void;
 }
 
 function make(options: MakeOptions = {}) {
-  const { keeper = new HeldKeeper(), members = 1, stepped } = options;
+  const { keeper = new HeldKeeper(), members = 1, stepped, isWatched = () => false } = options;
   const identity = testIdentity(1);
   const core = new Core(
     {
@@ -582,8 +665,9 @@ function make(options: MakeOptions = {}) {
   const time = { wallMs: 1_767_225_600_000 };
   const clock: Clock = {
     wallMs: () => time.wallMs,
-    monotonicMs: () => 0,
+    monotonicMs: () => options.clock?.monotonicMs() ?? 0,
     after: (ms, run) => {
+      if (options.clock !== undefined) return options.clock.after(ms, run);
       if (ms === COMMITTER_DEFAULTS.company.waitMsMax) {
         const timer = setTimeout(run, ms);
         return () => clearTimeout(timer);
@@ -606,6 +690,7 @@ function make(options: MakeOptions = {}) {
       keeper,
       clock,
       logger: quiet,
+      isWatched,
       emit: () => {},
       lungs: { http: lung },
       stepped: (seconds, records) => {

@@ -49,6 +49,8 @@ export interface DriverModules {
   readonly committed?: (seconds: number) => void;
   /** see `CommitterModules` */
   readonly kept?: CommitterModules['kept'] & {};
+  /** whether somebody follows the commits through `kept`, so that none may be deferred */
+  readonly isWatched?: () => boolean;
 }
 
 export interface DriverOptions {
@@ -131,7 +133,7 @@ export class Driver {
     let changes: Extract<Effect, { readonly type: 'persist' }> | null = null;
     for (const effect of effects) {
       if (effect.type === 'persist') changes = effect;
-      this.#perform(effect);
+      this.#perform(effect, input);
     }
     if (changes === null || this.#changeListeners.size === 0) return;
     const keys = changes.before.map(([key]) => key);
@@ -173,6 +175,11 @@ export class Driver {
   /** See `Committer.settled`. When it is false, `durable` returns what may be shown. */
   settled(): boolean | Promise<boolean> {
     return this.#committer.settled();
+  }
+
+  /** See `Committer.eventuallySettled`. */
+  eventuallySettled(): boolean | Promise<boolean> {
+    return this.#committer.eventuallySettled();
   }
 
   /** See `Committer.durableState`. */
@@ -248,10 +255,13 @@ export class Driver {
     return write;
   }
 
-  #perform(effect: Effect): void {
+  #perform(effect: Effect, cause: Input): void {
     switch (effect.type) {
       case 'persist':
-        return this.#committer.persist(effect);
+        return this.#committer.persist(
+          effect,
+          cause.type === 'gossip' && this.#modules.isWatched?.() !== true,
+        );
       case 'reply':
       case 'publish':
       case 'acknowledge':

@@ -5,7 +5,7 @@ import { ofMembers } from '../../node/cli/doctor.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { NEIGHBOURS_MAX } from '../../node/protocol/contact/neighbours.ts';
 import { environment, NodeProcess, until } from '../support/node-process.ts';
-import { keyUrl, talk } from '../support/talk.ts';
+import { bytesOf, keyUrl, talk } from '../support/talk.ts';
 
 const NODES = 12;
 const LIMIT_MS = 120_000;
@@ -87,10 +87,4 @@ describe('twelve nodes with bounded views, of which each knows the address of th
 
 async function statusOf(url: string): Promise<StatusResponse> {
   return StatusResponse.parse((await talk(`${url}/api/lattice/p2p/status`)).body);
-}
-
-async function bytesOf(url: string, lung: string, direction: string, kind: string): Promise<number> {
-  const name = `aethel_lung_bytes_total{lung="${lung}",direction="${direction}",kind="${kind}"} `;
-  const lines = (await (await fetch(`${url}/metrics`)).text()).split('\n');
-  return Number(lines.find((line) => line.startsWith(name))?.slice(name.length) ?? 0);
 }

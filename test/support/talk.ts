@@ -30,3 +30,13 @@ export async function talk(
 export function keyUrl(base: string, key: string): string {
   return `${base}/api/lattice/state/${encodeURIComponent(key)}`;
 }
+
+/** @param series name and labels, as `/metrics` prints them. @returns 0 if the node has no such series */
+export async function metricOf(base: string, series: string): Promise<number> {
+  const lines = (await (await fetch(`${base}/metrics`)).text()).split('\n');
+  return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length) ?? 0);
+}
+
+export function bytesOf(base: string, lung: string, direction: string, kind: string): Promise<number> {
+  return metricOf(base, `aethel_lung_bytes_total{lung="${lung}",direction="${direction}",kind="${kind}"}`);
+}
