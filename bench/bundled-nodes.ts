@@ -20,7 +20,7 @@ export interface Place {
 }
 
 const BUILD = fileURLToPath(new URL('../scripts/build.ts', import.meta.url));
-const PROGRAM = fileURLToPath(new URL('../dist/aethel-node.mjs', import.meta.url));
+export const PROGRAM = fileURLToPath(new URL('../dist/aethel-node.mjs', import.meta.url));
 const IMAGE = fileURLToPath(new URL('../Dockerfile', import.meta.url));
 /** V8 flags from the Dockerfile. The size of the young generation affects how long many nodes take to start. */
 export const AS_IN_THE_IMAGE = ['--min-semi-space-size=4', '--max-semi-space-size=4'];

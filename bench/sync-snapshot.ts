@@ -11,7 +11,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { SNAPSHOT_BUDGET_SHARE } from '../chaos/player/budgets.ts';
 import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
 import type { DatedEvent } from '../node/protocol/events.ts';
@@ -21,6 +20,7 @@ import { identityFromSeed, SEED_BYTES } from '../node/protocol/state/signature.t
 import { GenuineCommits } from '../node/signing/signatures.ts';
 import { LmdbStorage } from '../node/storage/lmdb-storage.ts';
 import { CLUSTER_KEY } from '../test/support/cluster-keys.ts';
+import { AS_IN_THE_IMAGE, bundleNode, PROGRAM } from './bundled-nodes.ts';
 import { fillStore, recordsOf } from './full-store.ts';
 import { median } from './measure.ts';
 import { cpuMsOf } from './proc.ts';
@@ -45,7 +45,6 @@ const BATCH = 10_000;
 const BUDGET_MS = 120_000;
 /** A port on which nothing listens. */
 const NOWHERE = 1;
-const NODE = fileURLToPath(new URL('../node/main.ts', import.meta.url));
 const REDIRECT = new URL('../chaos/worlds/processes/redirect.ts', import.meta.url).href;
 
 interface SnapshotOptions {
@@ -60,6 +59,7 @@ export async function snapshotRows(
   n: number,
   { rounds, say, signal }: SnapshotOptions,
 ): Promise<readonly Row[]> {
+  bundleNode();
   const author = identityFromSeed(new Uint8Array(SEED_BYTES).fill(7));
   const records = [...recordsOf(author, n, (bytes) => author.sign(bytes))];
   const directory = mkdtempSync(join(tmpdir(), 'aethel-snapshot-'));
@@ -179,7 +179,7 @@ function start(
   ports: { readonly http: number; readonly p2p: number; readonly hidden: number },
   env: Readonly<Record<string, string>>,
 ): ChildProcess {
-  return spawn(process.execPath, ['--import', REDIRECT, NODE], {
+  return spawn(process.execPath, [...AS_IN_THE_IMAGE, '--import', REDIRECT, PROGRAM], {
     cwd: directory,
     env: {
       PATH: process.env['PATH'] ?? '',
