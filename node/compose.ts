@@ -165,7 +165,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     proxies: () => http.proxiesInUse(),
   });
 
-  reserve.follow(() => driver.eventuallySettled());
+  reserve.follow(driver);
   const api = new Api({
     driver,
     reserve,

@@ -199,14 +199,19 @@ export class Committer {
       void this.#run(this.#gathering);
     }
     this.#gathering.add(effect);
-    if (mayWait) this.#deferral.grow(this.#gathering.bytes);
+    if (mayWait && !this.#isStopping) this.#deferral.grow(this.#gathering.bytes);
     else this.#deferral.end();
     if (this.#gathering.size >= this.#options.commitRecords) this.#leave();
   }
 
+  /** Ends the deferral of everything that was stepped so far. */
+  hurry(): void {
+    if (this.#gathering !== null) this.#deferral.end();
+  }
+
   /** Performs an effect once everything that was stepped before it is durable. */
   release(effect: HeldEffect): void {
-    this.#hurry();
+    this.hurry();
     const group = this.#gathering ?? this.#committing;
     if (group === null) this.#modules.perform(effect);
     else if (this.#failure !== null && effect.type !== 'reply') this.#modules.performDurable(effect);
@@ -219,7 +224,7 @@ export class Committer {
    * @returns false when the store refuses commits
    */
   settled(): boolean | Promise<boolean> {
-    this.#hurry();
+    this.hurry();
     return this.eventuallySettled();
   }
 
@@ -261,11 +266,6 @@ export class Committer {
     this.#isStopping = true;
     this.#watchdog.stop();
     this.stepWrites();
-  }
-
-  /** Somebody waits for everything that was stepped so far. */
-  #hurry(): void {
-    if (this.#gathering !== null) this.#deferral.end();
   }
 
   /** Commits group after group until nothing waits; never rejects. */

@@ -13,8 +13,8 @@ export interface DeferralOptions {
    */
   readonly intervalMs: number;
   /**
-   * A group of this size does not wait (`CommitGroup.bytes`). Default 192 KiB, some 200 small records. It must stay below
-   * `journalDueBytes`. Raising it delays the write or the read that ends the wait.
+   * A group of this size does not wait (`CommitGroup.bytes`). Default 192 KiB, some 200 small records. Such a group
+   * still fits into the journal. Raising it delays the write or the read that ends the wait.
    */
   readonly bytesMax: number;
 }

@@ -41,13 +41,28 @@ describe('members’ records', () => {
   it('count until they are durable', async () => {
     const reserve = reserveOf({ room: 32, used: 100, live: 100 });
     const durable = Promise.withResolvers<boolean>();
-    reserve.follow(() => durable.promise);
+    reserve.follow({ settled: () => durable.promise, eventuallySettled: () => durable.promise });
     expect(reserve.take(large)).toBe(true);
     await setImmediate();
     expect([reserve.take(large), await accepts(reserve, PUT)]).toEqual([false, false]);
     durable.resolve(true);
     await setImmediate();
     expect(reserve.take(large)).toBe(true);
+  });
+
+  it('are not refused near the limit because earlier ones wait for a deferred commit', async () => {
+    const reserve = reserveOf({ room: 32, used: 100, live: 100 });
+    let commit = Promise.withResolvers<boolean>();
+    const settled = (): boolean => {
+      commit.resolve(true);
+      commit = Promise.withResolvers();
+      return true;
+    };
+    reserve.follow({ settled, eventuallySettled: () => commit.promise });
+    for (let step = 0; step < 200; step += 1) {
+      expect(reserve.take(small)).toBe(true);
+      await setImmediate();
+    }
   });
 
   it('may use the reserve under reserved keys', () => {

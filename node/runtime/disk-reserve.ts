@@ -12,6 +12,7 @@ import type { WriteEntry } from '../protocol/border.ts';
 import { ROOMY_SHARE } from '../protocol/state/knobs.ts';
 import type { DiskRoom } from '../protocol/state/quotas.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
+import type { Driver } from './driver.ts';
 
 /** A member's record also has its encoded bytes, which include its context. */
 type Entry = WriteEntry & { readonly bytes?: Uint8Array };
@@ -22,6 +23,8 @@ export interface DiskReserveModules {
   readonly hasKey: (key: string) => boolean;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
+
+type Commits = Pick<Driver, 'eventuallySettled' | 'settled'>;
 
 const MIB = 1_048_576;
 /** Writes in the journal are not measured yet. This part of the reserve does not shrink. */
@@ -61,7 +64,9 @@ export class DiskReserve implements DiskRoom {
   #takenBytes = 0;
   /** what the members' records of the current step may take */
   #stepBytes = 0;
-  #settled: () => unknown = () => true;
+  #driver: Commits | null = null;
+  /** the last entries were near the limit, where deferred records would hold room that others need */
+  #isTight = false;
   /** the smallest kind of members' records that was refused and not requested again; see `spareBytesOf` */
   #refused: 'small' | 'large' | null = null;
 
@@ -86,9 +91,9 @@ export class DiskReserve implements DiskRoom {
     return answer;
   }
 
-  /** The driver is made after the core, which needs this reserve. @param settled see `Driver.eventuallySettled` */
-  follow(settled: () => boolean | Promise<boolean>): void {
-    this.#settled = settled;
+  /** The driver is made after the core, which needs this reserve. */
+  follow(driver: Commits): void {
+    this.#driver = driver;
   }
 
   /** Reserved keys may use the reserve as deletes do, so that a full node still learns who is a member. */
@@ -129,7 +134,7 @@ export class DiskReserve implements DiskRoom {
   async #releaseStep(): Promise<void> {
     const bytes = this.#stepBytes;
     this.#stepBytes = 0;
-    await this.#settled();
+    await (this.#isTight ? this.#driver?.settled() : this.#driver?.eventuallySettled());
     this.#pendingBytes -= bytes;
   }
 
@@ -140,7 +145,8 @@ export class DiskReserve implements DiskRoom {
     if (this.#space === null) return 0;
     // Far from the limit, an upper bound saves the measurement and the lookup of each key.
     const bytesMax = bytesOf(entries, () => true);
-    if (this.#takenBytes + bytesMax < spareBytesOf(this.#space) / 4) return bytesMax;
+    this.#isTight = this.#takenBytes + bytesMax >= spareBytesOf(this.#space) / 4;
+    if (!this.#isTight) return bytesMax;
     const space = this.#measure();
     if (space === null) return 0;
     const bytes = bytesOf(entries, hasKey);

@@ -512,6 +512,8 @@ describe('gossiped records', () => {
   async function deferring(options: MakeOptions = {}) {
     const [keeper, clock] = [new LoggingKeeper(), new HandClock()];
     const made = make({ keeper, clock, ...options });
+    made.driver.dispatch({ type: 'lung', lung: 'p2p', state: 'up', reason: 'test' });
+    made.driver.dispatch({ type: 'link', peer, lung: 'p2p', state: 'up', reason: 'test' });
     const stored = async (): Promise<readonly string[]> => {
       for (let turns = 0; turns < 10; turns += 1) await turn();
       return keeper.keys;
@@ -537,6 +539,10 @@ describe('gossiped records', () => {
   it.each<[string, (made: ReturnType<typeof make>) => unknown]>([
     ['a reader', (made) => new Reads(made).read('k2')],
     ['a writer', ({ driver }) => driver.write([{ key: 'own', value: '1' }], null)],
+    [
+      'a heartbeat, which names their root',
+      ({ driver }) => driver.dispatch({ type: 'timer', timer: 'beat' }),
+    ],
     ['a stop', ({ driver }) => driver.stop(1_000)],
     [
       'an author that wants an acknowledgement',
@@ -572,6 +578,13 @@ describe('gossiped records', () => {
     store.finish();
     await store.asked(2);
     expect(store.batches.map(keysOf)).toEqual([['k1'], ['k2']]);
+  });
+
+  it('do not wait after a stop, because the store closes soon', async () => {
+    const { driver, stored } = await deferring();
+    await driver.stop(1_000);
+    driver.dispatch({ type: 'gossip', peer, records: recordsOf(4) });
+    expect(await stored()).toContain('k4');
   });
 
   it('do not wait while the node has watchers', async () => {

@@ -270,6 +270,8 @@ export class Driver {
       case 'answer':
         return this.#committer.release(effect);
       case 'beat': {
+        // Members take a heartbeat's root as stored, so it may be ahead of the disk by one commit only.
+        this.#committer.hurry();
         const { beacon } = effect;
         // While the store refuses commits we may not claim to have seen anything.
         const isClaim = this.failure !== null && beacon.vector !== null;
@@ -278,6 +280,7 @@ export class Driver {
       case 'view':
         return this.#lung('p2p', effect);
       case 'poll':
+        this.#committer.hurry();
         return this.#lung('http', effect);
       case 'reset':
         return this.#lung(effect.lung, { type: 'reset', peer: effect.peer });

@@ -32,8 +32,8 @@ export const STORAGE_KNOBS = {
    */
   journalDueMs: 5_000,
   /**
-   * The journal is also written to LMDB when no batch has come for this long. Default 250 ms, five times the longest
-   * gap between two batches of gossip: each write to LMDB costs as much as two batches in the journal.
+   * The journal is also written to LMDB when no batch has come for this long. Default 250 ms, well above the time
+   * between two commits of gossip: each write to LMDB costs as much as two batches in the journal.
    */
   journalQuietMs: 250,
 
@@ -61,7 +61,8 @@ export const STORAGE_KNOBS = {
   preallocatedBytesMin: 262_144,
   /**
    * Before the journal is written to LMDB, the file gets room for two more such writes, but at most this much. Then
-   * clients do not wait for it to grow (ADR 80). Default 2 MiB: `journalDueBytes` of new keys need about 0.7 MiB.
+   * clients seldom wait for it to grow (ADR 80). Default 2 MiB: `journalDueBytes` of new keys need about 0.7 MiB. A
+   * hundred overwrites in a large store may need more. Raising it takes room from other files on a small disk.
    */
   spareBytesMax: 2_097_152,
 

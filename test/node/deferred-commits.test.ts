@@ -1,4 +1,5 @@
 /** A whole node defers the commits of gossip (ADR 80). One module that waits for every commit would undo that. */
+import { CONTACT_DEFAULTS } from '../../node/protocol/contact/knobs.ts';
 import { DEFERRAL_DEFAULTS } from '../../node/runtime/deferral.ts';
 import { useClosables } from '../support/closables.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../support/node-process.ts';
@@ -28,7 +29,7 @@ it(
 
     const { commits, writes, ms } = await until(() => stream(author.url, receiver.url), nodes, BUDGET_MS);
 
-    const due = ms / DEFERRAL_DEFAULTS.intervalMs + writes / GROUP_RECORDS;
+    const due = ms / DEFERRAL_DEFAULTS.intervalMs + ms / CONTACT_DEFAULTS.beatMs + writes / GROUP_RECORDS;
     expect(commits).toBeGreaterThan(0);
     expect(commits).toBeLessThanOrEqual(due + FURTHER_COMMITS_MAX);
   },
