@@ -45,15 +45,10 @@ export interface RumorsOptions {
   readonly calmRecords: number;
   /** Each further record in 100 ms lengthens the gap by this much. Default 1.5 ms: 20 ms at 250 writes a second. */
   readonly recordGapMs: number;
-  /**
-   * Timer lag lengthens the gap only if all members together write this many records in 100 ms. Default 5, a guess:
-   * fewer messages take too little time to cause the lag.
-   */
-  readonly lagRecords: number;
   /** Timers this late are no sign of a busy machine. Default 4 ms, a guess: a time slice or two of Linux. */
   readonly calmLagMs: number;
   /**
-   * The gap is at least this many times the further lag. Default 3 (measured, ADR 80). Raising it saves processor time
+   * A gap is at least this many times the further lag. Default 3 (measured, ADR 80). Raising it saves processor time
    * on a busy machine, and delays gossip after a pause such as a garbage collection.
    */
   readonly lagGapTimes: number;
@@ -75,7 +70,6 @@ export interface RumorsOptions {
 export const RUMORS_DEFAULTS: RumorsOptions = {
   calmRecords: 11,
   recordGapMs: 1.5,
-  lagRecords: 5,
   calmLagMs: 4,
   lagGapTimes: 3,
   gapMsMax: 50,

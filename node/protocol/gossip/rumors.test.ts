@@ -32,13 +32,13 @@ describe('the gap between two batches', () => {
   });
 
   it.each([
-    { lagMs: 4, own: 10, others: 0, gapMs: null },
-    { lagMs: 8, own: 10, others: 0, gapMs: 12 },
-    { lagMs: 8, own: 2, others: 6, gapMs: 48 },
-    { lagMs: 2_000, own: 10, others: 0, gapMs: 50 },
-    { lagMs: 2_000, own: 2, others: 2, gapMs: null },
+    { lagMs: 4, own: 12, others: 0, gapMs: 1.5 },
+    { lagMs: 8, own: 12, others: 0, gapMs: 12 },
+    { lagMs: 8, own: 3, others: 9, gapMs: 48 },
+    { lagMs: 2_000, own: 12, others: 0, gapMs: 50 },
+    { lagMs: 2_000, own: 2, others: 9, gapMs: null },
   ])('follows the lag of timers, unless little is written: %j', ({ lagMs, own, others, gapMs }) => {
-    const rumors = new Rumors({ ...OPTIONS, lagRecords: 5, calmLagMs: 4, lagGapTimes: 3 });
+    const rumors = new Rumors({ ...OPTIONS, calmLagMs: 4, lagGapTimes: 3 });
     rumors.heard(others, 0);
     rumors.offer(recordsOf(own), 0);
     expect(rumors.due(0, lagMs).batch).toHaveLength(own);

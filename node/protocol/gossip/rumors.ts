@@ -60,12 +60,13 @@ export class Rumors {
 
   /** ms. Lag limits the batches of the whole cluster, so each of four equal authors waits four times as long for it. */
   #gapAt(now: number, lagMs: number): number {
-    const { calmRecords, recordGapMs, lagRecords, calmLagMs, lagGapTimes, gapMsMax } = this.#options;
+    const { calmRecords, recordGapMs, calmLagMs, lagGapTimes, gapMsMax } = this.#options;
     const records = this.#recent.at(now);
+    if (records <= calmRecords) return 0;
     const authors = records / Math.max(1, this.#offered.at(now));
     const rateGapMs = recordGapMs * (records - calmRecords);
-    const lagGapMs = records < lagRecords ? 0 : lagGapTimes * (lagMs - calmLagMs) * authors;
-    return Math.min(gapMsMax, Math.max(0, rateGapMs, lagGapMs));
+    const lagGapMs = lagGapTimes * (lagMs - calmLagMs) * authors;
+    return Math.min(gapMsMax, Math.max(rateGapMs, lagGapMs));
   }
 
   /** Drops the waiting records when gossip is unusable; anti-entropy will carry them. */
