@@ -29,6 +29,7 @@ export const FIGURES = {
   overwriteCpuUs: figure('overwrite', '… processor of all five, per overwrite', 'µs', 'lower'),
   calmGap: figure('gap', 'no write acknowledged, nobody struck', 'ms', 'lower'),
   frozenGap: figure('gap', 'no write acknowledged, one node frozen', 'ms', 'lower', atMost(100)),
+  busyGap: figure('gap', '… frozen, with 64 more clients', 'ms', 'lower', atMost(100)),
   killedGap: figure('gap', 'no write acknowledged, one node killed', 'ms', 'lower', atMost(100)),
 } as const satisfies Readonly<Record<string, Figure>>;
 

@@ -119,24 +119,29 @@ export async function readable(contender: Contender): Promise<Figures> {
 }
 
 /**
- * Freezes the leader, then kills the leader, while clients write to the others. The gap is the longest time in which
- * the clients of one server got no write acknowledged.
+ * Freezes the leader, also under full load, and then kills the leader, while clients write to the others. The gap is
+ * the longest time in which the clients of one server got no write acknowledged.
  */
 export async function gap(contender: Contender): Promise<Figures> {
-  await untilSettled(contender);
-  const calm = await gapAfter(contender, null);
-  const frozen = await gapAfter(contender, 'SIGSTOP');
-  memberOf(contender.servers, frozen.victim).kill('SIGCONT');
-  await untilSettled(contender);
-  const killed = await gapAfter(contender, 'SIGKILL');
-  return { calmGap: calm.ms, frozenGap: frozen.ms, killedGap: killed.ms };
+  return {
+    calmGap: await gapAfter(contender, null),
+    frozenGap: await gapAfter(contender, 'SIGSTOP'),
+    busyGap: await gapAfter(contender, 'SIGSTOP', CLIENTS),
+    killedGap: await gapAfter(contender, 'SIGKILL'),
+  };
 }
 
-/** @param signal null: no fault is injected */
+/**
+ * @param signal null: no fault is injected. A frozen server runs again afterwards
+ * @param clients they write as fast as they get answers, beside the writes at a fixed rate
+ * @returns ms
+ */
 async function gapAfter(
   contender: Contender,
   signal: 'SIGSTOP' | 'SIGKILL' | null,
-): Promise<{ readonly victim: number; readonly ms: number }> {
+  clients = 0,
+): Promise<number> {
+  await untilSettled(contender);
   const victim = await contender.leader();
   const others = contender.servers.map((_, server) => server).filter((server) => server !== victim);
   let isStruck = false;
@@ -147,18 +152,24 @@ async function gapAfter(
     if (isStruck) longestMs = Math.max(longestMs, now - (lastMs.get(server) ?? now));
     lastMs.set(server, now);
   };
-  const write = (): void => {
-    // A failed write counts as not acknowledged.
-    for (const server of others)
-      contender.put(server, newKey()).then(
-        () => tell(server),
-        () => undefined,
-      );
+  // A failed write counts as not acknowledged.
+  const put = (server: number): Promise<void> =>
+    contender.put(server, newKey()).then(
+      () => tell(server),
+      () => pause(WRITE_EVERY_STRUCK_MS),
+    );
+  const write = (): void => others.forEach((server) => void put(server));
+  const endsAt = performance.now() + STEADY_MS + STRUCK_MS;
+  const client = async (server: number): Promise<void> => {
+    while (performance.now() < endsAt) await put(server);
   };
+  // Nobody waits for the clients: a write that went to a frozen leader may never be answered.
+  for (let i = 0; i < clients; i += 1) void client(memberOf(others, i % others.length));
   await pace(write, WRITE_EVERY_STRUCK_MS, STEADY_MS);
   if (signal !== null) memberOf(contender.servers, victim).kill(signal);
   isStruck = true;
   await pace(write, WRITE_EVERY_STRUCK_MS, STRUCK_MS);
   others.forEach(tell);
-  return { victim, ms: longestMs };
+  if (signal === 'SIGSTOP') memberOf(contender.servers, victim).kill('SIGCONT');
+  return longestMs;
 }
