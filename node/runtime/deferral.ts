@@ -1,6 +1,6 @@
 /**
  * Lets gossiped records share commits. They are on their author's disk already, and usually nobody waits for this
- * node's copy. A commit for each message would take a quarter of a cluster's processor time (ADR 80).
+ * node's copy. A commit for each message would take up to a fifth of a cluster's processor time (ADR 80).
  *
  * The wait counts from the start of the last commit, so a quiet node commits at once.
  */
