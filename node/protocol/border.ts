@@ -9,7 +9,7 @@ import type { LatticeEvent, LungName } from './events.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
 import type { Digest, NodeId, RecordId } from './ids.ts';
 import type { MemberVerdict } from './members/certificate.ts';
-import type { Rest } from './members/rest.ts';
+import type { Parting } from './members/rest.ts';
 import type { Before } from './state/pending-changes.ts';
 import type { LogEntry } from './state/log-page.ts';
 import type { Loss } from './state/loss.ts';
@@ -129,7 +129,7 @@ export interface WriteRequest {
   /** ms since the epoch; after it, the caller answers `late` and does not step the write. Absent: none */
   readonly deadlineMs?: number | undefined;
   /** instead of the entries: this node signs that it stops, see members/rest.ts */
-  readonly parting?: Rest;
+  readonly parting?: Parting;
   /** instead of the entries: an admission or removal of other nodes to sign, see members/register.ts */
   readonly verdict?: MemberVerdict;
   /** instead of the entries: where this node's audit log ends, see members/audit-end.ts */

@@ -21,7 +21,7 @@ import type { Core } from '../protocol/core.ts';
 import type { LatticeEvent, LungName } from '../protocol/events.ts';
 import { encodeAcknowledgement, encodeBatch, encodeRelayed } from '../protocol/gossip/batch.ts';
 import type { MemberVerdict } from '../protocol/members/certificate.ts';
-import type { Rest } from '../protocol/members/rest.ts';
+import type { Parting } from '../protocol/members/rest.ts';
 import { encodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf, type SyncReply } from '../protocol/sync/messages.ts';
 import type { HeldEffect } from './commit-group.ts';
@@ -151,7 +151,7 @@ export class Driver {
   }
 
   /** Writes a signed record saying that this node stops, and waits as for any write. */
-  part(parting: Rest, acks: AckDemand): Promise<WriteAnswer> {
+  part(parting: Parting, acks: AckDemand): Promise<WriteAnswer> {
     return this.#write({ entries: [], precondition: null, acks, parting });
   }
 

@@ -16,7 +16,7 @@ it('ends once most of the others have its root, and have heard that it leaves', 
   world.roots = [OTHER, OURS, OURS, OTHER];
   await world.pass(200);
   expect(await left).toBeNull();
-  expect([world.said, world.ended]).toEqual([['left'], 1]);
+  expect([world.said, world.ended]).toEqual([['leaving', 'left'], 1]);
 });
 
 it('accepts other roots only from members that have caught up since it began to leave', async () => {

@@ -4,6 +4,7 @@
  * lattice it waits for most of its neighbours, because it sees no other roots.
  */
 import type { Clock } from '../ports.ts';
+import { needOf } from '../protocol/gossip/acks.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import type { Driver } from './driver.ts';
@@ -20,7 +21,7 @@ export interface LeavingModules {
 const LOOK_EVERY_MS = 100;
 /** Longest wait for the others, ms. A guess. */
 const HAND_OVER_MS = 30_000;
-/** Longest wait until most members know that this node has left, ms. */
+/** Longest wait for the members' acknowledgements, ms. */
 const TOLD_MS = 5_000;
 
 export class Leaving {
@@ -52,9 +53,10 @@ export class Leaving {
     const others = Math.min(counted - 1, activeView?.length ?? Infinity);
     if (others === 0) return 'No other member is known that could keep the data.';
     await driver.settled();
+    const majority = needOf('majority', others);
     const having = new Set<NodeId>();
     let lastSlot: number | null = null;
-    for (let waitedMs = 0; having.size <= others / 2; waitedMs += LOOK_EVERY_MS) {
+    for (let waitedMs = 0; having.size < majority; waitedMs += LOOK_EVERY_MS) {
       if (waitedMs >= HAND_OVER_MS)
         return `Only ${having.size} of ${others} other members have all its data.`;
       await this.#pause();
@@ -64,6 +66,11 @@ export class Leaving {
       for (const peer of core.peers())
         if (peer.root === root || peer.stableSlot > lastSlot) having.add(peer.id);
     }
+    // A root may be ahead of the disk. An acknowledgement waits for all earlier commits, and two majorities overlap.
+    const need = 1 + majority;
+    const stored = await driver.part('leaving', { need, timeoutMs: TOLD_MS });
+    if (!stored.ok)
+      return 'Too few members confirm that its data is on their disks; see /ready on each node.';
     const told = await driver.part('left', { need: 'majority', timeoutMs: TOLD_MS });
     return told.ok || told.reason === 'acks' ? null : 'Too few members can be reached.';
   }

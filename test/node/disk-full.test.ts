@@ -5,7 +5,8 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
+import { EXIT } from '../../node/errors.ts';
+import { environment, freePort, NodeProcess, startedNode, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
 const BUDGET_MS = 20_000;
@@ -24,16 +25,23 @@ describe('a node whose disk is full', () => {
     await Promise.all(nodes.splice(0).map((node) => node.close()));
   });
 
+  /** A small disk in the directory of this process; null: the test is skipped. */
+  function diskOf(owner: NodeProcess, size = DISK): string | null {
+    const disk = join(owner.directory, 'disk');
+    mkdirSync(disk);
+    if (!mount(disk, size)) {
+      process.stdout.write('SKIPPED: a full disk: mounting a tmpfs is not permitted here\n');
+      return null;
+    }
+    mounts.push(disk);
+    return disk;
+  }
+
   it('refuses writes with 507, still serves durable data, and accepts writes again when there is room', async () => {
     const node = new NodeProcess();
     nodes.push(node);
-    const disk = join(node.directory, 'disk');
-    mkdirSync(disk);
-    if (!mount(disk)) {
-      process.stdout.write('SKIPPED: a full disk: mounting a tmpfs is not permitted here\n');
-      return;
-    }
-    mounts.push(disk);
+    const disk = diskOf(node);
+    if (disk === null) return;
     const [port, peerPort] = [await freePort(), await freePort()];
     const url = `http://127.0.0.1:${port}`;
     const env = environment(port, { AETHEL_STATE_DIR: join(disk, 'state') });
@@ -105,16 +113,45 @@ describe('a node whose disk is full', () => {
     await until(async () => ((await entries(peerUrl)).get('room') === 'again' ? true : null), nodes);
   }, 120_000);
 
+  it('does not let a member leave while that member has the only copy on disk', async () => {
+    const command = new NodeProcess();
+    nodes.push(command);
+    const disk = diskOf(command);
+    if (disk === null) return;
+    const full = await startedNode(nodes, { AETHEL_STATE_DIR: join(disk, 'state') });
+    const leaver = await startedNode(nodes, { AETHEL_LATTICE_NODES: full.url });
+    const put = async (key: string, query = '') =>
+      (await talk(keyUrl(leaver.url, key) + query, 'PUT', { value: 1 })).status;
+    const leave = () => {
+      command.start({}, ['member', 'leave', '--at', leaver.url]);
+      return command.ended(3 * BUDGET_MS);
+    };
+    await until(async () => ((await put('met', '?w=2')) < 300 ? true : null), nodes);
+    fill(join(disk, 'ballast'), 0);
+    // One at a time: the full node then has the last one in memory only, and the same root.
+    let last = 0;
+    while (
+      (await talk(`${keyUrl(leaver.url, `big-${last}`)}?w=2&timeout_ms=2000`, 'PUT', { value: BIG }))
+        .status === 201
+    )
+      last += 1;
+
+    expect(await leave()).toBe(EXIT.refused);
+    expect(await put('stays')).toBe(201);
+
+    rmSync(join(disk, 'ballast'));
+    expect(await leave()).toBe(EXIT.ok);
+    full.node.kill('SIGKILL');
+    await full.node.ended(BUDGET_MS);
+    full.node.start(full.env);
+    expect((await until(async () => entries(full.url), nodes)).get(`big-${last}`)).toBe(BIG);
+  }, 120_000);
+
   it('accepts deletes when its own records have filled the disk, and writes afterwards', async () => {
     const node = new NodeProcess();
     nodes.push(node);
-    const disk = join(node.directory, 'disk');
-    mkdirSync(disk);
-    if (!mount(disk, '24m')) {
-      process.stdout.write('SKIPPED: a full disk: mounting a tmpfs is not permitted here\n');
-      return;
-    }
-    mounts.push(disk);
+    const disk = diskOf(node, '24m');
+    if (disk === null) return;
     const port = await freePort();
     const url = `http://127.0.0.1:${port}`;
     node.start(environment(port, { AETHEL_STATE_DIR: join(disk, 'state') }));
@@ -147,13 +184,8 @@ describe('a node whose disk is full', () => {
   it('refuses members’ records at the reserve, takes their deletes, and then fetches the rest', async () => {
     const [small, large] = [new NodeProcess(), new NodeProcess()];
     nodes.push(small, large);
-    const disk = join(small.directory, 'disk');
-    mkdirSync(disk);
-    if (!mount(disk, '24m')) {
-      process.stdout.write('SKIPPED: a full disk: mounting a tmpfs is not permitted here\n');
-      return;
-    }
-    mounts.push(disk);
+    const disk = diskOf(small, '24m');
+    if (disk === null) return;
     const [smallPort, largePort] = [await freePort(), await freePort()];
     const [smallUrl, largeUrl] = [`http://127.0.0.1:${smallPort}`, `http://127.0.0.1:${largePort}`];
     const reasons = async (url: string): Promise<string> =>
@@ -214,7 +246,7 @@ async function entries(url: string): Promise<ReadonlyMap<string, unknown>> {
   return found;
 }
 
-function mount(directory: string, size = DISK): boolean {
+function mount(directory: string, size: string): boolean {
   try {
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs', directory], { stdio: 'ignore' });
     return true;

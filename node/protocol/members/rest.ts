@@ -5,6 +5,7 @@
  *     key      \0aethel/<member>/rest
  *     value    {"version":1,"returns":true}      it rests
  *              {"version":1,"returns":false}     it has left
+ *              {"version":1}                     it wants to leave, and still runs (runtime/leaving.ts)
  *     none     it runs, or stopped without notice
  */
 import { isNodeId, type NodeId } from '../ids.ts';
@@ -13,14 +14,16 @@ import { partOf } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 export type Rest = 'rests' | 'left';
+export type Parting = Rest | 'leaving';
 
-const VALUES: Readonly<Record<Rest, string>> = {
+const VALUES: Readonly<Record<Parting, string>> = {
+  leaving: '{"version":1}',
   rests: '{"version":1,"returns":true}',
   left: '{"version":1,"returns":false}',
 };
 
 /** @param rest null: it runs again */
-export function restEntry(self: NodeId, rest: Rest | null): WriteEntry {
+export function restEntry(self: NodeId, rest: Parting | null): WriteEntry {
   return { key: `${partOf(self)}rest`, value: rest === null ? null : VALUES[rest] };
 }
 

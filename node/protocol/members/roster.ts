@@ -179,7 +179,7 @@ export class Roster {
     if (auditEnd !== undefined) return [auditEndEntry(this.#modules.self, auditEnd)];
     if (verdict !== undefined) return this.#register.entriesOf(verdict, this.#wasHeard());
     if (parting === undefined) return fromClient(entries);
-    this.#isParting = true;
+    this.#isParting ||= parting !== 'leaving';
     return [restEntry(this.#modules.self, parting)];
   }
 
