@@ -42,14 +42,25 @@ export class HeapGrowth {
    * @param records how many the step loads, stores or sends
    */
   stepped(records: number): void {
-    const { monotonicMs, memoryShare, setPercent } = this.#modules;
+    const { monotonicMs, memoryShare } = this.#modules;
     const { calmPercent, busyPercent, busyRecords, memoryShareMax, windowMs } = HEAP_GROWTH;
     const nowMs = monotonicMs();
     this.#records += records;
     const isBusy = this.#records >= busyRecords;
     if (!isBusy && nowMs - this.#sinceMs < windowMs) return;
-    const percent = isBusy && memoryShare() <= memoryShareMax ? busyPercent : calmPercent;
-    if (percent !== this.#percent) setPercent(percent);
+    this.#beginWindow(isBusy && memoryShare() <= memoryShareMax ? busyPercent : calmPercent, nowMs);
+  }
+
+  /**
+   * Call it after the records are loaded, before libp2p is. V8 accepts cached code only under the flags that it was
+   * compiled with, and the image's cache comes from an empty node.
+   */
+  reset(): void {
+    this.#beginWindow(HEAP_GROWTH.calmPercent, this.#modules.monotonicMs());
+  }
+
+  #beginWindow(percent: number, nowMs: number): void {
+    if (percent !== this.#percent) this.#modules.setPercent(percent);
     this.#percent = percent;
     this.#sinceMs = nowMs;
     this.#records = 0;

@@ -98,6 +98,7 @@ async function runNode(): Promise<void> {
   } catch (error) {
     return failLater(exitCodeOf(error), messageOf(error));
   }
+  heap.reset();
   optimiseLater();
 
   let isStopping = false;

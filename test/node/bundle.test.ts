@@ -2,11 +2,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { HEAP_GROWTH } from '../../node/heap-growth.ts';
 import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { environment, freePort, NodeProcess, startedNode } from '../support/node-process.ts';
+import { talk } from '../support/talk.ts';
 
 const BUDGET_MS = 30_000;
+const BATCH = 500;
 const SOURCES = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
 /** Loaded into the node: at a signal, it says which of two modules Node has loaded. */
 const PROBE = `
@@ -29,6 +32,32 @@ const PATHS = [
 ];
 
 const nodes = useClosables<NodeProcess>();
+
+it(
+  'can use the compile cache of an empty node, as in the image, when it starts with many records',
+  async () => {
+    const { node, env, url } = await startedNode(nodes, {
+      NODE_COMPILE_CACHE: newDirectory(),
+      AETHEL_P2P_ENABLED: 'true',
+      AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${await freePort()}`,
+    });
+    await node.says('LATTICE READY', BUDGET_MS);
+    for (let from = 0; from < 3 * HEAP_GROWTH.busyRecords; from += BATCH) {
+      const entries = Array.from({ length: BATCH }, (_, n) => ({ key: `k${from + n}`, value: 1 }));
+      expect((await talk(`${url}/api/lattice/state`, 'POST', { entries })).status).toBe(200);
+    }
+    node.kill('SIGTERM');
+    await node.ended(BUDGET_MS);
+
+    const again = new NodeProcess();
+    nodes.push(again);
+    again.start({ ...env, NODE_DEBUG_NATIVE: 'COMPILE_CACHE' });
+    await again.says('LATTICE READY', BUDGET_MS);
+
+    expect(new Set(again.output.match(/was (accepted|rejected)/g))).toEqual(new Set(['was accepted']));
+  },
+  3 * BUDGET_MS,
+);
 
 it(
   'starts both lungs without loading undici',
