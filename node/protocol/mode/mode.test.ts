@@ -40,7 +40,16 @@ describe('the mode table', () => {
 });
 
 describe('hysteresis', () => {
-  const http: ModeState = { ...INITIAL_MODE, mode: 'HTTP' };
+  const http: ModeState = { ...INITIAL_MODE, mode: 'HTTP', hasCarried: true };
+
+  it('begins only when P2P was lost once, whichever lung connects first after a start', () => {
+    let state = INITIAL_MODE;
+    const modes = [0, 1, 0, 1].map((p2pReached, now) => {
+      state = nextMode(state, { p2pReached, httpReached: 1 }, now, OPTIONS).state;
+      return state.mode;
+    });
+    expect(modes).toEqual(['HTTP', 'P2P', 'HTTP', 'HTTP']);
+  });
 
   it('comes back to P2P only after gossip has reached somebody for long enough', () => {
     const first = nextMode(http, { p2pReached: 1, httpReached: 1 }, 1_000, OPTIONS);

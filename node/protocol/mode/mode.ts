@@ -7,8 +7,9 @@
  *
  * Leaving P2P is immediate. Coming back takes `returnAfterMs` during which gossip reaches somebody without a break, so
  * that a flapping lung does not make the mode flap. That wait doubles each time P2P is lost again soon, as in route
- * flap damping (RFC 2439). From NONE the first evidence counts at once. If an operator forces a lung that reaches
- * nobody, the mode is NONE.
+ * flap damping (RFC 2439). From NONE the first evidence counts at once, and so does the first gossip after a start:
+ * HTTP usually connects earlier, which says nothing against P2P. If an operator forces a lung that reaches nobody, the
+ * mode is NONE.
  */
 import type { SyncMode } from '../events.ts';
 import type { ModeOptions } from './knobs.ts';
@@ -27,6 +28,8 @@ export interface ModeState {
   readonly p2pSince: number | null;
   /** since when the mode is P2P, ms; null when it is not */
   readonly carriedSince: number | null;
+  /** whether the mode has been P2P since the start */
+  readonly hasCarried: boolean;
   /** times in a row that P2P was lost before it had worked for `steadyMs` */
   readonly flaps: number;
 }
@@ -36,6 +39,7 @@ export const INITIAL_MODE: ModeState = {
   forced: null,
   p2pSince: null,
   carriedSince: null,
+  hasCarried: false,
   flaps: 0,
 };
 
@@ -56,9 +60,10 @@ export function nextMode(
   const mode = decide({ ...state, p2pSince }, evidence, now, options);
   // seam: carried-since
   const carriedSince = mode === 'P2P' ? (state.carriedSince ?? now) : null;
+  const hasCarried = state.hasCarried || mode === 'P2P';
   const flaps = flapsAfter(state, mode, now, options);
   return {
-    state: { mode, forced: state.forced, p2pSince, carriedSince, flaps },
+    state: { mode, forced: state.forced, p2pSince, carriedSince, hasCarried, flaps },
     reason: mode === state.mode ? null : reasonFor(mode, state.forced, evidence),
   };
 }
@@ -102,6 +107,7 @@ function returnAfter(flaps: number, { returnAfterMs, returnMaxMs }: ModeOptions)
 
 function decide(state: ModeState, evidence: ModeEvidence, now: number, options: ModeOptions): SyncMode {
   const destination = destinationOf(state.forced, evidence);
+  if (!state.hasCarried) return destination;
   const isReturning =
     state.forced === null && destination === 'P2P' && state.mode === 'HTTP' && evidence.httpReached > 0;
   // seam: wait-before-return
