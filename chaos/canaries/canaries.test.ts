@@ -1,6 +1,9 @@
+import { newDirectory } from '../../test/support/directory.ts';
 import { SCENARIOS } from '../scenarios/index.ts';
 import { CANARIES } from './canaries.ts';
+import { hunt } from './hunt.ts';
 import { edited } from './seams.ts';
+import { renderHunt } from './text.ts';
 
 const BY_NAME = CANARIES.map((canary) => [canary.name, canary] as const);
 
@@ -18,6 +21,21 @@ it('there are ten at least, and no two of one name', () => {
   expect(CANARIES.length).toBeGreaterThanOrEqual(10);
   expect(new Set(CANARIES.map(({ name }) => name)).size).toBe(CANARIES.length);
 });
+
+it('an interrupted hunt counts no run that did not end, and says what is left', async () => {
+  const interrupt = new AbortController();
+  const found = await hunt({
+    canaries: CANARIES.slice(0, 2),
+    nodes: 3,
+    seed: 1,
+    resultsIn: newDirectory(),
+    signal: interrupt.signal,
+    progress: () => interrupt.abort(),
+    ended: () => {},
+  });
+  expect(found.outcomes).toEqual([]);
+  expect(renderHunt(found)).toContain('0 of 0 caught; interrupted, 2 not tried');
+}, 60_000);
 
 describe('an edit at a seam', () => {
   const source =

@@ -37,6 +37,8 @@ export interface Outcome {
 
 export interface Hunt {
   readonly outcomes: readonly Outcome[];
+  /** how many canaries have no outcome, because the hunt was interrupted */
+  readonly untried: number;
   readonly directory: string;
 }
 
@@ -47,6 +49,8 @@ export async function hunt(options: HuntOptions): Promise<Hunt> {
   const scenarios = [...new Set(options.canaries.map(({ scenario }) => scenario))];
   const outcomes: Outcome[] = [];
   const take = (outcome: Outcome): void => {
+    // An interrupted run says nothing about its canary.
+    if (outcome.verdict === 'interrupted') return;
     outcomes.push(outcome);
     options.ended(outcome);
     writeJson(directory, FILES.results, { outcomes });
@@ -70,7 +74,8 @@ export async function hunt(options: HuntOptions): Promise<Hunt> {
       results.verdict === 'fail' && outcome.failed.some((name) => canary.caughtBy.includes(name));
     take({ ...outcome, canary: canary.name, isRight: isCaught });
   }
-  return { outcomes, directory };
+  const untried = options.canaries.length - outcomes.filter(({ canary }) => canary !== null).length;
+  return { outcomes, untried, directory };
 }
 
 async function play(

@@ -20,7 +20,7 @@ export function renderOutcome({
 }
 
 /** Which sabotaged nodes were caught, and by which checkers. */
-export function renderHunt({ outcomes, directory }: Hunt): string {
+export function renderHunt({ outcomes, untried, directory }: Hunt): string {
   const canaries = outcomes.filter(({ canary }) => canary !== null);
   const caught = canaries.filter(({ isRight }) => isRight).length;
   const lines = [
@@ -35,7 +35,7 @@ export function renderHunt({ outcomes, directory }: Hunt): string {
       ]),
     ),
     `report: ${directory}`,
-    `mutation score: ${caught} of ${canaries.length} caught`,
+    `mutation score: ${caught} of ${canaries.length} caught${untried > 0 ? `; interrupted, ${untried} not tried` : ''}`,
   ];
   return `${lines.join('\n')}\n`;
 }
