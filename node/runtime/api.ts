@@ -148,7 +148,7 @@ export class Api implements LatticeApi {
   watch(prefix: string, cursor: string | null, wake: () => void): Watcher {
     this.#modules.healing.assertOver();
     // A watcher sees only what is durable, so deferred records are committed now.
-    void this.#modules.driver.settled();
+    this.#modules.driver.hurry();
     return new Watcher({ changes: this.#modules.changes, listing: this.#listing }, prefix, cursor, wake);
   }
 

@@ -543,6 +543,14 @@ describe('gossiped records', () => {
       'a heartbeat, which names their root',
       ({ driver }) => driver.dispatch({ type: 'timer', timer: 'beat' }),
     ],
+    [
+      'a poll, which names their root',
+      ({ driver }) => {
+        linkPeer(driver);
+        driver.dispatch({ type: 'timer', timer: `poll:${peer}` });
+      },
+    ],
+    ['a caller in a hurry', ({ driver }) => driver.hurry()],
     ['a stop', ({ driver }) => driver.stop(1_000)],
     [
       'an author that wants an acknowledgement',

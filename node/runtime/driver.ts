@@ -177,6 +177,11 @@ export class Driver {
     return this.#committer.settled();
   }
 
+  /** See `Committer.hurry`. */
+  hurry(): void {
+    this.#committer.hurry();
+  }
+
   /** See `Committer.eventuallySettled`. */
   eventuallySettled(): boolean | Promise<boolean> {
     return this.#committer.eventuallySettled();
