@@ -41,6 +41,29 @@ it.each([
   await expect(read()).rejects.toThrow('slower than the writers');
 });
 
+it.each(['succeeds', 'fails'])('holds a record back during its commit, which %s', async (outcome) => {
+  const { keeper, backup, write } = await nodeWith(100);
+  const commit = Promise.withResolvers<void>();
+  await backup.next();
+  keeper.keep = () => commit.promise;
+  const writing = write(['unsafe']);
+  await new Promise(setImmediate);
+  let text = '';
+  const reading = (async () => {
+    for await (const piece of backup) text += Buffer.from(piece).toString('latin1');
+  })();
+  for (let turns = 0; turns < 100; turns += 1) await new Promise(setImmediate);
+  expect(text).not.toContain('unsafe');
+
+  if (outcome === 'succeeds') commit.resolve();
+  else commit.reject(new Error('disk full'));
+
+  const [{ status }] = await Promise.allSettled([reading, writing]);
+  expect([status, text.includes('unsafe')]).toEqual(
+    outcome === 'succeeds' ? ['fulfilled', true] : ['rejected', false],
+  );
+});
+
 async function nodeWith(keys: number) {
   const identity = testIdentity(1);
   const core = new Core(
@@ -68,5 +91,5 @@ async function nodeWith(keys: number) {
     );
   for (let i = 0; i < keys; i += 100) await write(Array.from({ length: 100 }, (_, n) => `old/${i + n}`));
   const modules = { driver, state: core.state, identity, clock: { after: soon } };
-  return { core, write, backup: writeBackup(modules, new Map(), KNOBS) };
+  return { core, keeper, write, backup: writeBackup(modules, new Map(), KNOBS) };
 }

@@ -41,6 +41,8 @@ export const BACKUP_KNOBS = {
    * the same keys never reach `waitingKeys`. A guess; raising it lets a backup outlast longer bursts.
    */
   stalledPages: 2_000,
+  /** Pages that may wait for a commit, about 8 MB. A guess; with too few, a backup cannot overtake batch writers. */
+  heldPages: 64,
 };
 
 /**
@@ -50,9 +52,37 @@ export const BACKUP_KNOBS = {
  * @throws when the node cannot complete the backup
  */
 export async function* writeBackup(
-  { driver, state, identity, clock }: BackupModules,
+  modules: BackupModules,
   held: Held,
   knobs = BACKUP_KNOBS,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const { driver } = modules;
+  // No record leaves before it is durable: after a crash, this node might sign another one with its sequence (ADR 2).
+  const waiting: HeldPage[] = [];
+  const durable = async ({ bytes, settled }: HeldPage): Promise<Uint8Array> => {
+    if (!(await settled)) throw driver.failure ?? new Error('the store refuses records');
+    return bytes;
+  };
+  for await (const bytes of pagesOf(modules, held, knobs)) {
+    const page: HeldPage = { bytes, settled: driver.settled() };
+    void Promise.resolve(page.settled).then((isDurable) => (page.settled = isDurable));
+    waiting.push(page);
+    while (typeof waiting[0]?.settled === 'boolean' || waiting.length > knobs.heldPages)
+      yield* waiting.splice(0, 1).map(durable);
+  }
+  for (const page of waiting) yield durable(page);
+}
+
+interface HeldPage {
+  readonly bytes: Uint8Array;
+  /** whether its records became durable; a promise while that is unknown */
+  settled: boolean | Promise<boolean>;
+}
+
+async function* pagesOf(
+  { driver, state, identity, clock }: BackupModules,
+  held: Held,
+  knobs: typeof BACKUP_KNOBS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const writer = new BackupWriter();
   const changed = new Set<string>();
@@ -98,8 +128,6 @@ export async function* writeBackup(
     const { size, root, log } = { size: state.size(), root: state.root(), log: state.log.end };
     const note = writeStateNote({ size, root, timestamp: driver.now().wallMs, log }, identity);
     parts.push(writer.end(note));
-    // A complete backup must not contain anything that a crash could undo.
-    if (!(await driver.settled())) throw driver.failure ?? new Error('the store refuses records');
     yield Buffer.concat(parts);
   } finally {
     unsubscribe();
