@@ -326,6 +326,16 @@ export class HttpProblem extends Error {
     return statusOf(this.slug);
   }
 
+  /** The same problem with further headers. */
+  withHeaders(more: Readonly<Record<string, string>>): HttpProblem {
+    const headers = { ...this.headers, ...more };
+    return new HttpProblem(this.slug, this.message, {
+      headers,
+      extra: this.#extra,
+      extraText: this.#extraText,
+    });
+  }
+
   body(): Problem {
     return {
       success: false,

@@ -41,7 +41,7 @@ interface Kept {
 
 /** A string of RFC 8941, or the same without quotes, as many clients send it. */
 const KEY = /^(?:"([\x21\x23-\x5b\x5d-\x7e]{1,255})"|([\x21\x23-\x5b\x5d-\x7e]{1,255}))$/;
-const REPLAYED: Headers = { 'Idempotency-Replayed': 'true' };
+const REPLAYED = { 'Idempotency-Replayed': 'true' };
 
 export class Replays {
   readonly #options: ReplaysOptions;
@@ -67,7 +67,9 @@ export class Replays {
     const before = this.#find(key);
     if (before !== undefined) {
       if (before.fingerprint !== fingerprint) throw reused();
-      const reply = await before.reply;
+      const reply = await before.reply.catch((error: unknown) => {
+        throw isWritten(error) ? error.withHeaders(REPLAYED) : error;
+      });
       return { ...reply, headers: { ...reply.headers, ...REPLAYED } };
     }
     const kept: Kept = { fingerprint, since: performance.now(), reply: act(), bytes: key.length };
@@ -136,7 +138,7 @@ function fingerprintOf({ method, url, headers }: IncomingMessage, content: strin
 }
 
 /** 504: the write is durable here, but fewer members acknowledged it than the client asked for. */
-function isWritten(error: unknown): boolean {
+function isWritten(error: unknown): error is HttpProblem {
   return error instanceof HttpProblem && error.slug === 'too-few-acks';
 }
 

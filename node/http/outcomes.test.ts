@@ -115,7 +115,10 @@ describe('an Idempotency-Key', () => {
     lattice.outcome = { ok: false, reason: 'acks', acks: 1, need: 2 };
     expect((await send('PUT', KEY, put(1, once))).status).toBe(504);
     lattice.outcome = null;
-    expect((await send('PUT', KEY, put(1, once))).status).toBe(504);
+    expect(await send('PUT', KEY, put(1, once))).toMatchObject({
+      status: 504,
+      headers: { 'idempotency-replayed': 'true' },
+    });
     expect(lattice.demands).toHaveLength(2);
   });
 
