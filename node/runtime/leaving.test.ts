@@ -29,6 +29,17 @@ it('accepts other roots only from members that have caught up since it began to 
   expect(await left).toBeNull();
 });
 
+it('counts only the acknowledgements of members that have its data', async () => {
+  const world = worldOf([OURS, OURS, OTHER]);
+  world.signers = [1, 2];
+  const left = world.leaving.leave();
+  await world.pass(1_000);
+  expect(world.said).not.toContain('left');
+  world.signers = [0, 2];
+  await world.pass(300);
+  expect(await left).toBeNull();
+});
+
 it.each([
   ['nobody else is there', [], true, /No other member/],
   ['the others do not get its data', [OURS, OTHER], true, /Only 1 of 2/],
@@ -46,6 +57,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
   const world = {
     roots,
     stableSlot: LAST_SLOT,
+    signers: [...roots.keys()],
     said: [] as string[],
     ended: 0,
     leaving: null as unknown as Leaving,
@@ -64,7 +76,11 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
       settled: () => true,
       part: async (rest: string) => {
         world.said.push(rest);
-        return answer as WriteAnswer;
+        const signatures = world.signers.map((i) => ({
+          member: `${i}` as NodeId,
+          signature: new Uint8Array(),
+        }));
+        return { ...answer, acknowledgements: [{ records: [], signatures }] } as WriteAnswer;
       },
     },
     core: {

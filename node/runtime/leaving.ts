@@ -23,6 +23,7 @@ const LOOK_EVERY_MS = 100;
 const HAND_OVER_MS = 30_000;
 /** Longest wait for the members' acknowledgements, ms. */
 const TOLD_MS = 5_000;
+const UNCONFIRMED = 'Too few members confirm that its data is on their disks; see /ready on each node.';
 
 export class Leaving {
   readonly #modules: LeavingModules;
@@ -48,31 +49,50 @@ export class Leaving {
   }
 
   async #handOver(): Promise<string | null> {
-    const { driver, core } = this.#modules;
+    const { driver, core, clock } = this.#modules;
     const { counted, activeView } = core.members();
     const others = Math.min(counted - 1, activeView?.length ?? Infinity);
     if (others === 0) return 'No other member is known that could keep the data.';
     await driver.settled();
     const majority = needOf('majority', others);
-    const having = new Set<NodeId>();
+    const giveUpAt = clock.monotonicMs() + HAND_OVER_MS;
+    const [having, storing] = [new Set<NodeId>(), new Set<NodeId>()];
     let lastSlot: number | null = null;
-    for (let waitedMs = 0; having.size < majority; waitedMs += LOOK_EVERY_MS) {
-      if (waitedMs >= HAND_OVER_MS)
-        return `Only ${having.size} of ${others} other members have all its data.`;
+    while (storing.size < majority) {
+      if (clock.monotonicMs() >= giveUpAt)
+        return having.size < majority
+          ? `Only ${having.size} of ${others} other members have all its data.`
+          : UNCONFIRMED;
       await this.#pause();
       const root = core.state.root();
       lastSlot ??= core.state.lastSlot;
       // While the others take writes, roots are never equal. Only a later slot shows that the member's report is new.
       for (const peer of core.peers())
         if (peer.root === root || peer.stableSlot > lastSlot) having.add(peer.id);
+      if (having.size < majority) continue;
+      const flushed = await this.#flush(majority);
+      if (flushed === null) return UNCONFIRMED;
+      for (const id of flushed) if (having.has(id)) storing.add(id);
     }
-    // A root may be ahead of the disk. An acknowledgement waits for all earlier commits, and two majorities overlap.
-    const need = 1 + majority;
-    const stored = await driver.part('leaving', { need, timeoutMs: TOLD_MS });
-    if (!stored.ok)
-      return 'Too few members confirm that its data is on their disks; see /ready on each node.';
     const told = await driver.part('left', { need: 'majority', timeoutMs: TOLD_MS });
     return told.ok || told.reason === 'acks' ? null : 'Too few members can be reached.';
+  }
+
+  /**
+   * A member's root may be ahead of its disk. Its acknowledgement of one more write waits for all earlier commits.
+   *
+   * @returns who signed; null: fewer than `others` did
+   */
+  async #flush(others: number): Promise<readonly NodeId[] | null> {
+    const answer = await this.#modules.driver.part('leaving', {
+      need: 1 + others,
+      timeoutMs: TOLD_MS,
+      withSignatures: true,
+    });
+    if (!answer.ok) return null;
+    return (answer.acknowledgements ?? []).flatMap(({ signatures }) =>
+      signatures.map(({ member }) => member),
+    );
   }
 
   #pause(): Promise<void> {

@@ -30,7 +30,9 @@ itInFull.each([
     world.runTo(world.now + LOAD_MS);
     const { core } = leaver;
     const clock = new HandClock();
-    const told = { ok: true, written: [], acks: 3, root: core.state.root() } as const;
+    const signatures = others.map(({ id }) => ({ member: id, signature: new Uint8Array() }));
+    const acknowledgements = [{ records: [], signatures }];
+    const told = { ok: true, written: [], acks: 3, acknowledgements, root: core.state.root() } as const;
     const driver = { settled: () => true, part: async () => told };
     const outcomes: (string | null)[] = [];
 
