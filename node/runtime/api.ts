@@ -93,7 +93,25 @@ export class Api implements LatticeApi {
       surroundings.storeFailure() ??
       (leaving.isUnderWay ? new NodeStoppingError({ mayBeWritten: false }) : null);
     if (refusal !== null) return Promise.reject(refusal);
+    if (typeof acks?.need === 'string' && this.#hasYetToJoin())
+      return Promise.resolve({
+        ok: false,
+        reason: 'members',
+        reachable: 1,
+        need: 2,
+        root: driver.durableState.root,
+      });
     return reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
+  }
+
+  /** The node has addresses of others, but has never met one. It would take itself for the whole cluster. */
+  #hasYetToJoin(): boolean {
+    const { core, identity, surroundings } = this.#modules;
+    const { vector } = core.state;
+    // Members admit each other with records, so the vector also remembers those that have left.
+    if (vector.authorCount > Number(vector.rangesOf(identity.id) > 0) || core.members().counted > 1)
+      return false;
+    return surroundings.httpUrls().length + surroundings.p2p().bootstrapPeers.length > 0;
   }
 
   read(

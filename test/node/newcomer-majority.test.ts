@@ -1,0 +1,36 @@
+/** A new node must not take itself for the whole cluster just because it has met nobody yet (ADR 28). */
+import { useClosables } from '../support/closables.ts';
+import { environment, freePort, NodeProcess, startedNode, until } from '../support/node-process.ts';
+import { keyUrl, talk } from '../support/talk.ts';
+
+const nodes = useClosables<NodeProcess>();
+
+it('refuses w=majority and w=all until it has met a member, but not after all others have left', async () => {
+  const port = await freePort();
+  const otherUrl = `http://127.0.0.1:${port}`;
+  const { url } = await startedNode(nodes, { AETHEL_LATTICE_NODES: otherUrl });
+  const put = (w: string) => talk(`${keyUrl(url, w)}?w=${w}`, 'PUT', { value: 1 });
+  const untilAcks = (acks: number) =>
+    until(async () => {
+      const { status, body } = await put('majority');
+      return status < 300 && body['acks'] === acks ? true : null;
+    }, nodes);
+
+  expect((await put('1')).status).toBe(201);
+  for (const w of ['majority', 'all']) {
+    expect(await put(w)).toMatchObject({ status: 503, body: { accepted: false, reachable: 1, need: 2 } });
+    expect((await talk(keyUrl(url, w))).status).toBe(404);
+  }
+
+  const other = new NodeProcess();
+  nodes.push(other);
+  other.start(environment(port, { AETHEL_LATTICE_NODES: url }));
+  await untilAcks(2);
+
+  await until(
+    async () =>
+      (await talk(`${otherUrl}/api/lattice/members/leave`, 'POST', {})).status === 200 ? true : null,
+    nodes,
+  );
+  await untilAcks(1);
+}, 90_000);
