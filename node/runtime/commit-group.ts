@@ -34,6 +34,8 @@ export class CommitGroup {
   #bytes = 0;
   /** in the order of the steps */
   held: HeldEffect[] = [];
+  /** the writes with `w=` whose records are in this group; the core answers them in a later step */
+  readonly requests = new Set<number>();
   /** called at the end of the commit */
   waiting: ((isDurable: boolean) => void)[] = [];
 

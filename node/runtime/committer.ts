@@ -157,6 +157,7 @@ export class Committer {
     }
     try {
       this.#modules.step(writes);
+      for (const { request, acks } of writes) if (acks !== null) this.#gathering?.requests.add(request);
     } catch (error) {
       // A core that throws is broken and ends the process. The failure belongs to the group, not to the write that
       // triggered it.
@@ -216,6 +217,13 @@ export class Committer {
     if (group === null) this.#modules.perform(effect);
     else if (this.#failure !== null && effect.type !== 'reply') this.#modules.performDurable(effect);
     else group.held.push(effect);
+  }
+
+  /** Answers a write of an earlier step once its own commit is durable. Later commits may stall or fail. */
+  releaseLate(reply: Extract<HeldEffect, { readonly type: 'reply' }>): void {
+    const group = this.#groups().find(({ requests }) => requests.has(reply.request));
+    if (group === undefined) this.#modules.perform(reply);
+    else group.held.push(reply);
   }
 
   /**
@@ -279,7 +287,7 @@ export class Committer {
       this.#gathering = null;
       const stepped = this.#stepped;
       this.#stepped = 0;
-      const hasWriters = group.held.some(({ type }) => type === 'reply');
+      const hasWriters = group.requests.size > 0 || group.held.some(({ type }) => type === 'reply');
       // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
       const committed = this.#commit(group, this.#knowledge.next(this.#modules.core.knowledge()));
       // Only writers need this root. In back-to-back commits, as during a snapshot, computing it would take longer
@@ -368,6 +376,7 @@ export class Committer {
       const { held, waiting } = group;
       group.held = held.filter(({ type }) => type === 'publish');
       group.waiting = [];
+      for (const request of group.requests) this.#modules.refuse(request, failure);
       for (const effect of held) {
         if (effect.type === 'reply') this.#modules.refuse(effect.request, failure);
         else if (effect.type !== 'publish') this.#modules.performDurable(effect);

@@ -5,13 +5,14 @@ import type { Clock, Keeper, KeptBatch, Lung, LungEffect, Storage } from '../por
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import type { Digest } from '../protocol/ids.ts';
+import { ackStatement } from '../protocol/state/acknowledgement.ts';
 import { decodeKnowledge, encodeKnowledge } from '../protocol/state/knowledge.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { sealOf, verifyRecord, type VerifiedRecord } from '../protocol/state/record.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { decodeRequest } from '../protocol/sync/codec.ts';
-import type { SyncReply, SyncRequest } from '../protocol/sync/messages.ts';
+import { recordsOf as offeredIn, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
 import { COMMITTER_DEFAULTS } from './committer.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 import { Reads } from './reads.ts';
@@ -381,10 +382,20 @@ describe('the driver', () => {
       ask({ type: 'compare', root, subtrees: [{ prefix: '', digest: '0'.repeat(64) as Digest }] });
       ask({ type: 'delta', root, vector: new VersionVector(), after: null, bytesMax: 1_000, records: [] });
       expect(answers).toMatchObject([
-        { type: 'transferred', records: [] },
+        { type: 'transferred', root: driver.durableState.root, records: [] },
         { type: 'refused', reason: 'not_durable' },
-        { type: 'missing', records: [], vector: new VersionVector() },
+        { type: 'missing', root: driver.durableState.root, records: [], vector: new VersionVector() },
       ]);
+    });
+
+    it('names the root of the disk in heartbeats', async () => {
+      const { driver, core, sent } = await failing();
+      driver.dispatch({ type: 'lung', lung: 'p2p', state: 'up', reason: 'test' });
+      driver.dispatch({ type: 'link', peer: testIdentity(2).id, lung: 'p2p', state: 'up', reason: 'test' });
+      driver.dispatch({ type: 'timer', timer: 'beat' });
+      const { root } = driver.durableState;
+      expect(root).not.toBe(core.state.root());
+      expect(sent.findLast(({ type }) => type === 'beat')).toMatchObject({ beacon: { root, vector: null } });
     });
 
     it('never tells a member that its record is durable here', async () => {
@@ -498,6 +509,66 @@ describe('the driver', () => {
       ok: false,
       reason: 'invalid',
     });
+  });
+});
+
+describe('a write that waits for a member', () => {
+  const TIMEOUT_MS = 15_000;
+
+  /** Its commit is under way, and the next one is waiting. */
+  async function writing() {
+    const made = make();
+    const { driver, core, store } = made;
+    linkPeer(driver);
+    const told: unknown[] = [];
+    const tell = (outcome: unknown): void => void told.push(outcome);
+    driver.write([{ key: 'k', value: '1' }], null, { need: 2, timeoutMs: TIMEOUT_MS }).then(tell, tell);
+    await store.asked(1);
+    const root = core.state.root();
+    const author = testIdentity(2);
+    driver.dispatch({
+      type: 'asking',
+      peer: author.id,
+      lung: 'http',
+      records: [testRecord({ author, key: 'l' })],
+    });
+    return { ...made, told, root };
+  }
+
+  it('is answered during a later commit, with a root that includes it', async () => {
+    const { driver, store, sent, told, root } = await writing();
+    store.finish();
+    await store.asked(2);
+    for (const { peer, exchange, bytes } of sent.filter((effect) => effect.type === 'ask')) {
+      const acknowledgement = testIdentity(2).sign(ackStatement(peer, offeredIn(decodeRequest(bytes))));
+      const taken = { root, answered: 0, refused: 0, covered: [], records: [], acknowledgement };
+      driver.dispatch({
+        type: 'answered',
+        peer,
+        lung: 'http',
+        exchange,
+        message: { type: 'transferred', ...taken },
+      });
+    }
+    await turn();
+    expect(told).toMatchObject([{ ok: true, acks: 2, root }]);
+  });
+
+  it('is not reported as accepted before its own commit ends, although it has timed out', async () => {
+    const { store, fire, told } = await writing();
+    await fire(TIMEOUT_MS);
+    await turn();
+    expect(told).toEqual([]);
+    store.finish();
+    await turn();
+    expect(told).toMatchObject([{ ok: false, reason: 'acks' }]);
+  });
+
+  it('is refused as soon as its own commit fails', async () => {
+    const { store, told } = await writing();
+    store.fail(new Error('disk full'));
+    await turn();
+    expect(told).toEqual([new Error('disk full')]);
   });
 });
 
@@ -713,7 +784,7 @@ function make(options: MakeOptions = {}) {
       logger: quiet,
       isWatched,
       emit: () => {},
-      lungs: { http: lung },
+      lungs: { http: lung, p2p: lung },
       stepped: (seconds, records) => {
         steps += 1;
         stepped?.(seconds, records);

@@ -32,7 +32,7 @@ import {
   type CommitterOptions,
   type RootAndSize,
 } from './committer.ts';
-import { seenOf, withoutUndurable, type Seen, type Telling } from './durable-view.ts';
+import { seenOf, withoutUndurable, withRoot, type Seen, type Telling } from './durable-view.ts';
 import { Pending } from './pending.ts';
 
 export interface DriverModules {
@@ -268,6 +268,7 @@ export class Driver {
           cause.type === 'gossip' && this.#modules.isWatched?.() !== true,
         );
       case 'reply':
+        return cause.type === 'write' ? this.#committer.release(effect) : this.#committer.releaseLate(effect);
       case 'publish':
       case 'acknowledge':
       case 'relay':
@@ -277,10 +278,10 @@ export class Driver {
       case 'beat': {
         // Members take a heartbeat's root as stored, so it may be ahead of the disk by one commit only.
         this.#committer.hurry();
-        const { beacon } = effect;
+        if (this.failure === null) return this.#lung('p2p', effect);
         // While the store refuses commits we may not claim to have seen anything.
-        const isClaim = this.failure !== null && beacon.vector !== null;
-        return this.#lung('p2p', isClaim ? { ...effect, beacon: { ...beacon, vector: null } } : effect);
+        const beacon = { ...effect.beacon, root: this.durableState.root, vector: null };
+        return this.#lung('p2p', { ...effect, beacon });
       }
       case 'view':
         return this.#lung('p2p', effect);
@@ -328,7 +329,7 @@ export class Driver {
     if (effect.type === 'acknowledge' || effect.type === 'relay') return;
     if (effect.type === 'answer' && this.#offers.has(effect.exchange))
       return this.#answer(effect.exchange, null);
-    const told = withoutUndurable(effect, this.#committer.undurable());
+    const told = withoutUndurable(withRoot(effect, this.durableState.root), this.#committer.undurable());
     if (told !== null) this.#tell(told);
     else if (effect.type === 'ask') this.#unasked(effect, 'not_durable');
   }

@@ -5,7 +5,7 @@
  * replaced.
  */
 import type { Effect } from '../protocol/border.ts';
-import type { RecordId } from '../protocol/ids.ts';
+import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { versionOf, viewOf, type KeyView } from '../protocol/state/key-view.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
@@ -24,6 +24,13 @@ export function seenOf(key: string, live: readonly SignedRecord[]): Seen {
 
 /** Effects that carry records, or wait for them. */
 export type Telling = Extract<Effect, { readonly type: 'publish' | 'ask' | 'answer' }>;
+
+/** The effect with the root that the disk has. From an equal root, a member concludes that its records are stored. */
+export function withRoot(effect: Telling, root: Digest): Telling {
+  if (effect.type === 'ask') return { ...effect, message: { ...effect.message, root } };
+  if (effect.type === 'publish' || effect.message.type === 'refused') return effect;
+  return { ...effect, message: { ...effect.message, root } };
+}
 
 /** The effect without the records that are not durable; null when nothing is left to tell. */
 export function withoutUndurable(effect: Telling, undurable: ReadonlySet<RecordId>): Telling | null {
