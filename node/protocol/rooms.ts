@@ -258,7 +258,9 @@ function followersIn(
       if (from === 'dead') exchanges.renew(id, lung);
       // A session over a suspect lung is given up if the other lung is usable; otherwise it may still finish.
       const better = to === 'alive' ? null : contact.reach.lungFor(id);
-      if (to === 'dead' || (better !== null && better !== lung)) reconciler.giveUp(id, lung, 'lung_in_doubt');
+      const hasBetter = better !== null && better !== lung;
+      if (to === 'dead' || hasBetter) reconciler.giveUp(id, lung, 'lung_in_doubt');
+      if (hasBetter && exchanges.abandonAck(id, lung)) gossip.askAgain(id, 'abandoned');
       reconciler.startOver(id);
     },
     unassisted: (id) => rooms().gossip.stopPushing(id),

@@ -1,7 +1,10 @@
 /**
  * Direct requests to members whose acknowledgement did not arrive through gossip. A request carries the records. Each
  * member has a lane: a queue of the writes' records, with one request in flight. A lane pauses after a failure, so a
- * member that refuses costs only an occasional request.
+ * member that fails costs only an occasional request.
+ *
+ * A member acknowledges a request only if it takes all records. After a refusal, the writes of that request are sent
+ * one by one. Those that are refused again move to a second queue, so that a full member still acknowledges deletes.
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -14,20 +17,31 @@ export interface AckFreight {
   readonly mayPush: (record: SignedRecord) => boolean;
 }
 
+/** `refused`: the member did not take some records. `abandoned`: the other lung is better now, so there is no pause. */
+export type AckFailure = 'unanswered' | 'refused' | 'abandoned';
+
 interface Asked {
   readonly record: SignedRecord;
   /** the write whose last record this is; null for a write's earlier records */
   readonly completes: number | null;
+  /** it was in a request with a refused record */
+  isSuspect: boolean;
 }
 
-interface Lane {
-  waiting: Asked[];
-  underWay: readonly Asked[] | null;
-  /** queued since the last sweep */
-  unsweptBytes: number;
+/** The unacknowledged records of a write are always in one queue, in order. */
+interface Queue {
+  asked: Asked[];
   notBefore: number;
   /** the next pause, ms */
   restMs: number;
+}
+
+interface Lane {
+  readonly fresh: Queue;
+  readonly refused: Queue;
+  underWay: { readonly asked: readonly Asked[]; readonly from: Queue } | null;
+  /** queued since the last sweep */
+  unsweptBytes: number;
 }
 
 export class AckQuestions {
@@ -45,9 +59,14 @@ export class AckQuestions {
   offer(member: NodeId, request: number, records: readonly SignedRecord[]): void {
     const lane = this.#lane(member);
     if (lane.unsweptBytes > this.#options.sweepBytes) this.#sweep(lane);
-    if (lane.waiting.length + records.length > this.#options.waitingMax) return;
+    if (lane.fresh.asked.length + lane.refused.asked.length + records.length > this.#options.waitingMax)
+      return;
     records.forEach((record, i) => {
-      lane.waiting.push({ record, completes: i === records.length - 1 ? request : null });
+      lane.fresh.asked.push({
+        record,
+        completes: i === records.length - 1 ? request : null,
+        isSuspect: false,
+      });
       lane.unsweptBytes += record.bytes.length;
     });
   }
@@ -55,19 +74,25 @@ export class AckQuestions {
   /** @returns the records to send to this member now, or null */
   next(member: NodeId, now: number, { push, mayPush }: AckFreight): readonly SignedRecord[] | null {
     const lane = this.#lanes.get(member);
-    if (lane === undefined || lane.underWay !== null || now < lane.notBefore) return null;
-    // A record that would not arrive, or not be accepted, is skipped: its write times out and delays no other.
-    while (lane.waiting[0] !== undefined && !mayPush(lane.waiting[0].record))
-      lane.waiting.splice(0, 1 + lane.waiting.findIndex(({ completes }) => completes !== null));
-    const count = countThatFits(recordsOf(lane.waiting), Math.min(this.#options.batchBytesMax, push));
-    if (count === 0) return null;
-    lane.underWay = lane.waiting.splice(0, count);
-    return [...recordsOf(lane.underWay)];
+    if (lane === undefined || lane.underWay !== null) return null;
+    for (const from of [lane.refused, lane.fresh]) {
+      if (now < from.notBefore) continue;
+      const { asked } = from;
+      // A record that would not arrive, or not be accepted, is skipped: its write times out and delays no other.
+      while (asked[0] !== undefined && !mayPush(asked[0].record)) asked.splice(0, endOfFirstWrite(asked));
+      const isAlone = from === lane.fresh && asked[0]?.isSuspect === true;
+      const ready = isAlone ? asked.slice(0, endOfFirstWrite(asked)) : asked;
+      const count = countThatFits(recordsOf(ready), Math.min(this.#options.batchBytesMax, push));
+      if (count === 0) continue;
+      lane.underWay = { asked: asked.splice(0, count), from };
+      return [...recordsOf(lane.underWay.asked)];
+    }
+    return null;
   }
 
   /** The records of the question under way; null when no write waits for them any more. */
   awaited(member: NodeId): readonly SignedRecord[] | null {
-    const underWay = this.#lanes.get(member)?.underWay ?? [];
+    const underWay = this.#lanes.get(member)?.underWay?.asked ?? [];
     const isWaited = underWay.some(({ completes }) => completes !== null && this.#isWaited(completes));
     // The next question completes this write, and its answer says nothing about these records.
     const isContinued = underWay.at(-1)?.completes === null;
@@ -81,50 +106,72 @@ export class AckQuestions {
    */
   answered(member: NodeId): readonly number[] {
     const lane = this.#lanes.get(member);
-    if (lane === undefined) return [];
-    const requests = (lane.underWay ?? []).flatMap(({ completes }) => completes ?? []);
+    if (lane === undefined || lane.underWay === null) return [];
+    const { asked, from } = lane.underWay;
     lane.underWay = null;
-    lane.restMs = this.#options.restMs;
-    return requests;
+    from.restMs = this.#options.restMs;
+    return asked.flatMap(({ completes }) => completes ?? []);
   }
 
-  /** The question failed, or some records were refused: writes that still wait are retried after a pause. */
-  failed(member: NodeId, now: number): void {
+  /** The question under way was not acknowledged. Writes that still wait are sent again. */
+  failed(member: NodeId, now: number, failure: AckFailure): void {
     const lane = this.#lanes.get(member);
     if (lane === undefined || lane.underWay === null) return;
-    lane.waiting = [...lane.underWay, ...lane.waiting];
-    this.#sweep(lane);
+    const { asked, from } = lane.underWay;
     lane.underWay = null;
-    lane.notBefore = now + lane.restMs;
-    lane.restMs = Math.min(2 * lane.restMs, this.#options.restMaxMs);
+    from.asked = [...asked, ...from.asked];
+    if (failure === 'refused' && from === lane.fresh) this.#isolate(lane, asked, now);
+    else if (failure !== 'abandoned') this.#pause(from, now);
+    this.#sweep(lane);
   }
 
   forget(member: NodeId): void {
     this.#lanes.delete(member);
   }
 
+  /** @param question the first records of `fresh`, of which some were refused */
+  #isolate({ fresh, refused }: Lane, question: readonly Asked[], now: number): void {
+    const end = endOfFirstWrite(fresh.asked);
+    for (const asked of question) asked.isSuspect = true;
+    if (end < question.length) return;
+    if (refused.asked.length === 0) {
+      refused.restMs = this.#options.restMs;
+      this.#pause(refused, now);
+    }
+    refused.asked.push(...fresh.asked.splice(0, end));
+  }
+
+  #pause(queue: Queue, now: number): void {
+    queue.notBefore = now + queue.restMs;
+    queue.restMs = Math.min(2 * queue.restMs, this.#options.restMaxMs);
+  }
+
   /** Drops the records of ended writes. It walks backwards, because only a write's last record names the write. */
   #sweep(lane: Lane): void {
-    const kept: Asked[] = [];
-    let isWaited = false;
-    for (const asked of lane.waiting.toReversed()) {
-      if (asked.completes !== null) isWaited = this.#isWaited(asked.completes);
-      if (isWaited) kept.push(asked);
+    for (const queue of [lane.fresh, lane.refused]) {
+      const kept: Asked[] = [];
+      let isWaited = false;
+      for (const asked of queue.asked.toReversed()) {
+        if (asked.completes !== null) isWaited = this.#isWaited(asked.completes);
+        if (isWaited) kept.push(asked);
+      }
+      queue.asked = kept.toReversed();
     }
-    lane.waiting = kept.toReversed();
     lane.unsweptBytes = 0;
   }
 
   #lane(member: NodeId): Lane {
     let lane = this.#lanes.get(member);
-    const { restMs } = this.#options;
+    const queue = (): Queue => ({ asked: [], notBefore: 0, restMs: this.#options.restMs });
     if (lane === undefined)
-      this.#lanes.set(
-        member,
-        (lane = { waiting: [], underWay: null, unsweptBytes: 0, notBefore: 0, restMs }),
-      );
+      this.#lanes.set(member, (lane = { fresh: queue(), refused: queue(), underWay: null, unsweptBytes: 0 }));
     return lane;
   }
+}
+
+/** If a sweep has dropped the rest of the only write, that write ends with the queue. */
+function endOfFirstWrite(asked: readonly Asked[]): number {
+  return 1 + asked.findIndex(({ completes }) => completes !== null) || asked.length;
 }
 
 /** A generator, because a lane may be long and a message takes only its beginning. */

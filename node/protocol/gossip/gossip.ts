@@ -9,6 +9,7 @@ import { isAcknowledgement, type Acknowledge } from '../state/acknowledgement.ts
 import type { SignedRecord } from '../state/record.ts';
 import type { Written } from '../state/write.ts';
 import type { Step } from '../step.ts';
+import type { AckFailure } from './ack-questions.ts';
 import { Announcements } from './announcements.ts';
 import { Acks, type Done, type ZonesOf } from './acks.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
@@ -263,7 +264,7 @@ export class Gossip {
       this.#relays.cameFrom(awaited, peer, step.now);
       this.pump();
     }
-    // After a refusal the author asks about each write separately.
+    // After a refusal the author finds out by questions which writes were taken.
     if (refused > 0) return;
     const signature = acknowledge(records, 0);
     if (passive.isThere() && !reach.isLinked(by))
@@ -353,9 +354,9 @@ export class Gossip {
     // seam: check-acknowledgement
     if (!isGiven) {
       // A member that refused some of the records does not acknowledge; that is not misbehaviour.
+      if (answer.refused > 0) return this.askAgain(id, 'refused');
       const reason = 'bad_acknowledgement';
-      if (answer.refused === 0)
-        this.#modules.step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
+      this.#modules.step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
       return this.failedToAcknowledge(id);
     }
     this.#finish(this.#acks.answered(id));
@@ -364,7 +365,13 @@ export class Gossip {
 
   /** The next tick asks again, over whichever lung is right then, until the write's time limit. */
   failedToAcknowledge(id: NodeId): void {
-    this.#acks.questions.failed(id, this.#modules.step.now);
+    this.#acks.questions.failed(id, this.#modules.step.now, 'unanswered');
+  }
+
+  /** The question under way has failed, but the next one need not wait for a tick. */
+  askAgain(id: NodeId, failure: AckFailure): void {
+    this.#acks.questions.failed(id, this.#modules.step.now, failure);
+    this.askForAcks(id);
   }
 
   /** A write has timed out. */

@@ -22,7 +22,7 @@ export type Purpose =
   | { readonly kind: 'ack' }
   | { readonly kind: 'repair' };
 
-export type UnderWay = Purpose & { readonly sent: Load };
+export type UnderWay = Purpose & { readonly peer: NodeId; readonly lung: LungName; readonly sent: Load };
 
 export interface ExchangesModules {
   readonly step: Step;
@@ -52,7 +52,7 @@ export class Exchanges {
 
   ask(peer: NodeId, lung: LungName, message: SyncRequest, purpose: Purpose): void {
     const exchange = this.#next++;
-    this.#underWay.set(exchange, { ...purpose, sent: loadOf(message) });
+    this.#underWay.set(exchange, { ...purpose, peer, lung, sent: loadOf(message) });
     // seam: ask-peer
     this.#modules.step.say({ type: 'ask', peer, lung, exchange, message });
   }
@@ -95,6 +95,14 @@ export class Exchanges {
   abandon(session: Session): void {
     for (const [exchange, purpose] of this.#underWay)
       if (purpose.kind === 'session' && purpose.session === session) this.#underWay.delete(exchange);
+  }
+
+  /** Stops waiting for this member's acknowledgement over this lung. @returns whether it was asked for one there */
+  abandonAck(peer: NodeId, lung: LungName): boolean {
+    for (const [exchange, one] of this.#underWay)
+      if (one.kind === 'ack' && one.peer === peer && one.lung === lung)
+        return this.#underWay.delete(exchange);
+    return false;
   }
 
   /** The lung was dead and is back: earlier failures say nothing about sizes. */
