@@ -189,7 +189,7 @@ export interface StoreFault {
   /** how many records are lost by it; null: unknown */
   readonly records: number | null;
   readonly detail: string;
-  /** the damaged bytes, not to be trusted; null: nothing is left */
+  /** the start of the damaged bytes, not to be trusted; null: nothing is left */
   readonly bytes: Uint8Array | null;
 }
 

@@ -66,6 +66,9 @@ export const STORAGE_KNOBS = {
    */
   spareBytesMax: 2_097_152,
 
+  /** Kept of each damaged record. Default 640 bytes, which include its dot and the longest key. */
+  faultBytesMax: 640,
+
   /**
    * Longest pause between two checks of the state directory (state-watch.ts). Default 500 ms. Most checks run together
    * with a heartbeat.

@@ -35,8 +35,8 @@ const DAMAGED_NAME = 'data.mdb.damaged';
 
 /** Further faults are only counted. */
 const FAULTS_NAMED_MAX = 20;
-/** Entries copied in one transaction, a few MB. A guess. */
-const COPIED_AT_ONCE = 10_000;
+/** Copied in one transaction, which LMDB holds in memory. A guess; lowering it takes more flushes. */
+const COPIED_BYTES_MAX = 8_388_608;
 
 /** Exports that are missing in lmdb's types. */
 const { bufferToKeyValue, keyValueToBuffer } = lmdb as unknown as {
@@ -173,8 +173,10 @@ async function replace(dir: string, entries: Iterable<FileEntry>): Promise<void>
     const iterator = entries[Symbol.iterator]();
     for (let next = iterator.next(); next.done !== true;) {
       db.transactionSync(() => {
-        for (let count = 0; count < COPIED_AT_ONCE && next.done !== true; count += 1) {
-          db.putSync(next.value.key, Buffer.from(next.value.value()));
+        for (let bytes = 0; bytes < COPIED_BYTES_MAX && next.done !== true;) {
+          const value = Buffer.from(next.value.value());
+          db.putSync(next.value.key, value);
+          bytes += value.length;
           next = iterator.next();
         }
       });

@@ -269,7 +269,8 @@ export class LmdbStorage implements Storage, Keeper {
       const bytes = unseal(slot, value);
       if (bytes === null) {
         bad.add(slot);
-        damaged({ slot, records: 1, detail: 'checksum mismatch', bytes: Buffer.from(contentOf(value)) });
+        const start = Buffer.from(contentOf(value).subarray(0, STORAGE_KNOBS.faultBytesMax));
+        damaged({ slot, records: 1, detail: 'checksum mismatch', bytes: start });
       } else {
         found.add(sealOf(value));
         yield { slot, bytes };
