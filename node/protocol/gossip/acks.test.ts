@@ -13,7 +13,7 @@ describe('writes that gossip brings to the members', () => {
     const [one, other] = [write(1, 3), write(2, 3)];
     const number = acks.publish([...one, ...other]);
     if (number === null) throw new Error('somebody waits for it');
-    expect(acks.published(near.id, number)).toEqual([...one, ...other]);
+    expect(acks.published(near.id, number)).toEqual([...one, ...other].map(({ id }) => ({ id })));
     expect(acks.acknowledged(near.id, number, true)).toEqual([]);
     expect(acks.published(near.id, number)).toBeNull();
     expect(acks.acknowledged(far.id, number, true).map(({ request }) => request)).toEqual([1, 2]);
@@ -83,6 +83,12 @@ it('drops the records of ended writes while a member does not answer', () => {
   writes.forEach((records, request) => questions.offer(far.id, request, records));
   expect(questions.next(far.id, 0, ROOMY)).toEqual([writes[1], writes[3]].flat());
   expect(questions.answered(far.id)).toEqual([1, 3]);
+});
+
+it('keeps only the ids of a batch, which may hold large values of other writes', () => {
+  const { acks, write } = make();
+  const batch = [...write(1, 2), testRecord({ author, sequence: 99 })];
+  expect(acks.published(near.id, acks.publish(batch) ?? 0)).toEqual(batch.map(({ id }) => ({ id })));
 });
 
 it('gives no number to a batch that nobody waits for', () => {

@@ -38,9 +38,13 @@ export interface Done {
   readonly waiting: Waiting;
 }
 
+/** What an acknowledgement signs of a record. */
+export type Named = Pick<SignedRecord, 'id'>;
+
 /** A batch that was published by gossip. */
 interface Batch {
-  readonly records: readonly SignedRecord[];
+  /** only their ids: a small write that waits must not keep the large values of other writes in memory */
+  readonly records: readonly Named[];
   /** writes that wait for some of them */
   readonly requests: Set<number>;
   /** members that answered, and whether their signature was genuine */
@@ -113,7 +117,7 @@ export class Acks {
   }
 
   /** Gives a genuine signature to the writes that keep theirs. Call it before the member is counted. */
-  keep(member: NodeId, records: readonly SignedRecord[], signature: Uint8Array): void {
+  keep(member: NodeId, records: readonly Named[], signature: Uint8Array): void {
     if (this.#toSign.size === 0) return;
     const ids = records.map(({ id }) => id);
     for (const one of new Set(ids.map((id) => this.#toSign.get(id)))) one?.add(member, ids, signature);
@@ -135,12 +139,17 @@ export class Acks {
     }
     if (requests.size === 0) return null;
     this.#lastNumber = number;
-    this.#batches.set(number, { records, requests, answers: new Map(), spoilers: new Set() });
+    this.#batches.set(number, {
+      records: records.map(({ id }) => ({ id })),
+      requests,
+      answers: new Map(),
+      spoilers: new Set(),
+    });
     return number;
   }
 
   /** The records of this batch; null if no write waits for it any more, or if this member has answered already. */
-  published(member: NodeId, number: number): readonly SignedRecord[] | null {
+  published(member: NodeId, number: number): readonly Named[] | null {
     const batch = this.#batches.get(number);
     return batch === undefined || batch.answers.has(member) ? null : batch.records;
   }

@@ -11,7 +11,7 @@ import type { Written } from '../state/write.ts';
 import type { Step } from '../step.ts';
 import type { AckFailure } from './ack-questions.ts';
 import { Announcements } from './announcements.ts';
-import { Acks, type Done, type ZonesOf } from './acks.ts';
+import { Acks, type Done, type Named, type ZonesOf } from './acks.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
 import {
   ACK_PATIENCE_MS,
@@ -249,7 +249,7 @@ export class Gossip {
   }
 
   /** Verifies an acknowledgement, and keeps a genuine one for the clients that want it. */
-  #verify(member: NodeId, records: readonly SignedRecord[], signature: Uint8Array): boolean {
+  #verify(member: NodeId, records: readonly Named[], signature: Uint8Array): boolean {
     const isGenuine = isAcknowledgement(signature, member, records);
     if (isGenuine) this.#acks.keep(member, records, signature);
     return isGenuine;
