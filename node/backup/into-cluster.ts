@@ -4,12 +4,13 @@
  * have are deleted only when that is asked for. A value keeps its expiry time; one that has already expired is treated
  * as absent from the backup.
  *
- * Takes about 200 bytes of memory per key. Clients should not write meanwhile: what they write to a key after it was
- * compared stays, and what they wrote before is replaced.
+ * Takes about 200 bytes of memory per key, and more for a key in conflict. Clients should not write meanwhile: what they
+ * write to a key after it was compared stays, and what they wrote before is replaced.
  */
 import { hash } from 'node:crypto';
+import type { BackupContent } from '../protocol/backup/content.ts';
 import { expiryOf } from '../protocol/state/expiry.ts';
-import { compareRecords } from '../protocol/state/merge.ts';
+import { compareRecords, type Ranked } from '../protocol/state/merge.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import type { StateNote } from '../protocol/state/state-note.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
@@ -65,27 +66,37 @@ export async function restoreCluster(
     else await batch.add({ key, value });
     now.delete(key);
   };
-  const conflicts = new Map<string, SignedRecord[]>();
-  for await (const part of partsOf(file)) {
-    if (part.type !== 'records') continue;
-    for (const record of part.records) {
-      const { key } = record;
-      const count = content.countOf(key);
-      if (!content.takeOut(record) || isReserved(key)) continue;
-      const others = conflicts.get(key);
-      if (others !== undefined) others.push(record);
-      else if (count > 1) conflicts.set(key, [record]);
-      else await bringBack(record);
-    }
-  }
-  for (const [winner] of [...conflicts.values()].map((all) => all.toSorted((a, b) => compareRecords(b, a))))
-    if (winner !== undefined) await bringBack(winner);
+  for await (const winner of winnersIn(file, content)) await bringBack(winner);
   await batch.flush();
   const written = batch.count;
   if (options.deletesOthers) for (const key of now.keys()) await batch.add({ key, value: null });
   await batch.flush();
   const deleted = batch.count - written;
   return { written, deleted, unchanged, others: now.size - deleted, refused: batch.refused };
+}
+
+/** The winner of each of the clients' keys. Conflicts take a second pass, because their values may not fit in memory. */
+async function* winnersIn(
+  file: BackupFile,
+  content: BackupContent,
+): AsyncGenerator<SignedRecord, void, undefined> {
+  const leaders = new Map<string, Ranked>();
+  for await (const record of recordsIn(file)) {
+    const { key, value, dot, stamp, id } = record;
+    const leader = leaders.get(key);
+    const isAlone = leader === undefined && content.countOf(key) === 1;
+    if (!content.takeOut(record) || isReserved(key)) continue;
+    if (isAlone) yield record;
+    else if (leader === undefined || compareRecords(record, leader) > 0)
+      leaders.set(key, { value: value === null ? null : '', dot, stamp, id });
+  }
+  if (leaders.size === 0) return;
+  for await (const record of recordsIn(file))
+    if (leaders.get(record.key)?.id === record.id && leaders.delete(record.key)) yield record;
+}
+
+async function* recordsIn(file: BackupFile): AsyncGenerator<SignedRecord, void, undefined> {
+  for await (const part of partsOf(file)) if (part.type === 'records') yield* part.records;
 }
 
 class Batch {

@@ -170,7 +170,7 @@ export function replacedByExpiry(
 }
 
 /** The tombstone of an expiry is less than every other record, so it hides no write that it does not replace. */
-export function compareRecords(a: SignedRecord, b: SignedRecord): number {
+export function compareRecords(a: Ranked, b: Ranked): number {
   return (
     Number(isExpiry(b)) - Number(isExpiry(a)) ||
     compareStamps(a.stamp, b.stamp) ||
@@ -178,6 +178,9 @@ export function compareRecords(a: SignedRecord, b: SignedRecord): number {
     compareTexts(a.id, b.id)
   );
 }
+
+/** What decides a conflict. Of the value, it only matters whether it is null. */
+export type Ranked = Pick<SignedRecord, 'value' | 'dot' | 'stamp' | 'id'>;
 
 /** The order of a key's live records. */
 export function greatestFirst(a: SignedRecord, b: SignedRecord): number {
