@@ -73,7 +73,7 @@ export async function openState(
     mark({ stateDir, storage, logger });
     const reserve: DiskReserve = new DiskReserve({
       space: () => storage.space(),
-      hasKey: (key) => restored.core.state.live(key).length > 0,
+      hasKey: (key) => restored.core.state.live(key, 'stub').length > 0,
       clock: systemClock,
     });
     const modules = {

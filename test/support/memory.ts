@@ -14,8 +14,13 @@ export const AS_IN_THE_CONTAINER = {
 
 /** The most anonymous memory that the node had while `load` ran. */
 export async function peakMibDuring(node: NodeProcess, load: () => Promise<void>): Promise<number> {
+  return Math.max(...(await mibDuring(node, load)));
+}
+
+/** Samples of its anonymous memory; NaN once the process has ended. */
+export async function mibDuring(node: NodeProcess, load: () => Promise<void>): Promise<readonly number[]> {
   const seen: number[] = [];
   const timer = setInterval(() => seen.push(anonymousBytesOf(node.pid)), LOOK_EVERY_MS);
   await load().finally(() => clearInterval(timer));
-  return Math.max(anonymousBytesOf(node.pid), ...seen) / MIB;
+  return [...seen, anonymousBytesOf(node.pid)].map((bytes) => bytes / MIB);
 }

@@ -32,7 +32,7 @@ export class Evidence {
     const wasHere = !isTwin && this.#vector.has(record.dot);
     if (!wasHere && graves.count === 0) return false;
     // Stamps are not compared for a record seen before: it may date from a time when clocks were wrong.
-    if (wasHere && isOutdated(record, records.live(record.key))) return true;
+    if (wasHere && isOutdated(record, records.beforeChange(record.key))) return true;
     const grave = graves
       .of(record.key)
       .find((one) => one.id === record.id || isCovered(record, one) || (wasHere && knows(one, record)));
@@ -78,7 +78,7 @@ export class Evidence {
     const record = records.record(id);
     if (record === null) return true;
     const isCollectable = record.value === null && !this.#hidesValue(record);
-    const isShown = isCollectable || isOutdated(record, records.live(record.key));
+    const isShown = isCollectable || isOutdated(record, records.beforeChange(record.key));
     // seam: drop-replaced
     if (isShown) this.#live.letGo(record);
     return isShown;
@@ -92,7 +92,7 @@ export class Evidence {
   }
 
   #isCovered(record: SignedRecord): boolean {
-    return this.#live.records.live(record.key).some((by) => isCovered(record, by));
+    return this.#live.records.beforeChange(record.key).some((by) => isCovered(record, by));
   }
 
   #digUp(grave: SignedRecord): void {
@@ -102,7 +102,7 @@ export class Evidence {
   }
 
   #hidesValue(record: SignedRecord): boolean {
-    return record.value === null && hidesValue(record, this.#live.records.live(record.key));
+    return record.value === null && hidesValue(record, this.#live.records.beforeChange(record.key));
   }
 }
 

@@ -1,6 +1,8 @@
 /**
  * A record as it was before a change, for readers of what is durable. One small request can replace thousands of large
  * values, so a large record is remembered without its body. The store has that body until the change is committed.
+ *
+ * Such a record is a stub. Stubs also serve all code that needs no values, because reading a body may take the disk.
  */
 import type { Bodies } from './memory/bodies.ts';
 import { withBody } from './memory/packed-record.ts';
@@ -9,7 +11,12 @@ import type { SignedRecord } from './record.ts';
 export interface FormerRecord extends SignedRecord {
   /** Present if the body was left out. The record then looks like a lost one, see `isWhole`. */
   readonly body?: () => Uint8Array | null;
+  /** Present in a stub of a live record: the length of the bytes that were left out. */
+  readonly wholeBytes?: number;
 }
+
+/** How a large record is returned. Small ones are always whole. */
+export type Form = 'whole' | 'stub';
 
 /** @param slot where the store keeps this live record */
 export function withoutBody(record: SignedRecord, slot: number, bodies: Bodies): FormerRecord {

@@ -1,6 +1,7 @@
 /** What readers and writers see of a key: its winner, the siblings that lost, and a version. */
 import { hash } from 'node:crypto';
 import { isExpiry, withoutExpiry } from './expiry.ts';
+import { recalled } from './former-record.ts';
 import { REPLACED_CHARS_MAX } from './knobs.ts';
 import type { SignedRecord } from './record.ts';
 import type { Standing } from './write.ts';
@@ -61,7 +62,8 @@ export class ConflictReport {
   of(live: readonly SignedRecord[]): readonly Standing[] {
     const all = contenders(live);
     if (all.length <= 1) return NO_STANDING;
-    return all.map((record) => {
+    return all.map((stub) => {
+      const record = this.#chars > REPLACED_CHARS_MAX ? stub : recalled(stub);
       this.#chars += record.value?.length ?? 0;
       const isShown = record.value === null || this.#chars <= REPLACED_CHARS_MAX;
       return isShown ? standingOf(record) : { ...standingOf(record), value: '' };

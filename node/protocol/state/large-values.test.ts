@@ -3,6 +3,7 @@ import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/recor
 import { keptForm } from './kept-record.ts';
 import { Bodies } from './memory/bodies.ts';
 import { SIBLINGS_MAX } from './merge.ts';
+import type { QuotaOptions } from './quotas.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 
 const NOW = 1_767_225_600_000;
@@ -19,6 +20,33 @@ describe('a replica with large values', () => {
     write(KEYS, null);
     const before = (replica.takeChanges()?.before ?? []).flatMap(([, live]) => live);
     expect(before.map(({ value, bytes }) => (value?.length ?? 0) + bytes.length)).toEqual(KEYS.map(() => 0));
+  });
+
+  it('reads no value to replace it, to delete it, or to list its key', () => {
+    const { replica, write, merge, read } = make();
+    for (const key of KEYS) merge(key, 2);
+    for (const author of [2, 3]) merge('conflict', author);
+    merge('newest', 2);
+    read.clear();
+    expect([write(KEYS.slice(0, 20), null).ok, write(KEYS.slice(20), '1').ok]).toEqual([true, true]);
+    expect(replica.hasValue('conflict')).toBe(true);
+    expect([...read]).toEqual([]);
+  });
+
+  it('shows the current value to a writer whose precondition fails', () => {
+    const { replica, merge } = make();
+    for (const key of ['k', 'newest']) merge(key, 2);
+    const refused = replica.write([{ key: 'k', value: '1' }], { ifNoneMatch: '*' }, NOW);
+    expect(refused).toMatchObject({ reason: 'precondition', winner: { value: LARGE } });
+  });
+
+  it('counts the replaced value when its store is full', () => {
+    const { write, commit } = make({ storeBytesMax: 2.5 * LARGE.length });
+    const taken = ['a', 'b', 'c', 'a'].map((key) => {
+      commit();
+      return write([key], LARGE).ok;
+    });
+    expect(taken).toEqual([true, true, false, true]);
   });
 
   it('reports all records of the conflicts that a batch ends, but only 1 MiB of their values', () => {
@@ -80,7 +108,7 @@ describe('a replica with large values', () => {
   });
 });
 
-function make() {
+function make(quotas: QuotaOptions = {}) {
   const identity = testIdentity(1);
   const disk = new Map<number, Uint8Array>();
   /** the slots that were read */
@@ -94,7 +122,7 @@ function make() {
   const bodies = new Bodies(reader, { packedBytesMax: 1_024, youngBytesMax: 0 });
   const replica = new Replica(
     { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT, bodies },
-    REPLICA_DEFAULTS,
+    { ...REPLICA_DEFAULTS, ...quotas },
   );
   const commit = (): void => {
     const { put = [], remove = [] } = replica.takeChanges() ?? {};

@@ -185,7 +185,7 @@ export class LiveRecords {
 
   /** Removes what a record replaces without adding it, so that this node agrees with those that took it earlier. */
   passOver(record: SignedRecord): 'covered' {
-    for (const one of this.#store.live(record.key)) if (isCovered(one, record)) this.remove(one);
+    for (const one of this.#store.beforeChange(record.key)) if (isCovered(one, record)) this.remove(one);
     return 'covered';
   }
 
@@ -257,12 +257,13 @@ export class LiveRecords {
    * Loads what the store kept, in pieces, before anything else.
    *
    * @param loaded called for each record, whose bytes are valid until the next one
-   * @returns records beyond the first of their key, which are left out
+   * @param admit decides on a record beyond the first of its key. It returns what that replaces; null: it is not live
    */
   *loading(
     records: Iterable<LoadedRecord>,
     loaded: (record: KeptRecord) => void,
-  ): Pieces<readonly StoredRecord[]> {
+    admit: (record: SignedRecord) => readonly SignedRecord[] | null,
+  ): Pieces<void> {
     const trie = new TrieLoad(this.#trie);
     let count = 0;
     for (const { slot, bytes } of records) {
@@ -276,29 +277,25 @@ export class LiveRecords {
     }
     const left = yield* this.#store.loaded();
     yield* trie.finishing();
-    for (const { slot, record } of left) {
-      this.#tombstones.removed(slot);
-      this.#dropDeadline(record.id);
-      this.#sketch.remove(record.id);
-      this.#keyCount -= Number(record.value !== null);
+    for (const stored of left) {
+      this.#reload(stored, admit(stored.record));
+      // All that was loaded is durable: no reader needs to know the earlier records.
+      this.#changes.forgetBefore();
+      count += 1;
+      if (count % LOADED_PIECE_RECORDS === 0) yield;
     }
-    return left;
   }
 
-  /** Puts back a record that `loading` left out. @param removed what it replaces */
-  restore(stored: StoredRecord, removed: readonly SignedRecord[]): void {
+  /** Adds a record as a sibling, after `#load` took it for its key's only one. @param removed see `loading` */
+  #reload(stored: StoredRecord, removed: readonly SignedRecord[] | null): void {
+    const { slot, record } = stored;
+    this.#tombstones.removed(slot);
+    this.#dropDeadline(record.id);
+    this.#sketch.remove(record.id);
+    this.#keyCount -= Number(record.value !== null);
+    if (removed === null) return this.#changes.remove(slot);
     this.#put(stored, removed, null);
-    this.#trim(stored.record.key);
-  }
-
-  /** Removes a record that is no longer live from the store. */
-  discard(slot: number): void {
-    this.#changes.remove(slot);
-  }
-
-  /** All that was loaded is durable: no reader needs to know the earlier records. */
-  endLoading(): void {
-    this.#changes.forgetBefore();
+    this.#trim(record.key);
   }
 
   #loadGrave(slot: number, tombstone: SignedRecord): void {
@@ -386,7 +383,7 @@ export class LiveRecords {
 
   /** Updates the trie and the number of keys. @param before the key's previous live records */
   #reindex(key: string, before: readonly SignedRecord[]): void {
-    const live = this.#store.live(key);
+    const live = this.#store.beforeChange(key);
     if (before.length > 1)
       for (const { id, value } of live)
         if (value === null) this.#tombstones.release(this.#store.slotOf(id) ?? 0);

@@ -75,7 +75,7 @@ export class Loss {
     let lookups = 0;
     for (const dot of unknown.dots(null)) {
       if ((lookups += 1) > LOSS_LOOKUPS_MAX) break;
-      for (const replaced of replica.recordsOf(dot).flatMap(replacedBy))
+      for (const replaced of replica.recordsOf(dot, 'stub').flatMap(replacedBy))
         if (seen.has(replaced) && !sound.has(replaced)) back.add(replaced);
     }
     return back;
@@ -89,7 +89,7 @@ export class Loss {
     const hinted = context.filter((dot) => this.#hints.has(dot));
     if (hinted.length > 0 || context.length === 0) return hinted;
     const isAllMissing = context.every((dot) => seen.has(dot) && !replica.vector.has(dot));
-    return isAllMissing && replica.live(key).length === 1 ? context.slice(0, 1) : [];
+    return isAllMissing && replica.live(key, 'stub').length === 1 ? context.slice(0, 1) : [];
   }
 }
 

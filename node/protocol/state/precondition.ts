@@ -3,6 +3,7 @@
  *
  * @see RFC 9110 sections 13.1.1, 13.1.2 and 13.2.2: If-Match first, then If-None-Match; `*` matches any version
  */
+import { recalled } from './former-record.ts';
 import { hasValue, standingOf, versionOf } from './key-view.ts';
 import type { SignedRecord } from './record.ts';
 import { lastOfEach, type Mismatch, type Precondition, type Standing, type WriteEntry } from './write.ts';
@@ -44,5 +45,5 @@ function isAmong(version: string | null, versions: readonly string[] | '*'): boo
 }
 
 function winnerOf([winner]: readonly SignedRecord[]): Standing | null {
-  return winner === undefined ? null : standingOf(winner);
+  return winner === undefined ? null : standingOf(recalled(winner));
 }

@@ -1,4 +1,5 @@
 /** Checks whether records fit in memory and in the store. Each has a limit of its own (`room.ts`). */
+import type { FormerRecord } from './former-record.ts';
 import { DEADLINE_BYTES } from './knobs.ts';
 import type { LiveRecords } from './live-records.ts';
 import { Room, type LiveOf } from './room.ts';
@@ -42,7 +43,10 @@ export class Quotas {
     this.#records = records;
     this.#deadlines = deadlines;
     this.#memory = new Room(bytesMax, (record) => records.costOf(record));
-    this.#store = new Room(storeBytesMax, ({ bytes }) => bytes.length);
+    this.#store = new Room(
+      storeBytesMax,
+      ({ bytes, wholeBytes }: FormerRecord) => wholeBytes ?? bytes.length,
+    );
   }
 
   get memory(): Use {

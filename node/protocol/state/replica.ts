@@ -17,6 +17,7 @@ import { Author, type Fields } from './author.ts';
 import { isTooFarAhead, observe, STAMP_ZERO, tickAfter, type Stamp } from './clock.ts';
 import type { Deadline } from './deadlines.ts';
 import { expiryStampAfter, isExpiry } from './expiry.ts';
+import type { Form } from './former-record.ts';
 import { forgetHoles } from './holes.ts';
 import { Incidents, surplusOf, type Incident } from './incidents.ts';
 import { Evidence } from './evidence.ts';
@@ -41,7 +42,7 @@ import { isReserved, RESERVED, type ReservedKeys } from './reserved.ts';
 import type { ShortId } from './sketch/short-id.ts';
 import type { SketchView } from './sketch/sketch.ts';
 import { VersionVector } from './version-vector.ts';
-import { lastOfEach, type Precondition, type StoredRecord, type WriteEntry, type Written } from './write.ts';
+import { lastOfEach, type Precondition, type WriteEntry, type Written } from './write.ts';
 
 export { REPLICA_DEFAULTS, type ReplicaOptions } from './replica-options.ts';
 
@@ -110,18 +111,20 @@ export class Replica {
     }
     // First, so that authors keep their order: see `VersionVector.write`.
     if (seen !== null) this.#vector.join(seen.vector);
-    const left = yield* this.#live.loading(records, ({ dot, stamp }) => {
+    const loaded = ({ dot, stamp }: Pick<SignedRecord, 'dot' | 'stamp'>): void => {
       this.#clock = observe(this.#clock, stamp, 0);
       this.#sequence.learnDot(dot);
       this.#vector.add(dot);
+    };
+    yield* this.#live.loading(records, loaded, (record) => {
+      const { outcome, removed } = this.#admit(record, null);
+      return outcome === 'fresh' ? removed : null;
     });
-    for (const stored of left) this.#restore(stored);
     if (seen !== null) this.#log.load(seen.head);
     this.#live.graves.forgottenMs =
       seen === null ? 0 : (seen.forgottenMs ?? Math.max(wallMs, this.#clock.wallMs));
     this.#sequence.start(wallMs);
     this.#sequenceTaken = this.#sequence.last;
-    this.#live.endLoading();
   }
 
   /** See `OwnSequence.hear`. */
@@ -354,8 +357,8 @@ export class Replica {
    * The live records of a key, greatest first. The list never changes, so it can be shown later with `viewOf` and
    * `versionOf`.
    */
-  live(key: string): readonly SignedRecord[] {
-    return this.#live.records.live(key);
+  live(key: string, form: Form = 'whole'): readonly SignedRecord[] {
+    return form === 'stub' ? this.#liveOf(key) : this.#live.records.live(key);
   }
 
   /** See the function of this name. */
@@ -363,13 +366,13 @@ export class Replica {
     return versionOf(this.live(key));
   }
 
-  record(id: RecordId): SignedRecord | null {
-    return this.#live.records.record(id);
+  record(id: RecordId, form: Form = 'whole'): SignedRecord | null {
+    return form === 'stub' ? this.#live.records.recordOrStub(id) : this.#live.records.record(id);
   }
 
   /** Live records with this short id: one, none, or several that share it by chance. */
-  ofShort(short: ShortId): readonly SignedRecord[] {
-    return this.#live.records.ofShort(short);
+  ofShort(short: ShortId, form?: Form): readonly SignedRecord[] {
+    return this.#live.records.ofShort(short, form);
   }
 
   /** Those of the vector's dots that have a live record, in its order. @param after continue after this dot */
@@ -378,8 +381,8 @@ export class Replica {
   }
 
   /** Live records that were signed under this dot: one, none, or several of an equivocating author. */
-  recordsOf(dot: Dot): readonly SignedRecord[] {
-    return this.#live.records.ofDot(dot);
+  recordsOf(dot: Dot, form?: Form): readonly SignedRecord[] {
+    return this.#live.records.ofDot(dot, form);
   }
 
   /**
@@ -485,13 +488,6 @@ export class Replica {
     const { outcome, removed } = this.#admit(record, wallMs, true);
     this.#drafts.push(record);
     if (outcome === 'fresh') this.#live.addDraft(record, removed);
-  }
-
-  /** Admits a record that was loaded beside another one of its key. */
-  #restore(stored: StoredRecord): void {
-    const { outcome, removed } = this.#admit(stored.record, null);
-    if (outcome === 'fresh') this.#live.restore(stored, removed);
-    else this.#live.discard(stored.slot);
   }
 
   #isAhead(stamp: Stamp, wallMs: number): boolean {

@@ -74,7 +74,8 @@ export class Admission {
         case 'crowded':
           refused += 1;
           // The key may have been crowded since before the start.
-          if (outcome === 'crowded') this.crowds.note(record.key, this.#replica.live(record.key).length);
+          if (outcome === 'crowded')
+            this.crowds.note(record.key, this.#replica.live(record.key, 'stub').length);
           if (this.#refusals.noteCrowdedOut(record, this.#replica.sketch.shortOf(record.id)))
             this.#tell(from, lung, outcome === 'full' ? 'state_full' : 'too_many_siblings');
           break;
@@ -122,7 +123,7 @@ export class Admission {
 
   /** A conflict is reported up to four records, and then each time their number doubles. */
   #noteSiblings(key: string): void {
-    const live = this.#replica.live(key);
+    const live = this.#replica.live(key, 'stub');
     if (live.length < 2) return;
     const count = contenders(live).length;
     if (count >= 2 && (count <= 4 || Number.isInteger(Math.log2(count))))

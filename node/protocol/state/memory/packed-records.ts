@@ -1,6 +1,6 @@
 /** The packed records, each in a block of memory. A record becomes an object when somebody reads it. */
 import { Blocks, type Position } from './blocks.ts';
-import type { Bodies } from './bodies.ts';
+import { isWhole, type Bodies } from './bodies.ts';
 import { OriginTable } from './origin-table.ts';
 import {
   isPacked,
@@ -21,6 +21,7 @@ import {
   type PackedHead,
   type Shared,
 } from './packed-record.ts';
+import type { FormerRecord } from '../former-record.ts';
 import { bufferOf, DIGEST_BYTES, RECORD_AT, type KeptRecord } from '../kept-record.ts';
 import { bodyBytesOf, type Dot, type SignedRecord } from '../record.ts';
 import { Seals } from './seals.ts';
@@ -36,6 +37,24 @@ export interface KeyBytes {
   readonly end: number;
 }
 
+/** One step of a walk over all keys. */
+export interface LargeStep {
+  /** the records of this step whose bodies are in the store; often none */
+  readonly large: readonly (Elsewhere & { readonly slot: number })[];
+  /** where the walk goes on */
+  readonly next: number;
+}
+
+export interface MemoryUse {
+  readonly records: number;
+  /** slabs, waste included */
+  readonly heldBytes: number;
+  /** packed records in their frames */
+  readonly liveBytes: number;
+  /** tables and cells */
+  readonly indexBytes: number;
+}
+
 /** Packed size, without the key, of a record whose body is in the store. */
 const HEAD_BYTES = 64;
 const CONTEXT_ENTRY_BYTES = 5;
@@ -49,6 +68,7 @@ export class PackedRecords {
     seals: this.#seals,
     bodyOf: (slot, id) => this.#bodies.read(slot, id),
   };
+  readonly #sharedByStubs: Shared = { ...this.#shared, bodyOf: () => null };
   readonly #atHand: AtHand | null;
   readonly #bodies: Bodies;
   /** of the records whose bodies are in the store */
@@ -104,7 +124,7 @@ export class PackedRecords {
 
   /** About how many bytes a record takes here. */
   sizeOf({ key, context, bytes }: SignedRecord): number {
-    if (!this.#bodies.takes(bytes, 0)) return bytes.length;
+    if (isWhole({ bytes }) && !this.#bodies.takes(bytes, 0)) return bytes.length;
     return HEAD_BYTES + Buffer.byteLength(key) + context.length * CONTEXT_ENTRY_BYTES;
   }
 
@@ -160,6 +180,15 @@ export class PackedRecords {
       if (record !== null && isPacked(record, memory, start, end, this.#shared)) return { slot, record };
     }
     return unpack(memory, start, end, this.#shared);
+  }
+
+  /** A large record without its body; null: the record is small. */
+  stub(position: Position): FormerRecord | null {
+    const elsewhere = this.hasLarge ? this.elsewhere(position) : null;
+    if (elsewhere === null) return null;
+    const [memory, start] = [this.#blocks.bytesOf(position), this.#blocks.startOf(position)];
+    const { slot, record } = unpack(memory, start, this.#endOf(position), this.#sharedByStubs);
+    return { ...record, body: this.#bodies.readerOf(slot, record.id), wholeBytes: elsewhere.bytes };
   }
 
   /** Id and length of a record whose body is in the store; null: it is packed, and its id must be hashed. */

@@ -142,7 +142,7 @@ describe('record store', () => {
             new KeptRecord(slot % 2 === 0 ? keptForm(record) : record.bytes),
             shortOf(record.id),
           );
-        const left = toEnd(store.loaded());
+        const left = [...toEnd(store.loaded())];
         expect(left.map(({ slot }) => slot)).toEqual(
           stored.flatMap(({ slot }, at) => (isFirst[at] ? [] : [slot])),
         );

@@ -7,6 +7,7 @@
  */
 import type { RecordId } from '../../ids.ts';
 import type { Pieces } from '../../pieces.ts';
+import type { Form } from '../former-record.ts';
 import { DIGEST_BYTES, DIGESTS_AT, type KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, type KeyRange } from '../key-range.ts';
 import { hasValue } from '../key-view.ts';
@@ -23,8 +24,14 @@ import { KeyCells } from './key-cells.ts';
 import { KeyOrder } from './key-order.ts';
 import { LiveCache } from './live-cache.ts';
 import type { LiveDots } from './live-dots.ts';
-import type { Elsewhere, PackedHead } from './packed-record.ts';
-import { PackedRecords, type AtHand, type KeyBytes } from './packed-records.ts';
+import type { PackedHead } from './packed-record.ts';
+import {
+  PackedRecords,
+  type AtHand,
+  type KeyBytes,
+  type LargeStep,
+  type MemoryUse,
+} from './packed-records.ts';
 import { RecordIndex } from './record-index.ts';
 import { UnsealedRecords } from './unsealed-records.ts';
 
@@ -50,24 +57,6 @@ interface Way {
   readonly print: number;
   /** `NONE` until a search has found it */
   cell: number;
-}
-
-/** One step of a walk over all keys. */
-export interface LargeStep {
-  /** the records of this step whose bodies are in the store; often none */
-  readonly large: readonly (Elsewhere & { readonly slot: number })[];
-  /** where the walk goes on */
-  readonly next: number;
-}
-
-export interface MemoryUse {
-  readonly records: number;
-  /** slabs, waste included */
-  readonly heldBytes: number;
-  /** packed records in their frames */
-  readonly liveBytes: number;
-  /** tables and cells */
-  readonly indexBytes: number;
 }
 
 export class RecordStore {
@@ -210,19 +199,26 @@ export class RecordStore {
   /**
    * Makes everything that was loaded findable, in pieces.
    *
-   * @returns records beyond the first of their key, which are left out
+   * @returns records beyond the first of their key, oldest first. Each is read and removed only when the walk reaches
+   *   it, because all of them may not fit in memory. The store is sound only after that walk
    */
-  *loaded(): Pieces<readonly StoredRecord[]> {
-    const left: StoredRecord[] = [];
-    for (const cell of yield* this.#index.loaded()) {
-      const stored = this.#read(this.#cells.first(cell));
-      const first = this.#index.byPath.first(this.#wayOf(stored.record.key).print);
+  *loaded(): Pieces<Iterable<StoredRecord>> {
+    const left = Array.from(yield* this.#index.loaded()).filter((cell) => {
+      const { key } = this.#packed.nameOf(this.#cells.first(cell));
       // Equal fingerprints are in the order of their cells, so the first cell of a key is found first.
-      if (this.#cellOf(first, this.#keyOf(cell)) === cell) continue;
-      left.push(stored);
+      return this.#cellOf(this.#index.byPath.first(this.#wayOf(key).print), this.#keyOf(cell)) !== cell;
+    });
+    const slotOf = (cell: number): number => this.#packed.slotOf(this.#cells.first(cell));
+    return this.#takeOut(left.sort((a, b) => slotOf(a) - slotOf(b)));
+  }
+
+  *#takeOut(cells: readonly number[]): Generator<StoredRecord, void, undefined> {
+    for (const cell of cells) {
+      const stored = this.#read(this.#cells.first(cell));
       this.#drop(cell, this.#cells.first(cell), stored.record);
+      this.#cache.changed(stored.record.key, null);
+      yield stored;
     }
-    return left.sort((a, b) => a.slot - b.slot);
   }
 
   /** All drafts have their seals now. */
@@ -247,15 +243,15 @@ export class RecordStore {
   live(key: string): readonly SignedRecord[] {
     const cached = this.#cache.get(key);
     if (cached !== null) return cached;
-    const live = this.#unpackKey(key);
+    const live = this.#unpackKey(key, 'whole');
     if (live.every(isWhole)) this.#cache.keepHot(key, live);
     return live;
   }
 
-  /** Like `live`, but takes no reader's place in the cache. @param kept a stored form with the key's path */
+  /** Like `live`, but may return stubs, and leaves the hot keys alone. @param kept a stored form with the key's path */
   beforeChange(key: string, kept?: Buffer): readonly SignedRecord[] {
     if (kept !== undefined) this.#wayOf(key, kept.toString('hex', DIGESTS_AT, DIGESTS_AT + DIGEST_BYTES));
-    return this.#cache.get(key) ?? this.#unpackKey(key);
+    return this.#cache.get(key) ?? this.#unpackKey(key, 'stub');
   }
 
   /** Like `pathOf`, but caches the last hash, because several callers in a row ask for the same key. */
@@ -271,20 +267,20 @@ export class RecordStore {
   hasValue(key: string): boolean {
     const cell = this.#cellOfKey(key);
     if (cell === NONE) return false;
-    if (this.#cells.all(cell).length > 1) return hasValue(this.live(key));
+    if (this.#cells.all(cell).length > 1) return hasValue(this.beforeChange(key));
     return !this.#packed.isTombstone(this.#cells.first(cell));
   }
 
   /** Null also when its bytes are lost. */
   record(id: RecordId): SignedRecord | null {
-    const record = this.recordOrStub(id);
+    const record = this.recordOrStub(id, 'whole');
     return record !== null && isWhole(record) ? record : null;
   }
 
   /** Like `record`, but also returns one whose bytes are lost. */
-  recordOrStub(id: RecordId): SignedRecord | null {
+  recordOrStub(id: RecordId, form: Form = 'stub'): SignedRecord | null {
     const found = this.#find(id);
-    return found === null ? null : (found.record ?? this.#read(found.position).record);
+    return found === null ? null : (found.record ?? this.#readAs(form, found.position));
   }
 
   has(id: RecordId): boolean {
@@ -303,7 +299,7 @@ export class RecordStore {
   }
 
   /** The records of this dot: several only when their author signed it twice. */
-  ofDot(dot: Dot): readonly SignedRecord[] {
+  ofDot(dot: Dot, form: Form = 'whole'): readonly SignedRecord[] {
     const { byDot } = this.#index;
     const cells: number[] = [];
     for (let at = byDot.first(this.#index.ofDot(dot)); at >= 0; at = byDot.next(at))
@@ -313,7 +309,7 @@ export class RecordStore {
       for (const position of this.#cells.all(cell)) {
         // Making a record takes longer than looking at its dot, and a key may have many.
         const { author, sequence } = this.#packed.dotAt(position);
-        if (author === dot.author && sequence === dot.sequence) records.push(this.#read(position).record);
+        if (author === dot.author && sequence === dot.sequence) records.push(this.#readAs(form, position));
       }
     }
     return records;
@@ -324,15 +320,15 @@ export class RecordStore {
     return this.#index.dots;
   }
 
-  /** The records with this short id, as far as their bytes are here: several only when ids share it by chance. */
-  ofShort(short: ShortId): readonly SignedRecord[] {
+  /** The records with this short id, except lost ones of the form `whole`: several only when ids collide. */
+  ofShort(short: ShortId, form: Form = 'whole'): readonly SignedRecord[] {
     const { byId } = this.#index;
     const cells = new Set<number>();
     for (let at = byId.first(this.#index.ofShort(short)); at >= 0; at = byId.next(at)) cells.add(byId.at(at));
     return [...cells]
       .flatMap((cell) => this.#cells.all(cell))
-      .map((position) => this.#read(position).record)
-      .filter((record) => this.#shortOf(record.id) === short && isWhole(record));
+      .map((position) => this.#readAs(form, position))
+      .filter((record) => this.#shortOf(record.id) === short && (form === 'stub' || isWhole(record)));
   }
 
   slotOf(id: RecordId): number | null {
@@ -395,13 +391,13 @@ export class RecordStore {
     }
   }
 
-  #unpackKey(key: string): readonly SignedRecord[] {
+  #unpackKey(key: string, form: Form): readonly SignedRecord[] {
     const cell = this.#cellOfKey(key);
     if (cell === NONE) return this.#cache.keep(key, []);
     const positions = this.#cells.all(cell);
     const known = positions.length > 1 ? this.#cache.ofConflict(key) : null;
     if (known !== null) return this.#cache.keep(key, known);
-    const live = positions.map((position) => this.#read(position).record);
+    const live = positions.map((position) => this.#readAs(form, position));
     if (live.length > 1) live.sort(greatestFirst);
     // Lost bytes may come back.
     if (live.every(isWhole)) this.#cache.keep(key, live);
@@ -441,6 +437,10 @@ export class RecordStore {
       }
     }
     return null;
+  }
+
+  #readAs(form: Form, position: Position): SignedRecord {
+    return (form === 'stub' ? this.#packed.stub(position) : null) ?? this.#read(position).record;
   }
 
   #read(position: Position): StoredRecord {
