@@ -17,6 +17,7 @@ import { VersionVector } from '../state/version-vector.ts';
 import type { Freight } from './freight.ts';
 import type { DeltaLimits } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
+import { Rebuffs } from './rebuffs.ts';
 
 /**
  * What was settled with one peer since it was met; forgotten when one of the two restarts.
@@ -104,14 +105,17 @@ export interface PageLimits {
  * One page of the live records whose dots are lacking. Replaced records cost no time.
  *
  * @param after the end of the page before, null for the first
- * @param mayPush whether a record may be sent at all
+ * @param options what may not be sent; by default, everything may
  */
 export function pageOf(
   replica: Replica,
   lacking: VersionVector,
   after: Dot | null,
   { bytesMax, recordsMax }: PageLimits,
-  mayPush: Freight['mayPush'] = () => true,
+  {
+    mayPush = () => true,
+    rebuffs,
+  }: { readonly mayPush?: Freight['mayPush']; readonly rebuffs?: Rebuffs } = {},
 ): Page {
   const records: SignedRecord[] = [];
   const list = new ListBytes();
@@ -119,7 +123,9 @@ export function pageOf(
   let lookups = 0;
   let isWithheld = false;
   for (const dot of replica.liveDots(lacking, after)) {
-    const all = replica.recordsOf(dot);
+    const isExcluded =
+      rebuffs?.isEmpty === false && replica.recordsOf(dot, 'stub').every((one) => rebuffs.excludes(one));
+    const all = isExcluded ? [] : replica.recordsOf(dot);
     const live = all.filter((record) => isWhole(record) && mayPush(record));
     for (const record of live) bytes += list.add(record);
     if (lookups >= recordsMax || (records.length > 0 && bytes > bytesMax)) {
@@ -127,7 +133,7 @@ export function pageOf(
       return { records, after: last, left: lacking.countAfter(last), isWithheld };
     }
     records.push(...live);
-    isWithheld ||= live.length < all.length;
+    isWithheld ||= isExcluded || live.length < all.length;
     lookups += 1;
   }
   return { records, after: null, left: 0, isWithheld };
@@ -166,6 +172,7 @@ export class Delta {
   readonly #settled: Settled;
   readonly #freight: Freight;
   readonly #share: Share;
+  readonly #rebuffs = new Rebuffs();
   #passes = 0;
   /** where the peer's next page in this pass starts */
   #pullAfter: Dot | null = null;
@@ -221,7 +228,7 @@ export class Delta {
     const dots = new VersionVector();
     const mayConflict = replica.tombstoneCount > 0 && replica.siblingCount() > 0;
     for (const { dot, key } of this.#pushing) {
-      const live = mayConflict ? replica.live(key) : [];
+      const live = mayConflict ? replica.live(key, 'stub') : [];
       if (live.length < 2 || live.every(({ value }) => value !== null)) dots.add(dot);
     }
     return dots;
@@ -297,8 +304,10 @@ export class Delta {
     const seen = vector.size === 0 && root !== EMPTY_ROOT ? null : vector;
     this.#settled.hear(seen, root);
     this.#isAnswered = true;
-    const taken = this.#pushing.filter(({ dot }) => seen?.has(dot) === true).length;
-    if (taken < this.#pushing.length) this.hasGaps = true;
+    const refused = this.#pushing.filter(({ dot }) => seen?.has(dot) !== true);
+    const taken = this.#pushing.length - refused.length;
+    if (refused.length > 0) this.hasGaps = true;
+    if (seen !== null) this.#rebuffs.note(refused);
     this.#pushing = [];
     this.noteArrived(records.length);
     this.pushed += taken;
@@ -368,7 +377,8 @@ export class Delta {
       this.#isLeftToPeer = true;
       return NOTHING;
     }
-    return pageOf(replica, lacking, this.#pushAfter, { bytesMax, recordsMax }, this.#freight.mayPush);
+    const options = { mayPush: this.#freight.mayPush, rebuffs: this.#rebuffs };
+    return pageOf(replica, lacking, this.#pushAfter, { bytesMax, recordsMax }, options);
   }
 
   /** What we have seen, would refuse, or know that the peer need not look up. */

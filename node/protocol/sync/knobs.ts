@@ -265,3 +265,11 @@ export const REPORT_EVERY_MS = 60_000;
 export const DISPUTED_MAX = 1_024;
 /** Keys that one report names. */
 export const KEYS_NAMED = 10;
+
+// ── rebuffs.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Refused bytes of one author after which a rung pushes no more of that author's values. A guess: half a page. A full
+ * member is sent at least this much in vain in each session.
+ */
+export const REBUFFED_BYTES_MAX = 262_144;

@@ -61,6 +61,30 @@ describe('a session between two replicas', () => {
     }
   });
 
+  it.each(['delta', 'sketch', 'descent'])(
+    'pushes few values to a full member, but every delete: %s',
+    (rung) => {
+      const [ours] = twoReplicas([], [], []);
+      const [, full] = twoReplicas([], [], [], { ...REPLICA_DEFAULTS, storeBytesMax: 30_000 });
+      const small = range('small', 20);
+      for (const key of small) for (const record of write(ours, key, '1')) full.merge(record, NOW);
+      const large = JSON.stringify('v'.repeat(50_000));
+      for (const key of range('large', 200)) write(ours, key, large);
+      ours.write(
+        small.map((key) => ({ key, value: null })),
+        null,
+        NOW,
+      );
+      ours.seal();
+      const settled = rung === 'delta' ? new Settled() : unexplained(ours, full);
+
+      const end = reconcile(ours, full, { start: { settled, isStuck: rung === 'descent' } });
+
+      expect([end.wrong, end.rungs[0], full.size()]).toEqual([null, rung, 0]);
+      expect(end.bytes).toBeLessThan(30 * large.length);
+    },
+  );
+
   it('asks once when nothing differs', () => {
     const [ours, theirs] = twoReplicas([], [], range('c', 50));
     expect(reconcile(ours, theirs).roundTrips).toBe(1);
@@ -452,10 +476,13 @@ function reconcile(ours: Replica, theirs: Replica, scene: Scene = {}) {
 
 function mergeAll(replica: Replica, message: SyncRequest | SyncReply): Offered {
   const covered: number[] = [];
+  let refused = 0;
   for (const [position, record] of recordsOf(message).entries()) {
-    if (replica.merge(record as VerifiedRecord, NOW) === 'covered') covered.push(position);
+    const outcome = replica.merge(record as VerifiedRecord, NOW);
+    if (outcome === 'covered') covered.push(position);
+    if (outcome === 'full') refused += 1;
   }
-  return { refused: 0, covered };
+  return { refused, covered };
 }
 
 function twoReplicas(

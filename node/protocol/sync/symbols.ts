@@ -93,7 +93,7 @@ export class Symbols {
     // The states differ but the symbols are equal: two records have the same short id.
     if (shorts.length === 0) this.failure = 'symbols_show_nothing';
     for (const short of shorts) {
-      const [ours] = replica.ofShort(short);
+      const [ours] = replica.ofShort(short, 'stub');
       if (ours === undefined) this.#transfers.listTheirsShort(short);
       else this.#transfers.listOurs(ours.id);
     }

@@ -14,6 +14,7 @@ import { takeRecords } from './answer.ts';
 import { ALL_FREIGHT, type Freight } from './freight.ts';
 import { LINE_MIN, type TransferLimits } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
+import { needsRoom, Rebuffs } from './rebuffs.ts';
 
 export class Transfers {
   readonly #limits: TransferLimits;
@@ -23,6 +24,7 @@ export class Transfers {
   #want: RecordId[] = [];
   #wantShort: ShortId[] = [];
   #push: RecordId[] = [];
+  readonly #rebuffs = new Rebuffs();
   readonly #listed = new Set<RecordId>();
   /** what the transfer under way asks for; its reply removes that from the lists */
   #asking: {
@@ -76,13 +78,15 @@ export class Transfers {
 
   /** @returns null when nothing is left to ask for or to send */
   next(replica: Replica): (SyncRequest & { type: 'transfer' }) | null {
-    this.#withhold(replica);
+    this.#dropUnwanted();
     if (this.#isEmpty) return null;
     const wantMax = Math.min(this.#limits.wantMax, this.#fitting());
     const want = this.#want.slice(0, wantMax);
     const wantShort = this.#wantShort.slice(0, wantMax - want.length);
     const bytesMax = Math.min(this.#limits.pushBytesMax, this.#freight.push, this.#first.push);
-    const { taken: records, answered: push } = takeRecords(recordsIn(this.#push, replica), bytesMax);
+    const { taken: records, answered: push } = takeRecords(this.#toPush(replica), bytesMax);
+    if (this.hasGaps && records.length === 0 && push === this.#push.length) this.#push = [];
+    if (this.#isEmpty) return null;
     this.#asking = { want: want.length, short: wantShort.length, push, records };
     return { type: 'transfer', root: replica.root(), want, wantShort, records };
   }
@@ -106,6 +110,9 @@ export class Transfers {
     this.pulled += records.length;
     this.pushed += asking.records.length - covered.length;
     if (reply.refused > 0) this.hasGaps = true;
+    // The reply does not say which records were refused.
+    const values = asking.records.filter(needsRoom);
+    if (reply.refused >= values.length) this.#rebuffs.note(values);
     for (const position of covered) {
       const record = asking.records[position];
       if (record === undefined) return 'wrong_covered_position';
@@ -126,18 +133,25 @@ export class Transfers {
     return Math.floor(Math.max(1, pull / RECORD_LIMITS.valueBytesMax, likely));
   }
 
-  /** Leaves records that would not arrive, or not be taken, to another session. */
-  #withhold(replica: Replica): void {
-    const { isUnwanted, isUnwantedShort, mayPush } = this.#freight;
-    const before = this.#want.length + this.#wantShort.length + this.#push.length;
-    this.hasRefused ||= this.#want.some(isUnwanted) || this.#wantShort.some(isUnwantedShort);
+  /** Leaves records that would be refused here to another session. */
+  #dropUnwanted(): void {
+    const { isUnwanted, isUnwantedShort } = this.#freight;
+    if (!this.#want.some(isUnwanted) && !this.#wantShort.some(isUnwantedShort)) return;
     this.#want = this.#want.filter((id) => !isUnwanted(id));
     this.#wantShort = this.#wantShort.filter((short) => !isUnwantedShort(short));
-    this.#push = this.#push.filter((id) => {
-      const record = replica.record(id);
-      return record === null || mayPush(record);
-    });
-    if (this.#want.length + this.#wantShort.length + this.#push.length < before) this.hasGaps = true;
+    this.hasRefused = true;
+    this.hasGaps = true;
+  }
+
+  /** Reads one record at a time. Null stands for one that is gone, would not arrive, or would not be taken. */
+  *#toPush(replica: Replica): Generator<SignedRecord | null, void, undefined> {
+    for (const id of this.#push) {
+      const stub = replica.record(id, 'stub');
+      const record = stub === null || this.#rebuffs.excludes(stub) ? null : replica.record(id);
+      const isSent = record !== null && this.#freight.mayPush(record);
+      if (stub !== null && !isSent) this.hasGaps = true;
+      yield isSent ? record : null;
+    }
   }
 
   #isNew(id: RecordId): boolean {
@@ -145,11 +159,4 @@ export class Transfers {
     this.#listed.add(id);
     return true;
   }
-}
-
-function* recordsIn(
-  ids: readonly RecordId[],
-  replica: Replica,
-): Generator<SignedRecord | null, void, undefined> {
-  for (const id of ids) yield replica.record(id);
 }
