@@ -111,6 +111,8 @@ function normalForm(token: string): string {
 
 /** @returns the position after the closing quote. @param start position of the opening quote */
 export function endOfString(text: string, start: number): number {
+  const quote = text.indexOf('"', start + 1);
+  if (quote >= 0 && text.charCodeAt(quote - 1) !== BACKSLASH) return quote + 1;
   let at = start + 1;
   while (at < text.length) {
     const code = text.charCodeAt(at);
