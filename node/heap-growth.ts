@@ -5,7 +5,7 @@
  */
 export interface HeapGrowthModules {
   readonly monotonicMs: () => number;
-  /** the resident memory of the process, as a share of its limit */
+  /** the memory of the process without mapped files, as a share of its limit */
   readonly memoryShare: () => number;
   /** V8 applies the value at the end of its next full collection */
   readonly setPercent: (percent: number) => void;
@@ -18,8 +18,8 @@ export const HEAP_GROWTH = {
   busyPercent: 150,
   /** A node is busy from this many records in a window. A guess: fewer rarely cause a full collection. */
   busyRecords: 2_000,
-  /** The heap stays small above this share of the memory limit. A guess. */
-  memoryShareMax: 0.5,
+  /** The heap stays small above this share of the memory limit. A guess; ADR 81 has the peaks in 512 MB. */
+  memoryShareMax: 0.4,
   /** A guess: longer than the time between two pages of a snapshot. */
   windowMs: 2_000,
 } as const;
@@ -39,7 +39,7 @@ export class HeapGrowth {
   /**
    * Call it after each step of the core. An idle core ticks too, so no timer is needed.
    *
-   * @param records how many the step loads, stores or sends
+   * @param records how many the step loads, stores or sends; a large one counts once per KiB
    */
   stepped(records: number): void {
     const { monotonicMs, memoryShare } = this.#modules;

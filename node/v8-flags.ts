@@ -4,6 +4,7 @@
  * Set them after Node's own modules are loaded. Node ships those compiled for the default flags, and compiles them
  * again from source once a flag has changed (ADR 18).
  */
+import { readFileSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { HeapGrowth } from './heap-growth.ts';
 
@@ -16,7 +17,7 @@ export function tuneHeap(limitBytes: number): HeapGrowth {
   setFlagsFromString('--no-allocation-site-pretenuring');
   return new HeapGrowth({
     monotonicMs: () => performance.now(),
-    memoryShare: () => residentBytes() / limitBytes,
+    memoryShare: () => anonymousBytes() / limitBytes,
     setPercent: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
   });
 }
@@ -34,10 +35,15 @@ export function optimiseLater(): void {
   setFlagsFromString('--invocation-count-for-turbofan=30000');
 }
 
-/** Infinity if it is unknown. Node opens a file to find out, and a flooded process may have no descriptor left. */
-function residentBytes(): number {
+/**
+ * Resident memory without the pages of LMDB's file, which the kernel can take back. Only Linux tells them apart.
+ * Infinity if it is unknown: a flooded process may have no descriptor left.
+ */
+function anonymousBytes(): number {
   try {
-    return process.memoryUsage.rss();
+    const status = process.platform === 'linux' ? readFileSync('/proc/self/status', 'latin1') : '';
+    const kib = /^RssAnon:\s+(\d+)/m.exec(status)?.[1];
+    return kib === undefined ? process.memoryUsage.rss() : Number(kib) * 1_024;
   } catch {
     return Infinity;
   }

@@ -221,15 +221,18 @@ describe('the driver', () => {
     for (const record of told) expect(verifyRecord(record)).not.toBeNull();
   });
 
-  it('reports how many records a step stores and sends', async () => {
+  it.each([
+    [1, 1],
+    [59_000, 58],
+  ])('reports what a step stores and sends: a value of %i bytes as %i', async (bytes, weight) => {
     const moved: number[] = [];
     const { driver, store } = make({ stepped: (_seconds, records) => moved.push(records) });
     linkPeer(driver);
-    const writes = [1, 2, 3].map((n) => driver.write([{ key: `k${n}`, value: '1' }], null));
+    const writes = [1, 2, 3].map((n) => driver.write([{ key: `k${n}`, value: '1'.repeat(bytes) }], null));
     await store.asked(1);
     store.finish();
     await Promise.all(writes);
-    expect(moved.filter((records) => records > 0)).toEqual([3 + 3]);
+    expect(moved.filter((records) => records > 0)).toEqual([(3 + 3) * weight]);
   });
 
   it('stores with a commit no knowledge of records that come during it', async () => {

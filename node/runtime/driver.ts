@@ -43,7 +43,7 @@ export interface DriverModules {
   readonly lungs: Readonly<Partial<Record<LungName, Lung>>>;
   /** every event of the core, in order */
   readonly emit: (event: LatticeEvent) => void;
-  /** duration of a step, and how many records it stores, or sends to single members */
+  /** duration of a step, and how many records it stores, or sends to single members; large ones count per KiB */
   readonly stepped?: (seconds: number, records: number) => void;
   /** duration of a commit */
   readonly committed?: (seconds: number) => void;
@@ -378,8 +378,14 @@ export class Driver {
 function recordsMovedBy(effects: readonly Effect[]): number {
   let records = 0;
   for (const effect of effects) {
-    if (effect.type === 'persist') records += effect.put.length;
-    else if (effect.type === 'ask' || effect.type === 'answer') records += recordsOf(effect.message).length;
+    if (effect.type === 'persist') for (const { record } of effect.put) records += weightOf(record);
+    else if (effect.type === 'ask' || effect.type === 'answer')
+      for (const record of recordsOf(effect.message)) records += weightOf(record);
   }
   return records;
+}
+
+/** A small record leaves about as much garbage as 1 KiB of a large one. */
+function weightOf({ bytes }: { readonly bytes: Uint8Array }): number {
+  return Math.ceil(bytes.length / 1_024);
 }
