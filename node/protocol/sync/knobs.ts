@@ -269,7 +269,9 @@ export const KEYS_NAMED = 10;
 // ── rebuffs.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Refused bytes of one author after which a rung pushes no more of that author's values. A guess: half a page. A full
+ * Refused bytes of one kind of values after which a rung pushes no more of that kind. A guess: half a page. A full
  * member is sent at least this much in vain in each session.
  */
 export const REBUFFED_BYTES_MAX = 262_144;
+/** Overwrites up to this size are pushed even then. A guess: such records are in memory anyway. */
+export const SMALL_OVERWRITE_BYTES = 1_024;

@@ -1,16 +1,18 @@
 /**
  * Stops a session from pushing a whole state to a member that has no room for it. Once the member has refused many
- * values of an author, it gets only that author's deletes and reserved keys. The next session tries again.
+ * values of one kind, it gets no more of that kind. The next session tries again.
  *
- * Refusals count by author, so that a liar's unacceptable records do not hold back those of others.
+ * Each author's new keys are a kind, and so are its large overwrites. So a liar's unacceptable records do not hold back
+ * those of others, and new keys do not hold back overwrites, which often fit.
  */
-import type { NodeId } from '../ids.ts';
+import type { FormerRecord } from '../state/former-record.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { isReserved } from '../state/reserved.ts';
-import { REBUFFED_BYTES_MAX } from './knobs.ts';
+import { REBUFFED_BYTES_MAX, SMALL_OVERWRITE_BYTES } from './knobs.ts';
 
 export class Rebuffs {
-  readonly #bytes = new Map<NodeId, number>();
+  /** by kind */
+  readonly #bytes = new Map<string, number>();
 
   get isEmpty(): boolean {
     return this.#bytes.size === 0;
@@ -18,17 +20,26 @@ export class Rebuffs {
 
   /** @param refused pushed records that the member did not take */
   note(refused: readonly SignedRecord[]): void {
-    for (const { dot, bytes } of refused)
-      this.#bytes.set(dot.author, (this.#bytes.get(dot.author) ?? 0) + bytes.length);
+    for (const record of refused.filter(needsRoom))
+      this.#bytes.set(kindOf(record), this.#bytesLike(record) + record.bytes.length);
   }
 
   /** Whether the rest of the session leaves this record out. A stub is enough. */
   excludes(record: SignedRecord): boolean {
-    return needsRoom(record) && (this.#bytes.get(record.dot.author) ?? 0) >= REBUFFED_BYTES_MAX;
+    return !this.isEmpty && needsRoom(record) && this.#bytesLike(record) >= REBUFFED_BYTES_MAX;
+  }
+
+  #bytesLike(record: SignedRecord): number {
+    return this.#bytes.get(kindOf(record)) ?? 0;
   }
 }
 
-/** A full member still takes all other records. */
-export function needsRoom({ key, value }: SignedRecord): boolean {
-  return value !== null && !isReserved(key);
+/** Deletes, reserved keys and small overwrites are always pushed: they may make room. */
+export function needsRoom({ key, value, context, bytes, wholeBytes }: FormerRecord): boolean {
+  const isSmallOverwrite = context.length > 0 && (wholeBytes ?? bytes.length) <= SMALL_OVERWRITE_BYTES;
+  return value !== null && !isReserved(key) && !isSmallOverwrite;
+}
+
+function kindOf({ dot, context }: SignedRecord): string {
+  return context.length === 0 ? dot.author : `${dot.author} again`;
 }

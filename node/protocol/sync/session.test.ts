@@ -62,7 +62,7 @@ describe('a session between two replicas', () => {
   });
 
   it.each(['delta', 'sketch', 'descent'])(
-    'pushes few values to a full member, but every delete: %s',
+    'pushes few values to a full member, but every delete and overwrite: %s',
     (rung) => {
       const [ours] = twoReplicas([], [], []);
       const [, full] = twoReplicas([], [], [], { ...REPLICA_DEFAULTS, storeBytesMax: 30_000 });
@@ -71,7 +71,7 @@ describe('a session between two replicas', () => {
       const large = JSON.stringify('v'.repeat(50_000));
       for (const key of range('large', 200)) write(ours, key, large);
       ours.write(
-        small.map((key) => ({ key, value: null })),
+        small.map((key, n) => ({ key, value: [null, '2', '2'.repeat(1_500)][n % 3] ?? null })),
         null,
         NOW,
       );
@@ -80,7 +80,8 @@ describe('a session between two replicas', () => {
 
       const end = reconcile(ours, full, { start: { settled, isStuck: rung === 'descent' } });
 
-      expect([end.wrong, end.rungs[0], full.size()]).toEqual([null, rung, 0]);
+      expect([end.wrong, end.rungs[0]]).toEqual([null, rung]);
+      expect(small.map((key) => full.versionOf(key))).toEqual(small.map((key) => ours.versionOf(key)));
       expect(end.bytes).toBeLessThan(30 * large.length);
     },
   );
