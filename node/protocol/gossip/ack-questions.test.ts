@@ -32,7 +32,7 @@ it('completes at once exactly the writes without a refused record, and the other
 
 it('repeats refused writes together, and ever more rarely', () => {
   const { play } = laneOf([[true], [true], [true]], Infinity);
-  expect([0, 99, 100, 299, 300].map((now) => play(now).asked)).toEqual([4, 0, 1, 0, 1]);
+  expect([0, 99, 100, 299, 300].map((now) => play(now).asked)).toEqual([1, 0, 1, 0, 1]);
 });
 
 function laneOf(writes: readonly (readonly boolean[])[], push: number) {
@@ -47,7 +47,8 @@ function laneOf(writes: readonly (readonly boolean[])[], push: number) {
     for (let asked = 0; asked < 100; asked += 1) {
       const records = questions.next(MEMBER, now, { push, mayPush: () => true });
       if (records === null) return { completed, asked };
-      if (records.some((record) => refused.has(record))) questions.failed(MEMBER, now, 'refused');
+      const count = records.filter((record) => refused.has(record)).length;
+      if (count > 0) questions.failed(MEMBER, now, { refused: count });
       else {
         for (const record of records) taken.add(record);
         completed.push(...questions.answered(MEMBER));

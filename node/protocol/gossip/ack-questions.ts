@@ -17,8 +17,8 @@ export interface AckFreight {
   readonly mayPush: (record: SignedRecord) => boolean;
 }
 
-/** `refused`: the member did not take some records. `abandoned`: the other lung is better now, so there is no pause. */
-export type AckFailure = 'unanswered' | 'refused' | 'abandoned';
+/** `refused`: how many records the member did not take. `abandoned`: the other lung is better, so there is no pause. */
+export type AckFailure = 'unanswered' | 'abandoned' | { readonly refused: number };
 
 interface Asked {
   readonly record: SignedRecord;
@@ -120,8 +120,9 @@ export class AckQuestions {
     const { asked, from } = lane.underWay;
     lane.underWay = null;
     from.asked = [...asked, ...from.asked];
-    if (failure === 'refused' && from === lane.fresh) this.#isolate(lane, asked, now);
-    else if (failure !== 'abandoned') this.#pause(from, now);
+    if (typeof failure === 'object' && from === lane.fresh)
+      return this.#isolate(lane, asked, failure.refused, now);
+    if (failure !== 'abandoned') this.#pause(from, now);
     this.#sweep(lane);
   }
 
@@ -129,16 +130,24 @@ export class AckQuestions {
     this.#lanes.delete(member);
   }
 
-  /** @param question the first records of `fresh`, of which some were refused */
-  #isolate({ fresh, refused }: Lane, question: readonly Asked[], now: number): void {
-    const end = endOfFirstWrite(fresh.asked);
-    for (const asked of question) asked.isSuspect = true;
-    if (end < question.length) return;
+  /** @param question the first records of `fresh`, of which `count` were refused */
+  #isolate({ fresh, refused }: Lane, question: readonly Asked[], count: number, now: number): void {
     if (refused.asked.length === 0) {
       refused.restMs = this.#options.restMs;
       this.#pause(refused, now);
     }
-    refused.asked.push(...fresh.asked.splice(0, end));
+    const isSingle = endOfFirstWrite(fresh.asked) >= question.length;
+    // A full member refuses all values, and then nobody needs to ask which.
+    const areValuesRefused = count >= question.filter(isValue).length;
+    const suspects: Asked[] = [];
+    for (let left = question.length; left > 0;) {
+      const write = fresh.asked.splice(0, endOfFirstWrite(fresh.asked));
+      const isRefused = isSingle || (areValuesRefused && write.slice(0, left).some(isValue));
+      (isRefused ? refused.asked : suspects).push(...write);
+      left -= write.length;
+    }
+    for (const asked of suspects) asked.isSuspect = true;
+    fresh.asked = suspects.concat(fresh.asked);
   }
 
   #pause(queue: Queue, now: number): void {
@@ -167,6 +176,10 @@ export class AckQuestions {
       this.#lanes.set(member, (lane = { fresh: queue(), refused: queue(), underWay: null, unsweptBytes: 0 }));
     return lane;
   }
+}
+
+function isValue({ record }: Asked): boolean {
+  return record.value !== null;
 }
 
 /** If a sweep has dropped the rest of the only write, that write ends with the queue. */

@@ -354,7 +354,7 @@ export class Gossip {
     // seam: check-acknowledgement
     if (!isGiven) {
       // A member that refused some of the records does not acknowledge; that is not misbehaviour.
-      if (answer.refused > 0) return this.askAgain(id, 'refused');
+      if (answer.refused > 0) return this.askAgain(id, answer);
       const reason = 'bad_acknowledgement';
       this.#modules.step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
       return this.failedToAcknowledge(id);
