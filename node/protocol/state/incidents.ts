@@ -26,10 +26,10 @@ export class Incidents {
     return this.#found.length === 0;
   }
 
-  /** Notes the second record of a dot. A third one proves nothing more. @param ofDot live records with this dot */
+  /** Notes that a dot has several records, once. @param ofDot live records with this dot */
   look(record: SignedRecord, ofDot: readonly SignedRecord[]): void {
-    const [one, ...more] = ofDot.filter(({ id }) => id !== record.id);
-    if (one === undefined || more.length > 0) return;
+    const one = ofDot.find(({ id }) => id !== record.id);
+    if (one === undefined) return;
     this.#accuse(record.dot, () => [evidenceOf(one), evidenceOf(record)]);
   }
 

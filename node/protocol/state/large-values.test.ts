@@ -1,5 +1,6 @@
 /** A replica whose large values lie in the store: what it holds of them, and what it does when they are lost. */
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { toEnd } from '../pieces.ts';
 import { keptForm } from './kept-record.ts';
 import { Bodies } from './memory/bodies.ts';
 import { SIBLINGS_MAX } from './merge.ts';
@@ -31,6 +32,24 @@ describe('a replica with large values', () => {
     expect([write(KEYS.slice(0, 20), null).ok, write(KEYS.slice(20), '1').ok]).toEqual([true, true]);
     expect(replica.hasValue('conflict')).toBe(true);
     expect([...read]).toEqual([]);
+  });
+
+  it('reports at its start that an author has signed one sequence three times', () => {
+    const { replica, disk } = make();
+    for (const counter of [1, 2, 3])
+      disk.set(
+        counter,
+        keptForm(testRecord({ author: testIdentity(2), value: LARGE, stamp: { wallMs: NOW, counter } })),
+      );
+    toEnd(
+      replica.loading(
+        null,
+        Array.from(disk, ([slot, bytes]) => ({ slot, bytes })),
+        null,
+        NOW,
+      ),
+    );
+    expect(replica.takeIncidents()).toMatchObject([{ type: 'equivocation' }]);
   });
 
   it('shows the current value to a writer whose precondition fails', () => {
