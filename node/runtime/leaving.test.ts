@@ -52,6 +52,14 @@ it.each([
   expect([world.leaving.isUnderWay, world.ended]).toEqual([false, 0]);
 });
 
+it('stays, and takes writes again, if its own store fails', async () => {
+  const world = worldOf([OURS]);
+  world.isFull = true;
+  const left = world.leaving.leave();
+  await world.pass(200);
+  expect([await left, world.leaving.isUnderWay]).toEqual(['It cannot write: disk full', false]);
+});
+
 function worldOf(roots: readonly Digest[], isHeard = true) {
   const clock = new HandClock();
   const world = {
@@ -60,6 +68,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
     signers: [...roots.keys()],
     said: [] as string[],
     ended: 0,
+    isFull: false,
     leaving: null as unknown as Leaving,
     async pass(ms: number): Promise<void> {
       for (let passed = 0; passed < ms; passed += 100) {
@@ -75,6 +84,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
     driver: {
       settled: () => true,
       part: async (rest: string) => {
+        if (world.isFull) throw new Error('disk full');
         world.said.push(rest);
         const signatures = world.signers.map((i) => ({
           member: `${i}` as NodeId,

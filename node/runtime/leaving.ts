@@ -3,6 +3,7 @@
  * data, writes a signed record that it has left, and exits. If that fails, it stays and takes writes again. In a large
  * lattice it waits for most of its neighbours, because it sees no other roots.
  */
+import { messageOf } from '../errors.ts';
 import type { Clock } from '../ports.ts';
 import { needOf } from '../protocol/gossip/acks.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -42,7 +43,7 @@ export class Leaving {
   async leave(): Promise<string | null> {
     if (this.#isUnderWay) return 'The node is leaving already.';
     this.#isUnderWay = true;
-    const reason = await this.#handOver();
+    const reason = await this.#handOver().catch((error: unknown) => `It cannot write: ${messageOf(error)}`);
     if (reason === null) this.#modules.end();
     else this.#isUnderWay = false;
     return reason;
