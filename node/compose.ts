@@ -192,6 +192,16 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       warnings: () => secondLung.warnings(),
       subscribe: (listener) => events.subscribe(listener),
       isAlone: isAlone(config),
+      expectsOthers: () => {
+        const own = p2p?.current.listenMultiaddrs() ?? [];
+        const isOwn = (address: string): boolean =>
+          address.endsWith(identity.id) || own.includes(`${address}/p2p/${identity.id}`);
+        return (
+          http.hasOthers ||
+          discovery?.hasResolved === false ||
+          (p2p !== null && !config.p2p.bootstrap.every(isOwn))
+        );
+      },
       operator: config.operator,
       storeFailure: () => stateWatch.failure,
     },

@@ -51,6 +51,8 @@ interface Surroundings {
   readonly subscribe: (listener: (event: DatedEvent) => void) => () => void;
   /** a node that is alone by configuration is ready without members */
   readonly isAlone: boolean;
+  /** whether an address or a DNS name may lead to another node */
+  readonly expectsOthers: () => boolean;
   /** signs certificates of members; null: nobody does */
   readonly operator: NodeId | null;
   /** why writes would be lost even though the store accepts them; null: no such failure */
@@ -111,7 +113,7 @@ export class Api implements LatticeApi {
     // Members admit each other with records, so the vector also remembers those that have left.
     if (vector.authorCount > Number(vector.rangesOf(identity.id) > 0) || core.members().counted > 1)
       return false;
-    return surroundings.httpUrls().length + surroundings.p2p().bootstrapPeers.length > 0;
+    return surroundings.expectsOthers();
   }
 
   read(

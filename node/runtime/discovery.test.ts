@@ -27,9 +27,9 @@ describe('discovery by DNS', () => {
     const { discovery, found, fire, pending } = make([null, ['a']]);
     discovery.start();
     await turn();
-    expect(found).toEqual([]);
+    expect([found, discovery.hasResolved]).toEqual([[], false]);
     await fire();
-    expect(found).toEqual(['a']);
+    expect([found, discovery.hasResolved]).toEqual([['a'], true]);
     discovery.stop();
     expect(pending()).toBe(0);
   });

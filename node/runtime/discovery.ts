@@ -35,6 +35,7 @@ export class Discovery {
   readonly #options: DiscoveryOptions;
   #cancel: (() => void) | null = null;
   #stopped = false;
+  #hasResolved = false;
   #last = '';
   #isFamilyTold = false;
   #intervalMs: number;
@@ -43,6 +44,11 @@ export class Discovery {
     this.#modules = modules;
     this.#options = options;
     this.#intervalMs = options.intervalMinMs;
+  }
+
+  /** Until the name has resolved once, nothing is known about the number of members. */
+  get hasResolved(): boolean {
+    return this.#hasResolved;
   }
 
   start(): void {
@@ -63,6 +69,7 @@ export class Discovery {
       this.#modules.logger.debug('discovery name does not resolve', { name, error: String(error) });
     }
     if (this.#stopped) return;
+    this.#hasResolved ||= addresses.length > 0;
     const own = this.#modules.ownAddresses();
     const others = ofOneFamily(addresses.filter((address) => !own.has(address))).toSorted();
     this.#tellOfFamily(others);

@@ -34,3 +34,19 @@ it('refuses w=majority and w=all until it has met a member, but not after all ot
   );
   await untilAcks(1);
 }, 90_000);
+
+it('is a majority of one if all its addresses are its own', async () => {
+  const [port, multiaddr] = [await freePort(), `/ip4/127.0.0.1/tcp/${await freePort()}`];
+  const url = `http://127.0.0.1:${port}`;
+  const node = new NodeProcess();
+  nodes.push(node);
+  const p2p = { AETHEL_P2P_ENABLED: 'true', AETHEL_P2P_LISTEN: multiaddr, AETHEL_P2P_BOOTSTRAP: multiaddr };
+  node.start(environment(port, { AETHEL_LATTICE_NODES: url, ...p2p }));
+
+  const written = await until(async () => {
+    const { status, body } = await talk(`${keyUrl(url, 'k')}?w=majority`, 'PUT', { value: 1 });
+    return status === 503 ? null : body;
+  }, nodes);
+
+  expect(written).toMatchObject({ success: true, acks: 1 });
+}, 60_000);

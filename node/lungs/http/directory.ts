@@ -111,6 +111,11 @@ export class Directory {
       .map(({ url }) => url);
   }
 
+  /** Whether any URL was never found to be this node's own. */
+  get hasOthers(): boolean {
+    return [...this.#sites.keys()].some((url) => !this.#own.has(url));
+  }
+
   /** Proxies through which members are asked, without credentials. */
   proxiesInUse(): readonly string[] {
     const { http, https } = this.#proxies;
@@ -134,7 +139,6 @@ export class Directory {
     const now = clock.monotonicMs();
     const ownSince = this.#own.get(url);
     if (ownSince !== undefined && now - ownSince < this.#knobs.addressForgetMs) return;
-    this.#own.delete(url);
     if (this.#sites.has(url)) return;
     // Members can fill the directory, and that must not keep a configured URL out.
     if (origin !== 'configured' && this.#sites.size >= this.#knobs.sitesMax) {
@@ -268,7 +272,7 @@ export class Directory {
   #tryAgainLater(ownUrl: string): void {
     const cancel = this.#modules.clock.after(this.#knobs.addressForgetMs, () => {
       this.#agains.delete(cancel);
-      this.#own.delete(ownUrl);
+      this.#own.set(ownUrl, -Infinity);
       this.add(ownUrl, 'configured');
     });
     this.#agains.add(cancel);

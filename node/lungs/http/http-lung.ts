@@ -166,6 +166,11 @@ export class HttpLung implements Lung {
     return this.#directory.urls();
   }
 
+  /** See `Directory.hasOthers`. */
+  get hasOthers(): boolean {
+    return this.#directory.hasOthers;
+  }
+
   /**
    * Asks a member where it listens for P2P.
    *
