@@ -14,6 +14,7 @@ const OPTIONS = {
   waitingMsMax: 10_000,
   shareUntaken: 0.05,
   sliceMs: Infinity,
+  answerWeight: 2,
 };
 
 describe('a member that asks without end', () => {
@@ -142,6 +143,12 @@ describe('long work for a member', () => {
     expect([handled(modest), results]).toEqual([1, []]);
     clock.pass(10);
     expect(results).toEqual(['done']);
+  });
+
+  it('has less of a turn if it is an answer', () => {
+    const { turns, used } = make({ ...OPTIONS, sliceMs: 20 });
+    turns.inPieces(greedy, pieces(used, 10), () => undefined, { ms: 0 });
+    expect(used.ms).toBe(10);
   });
 
   it('keeps its next messages waiting', () => {

@@ -37,6 +37,11 @@ export interface TurnsOptions {
    * heartbeats. Less would mean checking the clock and the sockets every few records.
    */
   readonly sliceMs: number;
+  /**
+   * Work on answers uses up `sliceMs` this many times as fast. Default 5, measured: a write takes several turns, so the
+   * clients of a snapshot's donor waited up to 200 ms with 1 (ADR 81). Raising it slows snapshots from a busy node.
+   */
+  readonly answerWeight: number;
   /** Messages of one member that wait. Default 64: an honest member sends one or two at a time. */
   readonly waitingMax: number;
   /** Bytes of all messages that wait. Default 32 MiB: eight of the largest. */
@@ -51,6 +56,7 @@ export const TURNS_DEFAULTS: TurnsOptions = {
   burstMs: 2_000,
   shareUntaken: 0.05,
   sliceMs: 20,
+  answerWeight: 5,
   waitingMax: 64,
   waitingBytesMax: 33_554_432,
   waitingMsMax: 2_000,
@@ -169,7 +175,7 @@ export class Turns {
     } finally {
       this.#isSpending = false;
       const usedMs = this.#usedMs() - before;
-      this.#slices.use(usedMs);
+      this.#slices.use(bill === null ? usedMs : usedMs * this.#options.answerWeight);
       if (payer !== null) this.#pay(payer, usedMs, bill);
     }
   }
