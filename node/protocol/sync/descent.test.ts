@@ -3,16 +3,14 @@ import type { Digest, RecordId } from '../ids.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { Descent } from './descent.ts';
 import { ALL_FREIGHT } from './freight.ts';
-import { DESCENT_LISTED_MAX, SESSION_DEFAULTS } from './knobs.ts';
+import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS, SESSION_DEFAULTS } from './knobs.ts';
 import type { Difference } from './messages.ts';
 import { Transfers } from './transfers.ts';
 
 const IDS_A_REPLY = 30_000;
 
 it('ends although a liar keeps listing ids and subtrees, and knows that it is incomplete', () => {
-  const self = testIdentity(1);
-  const modules = { self: self.id, sign: (bytes: Uint8Array) => self.sign(bytes), sketchSalt: TEST_SALT };
-  const replica = new Replica(modules, REPLICA_DEFAULTS);
+  const replica = newReplica();
   const transfers = new Transfers(SESSION_DEFAULTS, ALL_FREIGHT);
   const descent = new Descent(transfers, 2);
   const root = 'f'.repeat(64) as Digest;
@@ -32,3 +30,35 @@ it('ends although a liar keeps listing ids and subtrees, and knows that it is in
   expect(listed).toBeLessThanOrEqual(DESCENT_LISTED_MAX + IDS_A_REPLY);
   expect([transfers.hasGaps, descent.isCutShort]).toEqual([true, true]);
 });
+
+it('lists all records for an empty peer, but not in one step', () => {
+  const replica = newReplica();
+  const entries = Array.from({ length: DESCENT_STEP_KEYS + 1 }, (_, n) => ({ key: `k${n}`, value: '1' }));
+  replica.write(entries, null, 1_000);
+  const transfers = new Transfers(SESSION_DEFAULTS, ALL_FREIGHT);
+  const listed = new Set<RecordId>();
+  transfers.listOurs = (id) => void listed.add(id);
+  const descent = new Descent(transfers, 256);
+  for (let round = 0; round < 10; round += 1) {
+    const question = descent.next(replica);
+    if (question?.type !== 'compare') break;
+    const differences = question.subtrees.map(
+      ({ prefix }) => ({ kind: 'entries', prefix, ids: [] }) as const,
+    );
+    const before = listed.size;
+    descent.take(
+      { type: 'differences', root: question.root, answered: differences.length, differences },
+      replica,
+    );
+    expect(listed.size - before).toBeLessThanOrEqual(DESCENT_STEP_KEYS);
+  }
+  expect([listed.size, transfers.hasGaps]).toEqual([entries.length, false]);
+});
+
+function newReplica(): Replica {
+  const self = testIdentity(1);
+  return new Replica(
+    { self: self.id, sign: (bytes) => self.sign(bytes), sketchSalt: TEST_SALT },
+    REPLICA_DEFAULTS,
+  );
+}

@@ -5,7 +5,7 @@
  *     compare '' → children that differ → … → ids in buckets that differ
  */
 import type { Replica } from '../state/replica.ts';
-import { DESCENT_LISTED_MAX } from './knobs.ts';
+import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS } from './knobs.ts';
 import type { Difference, Subtree, SyncReply, SyncRequest } from './messages.ts';
 import type { Transfers } from './transfers.ts';
 
@@ -21,6 +21,8 @@ export class Descent {
   #asked: readonly string[] | null = null;
   /** ids that the peer has listed and that are not here */
   #wanted = 0;
+  /** how many more keys we have than the current reply has listed so far */
+  #surplus = 0;
   /** some subtrees were left to the next session */
   isCutShort = false;
 
@@ -46,6 +48,7 @@ export class Descent {
     if (reply.answered < 1 || reply.answered > asked.length) return 'wrong_answered_count';
     const covered = new Set(asked.slice(0, reply.answered));
     this.#frontier.splice(0, reply.answered);
+    this.#surplus = 0;
     for (const difference of reply.differences) {
       if (!covered.delete(difference.prefix)) return 'unasked_prefix';
       const wrong = this.#descend(difference, replica);
@@ -69,6 +72,14 @@ export class Descent {
         });
         return null;
       case 'entries': {
+        // A nearly empty peer lists a whole subtree in a few bytes, and ours may be too large for one step.
+        const surplus = Math.max(0, replica.trie.count(prefix) - difference.ids.length);
+        if (this.#surplus + surplus > DESCENT_STEP_KEYS) {
+          const isSplit = surplus > DESCENT_STEP_KEYS;
+          this.#frontier.push(...(isSplit ? Array.from(NIBBLES, (nibble) => prefix + nibble) : [prefix]));
+          return null;
+        }
+        this.#surplus += surplus;
         const theirs = new Set(difference.ids);
         const ours = new Set(replica.trie.ids(prefix, Number.MAX_SAFE_INTEGER));
         const wanted = difference.ids.filter((id) => !ours.has(id));

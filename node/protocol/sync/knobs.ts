@@ -229,6 +229,8 @@ export const HAUL_MS = 400;
 
 /** Missing ids, and subtrees to compare, that one descent remembers: about 15 MB. Raising it saves sessions. */
 export const DESCENT_LISTED_MAX = 100_000;
+/** Keys that only this node has, listed in one step: about 40 ms. Lowering it takes more round trips. */
+export const DESCENT_STEP_KEYS = 16_384;
 /** What the answer about one subtree takes, unless its keys have siblings: up to `idsBelowKeys` ids. */
 export const SUBTREE_BYTES = 32 * ANSWER_DEFAULTS.idsBelowKeys;
 
