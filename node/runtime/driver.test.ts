@@ -8,6 +8,7 @@ import type { Digest } from '../protocol/ids.ts';
 import { ackStatement } from '../protocol/state/acknowledgement.ts';
 import { decodeKnowledge, encodeKnowledge } from '../protocol/state/knowledge.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
+import { ALL_KEYS } from '../protocol/state/key-range.ts';
 import { sealOf, verifyRecord, type VerifiedRecord } from '../protocol/state/record.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
@@ -15,6 +16,7 @@ import { decodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf as offeredIn, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
 import { COMMITTER_DEFAULTS } from './committer.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
+import { Listing } from './listing.ts';
 import { Reads } from './reads.ts';
 
 describe('the driver', () => {
@@ -513,6 +515,32 @@ describe('the driver', () => {
       reason: 'invalid',
     });
   });
+});
+
+it('lists without unpacking deleted keys, and shows a key until its delete is durable', async () => {
+  const made = make();
+  const { driver, core, store } = made;
+  const write = (keys: string, value: string | null) =>
+    driver.write(
+      Array.from(keys, (key) => ({ key, value })),
+      null,
+    );
+  const writes = [write('abcd', '1'), write('ab', null)];
+  await store.asked(1);
+  store.finish();
+  await Promise.all(writes);
+  void write('c', null);
+  await store.asked(2);
+  const unpacked: string[] = [];
+  const live = core.state.live.bind(core.state);
+  core.state.live = (key) => {
+    unpacked.push(key);
+    return live(key);
+  };
+
+  const { entries } = new Listing(made).durableEntries(ALL_KEYS, { limit: 10, bytesMax: Infinity });
+
+  expect([entries.map(({ key }) => key), unpacked]).toEqual([['c', 'd'], ['d']]);
 });
 
 describe('a write that waits for a member', () => {

@@ -27,7 +27,7 @@ export class Listing {
   async entries(listed: Listed, limits: PageLimits): Promise<Page> {
     const { driver, core } = this.#modules;
     const { state } = core;
-    const page = pageOf(state.keysIn(listed, listed), limits, (key) => entryOf(seenOf(key, state.live(key))));
+    const page = pageOf(this.#keys(listed), limits, (key) => entryOf(seenOf(key, state.live(key))));
     return (await driver.settled()) ? page : this.durableEntries(listed, limits);
   }
 
@@ -35,7 +35,7 @@ export class Listing {
   async keys(listed: Listed, limit: number): Promise<KeyPage> {
     const { driver, core } = this.#modules;
     const { state } = core;
-    const page = keyPageOf(state.keysIn(listed, listed), limit, (key) => state.hasValue(key));
+    const page = keyPageOf(this.#keys(listed), limit, (key) => state.hasValue(key));
     if (await driver.settled()) return page;
     return keyPageOf(this.#durableKeys(listed), limit, (key) => driver.durable(key).version !== null);
   }
@@ -63,14 +63,19 @@ export class Listing {
     }
   }
 
+  /** A queue or a mass delete leaves long runs of tombstones, and one page may have to pass them all. */
+  #keys(listed: Listed): Iterable<string> {
+    return this.#modules.core.state.keysIn(listed, { ...listed, skipsDeleted: true });
+  }
+
   /** Some keys of the state are not on disk yet, and some exist only on disk. */
   #durableKeys(listed: Listed): Iterable<string> {
-    const { driver, core } = this.#modules;
+    const { driver } = this.#modules;
     const { isReverse = false, areReserved = false } = listed;
     const order = isReverse ? (a: string, b: string): number => compareBytes(b, a) : compareBytes;
     const unsettled = driver
       .unsettledKeys()
       .filter((key) => isReserved(key) === areReserved && isWithin(key, listed));
-    return mergedKeys(core.state.keysIn(listed, listed), unsettled.toSorted(order), order);
+    return mergedKeys(this.#keys(listed), unsettled.toSorted(order), order);
   }
 }

@@ -15,6 +15,8 @@ export interface Walk {
   readonly isReverse?: boolean;
   /** the keys of the cluster itself instead of those of its clients; default false */
   readonly areReserved?: boolean;
+  /** leaves out keys that have only tombstones, without unpacking them; default false */
+  readonly skipsDeleted?: boolean;
 }
 
 export const ALL_KEYS: KeyRange = { from: null, to: null };

@@ -403,10 +403,10 @@ export class Replica {
   /** Keys with live records, tombstones included. A change ends a walk under way. */
   *keysIn(
     range: KeyRange = ALL_KEYS,
-    { isReverse = false, areReserved = false }: Walk = {},
+    { isReverse = false, areReserved = false, skipsDeleted = false }: Walk = {},
   ): Iterable<string> {
     const asked = areReserved ? inBoth(range, RESERVED) : range;
-    for (const key of this.#live.records.keysIn(asked, isReverse))
+    for (const key of this.#live.records.keysIn(asked, isReverse, skipsDeleted))
       if (isReserved(key) === areReserved) yield key;
   }
 

@@ -8,6 +8,7 @@ import { observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
 import { expiryStampAfter, isExpiry } from './expiry.ts';
 import { RESTAMP_BYTES_MAX } from './knobs.ts';
 import { isWhole } from './memory/bodies.ts';
+import { firstAbove } from './memory/key-order.ts';
 import type { RecordStore } from './memory/record-store.ts';
 import { contextOf } from './merge.ts';
 import type { Dot, SignedRecord } from './record.ts';
@@ -32,10 +33,8 @@ export function toRestamp(
   for (const { slot, dot, stamp, read } of records.heads())
     if (dot.author === self && isAhead(stamp)) ahead.push({ slot, read });
   const first = readOldest(ahead, max);
-  const before = first.at(-1)?.slot ?? 0;
-  const credible: { readonly slot: number; readonly stamp: Stamp }[] = [];
-  for (const head of records.heads()) if (head.slot < before && !isAhead(head.stamp)) credible.push(head);
-  const stamps = leastStamps(first, credible, wallMs);
+  if (first.length === 0) return [];
+  const stamps = leastStamps(first, greatestBefore(first, records.heads(), isAhead), wallMs);
   return first.map(({ record }, i) => {
     const stamp = stamps[i] ?? STAMP_ZERO;
     return { record, stamp: isExpiry(record) ? expiryStampAfter(stamp) : stamp };
@@ -64,27 +63,37 @@ function readOldest(unread: readonly Unread[], max: number): readonly StoredReco
   return oldest;
 }
 
+/** For each record, the greatest credible stamp since the record before it. @param written sorted by slot */
+function greatestBefore(
+  written: readonly StoredRecord[],
+  heads: Iterable<{ readonly slot: number; readonly stamp: Stamp }>,
+  isAhead: (stamp: Stamp) => boolean,
+): readonly Stamp[] {
+  const slots = written.map(({ slot }) => slot);
+  const greatest = written.map(() => STAMP_ZERO);
+  for (const { slot, stamp } of heads) {
+    const at = firstAbove(slots, 0, (other) => other > slot);
+    if (at < slots.length && !isAhead(stamp)) greatest[at] = observe(greatest[at] ?? STAMP_ZERO, stamp, 0);
+  }
+  return greatest;
+}
+
 /**
  * For each record the least stamp that it can have had: above the stamps that were stored before it, and above the
  * start of the process that wrote it, which follows from its sequence.
  *
  * @param written in the order of their slots
- * @param credible slots and stamps of other records that are not ahead, in any order
+ * @param earlier see `greatestBefore`
  * @param wallMs ms since the epoch
  */
 function leastStamps(
   written: readonly StoredRecord[],
-  credible: readonly { readonly slot: number; readonly stamp: Stamp }[],
+  earlier: readonly Stamp[],
   wallMs: number,
 ): readonly Stamp[] {
-  const earlier = credible.toSorted((a, b) => a.slot - b.slot);
   let greatest = STAMP_ZERO;
-  let at = 0;
-  return written.map(({ slot, record }) => {
-    for (let next = earlier[at]; next !== undefined && next.slot < slot; next = earlier[at]) {
-      greatest = observe(greatest, next.stamp, 0);
-      at += 1;
-    }
+  return written.map(({ record }, at) => {
+    greatest = observe(greatest, earlier[at] ?? STAMP_ZERO, 0);
     const startedMs = Math.floor(record.dot.sequence / 1_000);
     return tick(observe(greatest, STAMP_ZERO, startedMs <= wallMs ? startedMs : 0), 0);
   });

@@ -13,7 +13,7 @@ export interface UpkeepKnobs {
    * and its backoff up to four.
    */
   readonly restampAfterMs: number;
-  /** Own records rewritten in one tick. Default 1000, a guess: about 100 ms. */
+  /** Own records rewritten in one tick. Default 1000, a guess: about 100 ms, plus 2 µs per live record. */
   readonly restampMax: number;
   /**
    * A tombstone that every member has is collected when its stamp is older than this. Default 10000 ms: members do it

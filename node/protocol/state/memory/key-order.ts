@@ -103,8 +103,12 @@ export class KeyOrder {
   }
 }
 
-/** Index of the first cell from `low` on for which `isAbove` holds, or the length. */
-function firstAbove(sorted: Uint32Array, low: number, isAbove: (cell: number) => boolean): number {
+/** Index of the first number from `low` on for which `isAbove` holds, or the length. */
+export function firstAbove(
+  sorted: ArrayLike<number>,
+  low: number,
+  isAbove: (one: number) => boolean,
+): number {
   let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >>> 1;

@@ -11,6 +11,7 @@ import type { Form } from '../former-record.ts';
 import { DIGEST_BYTES, DIGESTS_AT, type KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, type KeyRange } from '../key-range.ts';
 import { hasValue } from '../key-view.ts';
+import { LOADED_PIECE_RECORDS } from '../knobs.ts';
 import { greatestFirst } from '../merge.ts';
 import { pathOf } from '../merkle.ts';
 import type { ReceivedRecord } from '../received-record.ts';
@@ -203,11 +204,13 @@ export class RecordStore {
    *   it, because all of them may not fit in memory. The store is sound only after that walk
    */
   *loaded(): Pieces<Iterable<StoredRecord>> {
-    const left = Array.from(yield* this.#index.loaded()).filter((cell) => {
-      const { key } = this.#packed.nameOf(this.#cells.first(cell));
+    const left: number[] = [];
+    for (const cell of yield* this.#index.loaded()) {
+      const { print } = this.#wayOf(this.#packed.nameOf(this.#cells.first(cell)).key);
       // Equal fingerprints are in the order of their cells, so the first cell of a key is found first.
-      return this.#cellOf(this.#index.byPath.first(this.#wayOf(key).print), this.#keyOf(cell)) !== cell;
-    });
+      if (this.#cellOf(this.#index.byPath.first(print), this.#keyOf(cell)) === cell) continue;
+      if (left.push(cell) % LOADED_PIECE_RECORDS === 0) yield;
+    }
     const slotOf = (cell: number): number => this.#packed.slotOf(this.#cells.first(cell));
     return this.#takeOut(left.sort((a, b) => slotOf(a) - slotOf(b)));
   }
@@ -340,7 +343,7 @@ export class RecordStore {
   *heads(): Generator<PackedHead & { readonly read: () => SignedRecord }, void, undefined> {
     for (const cell of this.#index.byPath.numbers())
       for (const position of this.#cells.all(cell))
-        yield { ...this.#packed.headOf(position), read: () => this.#read(position).record };
+        yield Object.assign(this.#packed.headOf(position), { read: () => this.#read(position).record });
   }
 
   /** The records with the lowest slots, in order. The store may change meanwhile: removed records are skipped. */
@@ -384,8 +387,9 @@ export class RecordStore {
   }
 
   /** Keys in the order of their UTF-8 bytes, or in the opposite one. A change ends a walk under way. */
-  *keysIn(range: KeyRange = ALL_KEYS, isReverse = false): Generator<string, void, undefined> {
+  *keysIn(range: KeyRange = ALL_KEYS, isReverse = false, skipsDeleted = false): Iterable<string> {
     for (const cell of this.#order.within(range, isReverse)) {
+      if (skipsDeleted && this.#cells.all(cell).every((at) => this.#packed.isTombstone(at))) continue;
       const { memory, start, end } = this.#keyOf(cell);
       yield memory.toString('utf8', start, end);
     }
