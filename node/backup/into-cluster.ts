@@ -4,8 +4,8 @@
  * have are deleted only when that is asked for. A value keeps its expiry time; one that has already expired is treated
  * as absent from the backup.
  *
- * Takes about 200 bytes of memory per key, and more for a key in conflict. Clients should not write meanwhile: what they
- * write to a key after it was compared stays, and what they wrote before is replaced.
+ * Takes about 200 bytes of memory per key, and more for a key in conflict. Clients should not write meanwhile: what
+ * they write to a key after it was compared stays, and what they wrote before is replaced.
  */
 import { hash } from 'node:crypto';
 import type { BackupContent } from '../protocol/backup/content.ts';
@@ -75,7 +75,7 @@ export async function restoreCluster(
   return { written, deleted, unchanged, others: now.size - deleted, refused: batch.refused };
 }
 
-/** The winner of each of the clients' keys. Conflicts take a second pass, because their values may not fit in memory. */
+/** The winner of each client key. Conflicts take a second pass, because their values may not fit in memory. */
 async function* winnersIn(
   file: BackupFile,
   content: BackupContent,

@@ -97,7 +97,7 @@ async function stored(authors: number) {
     node.start(
       environment(port, { ...AS_IN_THE_CONTAINER, AETHEL_STATE_DIR: stateDir, AETHEL_LATTICE_NODES: member }),
     );
-    const peakMib = await peakMibDuring(node, async () => void (await node.says('LATTICE READY', BUDGET_MS)));
+    const peakMib = await peakMibDuring(node, () => node.says('LATTICE READY', BUDGET_MS));
     return { url: `http://127.0.0.1:${port}`, peakMib };
   };
   return { node, file: join(stateDir, 'store', 'data.mdb'), start };
