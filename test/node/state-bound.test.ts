@@ -95,8 +95,11 @@ it('a member with less room stops taking, says so, and takes the rest once there
   for (const key of written.slice(0, KEYS - 5))
     expect((await talk(keyUrl(large.url, key), 'DELETE')).status).toBe(200);
   await until(async () => ((await talk(`${small.url}/ready`)).status === 200 ? true : null), nodes);
-  await until(async () => ((await talk(keyUrl(small.url, 'both'))).status === 200 ? true : null), nodes);
-  expect((await talk(keyUrl(small.url, written.at(-1) ?? ''))).body['value']).toBe(VALUE);
+  // Room appears bit by bit, so a later write may arrive before an earlier one.
+  for (const key of ['both', ...written.slice(KEYS - 5)])
+    expect(await until(async () => (await talk(keyUrl(small.url, key))).body['value'] ?? null, nodes)).toBe(
+      VALUE,
+    );
 }, 90_000);
 
 function put(url: string, key: string): Promise<Answer> {
