@@ -1,5 +1,6 @@
 /** A node that leaves is sure that most others have its data, or stays. */
 import { HandClock } from '../../test/support/hand-clock.ts';
+import { NodeStoppingError } from '../errors.ts';
 import type { WriteAnswer } from '../ports.ts';
 import type { Digest, NodeId } from '../protocol/ids.ts';
 import { Leaving, type LeavingModules } from './leaving.ts';
@@ -54,10 +55,27 @@ it.each([
 
 it('stays, and takes writes again, if its own store fails', async () => {
   const world = worldOf([OURS]);
-  world.isFull = true;
+  world.failsAt = 'leaving';
   const left = world.leaving.leave();
   await world.pass(200);
   expect([await left, world.leaving.isUnderWay]).toEqual(['It cannot write: disk full', false]);
+});
+
+it.each([
+  ['leaves when the store works again', new Error('disk full'), 1],
+  ['gives up when it is stopped', new NodeStoppingError({ mayBeWritten: false }), 0],
+])('takes no more writes if its store fails at the last record, and %s', async (_then, failure, ended) => {
+  const world = worldOf([OURS]);
+  world.failsAt = 'left';
+  const left = world.leaving.leave();
+  await world.pass(500);
+  expect([world.leaving.isUnderWay, world.ended]).toEqual([true, 0]);
+  world.failure = failure;
+  await world.pass(500);
+  world.failsAt = null;
+  await world.pass(500);
+  await left;
+  expect(world.ended).toBe(ended);
 });
 
 function worldOf(roots: readonly Digest[], isHeard = true) {
@@ -68,7 +86,8 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
     signers: [...roots.keys()],
     said: [] as string[],
     ended: 0,
-    isFull: false,
+    failsAt: null as string | null,
+    failure: new Error('disk full'),
     leaving: null as unknown as Leaving,
     async pass(ms: number): Promise<void> {
       for (let passed = 0; passed < ms; passed += 100) {
@@ -84,7 +103,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
     driver: {
       settled: () => true,
       part: async (rest: string) => {
-        if (world.isFull) throw new Error('disk full');
+        if (world.failsAt === rest) throw world.failure;
         world.said.push(rest);
         const signatures = world.signers.map((i) => ({
           member: `${i}` as NodeId,

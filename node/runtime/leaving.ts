@@ -3,7 +3,7 @@
  * data, writes a signed record that it has left, and exits. If that fails, it stays and takes writes again. In a large
  * lattice it waits for most of its neighbours, because it sees no other roots.
  */
-import { messageOf } from '../errors.ts';
+import { messageOf, NodeStoppingError } from '../errors.ts';
 import type { Clock } from '../ports.ts';
 import { needOf } from '../protocol/gossip/acks.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -75,8 +75,26 @@ export class Leaving {
       if (flushed === null) return UNCONFIRMED;
       for (const id of flushed) if (having.has(id)) storing.add(id);
     }
-    const told = await driver.part('left', { need: 'majority', timeoutMs: TOLD_MS });
-    return told.ok || told.reason === 'acks' ? null : 'Too few members can be reached.';
+    return (await this.#signLeft()) ? null : 'Too few members can be reached.';
+  }
+
+  /**
+   * A store that refuses this record may still take it later, and the members then dismiss this node. So after such a
+   * failure it must not take writes again, and tries until it succeeds or is stopped.
+   *
+   * @returns false if nothing was written
+   */
+  async #signLeft(): Promise<boolean> {
+    for (let mayBeWritten = false; ; mayBeWritten = true) {
+      try {
+        const told = await this.#modules.driver.part('left', { need: 'majority', timeoutMs: TOLD_MS });
+        if (told.ok || told.reason === 'acks') return true;
+        if (!mayBeWritten) return false;
+      } catch (error) {
+        if (error instanceof NodeStoppingError) throw error;
+      }
+      await this.#pause();
+    }
   }
 
   /**
