@@ -249,12 +249,15 @@ export class Directory {
       return false;
     }
     if (member === self) {
-      this.#own.set(site.url, clock.monotonicMs());
+      // A member can name any number of URLs that lead here.
+      if (site.isConfigured || this.#own.has(site.url) || this.#own.size < this.#knobs.sitesMax)
+        this.#own.set(site.url, clock.monotonicMs());
       this.#drop(site, 'it is our own address');
       if (site.isConfigured) this.#tryAgainLater(site.url);
       logger.debug('own address ignored', { tag: TAG, url: site.url });
       return false;
     }
+    this.#own.delete(site.url);
     this.#isWell(site);
     if (site.peer !== member) {
       this.#unmap(site, 'another member answers at its address');

@@ -188,6 +188,17 @@ describe('HttpLung', () => {
     expect(server.events).toEqual([]);
   });
 
+  it('remembers a bounded number of its own addresses', async () => {
+    const own = await world.server({ self: SELF });
+    const alias = await world.proxy(own.url, (answer) => answer);
+    const { lung } = await world.lung({ urls: [own.url], sitesMax: 1 });
+    await eventually(() => lung.urls().length === 0);
+    lung.addAddress(alias);
+    await eventually(() => lung.urls().length === 0);
+    for (const url of [own.url, alias]) lung.addAddress(url);
+    expect(lung.urls()).toEqual([alias]);
+  });
+
   it('tries its own address again later if it is configured, because addresses change hands', async () => {
     const own = await world.server({ self: SELF });
     const member = await world.server();
