@@ -232,7 +232,7 @@ export class Replica {
 
   /** Writes the tombstone that replaces this record and no other one of its key. @returns null when it is gone */
   expire({ id }: Deadline, wallMs: number): SignedRecord | null {
-    const record = this.#live.records.recordOrStub(id);
+    const record = this.#live.records.recordOrStub(id, 'stub');
     if (record === null) return null;
     const { key } = record;
     const replaced = replacedByExpiry(record, this.evidence.withKnown(key, this.#liveOf(key)));
@@ -367,7 +367,7 @@ export class Replica {
   }
 
   record(id: RecordId, form: Form = 'whole'): SignedRecord | null {
-    return form === 'stub' ? this.#live.records.recordOrStub(id) : this.#live.records.record(id);
+    return form === 'stub' ? this.#live.records.recordOrStub(id, 'stub') : this.#live.records.record(id);
   }
 
   /** Live records with this short id: one, none, or several that share it by chance. */

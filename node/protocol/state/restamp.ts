@@ -4,11 +4,11 @@
  * concurrent write wins.
  */
 import type { NodeId } from '../ids.ts';
+import { firstIndex } from './binary-search.ts';
 import { observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
 import { expiryStampAfter, isExpiry } from './expiry.ts';
 import { RESTAMP_BYTES_MAX } from './knobs.ts';
 import { isWhole } from './memory/bodies.ts';
-import { firstAbove } from './memory/key-order.ts';
 import type { RecordStore } from './memory/record-store.ts';
 import { contextOf } from './merge.ts';
 import type { Dot, SignedRecord } from './record.ts';
@@ -72,7 +72,7 @@ function greatestBefore(
   const slots = written.map(({ slot }) => slot);
   const greatest = written.map(() => STAMP_ZERO);
   for (const { slot, stamp } of heads) {
-    const at = firstAbove(slots, 0, (other) => other > slot);
+    const at = firstIndex(0, slots.length, (i) => (slots[i] ?? 0) > slot);
     if (at < slots.length && !isAhead(stamp)) greatest[at] = observe(greatest[at] ?? STAMP_ZERO, stamp, 0);
   }
   return greatest;

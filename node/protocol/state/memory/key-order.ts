@@ -5,6 +5,7 @@
  * them in one pass. When more than a quarter has changed without a listing, the order is dropped. So neither a write
  * nor a page of a listing pays for sorting everything; only the first page does.
  */
+import { firstIndex } from '../binary-search.ts';
 import type { KeyRange } from '../key-range.ts';
 import type { KeyBytes } from './packed-records.ts';
 
@@ -59,7 +60,7 @@ export class KeyOrder {
   }
 
   #firstFrom(sorted: Uint32Array, low: number, key: Uint8Array): number {
-    return firstAbove(sorted, low, (cell) => compareWith(this.#keys.keyOf(cell), key) >= 0);
+    return firstIndex(low, sorted.length, (i) => compareWith(this.#keys.keyOf(sorted[i] ?? 0), key) >= 0);
   }
 
   #bound(size: number): void {
@@ -88,7 +89,7 @@ export class KeyOrder {
     const merged = new Uint32Array(kept.length + added.length);
     let from = 0;
     for (const [before, cell] of added.entries()) {
-      const to = firstAbove(kept, from, (other) => compare(this.#keys, other, cell) > 0);
+      const to = firstIndex(from, kept.length, (i) => compare(this.#keys, kept[i] ?? 0, cell) > 0);
       merged.set(kept.subarray(from, to), from + before);
       merged[to + before] = cell;
       from = to;
@@ -101,21 +102,6 @@ export class KeyOrder {
     for (const cell of this.#gone) this.#keys.released(cell);
     this.#gone.clear();
   }
-}
-
-/** Index of the first number from `low` on for which `isAbove` holds, or the length. */
-export function firstAbove(
-  sorted: ArrayLike<number>,
-  low: number,
-  isAbove: (one: number) => boolean,
-): number {
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isAbove(sorted[middle] ?? 0)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 /**

@@ -281,7 +281,7 @@ export class RecordStore {
   }
 
   /** Like `record`, but also returns one whose bytes are lost. */
-  recordOrStub(id: RecordId, form: Form = 'stub'): SignedRecord | null {
+  recordOrStub(id: RecordId, form: Form): SignedRecord | null {
     const found = this.#find(id);
     return found === null ? null : (found.record ?? this.#readAs(form, found.position));
   }

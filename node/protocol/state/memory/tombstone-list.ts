@@ -5,6 +5,7 @@
  * A removed entry leaves a hole. Holes go when the list grows or is trimmed.
  */
 import type { RecordId } from '../../ids.ts';
+import { firstIndex } from '../binary-search.ts';
 
 const WALL_MS_AT = 8;
 const ID_AT = 16;
@@ -92,13 +93,7 @@ export class TombstoneList {
   /** The first entry or hole whose slot is not lower. */
   #placeOf(slot: number): number {
     if (this.#end === 0 || this.slotAt(this.#end - ENTRY_BYTES) < slot) return this.#end;
-    let low = 0;
-    for (let high = this.#end / ENTRY_BYTES; low < high;) {
-      const middle = (low + high) >>> 1;
-      if (this.slotAt(middle * ENTRY_BYTES) < slot) low = middle + 1;
-      else high = middle;
-    }
-    return low * ENTRY_BYTES;
+    return ENTRY_BYTES * firstIndex(0, this.#end / ENTRY_BYTES, (i) => this.slotAt(i * ENTRY_BYTES) >= slot);
   }
 
   #rebuild(): void {

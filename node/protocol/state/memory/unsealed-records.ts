@@ -2,6 +2,7 @@
  * Records written in the current step, whose packed form has no seal yet. Until it has, readers get the draft object
  * itself, which will be sealed in place.
  */
+import { firstIndex } from '../binary-search.ts';
 import type { StoredDraft } from '../write.ts';
 
 export interface UnsealedRecord extends StoredDraft {
@@ -26,13 +27,8 @@ export class UnsealedRecords {
   }
 
   find(slot: number): UnsealedRecord | undefined {
-    let [low, high] = [0, this.#drafts.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#drafts[middle]?.slot ?? 0) < slot) low = middle + 1;
-      else high = middle;
-    }
-    const draft = this.#drafts[low];
+    const drafts = this.#drafts;
+    const draft = drafts[firstIndex(0, drafts.length, (i) => (drafts[i]?.slot ?? 0) >= slot)];
     return draft?.slot === slot ? draft : undefined;
   }
 
