@@ -95,8 +95,8 @@ class Reader {
   #string(): string {
     const start = this.#at;
     this.#at = endOfString(this.#text, start);
-    const raw = this.#text.slice(start + 1, this.#at - 1);
-    return raw.includes('\\') ? (JSON.parse(`"${raw}"`) as string) : raw;
+    // Parsing copies. A slice would keep the whole body alive for as long as its key is cached.
+    return JSON.parse(this.#text.slice(start, this.#at)) as string;
   }
 
   #token(): unknown {

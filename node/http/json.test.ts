@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { CODE_POINT } from '../../test/support/code-point.ts';
 import { parseJsonExactly } from './json.ts';
@@ -190,3 +191,14 @@ function isDoubled(one: Tree): boolean {
     }
   }
 }
+
+it.each(['0', '-0'])('keeps no body alive through one of its strings, beside the number %s', (number) => {
+  const program = `
+    import { parseJsonExactly } from '${new URL('json.ts', import.meta.url).href}';
+    const body = Buffer.from('["a key of more than 13 characters",${number},"' + 'x'.repeat(500_000) + '"]');
+    globalThis.keys = Array.from({ length: 100 }, () => parseJsonExactly(body).value[0]);
+    gc();
+    console.log(String(process.memoryUsage().heapUsed));`;
+  const printed = execFileSync(process.execPath, ['--expose-gc', '--input-type=module', '--eval', program]);
+  expect(Number(printed.toString())).toBeLessThan(25_000_000);
+});
