@@ -77,19 +77,25 @@ export class KeyOrder {
       return this.#sorted;
     }
     const gone = this.#gone;
-    const kept = gone.size === 0 ? this.#sorted : this.#sorted.filter((cell) => !gone.has(cell));
-    const added = this.#added.filter((cell) => !gone.has(cell)).sort((a, b) => compare(this.#keys, a, b));
+    const kept = gone.size === 0 ? this.#sorted : without(this.#sorted, gone);
+    const added = Uint32Array.from(this.#added.filter((cell) => !gone.has(cell)));
+    sortByKey(added, this.#keys);
     this.#sorted = added.length === 0 ? kept : this.#merged(kept, added);
     this.#added = [];
     this.#release();
     return this.#sorted;
   }
 
-  #merged(kept: Uint32Array, added: readonly number[]): Uint32Array {
+  #merged(kept: Uint32Array, added: Uint32Array): Uint32Array {
     const merged = new Uint32Array(kept.length + added.length);
+    const stride = Math.ceil(kept.length / added.length);
     let from = 0;
     for (const [before, cell] of added.entries()) {
-      const to = firstIndex(from, kept.length, (i) => compare(this.#keys, kept[i] ?? 0, cell) > 0);
+      const isAbove = (i: number): boolean => compare(this.#keys, kept[i] ?? 0, cell) > 0;
+      // Hwang and Lin, 1972: the next place is about one stride away.
+      let low = from;
+      while (low + stride < kept.length && !isAbove(low + stride - 1)) low += stride;
+      const to = firstIndex(low, Math.min(low + stride, kept.length), isAbove);
       merged.set(kept.subarray(from, to), from + before);
       merged[to + before] = cell;
       from = to;
@@ -104,6 +110,18 @@ export class KeyOrder {
   }
 }
 
+/** Overwrites `cells`. Uses a table, because `Set.has` for every cell is slow, and a queue lists after each removal. */
+function without(cells: Uint32Array, gone: ReadonlySet<number>): Uint32Array {
+  const isGone = new Uint8Array(1 + [...gone].reduce((a, b) => Math.max(a, b)));
+  for (const cell of gone) isGone[cell] = 1;
+  let end = 0;
+  for (let i = 0; i < cells.length; i++) {
+    const cell = cells[i] ?? 0;
+    if (cell >= isGone.length || isGone[cell] === 0) cells[end++] = cell;
+  }
+  return cells.slice(0, end);
+}
+
 /**
  * Sorts by four bytes at a time: key bytes and cell make one 64-bit number, which the engine sorts natively, and runs
  * of equal bytes go on with the next four. Comparing whole keys takes four times as long.
@@ -112,7 +130,8 @@ function sortByKey(cells: Uint32Array, keys: OrderedKeys): void {
   // The second word is the higher one on every processor that Node runs on but s390x.
   const words = new Uint32Array(2 * cells.length);
   const numbers = new BigUint64Array(words.buffer);
-  const sortRun = (from: number, to: number, depth: number): void => {
+  const sortRun = (from: number, to: number, known: number): void => {
+    const depth = sharedBytes(cells.subarray(from, to), keys, known);
     for (let i = from; i < to; i++) {
       const cell = cells[i] ?? 0;
       words[2 * i] = cell;
@@ -130,7 +149,20 @@ function sortByKey(cells: Uint32Array, keys: OrderedKeys): void {
       start = end;
     }
   };
-  sortRun(0, cells.length, 0);
+  if (cells.length > 1) sortRun(0, cells.length, 0);
+}
+
+/** The length of the prefix that these keys share, but at least `known`. */
+function sharedBytes(cells: Uint32Array, keys: OrderedKeys, known: number): number {
+  const first = keys.keyOf(cells[0] ?? 0);
+  let shared = first.end - first.start;
+  for (let i = 1; i < cells.length && shared > known; i++) {
+    const { memory, start, end } = keys.keyOf(cells[i] ?? 0);
+    const limit = Math.min(shared, end - start);
+    shared = known;
+    while (shared < limit && memory[start + shared] === first.memory[first.start + shared]) shared += 1;
+  }
+  return Math.max(known, shared);
 }
 
 function compare(keys: OrderedKeys, a: number, b: number): number {
