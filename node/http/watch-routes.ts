@@ -14,6 +14,8 @@ import { WatchQuery } from './schemas.ts';
 const PIECE_BYTES = 16_384;
 /** Chunks per turn of the event loop, about 2 ms, so that other requests run however many readers there are. */
 const PIECES_PER_TURN = 16;
+/** A turn ends earlier after this many ms. Under batch writes, one chunk of a snapshot takes about as long. */
+const TURN_MS_MAX = 8;
 
 export function watchRoutes(router: Router, context: RouteContext): void {
   const { api, limits } = context;
@@ -38,7 +40,8 @@ export function watchRoutes(router: Router, context: RouteContext): void {
   }
 
   function work(): void {
-    for (const send of due.splice(0, PIECES_PER_TURN)) send();
+    const endsAt = performance.now() + TURN_MS_MAX;
+    for (let left = PIECES_PER_TURN; left > 0 && performance.now() < endsAt; left--) due.shift()?.();
     isWorking = due.length > 0;
     if (isWorking) setImmediate(work);
   }

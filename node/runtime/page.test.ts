@@ -71,3 +71,16 @@ function entry(name: string, value: string): ReadEntry {
 function sibling(value: string | null): ReadEntry['siblings'][number] {
   return { value, version: 's', author: 'a' as NodeId, timestamp: 1 };
 }
+
+it('orders keys by their UTF-8 bytes', () => {
+  const unit = fc.constantFrom('\0', 'a', 'é', '\ud7ff', '\ue000', '\uffff', '😀', '😁', '\u{10ffff}');
+  const text = fc.string({ unit, maxLength: 3 });
+  fc.assert(
+    fc.property(
+      text,
+      text,
+      (a, b) => Math.sign(compareBytes(a, b)) === Buffer.from(a).compare(Buffer.from(b)),
+    ),
+    { numRuns: 1_000 },
+  );
+});

@@ -77,6 +77,10 @@ export function* mergedKeys(
   yield* others.slice(at);
 }
 
+/** Orders well-formed strings by their UTF-8 bytes, which is the order of their code points. */
 export function compareBytes(a: string, b: string): number {
-  return Buffer.compare(Buffer.from(a), Buffer.from(b));
+  const length = Math.min(a.length, b.length);
+  let at = 0;
+  while (at < length && a.charCodeAt(at) === b.charCodeAt(at)) at += 1;
+  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
 }
