@@ -130,7 +130,7 @@ function write(host: Host, key: string, count: number, valueBytes: number): void
 }
 
 /** Counts, by host, the records that it receives, including those that it already has. */
-class Counter implements HostWatch {
+export class Counter implements HostWatch {
   readonly received: number[];
   /** by host: records that were new to it */
   readonly lacked: number[];
