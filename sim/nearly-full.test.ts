@@ -59,7 +59,7 @@ function refusing(): { readonly world: World; readonly hosts: readonly Host[] } 
   };
   overwrite(0);
   world.runTo(6_000);
-  for (const host of hosts) write(host, `extra/${host.number}`, 4_000);
+  for (const host of hosts) write(host, `extra/${host.number}`, 4_500);
   world.runTo(7_000);
   expect(hosts.map(({ core }) => core.room().isShort)).toEqual([true, true, true]);
   return { world, hosts };

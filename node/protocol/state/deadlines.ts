@@ -19,6 +19,10 @@ export class Deadlines {
     return this.#heap.length;
   }
 
+  has(id: RecordId): boolean {
+    return this.#places.has(id);
+  }
+
   add(deadline: Deadline): void {
     if (!this.#places.has(deadline.id)) this.#settle(deadline, this.#heap.length);
   }
@@ -34,10 +38,22 @@ export class Deadlines {
 
   /** Removes and returns the earliest one, if it is not later than `untilMs`. */
   takeDue(untilMs: number): Deadline | null {
-    const [first] = this.#heap;
-    if (first === undefined || first.atMs > untilMs) return null;
-    this.remove(first.id);
-    return first;
+    return this.#atMs(0) > untilMs ? null : this.#take(0);
+  }
+
+  /** Like `takeDue`, but any of those that are due, in O(log n) draws. @param rng from 0 to below 1 */
+  takeAnyDue(untilMs: number, rng: () => number): Deadline | null {
+    if (this.#atMs(0) > untilMs) return null;
+    let place = this.#heap.length;
+    do place = Math.floor(rng() * place);
+    while (this.#atMs(place) > untilMs);
+    return this.#take(place);
+  }
+
+  #take(place: number): Deadline | null {
+    const deadline = this.#heap[place] ?? null;
+    if (deadline !== null) this.remove(deadline.id);
+    return deadline;
   }
 
   /** Fills the free place, and moves the deadline up or down to where it belongs. */

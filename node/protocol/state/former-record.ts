@@ -6,13 +6,13 @@
  */
 import type { Bodies } from './memory/bodies.ts';
 import { withBody } from './memory/packed-record.ts';
-import type { SignedRecord } from './record.ts';
+import { bodyBytesOf, type SignedRecord } from './record.ts';
 
 export interface FormerRecord extends SignedRecord {
   /** Present if the body was left out. The record then looks like a lost one, see `isWhole`. */
   readonly body?: () => Uint8Array | null;
-  /** Present in a stub of a live record: the length of the bytes that were left out. */
-  readonly wholeBytes?: number;
+  /** Present in a stub of a live record: its length without the seal. */
+  readonly bodyBytes?: number;
 }
 
 /** How a large record is returned. Small ones are always whole. */
@@ -26,4 +26,9 @@ export function withoutBody(record: SignedRecord, slot: number, bodies: Bodies):
 /** Reads the body if it was left out. The result is not whole if the store has just committed the change. */
 export function recalled(record: FormerRecord): SignedRecord {
   return record.body === undefined ? record : withBody(record, record.body());
+}
+
+/** The length of a record without its seal, which is the same for its draft and its stub. */
+export function unsealedBytes({ bytes, bodyBytes }: FormerRecord): number {
+  return bodyBytes ?? bodyBytesOf(bytes);
 }

@@ -5,6 +5,7 @@ import { keptForm } from './kept-record.ts';
 import { Bodies } from './memory/bodies.ts';
 import { SIBLINGS_MAX } from './merge.ts';
 import type { QuotaOptions } from './quotas.ts';
+import { trustStored } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 
 const NOW = 1_767_225_600_000;
@@ -32,6 +33,15 @@ describe('a replica with large values', () => {
     expect([write(KEYS.slice(0, 20), null).ok, write(KEYS.slice(20), '1').ok]).toEqual([true, true]);
     expect(replica.hasValue('conflict')).toBe(true);
     expect([...read]).toEqual([]);
+  });
+
+  it.each([500, 900, 1_100])('counts values of %d bytes as the members do that receive them', (length) => {
+    const [author, member] = [make(), make()];
+    author.write(KEYS, JSON.stringify('v'.repeat(length)));
+    for (const { record } of author.replica.takeChanges()?.put ?? [])
+      member.replica.merge(trustStored(record), NOW);
+    const [here, there] = [author.replica.quotas, member.replica.quotas];
+    expect([there.memory, there.store]).toEqual([here.memory, here.store]);
   });
 
   it('reports at its start that an author has signed one sequence three times', () => {

@@ -25,6 +25,18 @@ describe('a full replica', () => {
     expect(full.quotas.memory.bytes).toBeLessThanOrEqual(2 * BYTES_MAX);
   });
 
+  it.each([
+    ['longer values', (round: number) => JSON.stringify('x'.repeat(50 * round))],
+    ['deadlines', () => withExpiry('1', 9_000)],
+  ])('does not outgrow its limit through overwrites with %s', (_what, valueIn) => {
+    const { full, member, keys } = filled(JSON.stringify('x'.repeat(100)));
+    for (let round = 1; round <= 8; round += 1)
+      for (const key of keys) pass(member, full, [{ key, value: valueIn(round) }]);
+    // Equal sizes may always be overwritten, although such a record then shares no seal.
+    expect(member.quotas.memory.bytes).toBeLessThan((1.05 + REPLACING_SHARE) * BYTES_MAX);
+    expect(full.root()).toBe(member.root());
+  });
+
   it('takes the keys of the cluster, which admit members', () => {
     const { full, member } = filled();
     const value = `"${'x'.repeat(700)}"`;
@@ -49,11 +61,11 @@ it('keeps no more for the deadline of a long key than it counts', () => {
 });
 
 /** Two equal replicas at their limit. Records of one commit share their seal, so each takes little memory. */
-function filled() {
+function filled(value = '1') {
   const [full, member] = [replicaOf(ada), replicaOf(bob)];
   const keys: string[] = [];
   for (let n = 0; n < 100; n += 1) {
-    const entries = Array.from({ length: 4 }, (_, i) => ({ key: `k${n}-${i}`, value: '1' }));
+    const entries = Array.from({ length: 4 }, (_, i) => ({ key: `k${n}-${i}`, value }));
     if (pass(member, full, entries).length > 0) keys.push(...entries.map(({ key }) => key));
   }
   return { full, member, keys };

@@ -1,7 +1,9 @@
 /** Checks whether records fit in memory and in the store. Each has a limit of its own (`room.ts`). */
-import type { FormerRecord } from './former-record.ts';
+import { expiryOf } from './expiry.ts';
+import { unsealedBytes } from './former-record.ts';
 import { DEADLINE_BYTES } from './knobs.ts';
 import type { LiveRecords } from './live-records.ts';
+import { isWhole } from './memory/bodies.ts';
 import { Room, type LiveOf } from './room.ts';
 import type { SignedRecord } from './record.ts';
 import type { Use } from './write.ts';
@@ -42,11 +44,8 @@ export class Quotas {
     this.#disk = disk;
     this.#records = records;
     this.#deadlines = deadlines;
-    this.#memory = new Room(bytesMax, (record) => records.costOf(record));
-    this.#store = new Room(
-      storeBytesMax,
-      ({ bytes, wholeBytes }: FormerRecord) => wholeBytes ?? bytes.length,
-    );
+    this.#memory = new Room(bytesMax, (record) => records.costOf(record) + this.#deadlineBytes(record));
+    this.#store = new Room(storeBytesMax, unsealedBytes);
   }
 
   get memory(): Use {
@@ -82,5 +81,13 @@ export class Quotas {
       this.#store.isRoomy(this.store.bytes, store) &&
       (this.#disk?.isRoomy() ?? true)
     );
+  }
+
+  #deadlineBytes(record: SignedRecord): number {
+    const { own, others } = this.#deadlines;
+    const expires = isWhole(record)
+      ? expiryOf(record.value) !== null
+      : own.has(record.id) || others.has(record.id);
+    return expires ? DEADLINE_BYTES : 0;
   }
 }

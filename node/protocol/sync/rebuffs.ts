@@ -5,7 +5,7 @@
  * Each author's new keys are a kind, and so are its large overwrites. So a liar's unacceptable records do not hold back
  * those of others, and new keys do not hold back overwrites, which often fit.
  */
-import type { FormerRecord } from '../state/former-record.ts';
+import { unsealedBytes, type FormerRecord } from '../state/former-record.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { isReserved } from '../state/reserved.ts';
 import { REBUFFED_BYTES_MAX, SMALL_OVERWRITE_BYTES } from './knobs.ts';
@@ -35,8 +35,9 @@ export class Rebuffs {
 }
 
 /** Deletes, reserved keys and small overwrites are always pushed: they may make room. */
-export function needsRoom({ key, value, context, bytes, wholeBytes }: FormerRecord): boolean {
-  const isSmallOverwrite = context.length > 0 && (wholeBytes ?? bytes.length) <= SMALL_OVERWRITE_BYTES;
+export function needsRoom(record: FormerRecord): boolean {
+  const { key, value, context } = record;
+  const isSmallOverwrite = context.length > 0 && unsealedBytes(record) <= SMALL_OVERWRITE_BYTES;
   return value !== null && !isReserved(key) && !isSmallOverwrite;
 }
 

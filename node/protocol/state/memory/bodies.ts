@@ -9,7 +9,7 @@
  */
 import type { RecordId } from '../../ids.ts';
 import { canonicalOf, KeptRecord } from '../kept-record.ts';
-import type { SignedRecord } from '../record.ts';
+import { bodyBytesOf, type SignedRecord } from '../record.ts';
 
 /** Reads single records of the store. */
 export interface BodyReader {
@@ -24,8 +24,9 @@ export interface BodyReader {
 
 export interface BodiesOptions {
   /**
-   * Records of more bytes than this have their bodies in the store. Default 1 KiB, a guess: a read from the store costs
-   * a few µs more, and records up to 2 KiB that are read often are kept as objects anyway.
+   * Records of more bytes than this have their bodies in the store. The seal does not count, because an author adds it
+   * later. Default 636: 1 KiB with the longest seal. A read from the store costs a few µs more. Raising it can make an
+   * existing store too large for its memory (ADR 82).
    */
   readonly packedBytesMax: number;
   /**
@@ -35,7 +36,7 @@ export interface BodiesOptions {
   readonly youngBytesMax: number;
 }
 
-const BODIES_DEFAULTS: BodiesOptions = { packedBytesMax: 1_024, youngBytesMax: 2_097_152 };
+const BODIES_DEFAULTS: BodiesOptions = { packedBytesMax: 636, youngBytesMax: 2_097_152 };
 
 const TOMBSTONE = 1;
 /** Eviction stops after finding this many records that the store does not have yet. */
@@ -72,7 +73,7 @@ export class Bodies {
 
   /** Whether memory holds only the head of this record. @param bytes canonical, from `from` to their end */
   takes(bytes: Uint8Array, from: number): boolean {
-    const isLarge = bytes.length - from > this.#options.packedBytesMax;
+    const isLarge = isWhole({ bytes }) && bodyBytesOf(bytes, from) > this.#options.packedBytesMax;
     return isLarge && this.#reader !== null && bytes[from + 1] !== TOMBSTONE;
   }
 

@@ -60,6 +60,7 @@ export interface Packable {
 
 export interface Elsewhere {
   readonly id: RecordId;
+  /** without the seal */
   readonly bytes: number;
 }
 
@@ -109,7 +110,7 @@ export function pack(
   const valueAt = keyEnd + 2 + count * DOT_BYTES + VALUE_LENGTH_BYTES;
   for (let at = keyEnd + 2; at < valueAt - VALUE_LENGTH_BYTES; at += DOT_BYTES)
     to = packEntry(bytes, at, origins, target, to);
-  if (id !== null) return target.writeUInt32LE(bytes.length - from, to + id.copy(target, to));
+  if (id !== null) return target.writeUInt32LE(bodyBytesOf(bytes, from), to + id.copy(target, to));
   const valueEnd = valueAt + bytes.readUInt32BE(valueAt - VALUE_LENGTH_BYTES);
   const isOwn = bytes.length - valueEnd === SIGNATURE_BYTES;
   to += bytes.copy(target, to, valueAt, isOwn ? bytes.length : valueEnd);

@@ -58,6 +58,8 @@ export interface MemoryUse {
 /** Packed size, without the key, of a record whose body is in the store. */
 const HEAD_BYTES = 64;
 const CONTEXT_ENTRY_BYTES = 5;
+/** The seal of a record that was written alone, less what packing saves. */
+const SEAL_SHARE_BYTES = 64;
 
 export class PackedRecords {
   readonly #blocks: Blocks;
@@ -122,9 +124,9 @@ export class PackedRecords {
     return this.#elsewhereBytes > 0;
   }
 
-  /** About how many bytes a record takes here. */
+  /** About how many bytes a record takes here. It must not depend on the seal, which a draft lacks. */
   sizeOf({ key, context, bytes }: SignedRecord): number {
-    if (isWhole({ bytes }) && !this.#bodies.takes(bytes, 0)) return bytes.length;
+    if (isWhole({ bytes }) && !this.#bodies.takes(bytes, 0)) return bodyBytesOf(bytes) + SEAL_SHARE_BYTES;
     return HEAD_BYTES + Buffer.byteLength(key) + context.length * CONTEXT_ENTRY_BYTES;
   }
 
@@ -188,7 +190,7 @@ export class PackedRecords {
     if (elsewhere === null) return null;
     const [memory, start] = [this.#blocks.bytesOf(position), this.#blocks.startOf(position)];
     const { slot, record } = unpack(memory, start, this.#endOf(position), this.#sharedByStubs);
-    return { ...record, body: this.#bodies.readerOf(slot, record.id), wholeBytes: elsewhere.bytes };
+    return { ...record, body: this.#bodies.readerOf(slot, record.id), bodyBytes: elsewhere.bytes };
   }
 
   /** Id and length of a record whose body is in the store; null: it is packed, and its id must be hashed. */
@@ -239,7 +241,7 @@ export class PackedRecords {
     const packed = this.scratch(packedBytesMax(record.bytes.length - record.from));
     const length = pack(slot, record, this.#shared, packed);
     const position = this.#blocks.allocate(length);
-    if (record.id !== null) this.#elsewhereBytes += record.bytes.length - record.from;
+    if (record.id !== null) this.#elsewhereBytes += bodyBytesOf(record.bytes, record.from);
     packed.copy(this.#blocks.bytesOf(position), this.#blocks.startOf(position), 0, length);
     this.#countTombstone(position, 1);
     return position;
