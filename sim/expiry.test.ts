@@ -1,6 +1,7 @@
 /** Values that expire (ADR 59): gone everywhere, never early, and no other write goes with them. */
 import { expiryOf, isExpiry, withExpiry, withoutExpiry } from '../node/protocol/state/expiry.ts';
 import { partOf } from '../node/protocol/state/reserved.ts';
+import { distantWorld } from '../test/support/distant-world.ts';
 import { testIdentity, testRecord } from '../test/support/records.ts';
 import { allIn, haveEqualRoots, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -35,6 +36,21 @@ it('is ended by one other member when its author is dead, and does not come back
   a.start();
   settle(world, hosts);
   expect(values(hosts)).toEqual([null, null, null]);
+});
+
+it('is ended only once, with few exceptions, when members help with a backlog', () => {
+  const { world, hosts, a } = cluster(3, 7, distantWorld(7, 100));
+  const keys = Array.from({ length: 5_000 }, (_, n) => `k${n}`);
+  for (let from = 0; from < keys.length; from += 1_000)
+    a.write(
+      keys.slice(from, from + 1_000).map((key) => ({ key, value: '1', ttlMs: 3_000 })),
+      ({ ok }) => expect(ok).toBe(true),
+    );
+  pass(world, 2_000);
+  const slotBefore = a.core.state.lastSlot;
+  expect(world.runUntil(() => a.core.state.size() === 0, world.now + BUDGET_MS)).toBe(true);
+  settle(world, hosts);
+  expect((a.core.state.lastSlot - slotBefore) / keys.length).toBeLessThan(1.25);
 });
 
 it('is ended after all nodes were down at its time', () => {
@@ -209,8 +225,7 @@ interface Cluster extends Readonly<Record<'a' | 'b' | 'c', Host>> {
   readonly hosts: readonly Host[];
 }
 
-function cluster(nodes = 3, seed = 7): Cluster {
-  const world = new World({ ...WORLD_DEFAULTS, seed });
+function cluster(nodes = 3, seed = 7, world = new World({ ...WORLD_DEFAULTS, seed })): Cluster {
   const hosts = startHosts(world, seed, nodes);
   expect(world.runUntil(() => allIn(hosts, 'P2P'), BUDGET_MS)).toBe(true);
   pass(world, 1_000);

@@ -209,6 +209,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
   );
   const expiries = new Expiries({
     step,
+    rng,
     self,
     replica,
     agreedMs: () => clock.agreedMs() ?? (members.counting === 0 ? step.wallMs : null),

@@ -3,7 +3,7 @@
  * any other. So no root depends on a clock.
  *
  * The author does it on time. The other members wait one turn each, in the order of their names, and mostly find that
- * it is done.
+ * it is done. If it is not, they choose at random, so that they share a backlog and do not all expire the same records.
  */
 import type { NodeId } from '../ids.ts';
 import { withExpiry } from '../state/expiry.ts';
@@ -16,6 +16,7 @@ import { EXPIRED_MAX, EXPIRY_TURN_MS, EXPIRY_TURNS_MAX } from './knobs.ts';
 export interface ExpiriesModules {
   readonly step: Step;
   readonly self: NodeId;
+  readonly rng: () => number;
   readonly replica: Pick<Replica, 'deadlines' | 'expire'>;
   /** the median of the members' clocks, ms since the epoch; null: members count, but none has reported its clock */
   readonly agreedMs: () => number | null;
@@ -47,7 +48,7 @@ export class Expiries {
 
   /** @returns own tombstones, to be spread as writes */
   end(): readonly SignedRecord[] {
-    const { step, replica, agreedMs, mayWrite } = this.#modules;
+    const { step, replica, rng, agreedMs, mayWrite } = this.#modules;
     const { own, others } = replica.deadlines;
     const agreed = own.count + others.count > 0 && mayWrite() ? agreedMs() : null;
     this.#ableSince = agreed === null ? null : (this.#ableSince ?? step.now);
@@ -59,7 +60,7 @@ export class Expiries {
     const othersMs = step.now - (this.#ableSince ?? 0) < waitMs ? -Infinity : nowMs - waitMs;
     const tombstones: SignedRecord[] = [];
     for (let left = EXPIRED_MAX; left > 0; left--) {
-      const due = own.takeDue(nowMs) ?? others.takeDue(othersMs);
+      const due = own.takeDue(nowMs) ?? others.takeAnyDue(othersMs, rng);
       if (due === null) break;
       const tombstone = replica.expire(due, step.wallMs);
       if (tombstone !== null) tombstones.push(tombstone);
