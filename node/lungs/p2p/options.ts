@@ -89,7 +89,10 @@ export interface P2pKnobs {
    * recently, or during the new handshake. Default 1000: a few heartbeats
    */
   readonly aliveMs: number;
-  /** bytes that may wait for a slow gossip stream before it is closed. Default 8 MiB: eight of the largest messages */
+  /**
+   * bytes that may wait for a slow gossip stream before further messages are dropped. Default 4 MiB. Raising it sends
+   * more records twice, because sessions overtake the stream
+   */
   readonly gossipBufferBytesMax: number;
   /** exchanges of one peer answered at a time; more are reset. Default 8 */
   readonly exchangesPerPeerMax: number;
@@ -119,7 +122,7 @@ export const P2P_DEFAULTS: P2pKnobs = {
   gossipTimeoutMaxMs: 3000,
   streamTimeoutMs: 3000,
   aliveMs: 1000,
-  gossipBufferBytesMax: 8 * 1_048_576,
+  gossipBufferBytesMax: 4 * 1_048_576,
   exchangesPerPeerMax: 8,
   exchangeLimitMs: 10_000,
   connectionsMax: 256,

@@ -487,23 +487,24 @@ describe('healing', () => {
     await Promise.all([a.lung.stop(), b.lung.stop()]);
   });
 
-  it('disconnects a peer whose gossip piles up, instead of buffering it', async () => {
+  it('drops the gossip that piles up for a peer, and keeps the link', async () => {
     const b = await started(2, { addressesPerPeerMax: 0 });
-    const { proxy, address } = await proxyTo(b);
+    const { address } = await proxyTo(b);
     const a = await started(1, {
       addressesPerPeerMax: 0,
       bootstrap: [address],
       gossipBufferBytesMax: 1_500_000,
     });
     await linked(a, b);
-    proxy.silence();
+    // No window update can arrive within one turn.
+    for (let n = 1; n <= 20; n += 1) a.lung.perform({ type: 'publish', bytes: Buffer.alloc(1_000_000, n) });
     let count = 0;
-    await until('cut off', () => {
-      a.lung.perform({ type: 'publish', bytes: Buffer.alloc(1_000_000, (count += 1)) });
-      return !a.isLinked(b.id);
+    await until('later gossip', () => {
+      a.lung.perform({ type: 'publish', bytes: Buffer.from(`later ${(count += 1)}`) });
+      return b.all('gossip').some(({ bytes }) => bytes.length < 100);
     });
-    proxy.heal();
-    await linked(a, b);
+    expect(b.all('gossip').filter(({ bytes }) => bytes.length === 1_000_000)).toHaveLength(2);
+    expect(a.all('link').map(({ state }) => state)).toEqual(['up']);
   });
 });
 

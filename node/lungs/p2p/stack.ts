@@ -27,6 +27,7 @@ import { forgetPastPeers } from './past-peers.ts';
 import type { protect as Protect } from './pnet.ts';
 import { PrivateNetwork } from './private-network.ts';
 import { messageOf } from './recipients.ts';
+import { skipSlowPeers } from './slow-peers.ts';
 import type { Gater, MakeProtector, MakeTransport, Stack } from './types.ts';
 
 /** Room for the protobuf around one message. Our RPCs never carry two. */
@@ -173,7 +174,8 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
         scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },
         tagMeshPeers: false,
         maxInboundDataLength: RPC_BYTES_MAX,
-        maxOutboundBufferSize: options.gossipBufferBytesMax,
+        // Not reached while slow-peers.ts works.
+        maxOutboundBufferSize: options.gossipBufferBytesMax + 2 * RPC_BYTES_MAX,
         decodeRpcLimits: {
           maxSubscriptions: 16,
           maxMessages: 16,
@@ -194,6 +196,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     modules.onRefusedMessage(peer.toString(), `gossip of ${message.data.length} bytes`);
     return TopicValidatorResult.Reject;
   });
+  skipSlowPeers(stack.services.gossip.streamsOutbound, options.gossipBufferBytesMax);
   forgetPastPeers(stack, 2 * options.connectionsMax);
   clearCachesWhenClockGoesBack(stack);
   return Object.assign(stack, { multiaddr });

@@ -6,12 +6,15 @@ import type { GossipSub, TopicValidatorResult } from '@chainsafe/libp2p-gossipsu
 import type { Identify } from '@libp2p/identify';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Libp2p, Libp2pOptions } from 'libp2p';
+import type { OutboundStream } from './slow-peers.ts';
 
 /** Public members of gossipsub's class that its exported type leaves out. */
 interface Forwarding {
   getMeshPeers(topic: string): readonly string[];
   /** by topic */
   readonly mesh: Map<string, Set<string>>;
+  /** by peer */
+  readonly streamsOutbound: Map<string, OutboundStream>;
   /** With `accept`, the message is forwarded to the mesh. */
   reportMessageValidationResult(message: string, from: string, result: TopicValidatorResult): void;
 }
