@@ -385,6 +385,8 @@ export class Core implements ReadView {
         this.#gossip.stopPushing(id);
         return this.#reconciler.hurry(id);
       case 'ack':
+        // The question may have stood in for a push.
+        if (lung === 'http') this.#reconciler.hurry(id);
         return this.#gossip.failedToAcknowledge(id);
       case 'repair':
         return this.#repair.answered();

@@ -147,13 +147,14 @@ export class Gossip {
     if (cause !== 'write') return;
     let pushed = 0;
     for (const id of ids()) {
-      if (pushed >= pushFanoutMax) break;
-      if (id === from || !reach.isAssisted(id) || !reach.httpAnswers(id)) continue;
+      const asked = this.askForAcks(id);
+      if (pushed >= pushFanoutMax || id === from || !reach.isAssisted(id) || !reach.httpAnswers(id)) continue;
       const { mayPush, push } = exchanges.freight(id, 'http');
-      this.#push(id, this.#pushes.offer(id, records.filter(mayPush), push));
+      const sent = new Set(asked);
+      const rest = records.filter((record) => mayPush(record) && !sent.has(record));
+      this.#push(id, this.#pushes.offer(id, rest, push));
       pushed += 1;
     }
-    for (const id of ids()) this.askForAcks(id);
   }
 
   /**
@@ -326,15 +327,16 @@ export class Gossip {
     this.pump();
   }
 
-  /** Pushes what writes wait for; the answer says that the records are on that member's disk. */
-  askForAcks(id: NodeId): void {
-    if (this.#acks.isIdle || !this.#modules.isMember(id)) return;
+  /** Pushes what writes wait for; the answer says that the records are on that member's disk. @returns them */
+  askForAcks(id: NodeId): readonly SignedRecord[] | null {
+    if (this.#acks.isIdle || !this.#modules.isMember(id)) return null;
     const { step, reach, exchanges } = this.#modules;
     this.#acks.askLate(id, step.now);
     const lung = reach.lungFor(id);
     const records =
       lung === null ? null : this.#acks.questions.next(id, step.now, exchanges.freight(id, lung));
     if (lung !== null && records !== null) exchanges.offer(id, lung, records, 'ack');
+    return records;
   }
 
   /**

@@ -54,16 +54,16 @@ export interface RumorsOptions {
   readonly lagGapTimes: number;
   /** Longest gap, in ms. Default 50: half of the budget for gossip's p99. Raising it saves processor time. */
   readonly gapMsMax: number;
-  /** Gap after a full batch, in ms: nothing is gained by waiting longer. Default 20. */
+  /**
+   * Gap after a full batch, in ms. Default 1, the next turn. With 20, values of 60 KB queued up here, and sessions sent
+   * them a second time (ADR 82).
+   */
   readonly fullGapMs: number;
   /** Bytes of records in one batch; default 256 KiB. */
   readonly batchBytesMax: number;
   /** The most waiting records; beyond that, the oldest are left to anti-entropy. Default 20000. */
   readonly waitingMax: number;
-  /**
-   * Their bytes at most; default 8 MiB, like gossip's own buffer for a member. Writes of 60 KB outrun a busy machine's
-   * gossip.
-   */
+  /** Their bytes at most; default 8 MiB. Writes of 60 KB outrun a busy machine's gossip. */
   readonly waitingBytesMax: number;
 }
 
@@ -73,7 +73,7 @@ export const RUMORS_DEFAULTS: RumorsOptions = {
   calmLagMs: 4,
   lagGapTimes: 3,
   gapMsMax: 50,
-  fullGapMs: 20,
+  fullGapMs: 1,
   batchBytesMax: 262_144,
   waitingMax: 20_000,
   waitingBytesMax: 8_388_608,

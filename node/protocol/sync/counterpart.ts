@@ -1,6 +1,7 @@
 /** What the reconciler keeps for each member. */
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
+import type { CatchUp } from './catch-up.ts';
 import { Settled } from './delta.ts';
 import { Disputes } from './disputes.ts';
 import { Flow } from './flow.ts';
@@ -31,6 +32,8 @@ export interface Counterpart {
   unlikeSince: number | null;
   /** since when we only wait for the member to begin */
   dueSince: number | null;
+  /** what it lacked when we began to leave the fetching to it */
+  catchUp: CatchUp | null;
   /** a session is due as soon as roots differ */
   isUrgent: boolean;
   /** the two roots between which the last session moved nothing; null: it did, or they became equal */
@@ -57,6 +60,7 @@ export function newCounterpart(id: NodeId, step: Step, knobs: SyncKnobs): Counte
     disputes: new Disputes(step),
     unlikeSince: null,
     dueSince: null,
+    catchUp: null,
     isUrgent: true,
     stuck: null,
     askedAt: null,

@@ -152,10 +152,12 @@ export interface Share {
   readonly isCurrent: boolean;
   /** dots that other members are bringing: the peer need not send them */
   readonly elsewhere: () => VersionVector;
+  /** whether those are many */
+  readonly isBesideFetch: () => boolean;
   /** bytes of records in one page at most. @param asked the number of pages requested so far */
   readonly pageBytes: (asked: number) => number;
   /** records that are pushed at most: if the peer lacks more, it fetches them */
-  readonly pushMax: number;
+  readonly pushMax: () => number;
 }
 
 /** No other session is under way. */
@@ -163,8 +165,9 @@ export const WHOLE_SHARE: Share = {
   vector: NO_DOTS,
   isCurrent: true,
   elsewhere: () => NO_DOTS,
+  isBesideFetch: () => false,
   pageBytes: () => Number.POSITIVE_INFINITY,
-  pushMax: Number.POSITIVE_INFINITY,
+  pushMax: () => Number.POSITIVE_INFINITY,
 };
 
 export class Delta {
@@ -183,7 +186,8 @@ export class Delta {
   #page: Page | null = null;
   #pushAfter: Dot | null = null;
   #hasPushed = false;
-  #pushVector: VersionVector | null = null;
+  /** what we had seen when this pass began */
+  #pushVector = NO_DOTS;
   #pushing: readonly SignedRecord[] = [];
   #pagesAsked = 0;
   #isAnswered = false;
@@ -192,7 +196,7 @@ export class Delta {
   /** dots of this pass that others are bringing */
   #elsewhere = NO_DOTS;
   /** the peer fetches what it lacks */
-  #isLeftToPeer = false;
+  isLeftToPeer = false;
   /** this pass moved a record */
   #hasMoved = false;
   /** our root when this pass began; records that were known, or refused, do not change it */
@@ -257,7 +261,7 @@ export class Delta {
 
   /** Something is still lacking that this session leaves to others. */
   hasLeft(replica: Replica): boolean {
-    if (this.#isLeftToPeer) return true;
+    if (this.isLeftToPeer) return true;
     const lacking = this.#settled.lackingHere(replica.vector);
     return lacking !== null && lacking.intersection(this.#elsewhere).size > 0;
   }
@@ -268,6 +272,8 @@ export class Delta {
     else if (this.#isPassOver(replica)) {
       if (replica.root() !== this.#passRoot) this.#hasMoved = true;
       if (!this.#hasMoved || this.#passes >= this.#limits.passesMax) return null;
+      // Beside a large fetch, another pass would only repeat what gossip is bringing.
+      if (this.hasLeft(replica) && this.#share.isBesideFetch()) return null;
       this.#beginPass(replica);
     }
     const page = this.#nextPage(replica);
@@ -342,7 +348,7 @@ export class Delta {
     this.#hasPushed = false;
     this.#pushVector = replica.vector.clone();
     this.#elsewhere = new VersionVector();
-    this.#isLeftToPeer = false;
+    this.isLeftToPeer = false;
     this.#passRoot = replica.root();
     this.#hasMoved = false;
   }
@@ -352,8 +358,7 @@ export class Delta {
     if (!this.#hasPulled) return false;
     if (this.#seen === null) return true;
     if (!this.#isPushOver(replica)) return false;
-    if (!this.hasGaps && !this.#isLeftToPeer && this.#pushVector !== null)
-      this.#settled.pushed.join(this.#pushVector);
+    if (!this.hasGaps && !this.isLeftToPeer) this.#settled.pushed.join(this.#pushVector);
     return true;
   }
 
@@ -372,9 +377,10 @@ export class Delta {
     if (this.#seen === null || this.#hasPushed) return NOTHING;
     const { pushBytesMax, pushRecordsMax: recordsMax } = this.#limits;
     const bytesMax = Math.min(pushBytesMax, this.#freight.push);
-    const lacking = this.#settled.lackingThere(replica.vector);
-    if (lacking.count > this.#share.pushMax) {
-      this.#isLeftToPeer = true;
+    // With the current vector, a pass would last for as long as clients write.
+    const lacking = this.#settled.lackingThere(this.#pushVector);
+    if (lacking.count > this.#share.pushMax()) {
+      this.isLeftToPeer = true;
       return NOTHING;
     }
     const options = { mayPush: this.#freight.mayPush, rebuffs: this.#rebuffs };

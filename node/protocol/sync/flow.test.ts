@@ -75,3 +75,39 @@ describe('a flow of writes', () => {
     ).toBe(400);
   });
 });
+
+describe('a node that is far behind', () => {
+  function behind() {
+    const [flow, settled] = [new Flow(), new Settled()];
+    const look = (now: number, own: number, theirs: number, coming = 0) => {
+      settled.hear(seen(theirs), hashLeaf([]));
+      const carries = flow.carries({ ...KNOBS, now, unlikeSince: 0 }, seen(own), settled, () => seen(coming));
+      return carries ? (flow.mayBeBehind ? 'waits' : 'may compare') : 'fetches';
+    };
+    return look;
+  }
+
+  it('begins no full comparison on what it knew before it was frozen', () => {
+    const look = behind();
+    expect([look(0, 5, 10), look(6_000, 20, 900), look(6_400, 20, 950)]).toEqual([
+      'may compare',
+      'waits',
+      'fetches',
+    ]);
+  });
+
+  it('compares soon after a pause in which it missed nothing', () => {
+    const look = behind();
+    expect([look(0, 5, 10), look(6_000, 20, 25), look(6_400, 30, 35)].at(-1)).toBe('may compare');
+  });
+
+  it('leaves a member alone exactly as long as another one brings the records', () => {
+    const look = behind();
+    look(0, 5, 900);
+    expect([look(400, 50, 950, 900), look(500, 60, 960, 900), look(600, 60, 970)]).toEqual([
+      'waits',
+      'waits',
+      'fetches',
+    ]);
+  });
+});

@@ -217,6 +217,25 @@ export const LEARNT_MAX = 100;
  */
 export const FIRST_PAGE_BYTES = 16_384;
 export const PAGE_GROWTH = 8;
+/**
+ * A node whose timers lag is itself the reason why pages and gossip come slowly, and more sessions would only add work.
+ * So above `lagMs`, its patience grows in proportion (ADR 82). Raising `timesMax` delays the repair of lost gossip, and
+ * lets a slow liar delay the heal of a busy node for longer.
+ */
+export const BUSY = { lagMs: 20, timesMax: 4 } as const;
+
+// ── catch-up.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * A member is catching up while this share of what it lacked arrives in each `yieldFetchMs`, within these bounds.
+ * Guesses: 25 values of 60 KB are 12 Mbit/s. Raising them sends records twice. One burst counts for `looksMax` looks.
+ */
+export const CATCH_UP = { share: 1 / 100, recordsMin: 25, recordsMax: 500, looksMax: 3 } as const;
+
+// ── flow.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** After this many times `settleMs`, an arrival says nothing about the present. A guess: ticks are 0.5 s apart. */
+export const STALE_SETTLES = 4;
 
 // ── haul.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -275,5 +294,5 @@ export const KEYS_NAMED = 10;
  * member is sent at least this much in vain in each session.
  */
 export const REBUFFED_BYTES_MAX = 262_144;
-/** Overwrites up to this size are pushed even then. A guess: such records are in memory anyway. */
+/** Overwrites up to this size are pushed even then. A guess: they are cheap to send. */
 export const SMALL_OVERWRITE_BYTES = 1_024;

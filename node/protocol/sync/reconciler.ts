@@ -15,6 +15,7 @@ import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { jitter, type Step } from '../step.ts';
+import { CatchUp } from './catch-up.ts';
 import { Concessions } from './concessions.ts';
 import { newCounterpart, type Counterpart } from './counterpart.ts';
 import type { Exchanges } from './exchanges.ts';
@@ -30,7 +31,7 @@ import {
 } from './knobs.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Session, type SessionStart } from './session.ts';
-import { Shares, type Task } from './shares.ts';
+import { busyTimes, Shares, type Task } from './shares.ts';
 
 export interface ReconcilerModules {
   readonly step: Step;
@@ -180,6 +181,7 @@ export class Reconciler {
     peer.stability.hearEqual(replica.lastSlot);
     peer.isUrgent = false;
     peer.unlikeSince = null;
+    peer.catchUp = null;
     peer.backoffMs = this.#knobs.sessionBackoffMinMs;
   }
 
@@ -241,6 +243,8 @@ export class Reconciler {
     if (peer === undefined) return;
     const { now } = this.#modules.step;
     peer.full.request(now);
+    // Nobody else brings it, so no progress is a reason to wait.
+    peer.catchUp = new CatchUp(NO_DOTS);
     peer.backoffMs = this.#knobs.sessionBackoffMinMs;
     peer.notBefore = Math.min(peer.notBefore, now + peer.backoffMs);
   }
@@ -251,6 +255,7 @@ export class Reconciler {
     if (peer === undefined) return;
     peer.isUrgent = true;
     peer.dueSince = null;
+    peer.catchUp = null;
     peer.backoffMs = this.#knobs.sessionBackoffMinMs;
     peer.notBefore = this.#modules.step.now;
     peer.full.startOver(peer.notBefore);
@@ -289,8 +294,7 @@ export class Reconciler {
       peer.dueSince = null;
       return;
     }
-    peer.dueSince ??= step.now;
-    if (step.now - peer.dueSince < this.#yieldMs(id, task)) return;
+    if (this.#yields(peer, task)) return;
     peer.dueSince = null;
     peer.isUrgent = false;
     peer.isAhead = false;
@@ -356,15 +360,17 @@ export class Reconciler {
     const { reach, replica, beatDelayMs, pollDelayMs, stretch } = this.#modules;
     // Comparing a long vector in every tick would take milliseconds, and no session may begin yet.
     if (now < peer.notBefore && replica.vector.size > BEACON_RANGES_MAX) return null;
-    const settleMs = stretch() * this.#knobs.settleMs + beatDelayMs();
-    const isCarried = peer.flow.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled);
+    const settleMs =
+      Math.max(stretch(), busyTimes(this.#modules.step)) * this.#knobs.settleMs + beatDelayMs();
+    const coming = (): VersionVector => this.#shares.elsewhere(peer);
+    const isCarried = peer.flow.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled, coming);
     const isAssisted = reach.isAssisted(peer.id);
     // A member that is no neighbour gets a single session, when it holds back tombstones.
     const isSingle = !this.#modules.isNeighbour(peer.id);
     const needsDelta = !isCarried || peer.isUrgent || isAssisted || isSingle || this.isHealing;
     const isFull =
       (isSingle || peer.full.isDue(now, unlikeSince, stretch())) && !peer.shrinkage.isUnderWay(replica, now);
-    if (!needsDelta && !isFull) return null;
+    if (!needsDelta && (!isFull || peer.flow.mayBeBehind)) return null;
     const patienceMs = peer.isUrgent ? 0 : isAssisted ? settleAssistedMs + pollDelayMs() : settleMs;
     if (now - unlikeSince < patienceMs || now < peer.notBefore) return null;
     if (this.#sessions.has(peer.id) || this.#sessions.size >= sessionsMax) return null;
@@ -377,6 +383,17 @@ export class Reconciler {
     const task = known === 'either' && peer.isAhead ? 'fetch' : known;
     const isAsking = peer.askedAt !== null && this.#modules.step.now - peer.askedAt < this.#knobs.askedHoldMs;
     return task !== 'fetch' && isAsking ? null : task;
+  }
+
+  /** Whether to go on waiting for the member, which may begin the session, or fetch our records elsewhere. */
+  #yields(peer: Counterpart, task: Task): boolean {
+    const { step, replica } = this.#modules;
+    if (task === 'either') peer.catchUp = null;
+    if (task === 'leave') peer.catchUp ??= new CatchUp(peer.settled.lackingThere(replica.vector));
+    peer.dueSince ??= step.now;
+    if (step.now - peer.dueSince < this.#yieldMs(peer.id, task)) return true;
+    peer.dueSince = step.now;
+    return task === 'leave' && peer.catchUp?.hasAdvanced(peer.settled) === true;
   }
 
   /**
@@ -420,6 +437,8 @@ export class Reconciler {
     if (peer !== undefined) {
       if (failure === null && ['sketch', 'descent'].includes(session.rung)) this.#compared(peer, session);
       peer.stability.noteSession(step.now);
+      // What this session has pushed is no sign of another donor.
+      if (!session.isLeftToPeer) peer.catchUp = null;
       // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
       const isWaiting = session.start.isShrinking?.() === true;

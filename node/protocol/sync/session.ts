@@ -125,6 +125,11 @@ export class Session {
     return this.#delta.hasLeft(replica);
   }
 
+  /** The peer lacks many records, and this session did not push them. */
+  get isLeftToPeer(): boolean {
+    return this.#delta.isLeftToPeer;
+  }
+
   /** The session reached a limit, so the peer may have records that it has not listed. */
   get isCutShort(): boolean {
     return this.roundTrips >= this.#options.roundTripsMax || this.#descent?.isCutShort === true;

@@ -38,9 +38,9 @@ function session(peer: string, more: Partial<Fetching> = {}): Fetching {
 }
 
 /** A node that has nothing. */
-function sharesAt(now: number, sessions: readonly Fetching[], seen = new VersionVector()): Shares {
+function sharesAt(now: number, sessions: readonly Fetching[], seen = new VersionVector(), lagMs = 0): Shares {
   const replica = { vector: seen } as unknown as Replica;
-  const step = { now, slownessMs: 0 } as never;
+  const step = { now, lagMs, slownessMs: 0 } as never;
   return new Shares({ step, replica, sessions: () => sessions, rttMs: () => 0 }, SYNC_DEFAULTS);
 }
 
@@ -66,6 +66,12 @@ describe('records that a member brings', () => {
     const talking = session('A', { heardAt: now });
     expect(sharesAt(now, [talking], vectorOf(5)).taskWith(partner('B'))).toBe('fetch');
     expect(sharesAt(now, [talking], vectorOf(0.8 * MISSED)).taskWith(partner('B'))).toBe('wait');
+  });
+
+  it('may take up to four times as long while this node is busy', () => {
+    const taskAt = (now: number, lagMs: number): Task =>
+      sharesAt(now, [session('A', { heardAt: 0 })], vectorOf(0), lagMs).taskWith(partner('B'));
+    expect([taskAt(900, 0), taskAt(900, 100), taskAt(1_001, 2_000)]).toEqual(['fetch', 'wait', 'fetch']);
   });
 
   it('need not be known, if the other one has the same root', () => {

@@ -11,8 +11,9 @@ import type { Digest, NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
+import type { CatchUp } from './catch-up.ts';
 import type { Settled, Share } from './delta.ts';
-import { FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncKnobs } from './knobs.ts';
+import { BUSY, FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncKnobs } from './knobs.ts';
 import type { Session } from './session.ts';
 
 export interface SharesModules {
@@ -36,6 +37,7 @@ export interface Partner {
   readonly id: NodeId;
   readonly root: Digest | null;
   readonly settled: Settled;
+  readonly catchUp?: CatchUp | null;
 }
 
 /**
@@ -63,7 +65,7 @@ export class Shares {
     if (this.#isTwinComing(partner)) return 'wait';
     const lacking = settled.lackingHere(vector);
     if (lacking === null) return 'either';
-    const rest = lacking.without(this.#elsewhere(partner));
+    const rest = lacking.without(this.elsewhere(partner));
     const { fetchMin } = this.#knobs;
     if (rest.count > fetchMin) return 'fetch';
     const lackingThere = settled.lackingThere(vector).count;
@@ -76,17 +78,22 @@ export class Shares {
     // If others are sending records, a page of one record shows what this member has and what is left for it to send.
     const isCurrent = partner.settled.isCurrent(partner.root);
     const isProbe = this.#isFetching(isCurrent);
+    let pushesAll: boolean | undefined;
     return {
       // If the member was to fetch our records, it may have done so already. So ask before sending much.
       isCurrent: isCurrent && task !== 'leave',
       vector: this.#modules.replica.vector.clone(),
-      elsewhere: () => this.#elsewhere(partner),
+      elsewhere: () => this.elsewhere(partner),
+      isBesideFetch: () => this.elsewhere(partner).count > this.#knobs.fetchMin,
       pageBytes: (asked) => {
         if (isAlone) return Number.POSITIVE_INFINITY;
         return isProbe && asked === 0 ? 0 : FIRST_PAGE_BYTES * PAGE_GROWTH ** asked;
       },
-      // With `leave`, the member has had its time to fetch the records, so all are pushed.
-      pushMax: task === 'leave' ? Number.POSITIVE_INFINITY : this.#knobs.fetchMin,
+      // With `leave`, the member has had its time to fetch the records. Over HTTP, only its answer shows progress.
+      pushMax: () => {
+        pushesAll ??= task === 'leave' && partner.catchUp?.hasAdvanced(partner.settled) !== true;
+        return pushesAll ? Number.POSITIVE_INFINITY : this.#knobs.fetchMin;
+      },
     };
   }
 
@@ -113,7 +120,7 @@ export class Shares {
   }
 
   /** Dots that this member need not send, because others are bringing them. */
-  #elsewhere({ id, settled: { seen } }: Partner): VersionVector {
+  elsewhere({ id, settled: { seen } }: Partner): VersionVector {
     const dots = new VersionVector();
     for (const session of this.#modules.sessions()) {
       if (session.start.peer === id || session.coming === null || this.#isLate(session, seen)) continue;
@@ -128,13 +135,19 @@ export class Shares {
     const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs, fetchBytesPerMs } = this.#knobs;
     const { start, heardAt, haul } = session;
     const { now, slownessMs } = step;
+    const times = busyTimes(step);
     const usualMs = slownessMs + 2 * rttMs(start.peer, start.lung);
     const silenceMs = heardAt === null ? fetchSignMs : fetchSilenceMs;
-    if (now - (heardAt ?? start.at) > silenceMs + usualMs) return true;
-    const leftMs = start.at + fetchPatienceMs + usualMs - now;
+    if (now - (heardAt ?? start.at) > times * silenceMs + usualMs) return true;
+    const leftMs = start.at + times * fetchPatienceMs + usualMs - now;
     if (leftMs >= 0 || seen === null) return leftMs < 0;
-    if (haul.bytesPerMs(seen, now) >= fetchBytesPerMs) return false;
+    if (times * haul.bytesPerMs(seen, now) >= fetchBytesPerMs) return false;
     const came = seen.without(start.share.vector).count - seen.without(replica.vector).count;
-    return leftMs + came * fetchRecordMs < 0;
+    return leftMs + times * came * fetchRecordMs < 0;
   }
+}
+
+/** How many times longer than usual this node waits for records that are on their way; see `BUSY`. */
+export function busyTimes({ lagMs }: Step): number {
+  return Math.max(1, Math.min(BUSY.timesMax, lagMs / BUSY.lagMs));
 }

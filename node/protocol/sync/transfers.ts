@@ -7,6 +7,7 @@
  */
 import type { RecordId } from '../ids.ts';
 import { ListBytes } from '../record-list.ts';
+import { isWhole } from '../state/memory/bodies.ts';
 import type { Replica } from '../state/replica.ts';
 import { RECORD_LIMITS, type SignedRecord } from '../state/record.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
@@ -78,6 +79,7 @@ export class Transfers {
 
   /** @returns null when nothing is left to ask for or to send */
   next(replica: Replica): (SyncRequest & { type: 'transfer' }) | null {
+    this.#dropArrived(replica);
     this.#dropUnwanted();
     if (this.#isEmpty) return null;
     const wantMax = Math.min(this.#limits.wantMax, this.#fitting());
@@ -133,6 +135,15 @@ export class Transfers {
     return Math.floor(Math.max(1, pull / RECORD_LIMITS.valueBytesMax, likely));
   }
 
+  /** Gossip or another session may have brought records since they were listed. */
+  #dropArrived(replica: Replica): void {
+    const { wantMax } = this.#limits;
+    this.#want = this.#want.filter((id, i) => i >= wantMax || replica.record(id, 'stub') === null);
+    this.#wantShort = this.#wantShort.filter(
+      (short, i) => i >= wantMax || replica.ofShort(short, 'stub').length === 0,
+    );
+  }
+
   /** Leaves records that would be refused here to another session. */
   #dropUnwanted(): void {
     const { isUnwanted, isUnwantedShort } = this.#freight;
@@ -147,7 +158,8 @@ export class Transfers {
   *#toPush(replica: Replica): Generator<SignedRecord | null, void, undefined> {
     for (const id of this.#push) {
       const stub = replica.record(id, 'stub');
-      const record = stub === null || this.#rebuffs.excludes(stub) ? null : replica.record(id);
+      const wanted = stub === null || this.#rebuffs.excludes(stub) ? null : stub;
+      const record = wanted === null || isWhole(wanted) ? wanted : replica.record(id);
       const isSent = record !== null && this.#freight.mayPush(record);
       if (stub !== null && !isSent) this.hasGaps = true;
       yield isSent ? record : null;

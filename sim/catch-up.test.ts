@@ -1,0 +1,76 @@
+/** A member catches up while clients go on writing, and receives few records twice (ADR 82). */
+import type { AckDemand } from '../node/protocol/border.ts';
+import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import { distantWorld } from '../test/support/distant-world.ts';
+import { makeHosts } from './cluster.ts';
+import { Counter } from './heal-measure.ts';
+import { topologyOf } from './topology.ts';
+
+const NODES = 4;
+const WRITE_EVERY_MS = 25;
+const VALUE = JSON.stringify('v'.repeat(10_000));
+
+it.each(['p2p', 'http'] as const)(
+  'a thawed member gets its backlog from one donor, over %s',
+  (lung) => {
+    const { late, writer, writeFor, copies } = cluster(lung);
+    writeFor(1_000, 1);
+    const thaw = late.freeze();
+    writeFor(6_000, 10);
+    const missed = writer.core.state.size();
+    late.exchanges.lineBytesPerMs = 8_000;
+    thaw();
+    writeFor(7_000, 1);
+    expect(late.core.state.size()).toBeGreaterThan(missed + 200);
+    expect(copies()).toBeLessThan(1.1);
+  },
+  60_000,
+);
+
+it('a member that cannot ask gets its backlog, although newer records keep arriving', () => {
+  const { world, late, writeFor } = cluster('http');
+  const { rule } = world;
+  world.isDeaf = (host) => host !== late.number;
+  world.rule = () => 'drop';
+  writeFor(4_000, 3);
+  world.rule = rule;
+  let seconds = 0;
+  for (; seconds < 20 && !late.core.state.hasValue('k200'); seconds += 1) writeFor(1_000, 2);
+  expect(seconds).toBeLessThanOrEqual(4);
+}, 60_000);
+
+it('a write that asks for acknowledgements over HTTP is not pushed as well', () => {
+  const { writeFor, copies } = cluster('http');
+  writeFor(1_000, 1, { need: 'majority', timeoutMs: 1_000 });
+  expect(copies()).toBe(1);
+});
+
+function cluster(lung: 'p2p' | 'http') {
+  const world = distantWorld(1, 2);
+  const counter = new Counter(NODES);
+  const hosts = makeHosts(world, {
+    seed: 1,
+    hosts: Array.from({ length: NODES }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    topology: topologyOf(1, NODES, null),
+    wire: false,
+    core: CORE_DEFAULTS,
+    sabotage: {},
+    watch: counter,
+    keepsEvents: false,
+  });
+  const [late, writer] = hosts;
+  if (late === undefined || writer === undefined) throw new RangeError('two hosts are needed');
+  world.rule = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
+  for (const host of hosts) host.start();
+  world.runTo(5_000);
+  counter.begin(hosts);
+  let written = 0;
+  const writeFor = (ms: number, keysPerWrite: number, acks?: AckDemand): void => {
+    for (let n = 0; n < ms / WRITE_EVERY_MS; n += 1) {
+      const entries = Array.from({ length: keysPerWrite }, () => ({ key: `k${written++}`, value: VALUE }));
+      writer.write(entries, () => {}, acks);
+      world.runTo(world.now + WRITE_EVERY_MS);
+    }
+  };
+  return { world, late, writer, writeFor, copies: () => (counter.received[late.number] ?? 0) / written };
+}
