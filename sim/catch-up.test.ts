@@ -2,24 +2,27 @@
 import type { AckDemand } from '../node/protocol/border.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
+import { itInFull } from '../test/support/volume.ts';
 import { makeHosts } from './cluster.ts';
 import { Counter } from './heal-measure.ts';
 import { topologyOf } from './topology.ts';
 
-const NODES = 4;
+const NODES = 6;
 const WRITE_EVERY_MS = 25;
-const VALUE = JSON.stringify('v'.repeat(10_000));
+const VALUE = JSON.stringify('v'.repeat(25_000));
 
-it.each(['p2p', 'http'] as const)(
-  'a thawed member gets its backlog from one donor, over %s',
+itInFull.each(['p2p', 'http'] as const)(
+  'a returning member gets its backlog from one donor, over %s',
   (lung) => {
-    const { late, writer, writeFor, copies } = cluster(lung);
+    const { world, late, writer, writeFor, copies } = cluster(lung);
     writeFor(1_000, 1);
-    const thaw = late.freeze();
+    const { rule } = world;
+    world.rule = (from, to, used) =>
+      from === late.number || to === late.number ? 'drop' : rule(from, to, used);
     writeFor(6_000, 10);
     const missed = writer.core.state.size();
-    late.exchanges.lineBytesPerMs = 8_000;
-    thaw();
+    late.exchanges.lineBytesPerMs = 20_000;
+    world.rule = rule;
     writeFor(7_000, 1);
     expect(late.core.state.size()).toBeGreaterThan(missed + 200);
     expect(copies()).toBeLessThan(1.1);

@@ -12,7 +12,7 @@ import { testIdentity } from '../support/records.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../support/node-process.ts';
-import { keyUrl, talk } from '../support/talk.ts';
+import { keyUrl, metricOf, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
 
 const QUESTIONS = volume(2_000, 10_000);
@@ -61,7 +61,7 @@ describe('a hostile member', () => {
     expect(statuses.get(422)).toBeGreaterThan(QUESTIONS / 50);
     expect(statuses.get(401)).toBeGreaterThan(QUESTIONS / 10);
     expect((await memory(url)) - before).toBeLessThan(MEMORY_GROWTH_MAX);
-    expect(await metric(url, /^aethel_refused_total\{[^}]*what="message"[^}]*\} (\d+)/m)).toBeGreaterThan(
+    expect(await metricOf(url, 'aethel_refused_total{lung="http",what="message"}')).toBeGreaterThan(
       QUESTIONS / 5,
     );
     expect((await talk(keyUrl(url, 'k/7'))).body['value']).toBe(7);
@@ -151,10 +151,5 @@ async function writeAll(url: string, count: number): Promise<readonly number[]> 
 }
 
 async function memory(url: string): Promise<number> {
-  return metric(url, /^process_resident_memory_bytes (\S+)/m);
-}
-
-async function metric(url: string, pattern: RegExp): Promise<number> {
-  const text = await (await fetch(`${url}/metrics`)).text();
-  return Number(pattern.exec(text)?.[1] ?? NaN);
+  return metricOf(url, 'process_resident_memory_bytes').then((bytes) => bytes || NaN);
 }

@@ -1,4 +1,4 @@
-import { TEST_SALT, testIdentity } from '../../../test/support/records.ts';
+import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { Digest, RecordId } from '../ids.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { Descent } from './descent.ts';
@@ -29,6 +29,18 @@ it('ends although a liar keeps listing ids and subtrees, and knows that it is in
   }
   expect(listed).toBeLessThanOrEqual(DESCENT_LISTED_MAX + IDS_A_REPLY);
   expect([transfers.hasGaps, descent.isCutShort]).toEqual([true, true]);
+});
+
+it('does not fetch listed records that gossip has brought meanwhile', () => {
+  const replica = newReplica();
+  const recordOf = (sequence: number) =>
+    testRecord({ author: testIdentity(2), key: `k${sequence}`, sequence });
+  const [byId, byShort, lacking] = [recordOf(1), recordOf(2), recordOf(3)];
+  const transfers = new Transfers(SESSION_DEFAULTS, ALL_FREIGHT);
+  for (const { id } of [byId, lacking]) transfers.listTheirs(id);
+  transfers.listTheirsShort(replica.sketch.shortOf(byShort.id));
+  for (const record of [byId, byShort]) replica.merge(record, record.stamp.wallMs);
+  expect(transfers.next(replica)).toMatchObject({ want: [lacking.id], wantShort: [] });
 });
 
 it('lists all records for an empty peer, but not in one step', () => {

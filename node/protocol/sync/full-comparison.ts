@@ -29,6 +29,11 @@ export class FullComparison {
     this.#requestedAt = now;
   }
 
+  /** @param unlikeSince when the roots began to differ */
+  isRequested(unlikeSince: number): boolean {
+    return this.#requestedAt >= Math.max(unlikeSince, this.#lastAt);
+  }
+
   /** The member may have restarted with another state, so the pauses begin short again. */
   startOver(now: number): void {
     this.#startedOverAt = now;
@@ -42,7 +47,7 @@ export class FullComparison {
    */
   isDue(now: number, unlikeSince: number, stretch: number): boolean {
     const since = Math.max(unlikeSince, this.#lastAt);
-    if (this.#requestedAt >= since) return true;
+    if (this.isRequested(unlikeSince)) return true;
     const { fullPauseMinMs, fullPauseMaxMs } = this.#pauses;
     const earlierMs = this.#lastAt - Math.max(unlikeSince, this.#startedOverAt);
     const pauseMs = Math.min(stretch * fullPauseMaxMs, Math.max(stretch * fullPauseMinMs, earlierMs));

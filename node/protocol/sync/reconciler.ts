@@ -243,8 +243,6 @@ export class Reconciler {
     if (peer === undefined) return;
     const { now } = this.#modules.step;
     peer.full.request(now);
-    // Nobody else brings it, so no progress is a reason to wait.
-    peer.catchUp = new CatchUp(NO_DOTS);
     peer.backoffMs = this.#knobs.sessionBackoffMinMs;
     peer.notBefore = Math.min(peer.notBefore, now + peer.backoffMs);
   }
@@ -388,7 +386,10 @@ export class Reconciler {
   /** Whether to go on waiting for the member, which may begin the session, or fetch our records elsewhere. */
   #yields(peer: Counterpart, task: Task): boolean {
     const { step, replica } = this.#modules;
-    if (task === 'either') peer.catchUp = null;
+    // The member does not know of the difference for which we have requested a comparison.
+    const isOurs = peer.full.isRequested(peer.unlikeSince ?? step.now);
+    if (task === 'either' || isOurs) peer.catchUp = null;
+    if (task === 'leave' && isOurs) return false;
     if (task === 'leave') peer.catchUp ??= new CatchUp(peer.settled.lackingThere(replica.vector));
     peer.dueSince ??= step.now;
     if (step.now - peer.dueSince < this.#yieldMs(peer.id, task)) return true;
