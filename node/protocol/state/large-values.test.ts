@@ -44,6 +44,15 @@ describe('a replica with large values', () => {
     expect([there.memory, there.store]).toEqual([here.memory, here.store]);
   });
 
+  it('counts a long key once towards its store, and no more after a delete', () => {
+    const { replica, write } = make();
+    const key = 'k'.repeat(500);
+    write([key], LARGE);
+    expect(replica.quotas.store.bytes).toBeLessThan(LARGE.length + key.length + 200);
+    write([key], null);
+    expect(replica.large.hasLarge).toBe(false);
+  });
+
   it('reports at its start that an author has signed one sequence three times', () => {
     const { replica, disk } = make();
     for (const counter of [1, 2, 3])

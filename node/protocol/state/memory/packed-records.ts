@@ -73,7 +73,7 @@ export class PackedRecords {
   readonly #sharedByStubs: Shared = { ...this.#shared, bodyOf: () => null };
   readonly #atHand: AtHand | null;
   readonly #bodies: Bodies;
-  /** of the records whose bodies are in the store */
+  /** of the records whose bodies are in the store, without the keys: their heads count those */
   #elsewhereBytes = 0;
   readonly #tombstones = { count: 0, bytes: 0 };
   #scratch = Buffer.alloc(0);
@@ -163,7 +163,7 @@ export class PackedRecords {
     const elsewhere = this.elsewhere(position);
     if (elsewhere !== null) {
       this.#bodies.remove(this.slotOf(position));
-      this.#elsewhereBytes -= elsewhere.bytes;
+      this.#elsewhereBytes -= elsewhere.bytes - this.#keyBytesOf(position);
     } else {
       const link = packedSealLink(this.#blocks.bytesOf(position), this.#endOf(position));
       if (link !== null) this.#seals.remove(link);
@@ -241,7 +241,8 @@ export class PackedRecords {
     const packed = this.scratch(packedBytesMax(record.bytes.length - record.from));
     const length = pack(slot, record, this.#shared, packed);
     const position = this.#blocks.allocate(length);
-    if (record.id !== null) this.#elsewhereBytes += bodyBytesOf(record.bytes, record.from);
+    if (record.id !== null)
+      this.#elsewhereBytes += bodyBytesOf(record.bytes, record.from) - packedKeyBytes(packed, 0);
     packed.copy(this.#blocks.bytesOf(position), this.#blocks.startOf(position), 0, length);
     this.#countTombstone(position, 1);
     return position;
@@ -251,6 +252,10 @@ export class PackedRecords {
     if (!this.isTombstone(position)) return;
     this.#tombstones.count += change;
     this.#tombstones.bytes += change * this.#blocks.lengthOf(position);
+  }
+
+  #keyBytesOf(position: Position): number {
+    return packedKeyBytes(this.#blocks.bytesOf(position), this.#blocks.startOf(position));
   }
 
   #endOf(position: Position): number {
