@@ -500,8 +500,8 @@ describe('healing', () => {
     for (let n = 1; n <= 20; n += 1) a.lung.perform({ type: 'publish', bytes: Buffer.alloc(1_000_000, n) });
     let count = 0;
     await until('later gossip', () => {
-      a.lung.perform({ type: 'publish', bytes: Buffer.from(`later ${(count += 1)}`) });
-      return b.all('gossip').some(({ bytes }) => bytes.length < 100);
+      a.lung.perform({ type: 'publish', bytes: Buffer.alloc(1_000, `${(count += 1)} `) });
+      return b.all('gossip').some(({ bytes }) => bytes.length === 1_000);
     });
     expect(b.all('gossip').filter(({ bytes }) => bytes.length === 1_000_000)).toHaveLength(2);
     expect(a.all('link').map(({ state }) => state)).toEqual(['up']);

@@ -10,8 +10,11 @@
 /** gossipsub's `OutboundStream`, with a private member. */
 export interface OutboundStream {
   readonly rawStream: { readonly writeBufferLength: number };
-  pushPrefixed(data: unknown): void;
+  pushPrefixed(data: { readonly byteLength: number }): void;
 }
+
+/** Frames up to this size always pass: gossipsub does not repeat a GRAFT or a PRUNE. No record fits in one. */
+const CONTROL_BYTES_MAX = 160;
 
 /** @param streams gossipsub's streams by peer, still empty */
 export function skipSlowPeers(streams: Map<string, OutboundStream>, backlogBytesMax: number): void {
@@ -19,7 +22,8 @@ export function skipSlowPeers(streams: Map<string, OutboundStream>, backlogBytes
   streams.set = (peer, stream) => {
     const push = stream.pushPrefixed.bind(stream);
     stream.pushPrefixed = (data) => {
-      if (stream.rawStream.writeBufferLength > backlogBytesMax) throw new Error('the peer reads too slowly');
+      if (data.byteLength > CONTROL_BYTES_MAX && stream.rawStream.writeBufferLength > backlogBytesMax)
+        throw new Error('the peer reads too slowly');
       push(data);
     };
     return set(peer, stream);

@@ -174,7 +174,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
         scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },
         tagMeshPeers: false,
         maxInboundDataLength: RPC_BYTES_MAX,
-        // Not reached while slow-peers.ts works.
+        // Only control messages get this far (slow-peers.ts).
         maxOutboundBufferSize: options.gossipBufferBytesMax + 2 * RPC_BYTES_MAX,
         decodeRpcLimits: {
           maxSubscriptions: 16,
