@@ -1,8 +1,8 @@
 /**
  * Tells whether a member that lacks many of our records is getting them from somebody else. Then we need not push them.
  *
- * Only the records that it lacked at the beginning count, because gossip may bring it newer ones. A liar that feeds it
- * slowly cannot hold us back for long: a share of those records must arrive for each look.
+ * Only the records that it lacked at the beginning count, because gossip may bring it newer ones. This is only for
+ * members that can ask: they notice a slow donor themselves (shares.ts).
  */
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';

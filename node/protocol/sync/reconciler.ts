@@ -292,7 +292,7 @@ export class Reconciler {
       peer.dueSince = null;
       return;
     }
-    if (this.#yields(peer, task)) return;
+    if (this.#yields(peer, task, lung)) return;
     peer.dueSince = null;
     peer.isUrgent = false;
     peer.isAhead = false;
@@ -384,13 +384,15 @@ export class Reconciler {
   }
 
   /** Whether to go on waiting for the member, which may begin the session, or fetch our records elsewhere. */
-  #yields(peer: Counterpart, task: Task): boolean {
+  #yields(peer: Counterpart, task: Task, lung: LungName): boolean {
     const { step, replica } = this.#modules;
     // The member does not know of the difference for which we have requested a comparison.
     const isOurs = peer.full.isRequested(peer.unlikeSince ?? step.now);
-    if (task === 'either' || isOurs) peer.catchUp = null;
+    // A member that cannot ask has no way to replace a slow donor.
+    const canAsk = lung === 'p2p' || step.now - (peer.askedAt ?? -Infinity) < UNASKED_MS;
+    if (task === 'either' || isOurs || !canAsk) peer.catchUp = null;
     if (task === 'leave' && isOurs) return false;
-    if (task === 'leave') peer.catchUp ??= new CatchUp(peer.settled.lackingThere(replica.vector));
+    if (task === 'leave' && canAsk) peer.catchUp ??= new CatchUp(peer.settled.lackingThere(replica.vector));
     peer.dueSince ??= step.now;
     if (step.now - peer.dueSince < this.#yieldMs(peer.id, task)) return true;
     peer.dueSince = step.now;
