@@ -42,14 +42,29 @@ it('a member that cannot ask gets its backlog, although newer records keep arriv
   expect(seconds).toBeLessThanOrEqual(4);
 }, 60_000);
 
+it('a member that cannot ask gets lost pushes soon, because later ones are no sign of another donor', () => {
+  const { world, late, writeFor } = cluster('http', { value: '1', latencyMs: 30 });
+  const { rule } = world;
+  const request = world.request.bind(world);
+  world.request = (from, ...rest) => (from === late.number ? undefined : request(from, ...rest));
+  world.runTo(world.now + 11_000);
+  writeFor(1_000, 10);
+  world.rule = (from, to, used) => (to === late.number ? 'drop' : rule(from, to, used));
+  writeFor(150, 30);
+  world.rule = rule;
+  let ms = 0;
+  for (; ms < 9_000 && !late.core.state.hasValue('k400'); ms += 100) writeFor(100, 10);
+  expect(ms).toBeLessThan(1_500);
+});
+
 it('a write that asks for acknowledgements over HTTP is not pushed as well', () => {
   const { writeFor, copies } = cluster('http');
   writeFor(1_000, 1, { need: 'majority', timeoutMs: 1_000 });
   expect(copies()).toBe(1);
 });
 
-function cluster(lung: 'p2p' | 'http') {
-  const world = distantWorld(1, 2);
+function cluster(lung: 'p2p' | 'http', { value = VALUE, latencyMs = 2 } = {}) {
+  const world = distantWorld(1, latencyMs);
   const counter = new Counter(NODES);
   const hosts = makeHosts(world, {
     seed: 1,
@@ -70,7 +85,7 @@ function cluster(lung: 'p2p' | 'http') {
   let written = 0;
   const writeFor = (ms: number, keysPerWrite: number, acks?: AckDemand): void => {
     for (let n = 0; n < ms / WRITE_EVERY_MS; n += 1) {
-      const entries = Array.from({ length: keysPerWrite }, () => ({ key: `k${written++}`, value: VALUE }));
+      const entries = Array.from({ length: keysPerWrite }, () => ({ key: `k${written++}`, value }));
       writer.write(entries, () => {}, acks);
       world.runTo(world.now + WRITE_EVERY_MS);
     }

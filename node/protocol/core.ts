@@ -378,6 +378,7 @@ export class Core implements ReadView {
   #unanswered({ peer: id, lung, exchange, reason, doubt = null }: Of<'unanswered'>): void {
     this.#contact.doubt(id, lung);
     const purpose = this.#exchanges.failed(exchange, id, lung, doubt);
+    const isRefused = doubt === 'refused';
     switch (purpose?.kind) {
       case undefined:
         return;
@@ -391,11 +392,7 @@ export class Core implements ReadView {
       case 'repair':
         return this.#repair.answered();
       case 'session':
-        return this.#reconciler.fail(
-          purpose.session,
-          reason,
-          doubt === 'refused' && purpose.sent.records > 1,
-        );
+        return this.#reconciler.fail(purpose.session, reason, isRefused && purpose.sent.records > 1);
     }
   }
 
