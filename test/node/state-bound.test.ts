@@ -10,9 +10,9 @@ import { keyUrl, talk, type Answer } from '../support/talk.ts';
 const BUDGET_MS = 20_000;
 const BOUND = 100_000;
 /** Larger values lie in the store, not in memory. */
-const VALUE = 'x'.repeat(800);
+const VALUE = 'x'.repeat(500);
 /** far beyond the bound */
-const KEYS = 150;
+const KEYS = 210;
 
 const nodes = useClosables<NodeProcess>();
 
