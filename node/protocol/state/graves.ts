@@ -19,9 +19,9 @@ import {
 import { Bodies } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
 import { RecordStore } from './memory/record-store.ts';
+import { TombstoneList } from './memory/tombstone-list.ts';
 import type { SignedRecord } from './record.ts';
 import type { ShortId } from './sketch/short-id.ts';
-import type { StoredRecord } from './write.ts';
 
 const NONE: readonly SignedRecord[] = [];
 
@@ -36,8 +36,9 @@ export class Graves {
   readonly #max: number;
   /** null until the first tombstone is added */
   #store: RecordStore | null = null;
-  /** the rest of the share that is being forgotten; null: none is */
-  #oldest: Iterator<StoredRecord, void> | null = null;
+  readonly #bySlot = new TombstoneList();
+  /** the last slot of the share that is being forgotten */
+  #dueSlot = -1;
   /** Stamp of the newest forgotten tombstone, ms since the epoch; 0: none was. */
   forgottenMs = 0;
 
@@ -59,12 +60,16 @@ export class Graves {
   add(slot: number, tombstone: SignedRecord): void {
     const { secret, shortOf } = this.#modules;
     this.#store ??= new RecordStore(secret, shortOf, null, new Bodies(null), new HotKeys(GRAVES_HOT_KEYS));
-    if (!this.#store.has(tombstone.id)) this.#store.put(slot, tombstone);
+    if (this.#store.has(tombstone.id)) return;
+    this.#store.put(slot, tombstone);
+    this.#bySlot.add(slot, tombstone.stamp.wallMs, tombstone.id);
   }
 
   /** @returns its slot, or null when it is not here */
   remove(id: RecordId): number | null {
-    return this.#store?.remove(id) ?? null;
+    const slot = this.#store?.remove(id) ?? null;
+    if (slot !== null) this.#bySlot.remove(slot);
+    return slot;
   }
 
   /** Forgets the least of this key if it has too many. @returns their slots */
@@ -83,19 +88,26 @@ export class Graves {
     const store = this.#store;
     if (store === null) return [];
     const slots: number[] = [];
-    while (this.#isOverfull(store) || (this.#oldest !== null && slots.length < GRAVES_FORGOTTEN_PER_ADD)) {
-      const staying = Math.floor(Math.min(this.#max, store.count) * (1 - FORGOTTEN_SHARE));
-      this.#oldest ??= store.oldest(store.count - staying);
-      const next = this.#oldest.next();
-      if (next.done === true) this.#oldest = null;
-      else {
-        const { slot, record } = next.value;
-        store.remove(record.id);
-        this.forgottenMs = Math.max(this.forgottenMs, record.stamp.wallMs);
-        slots.push(slot);
-      }
+    for (const at of this.#bySlot.places()) {
+      const slot = this.#bySlot.slotAt(at);
+      const isDue = slot <= this.#dueSlot && slots.length < GRAVES_FORGOTTEN_PER_ADD;
+      if (!isDue && !this.#isOverfull(store)) break;
+      if (slot > this.#dueSlot) this.#dueSlot = this.#endOfShare(store);
+      slots.push(slot);
+      this.forgottenMs = Math.max(this.forgottenMs, this.#bySlot.wallMsAt(at));
+      this.remove(this.#bySlot.idAt(at));
     }
     return slots;
+  }
+
+  #endOfShare({ count }: RecordStore): number {
+    const staying = Math.floor(Math.min(this.#max, count) * (1 - FORGOTTEN_SHARE));
+    let left = count;
+    for (const at of this.#bySlot.places()) {
+      left -= 1;
+      if (left <= staying) return this.#bySlot.slotAt(at);
+    }
+    return this.#dueSlot;
   }
 
   #isOverfull({ count, bytes }: RecordStore): boolean {

@@ -14,7 +14,7 @@ export const AHEAD_MAX_MS = 60_000;
 // ── graves.ts, holes.ts ──────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Collected tombstones that a node keeps. A guess at what is deleted between two backups. They take about 15 MB of
+ * Collected tombstones that a node keeps. A guess at what is deleted between two backups. They take about 19 MB of
  * memory and 20 MB of disk.
  */
 export const GRAVES_MAX = 65_536;
@@ -33,8 +33,8 @@ export const GRAVES_HOT_KEYS = 4;
 /** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in the store. */
 export const DEAD_RANGES_MAX = 8_192;
 /**
- * At either limit, this share is forgotten, because finding the oldest entries means looking at all of them.
- * Raising it makes these searches rarer, and forgets entries earlier.
+ * At either limit, this share is forgotten, because a commit that forgets anything stores the full knowledge.
+ * Raising it makes such commits rarer, and forgets entries earlier.
  */
 export const FORGOTTEN_SHARE = 1 / 8;
 /**

@@ -346,22 +346,6 @@ export class RecordStore {
         yield Object.assign(this.#packed.headOf(position), { read: () => this.#read(position).record });
   }
 
-  /** The records with the lowest slots, in order. The store may change meanwhile: removed records are skipped. */
-  *oldest(count: number): Generator<StoredRecord, void, undefined> {
-    const names = Array.from(this.#index.byPath.numbers())
-      .flatMap((cell) => this.#cells.all(cell))
-      .map((position) => ({ position, slot: this.#packed.slotOf(position) }))
-      .sort((a, b) => a.slot - b.slot)
-      .slice(0, count)
-      .map(({ position, slot }) => ({ slot, key: this.#packed.nameOf(position).key }));
-    for (const { slot, key } of names) {
-      const cell = this.#cellOfKey(key);
-      const positions = cell === NONE ? [] : this.#cells.all(cell);
-      const position = positions.find((one) => this.#packed.slotOf(one) === slot);
-      if (position !== undefined) yield this.#read(position);
-    }
-  }
-
   get hasLarge(): boolean {
     return this.#packed.hasLarge;
   }
