@@ -11,9 +11,11 @@ import { keptForm } from '../protocol/state/kept-record.ts';
 import { ALL_KEYS } from '../protocol/state/key-range.ts';
 import { sealOf, verifyRecord, type VerifiedRecord } from '../protocol/state/record.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
+import { CONTACT_DEFAULTS } from '../protocol/contact/knobs.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { decodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf as offeredIn, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
+import { UPKEEP_DEFAULTS } from '../protocol/upkeep/knobs.ts';
 import { COMMITTER_DEFAULTS } from './committer.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 import { Listing } from './listing.ts';
@@ -50,6 +52,35 @@ describe('the driver', () => {
     store.finish();
     await store.asked(2);
     expect(driver.backlogBytes).toBe(0);
+  });
+
+  it('collects further tombstones only when the last ones are durable', async () => {
+    const clock = new HandClock();
+    const { driver, store, core, time } = make({ members: 0, clock });
+    const { collectMax, collectPauseMs, collectEveryMs } = UPKEEP_DEFAULTS;
+    const keys = Array.from({ length: 3 * collectMax }, (_, n) => `k${n}`);
+    for (const [round, value] of ['1', null].entries()) {
+      const written = driver.write(
+        keys.map((key) => ({ key, value })),
+        null,
+      );
+      await store.asked(round + 1);
+      store.finish();
+      await written;
+    }
+    // Ticks collect too. After the one that the writes have requested, the next is further away than this test looks.
+    clock.pass(CONTACT_DEFAULTS.wakeMs);
+    for (const rounds of [10.5, 0.5]) {
+      time.wallMs += rounds * collectEveryMs;
+      driver.dispatch({ type: 'timer', timer: 'collect' });
+    }
+    await store.asked(3);
+    clock.pass(10 * collectPauseMs);
+    await turn();
+    expect(core.state.tombstoneCount).toBe(2 * collectMax);
+    store.finish();
+    await store.asked(4);
+    expect(core.state.tombstoneCount).toBe(collectMax);
   });
 
   it('drops a write whose deadline passes while it waits behind a stalled commit', async () => {

@@ -368,8 +368,15 @@ export class Driver {
     this.#timers.delete(timer);
     if (afterMs === null || this.#isStopping) return;
     const cancel = this.#modules.clock.after(afterMs, () => {
-      this.#timers.delete(timer);
-      this.dispatch({ type: 'timer', timer });
+      const fire = (): void => {
+        if (this.#timers.get(timer) !== cancel) return;
+        this.#timers.delete(timer);
+        this.dispatch({ type: 'timer', timer });
+      };
+      // Otherwise collection outruns the disk, and clients' writes wait in commits of thousands of tombstones.
+      const settled = timer === 'collect' ? this.settled() : true;
+      if (typeof settled === 'boolean') fire();
+      else void settled.then(() => setImmediate(fire));
     });
     this.#timers.set(timer, cancel);
   }
