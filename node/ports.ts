@@ -339,6 +339,8 @@ export interface NodeStatus {
   readonly size: number;
   /** concurrent records that lost, and stay until the next write of their key */
   readonly siblings: number;
+  /** deletes that are not collected yet */
+  readonly tombstones: number;
   /** approximate space that the records take, and its limit; Infinity: no limit */
   readonly room: { readonly memory: Use; readonly store: Use };
   readonly peers: readonly PeerStatus[];

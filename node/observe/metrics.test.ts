@@ -82,6 +82,7 @@ it('tells why the node is not ready, who counts, and how full the state is', asy
   expect(text).toContain('aethel_zone_members{zone="b",state="counted"} 1');
   expect(text).toContain('aethel_zone_members{zone="b",state="reachable"} 0');
   expect(text).toContain('aethel_state_siblings 2');
+  expect(text).toContain('aethel_state_tombstones 3');
   expect(text).toContain('aethel_unequal_peers 1');
   expect(text).toContain('aethel_confirmed_records 4');
   expect(text).toContain('aethel_state_bytes{in="store"} 6');
@@ -198,6 +199,7 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
     room: { memory: { bytes: 5, bytesMax: 9 }, store: { bytes: 6, bytesMax: Infinity } },
     size: 7,
     siblings: 2,
+    tombstones: 3,
     peers: heardMs.map((lastHeardMs) => ({
       peerId: peer,
       zone: 'b',

@@ -174,6 +174,7 @@ export class NodeMetrics {
     'Concurrent values that lost, and stay until the next write of their key',
     [],
   );
+  readonly #tombstones = this.#gauge('aethel_state_tombstones', 'Deletes that are not purged yet', []);
   readonly #used = this.#gauge('aethel_state_bytes', 'Approximate size of the records', ['in']);
   readonly #usedMax = this.#gauge(
     'aethel_state_bytes_max',
@@ -323,6 +324,7 @@ export class NodeMetrics {
     if (status === null) return;
     this.#keys.set(status.size);
     this.#siblings.set(status.siblings);
+    this.#tombstones.set(status.tombstones);
     this.#unequal.set(status.peers.filter(({ root }) => root !== null && root !== status.root).length);
     const slots = status.peers
       .filter(({ peerId, root }) => root !== null && (status.members.activeView?.includes(peerId) ?? true))

@@ -190,6 +190,7 @@ export class Api implements LatticeApi {
       root: core.state.root(),
       size: core.state.size(),
       siblings: core.state.siblingCount(),
+      tombstones: core.state.tombstoneCount,
       room: core.room(),
       peers: core
         .peers()

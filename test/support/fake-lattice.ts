@@ -212,6 +212,7 @@ export class FakeLattice implements LatticeApi {
       lastSwitch: { from: 'NONE', to: 'P2P', reason: 'gossip heard', at: 1 },
       root: this.root(),
       siblings: 0,
+      tombstones: 0,
       size: this.values.size,
       room: { memory: { bytes: 0, bytesMax: Infinity }, store: { bytes: 0, bytesMax: Infinity } },
       peers: [
