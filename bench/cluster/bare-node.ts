@@ -1,7 +1,8 @@
 /**
  * The minimum cost of a replicated write with Node and the libraries that our nodes use. For a group of writes: HTTP,
- * one flush, one signature, one libp2p message to each other node, and there one verification and one flush. It merges
- * nothing, hashes no tree, watches no member, and repairs nothing.
+ * one flush and one Merkle root. For a message of gossipsub: one signature, and one verification on each other node.
+ * For a record: bare-state.ts. It has no versions and no conflicts, watches no member, and repairs nothing. Receivers
+ * keep no journal, and compute a root only when they are asked for it.
  *
  *   node dist/bare-node.mjs '{"number":0,"http":8000,"p2p":[9000,9001],"directory":"…"}'
  */
@@ -10,15 +11,16 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { multiaddr } from '@multiformats/multiaddr';
 import { systemClock } from '../../node/compose/machine.ts';
 import { Arrivals } from '../../node/lungs/p2p/arrivals.ts';
-import { FrameCutter, frameOf } from '../../node/lungs/p2p/framing.ts';
 import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
+import { messageOf, withRecipients } from '../../node/lungs/p2p/recipients.ts';
 import { assembleStack, startStack } from '../../node/lungs/p2p/stack.ts';
-import type { Stack, Stream } from '../../node/lungs/p2p/types.ts';
 import { RecentCount } from '../../node/protocol/gossip/recent-count.ts';
 import { isNodeId, publicKeyOf } from '../../node/protocol/ids.ts';
 import { identityFromSeed, SIGNATURE_BYTES, verifySignature } from '../../node/protocol/state/signature.ts';
+import { Company, COMPANY_DEFAULTS } from '../../node/runtime/company.ts';
 import { Journal } from '../../node/storage/journal.ts';
 import { RUMORS_DEFAULTS } from '../../node/protocol/gossip/knobs.ts';
+import { BareState, rootsOf, type BareRecord } from './bare-state.ts';
 
 export interface BarePlace {
   readonly number: number;
@@ -28,47 +30,45 @@ export interface BarePlace {
   readonly directory: string;
 }
 
-const PROTOCOL = '/bench/bare/1.0.0';
-const MESSAGE_BYTES_MAX = 1_048_576;
+const TOPIC = 'bare';
 const REDIAL_MS = 100;
 
 const { number, http, p2p, directory } = JSON.parse(process.argv[2] ?? '') as BarePlace;
 const identity = identityFromSeed(Buffer.alloc(32, number + 1));
 const journal = new Journal(directory);
-const values = new Map<string, string>();
-const streams: Stream[] = [];
+const state = new BareState(directory);
+/** Spread writes are fastest with a wait of 1 ms; 0 and 3 were tried (ADR 83). */
+const company = new Company({ ...COMPANY_DEFAULTS, waitMsMax: 1 });
 
-/** A line each: key, space, value. */
 interface Write {
-  readonly line: string;
+  readonly record: BareRecord;
   readonly response: ServerResponse;
 }
 
 let writes: Write[] = [];
 let isCommitting = false;
 /** durable here, and not sent yet */
-const fresh: string[] = [];
-let flushed = Promise.resolve();
+const fresh: BareRecord[] = [];
 
-function keep(lines: string): Promise<void> {
-  const bytes = Buffer.from(lines);
-  for (const line of lines.split('\n')) values.set(line.slice(0, line.indexOf(' ')), line);
-  flushed = flushed.then(() => {
-    if (!journal.hasRoomFor(bytes)) journal.turn();
-    return journal.appendAside(bytes);
-  });
-  return flushed;
+function bytesOf(records: readonly BareRecord[]): Buffer {
+  return Buffer.from(records.map(({ line }) => line).join('\n'), 'latin1');
 }
 
 /** All writes that arrive during one flush share the next flush. */
 async function commit(): Promise<void> {
   while (writes.length > 0) {
+    if (!company.suffices(writes.length)) await pause(company.waitMsMax);
     const group = writes;
     writes = [];
-    const lines = group.map(({ line }) => line).join('\n');
-    await keep(lines);
-    for (const { response } of group) response.end('{"success":true}');
-    fresh.push(lines);
+    const records = group.map(({ record }) => record);
+    const bytes = bytesOf(records);
+    if (!journal.hasRoomFor(bytes)) journal.turn();
+    const flushed = journal.appendAside(bytes);
+    const text = `{"success":true,"merkle_root":"${state.trie.root()}"}`;
+    await flushed;
+    company.expect(group.length + writes.length);
+    for (const { response } of group) response.end(text);
+    fresh.push(...records);
     recent.add(group.length, performance.now());
     spread();
   }
@@ -96,31 +96,23 @@ function spread(): void {
   }
   sentAt = now;
   gapMs = recent.at(now) > RUMORS_DEFAULTS.calmRecords ? RUMORS_DEFAULTS.gapMsMax : 0;
-  const lines = Buffer.from(fresh.splice(0).join('\n'));
-  const frame = frameOf(Buffer.concat([identity.sign(lines), lines]));
-  for (const stream of streams) stream.send(frame);
+  const records = fresh.splice(0);
+  const message = Buffer.concat([identity.sign(rootsOf(records)), bytesOf(records)]);
+  void gossip.publish(TOPIC, withRecipients([], message));
 }
 
-function receive(stack: Stack): Promise<void> {
-  return stack.handle(PROTOCOL, (stream, { remotePeer }) => {
-    const peer = remotePeer.toString();
-    if (!isNodeId(peer)) return;
-    const key = publicKeyOf(peer);
-    const cutter = new FrameCutter(MESSAGE_BYTES_MAX);
-    stream.addEventListener('message', ({ data }) => {
-      for (const message of cutter.push(data.subarray())) {
-        const lines = message.subarray(SIGNATURE_BYTES);
-        if (verifySignature(message.subarray(0, SIGNATURE_BYTES), lines, key))
-          void keep(Buffer.from(lines).toString());
-      }
-    });
-  });
+function receive(peer: string, data: Uint8Array): void {
+  const message = Buffer.from(messageOf(data) ?? []);
+  const lines = message.toString('latin1', SIGNATURE_BYTES).split('\n');
+  const roots = rootsOf(lines.map((line) => state.add(line)));
+  if (!isNodeId(peer) || !verifySignature(message.subarray(0, SIGNATURE_BYTES), roots, publicKeyOf(peer)))
+    throw new Error('a message has a wrong signature');
 }
 
-async function connect(stack: Stack, port: number): Promise<void> {
+async function connect(port: number): Promise<void> {
   for (;;) {
     try {
-      streams.push(await stack.dialProtocol(multiaddr(`/ip4/127.0.0.1/tcp/${port}`), PROTOCOL));
+      await stack.dial(multiaddr(`/ip4/127.0.0.1/tcp/${port}`));
       return;
     } catch {
       // It has not started yet.
@@ -138,23 +130,22 @@ function answer(request: IncomingMessage, response: ServerResponse): void {
       body += text;
     });
     request.on('end', () => {
-      writes.push({ line: `${key} ${body}`, response });
+      writes.push({ record: state.add(`${key} ${body}`), response });
       if (isCommitting) return;
       isCommitting = true;
       setImmediate(() => void commit());
     });
     return;
   }
-  const isReady = streams.length === p2p.length - 1;
-  if (key === '') response.end(JSON.stringify({ isReady, size: values.size }));
-  else {
-    response.statusCode = values.has(key) ? 200 : 404;
-    response.end(values.get(key) ?? '');
+  if (key === '') {
+    const isReady = gossip.getSubscribers(TOPIC).length === p2p.length - 1;
+    response.end(JSON.stringify({ isReady, root: state.trie.root() }));
+    return;
   }
+  response.statusCode = state.lines.has(key) ? 200 : 404;
+  response.end(state.lines.get(key) ?? '');
 }
 
-// The load generator keeps its connections while it measures others.
-createServer({ keepAliveTimeout: 0 }, answer).listen(http, '127.0.0.1');
 const stack = await assembleStack(
   {
     identity,
@@ -171,11 +162,18 @@ const stack = await assembleStack(
   {
     ...P2P_DEFAULTS,
     listen: [`/ip4/127.0.0.1/tcp/${p2p[number]}`],
-    topic: 'bare',
+    topic: TOPIC,
     clusterKey: Buffer.alloc(32, 1),
     bootstrap: [],
   },
 );
-await receive(stack);
+const { gossip } = stack.services;
+// No message is reported as valid, so none is forwarded.
+gossip.addEventListener('gossipsub:message', ({ detail }) =>
+  receive(detail.propagationSource.toString(), detail.msg.data),
+);
 await startStack(stack);
-await Promise.all(p2p.filter((_port, other) => other !== number).map((port) => connect(stack, port)));
+gossip.subscribe(TOPIC);
+// The load generator keeps its connections while it measures others.
+createServer({ keepAliveTimeout: 0 }, answer).listen(http, '127.0.0.1');
+await Promise.all(p2p.slice(0, number).map(connect));

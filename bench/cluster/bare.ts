@@ -59,7 +59,7 @@ export async function startBare(ground: Ground): Promise<Contender> {
   if ((await poll(isReady, waiting)) === null) throw new Error('the bare nodes do not find each other');
   return {
     name: 'bare',
-    about: 'the least: HTTP, a flush, a signature and a message for a group, no state behind it',
+    about: 'the least: HTTP, a flush, gossipsub, signed commits, the Merkle trie and LMDB',
     servers,
     put: async (server, key) => {
       bodyOf(await memberOf(pools, server).ask({ method: 'PUT', path: `/${key}`, body: VALUE }));
