@@ -72,6 +72,7 @@ type Records = Pick<
   | 'ofShort'
   | 'record'
   | 'recordOrStub'
+  | 'reservedBytes'
   | 'slotOf'
   | 'storeBytes'
   | 'tombstoneBytes'

@@ -1,12 +1,15 @@
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 import { withExpiry } from './expiry.ts';
-import { DEADLINE_BYTES, REPLACING_SHARE } from './knobs.ts';
+import { DEADLINE_BYTES, REPLACING_SHARE, RESERVED_SHARE } from './knobs.ts';
+import type { QuotaOptions } from './quotas.ts';
 import { trustStored } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { partOf } from './reserved.ts';
 import type { WriteEntry } from './write.ts';
 
 const BYTES_MAX = 20_000;
+/** Large enough for batches of 128 to fill it closely. */
+const LARGE_MAX = 200_000;
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 
 describe('a full replica', () => {
@@ -45,6 +48,47 @@ describe('a full replica', () => {
   });
 });
 
+describe.each([
+  ['memory', { bytesMax: LARGE_MAX }],
+  ['store', { storeBytesMax: LARGE_MAX }],
+] as const)('replicas far above the limit of their %s', (quota, limits) => {
+  it('still write and take the keys of the cluster', () => {
+    const [full, member] = [overfull(ada), overfull(bob)];
+    // Together, these values exceed the share. But each replaces the last.
+    for (let n = 1; n <= 50; n += 1)
+      expect(pass(member, full, [{ key: `${partOf(bob.id)}x`, value: '1'.repeat(20 * n) }])).toEqual([
+        'fresh',
+      ]);
+  });
+
+  it.each([1, 500, 1_000])('take only a share of their limit in such keys, of %i bytes', (length) => {
+    const full = overfull(ada);
+    const before = full.quotas[quota].bytes;
+    const value = JSON.stringify('x'.repeat(length));
+    for (let n = 1; n <= 300; n += 1)
+      full.merge(testRecord({ author: eve, key: `${partOf(eve.id)}${n}`, value, sequence: n }), 1_000);
+    expect(full.quotas[quota].bytes - before).toBeLessThanOrEqual(RESERVED_SHARE * LARGE_MAX);
+  });
+
+  /** Overwrites of equal size take more room than the records of a batch, which shared their seal. */
+  function overfull(identity: typeof ada): Replica {
+    const replica = replicaOf(identity, limits);
+    const written: WriteEntry[] = [];
+    const write = (entries: readonly WriteEntry[]): boolean => {
+      const { ok } = replica.write(entries, null, 1_000);
+      replica.seal();
+      return ok;
+    };
+    for (let n = 0; n < 100; n += 1) {
+      const entries = Array.from({ length: n < 50 ? 128 : 16 }, (_, i) => ({ key: `${n}-${i}`, value: '1' }));
+      if (write(entries) && write(entries)) written.push(...entries);
+    }
+    for (const entry of written) write([entry]);
+    expect(replica.quotas[quota].bytes).toBeGreaterThan((1 + RESERVED_SHARE) * LARGE_MAX);
+    return replica;
+  }
+});
+
 it('counts the deadlines of values that expire', () => {
   const [plain, expiring] = [replicaOf(ada), replicaOf(ada)];
   plain.write([{ key: 'k', value: '1' }], null, 1_000);
@@ -78,9 +122,9 @@ function pass(from: Replica, to: Replica, entries: readonly WriteEntry[]): reado
   return written.ok ? written.records.map((record) => to.merge(trustStored(record), 1_000)) : [];
 }
 
-function replicaOf(identity: typeof ada): Replica {
+function replicaOf(identity: typeof ada, limits: QuotaOptions = { bytesMax: BYTES_MAX }): Replica {
   return new Replica(
     { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT },
-    { ...REPLICA_DEFAULTS, bytesMax: BYTES_MAX },
+    { ...REPLICA_DEFAULTS, ...limits },
   );
 }

@@ -44,8 +44,9 @@ export class Quotas {
     this.#disk = disk;
     this.#records = records;
     this.#deadlines = deadlines;
-    this.#memory = new Room(bytesMax, (record) => records.costOf(record) + this.#deadlineBytes(record));
-    this.#store = new Room(storeBytesMax, unsealedBytes);
+    const memoryCost = (record: SignedRecord): number => records.costOf(record) + this.#deadlineBytes(record);
+    this.#memory = new Room(bytesMax, memoryCost, () => records.reservedBytes);
+    this.#store = new Room(storeBytesMax, unsealedBytes, () => records.reservedBytes);
   }
 
   get memory(): Use {

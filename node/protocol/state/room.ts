@@ -15,9 +15,18 @@ export class Room {
   /** Infinity: no bound */
   readonly bytesMax: number;
   readonly #recordCost: (record: SignedRecord) => number;
+  readonly #reservedBytes: () => number;
 
-  /** @param recordCost about what a record takes, in bytes */
-  constructor(bytesMax: number, recordCost: (record: SignedRecord) => number) {
+  /**
+   * @param recordCost about what a record takes, in bytes
+   * @param reservedBytes what the cluster's own keys take now
+   */
+  constructor(
+    bytesMax: number,
+    recordCost: (record: SignedRecord) => number,
+    reservedBytes = () => Infinity,
+  ) {
+    this.#reservedBytes = reservedBytes;
     this.bytesMax = bytesMax;
     this.#recordCost = recordCost;
   }
@@ -25,7 +34,7 @@ export class Room {
   /** Deletes may always be written, since they make room. @param bytes taken now */
   mayWrite(bytes: number, records: readonly SignedRecord[], liveOf: LiveOf): boolean {
     if (this.bytesMax === Infinity || records.every(({ value }) => value === null)) return true;
-    if (this.mayGrow(bytes, this.#costOf(records), 0)) return true;
+    if (this.mayGrow(bytes, this.#costOf(records), 0) || this.#fitReserve(records)) return true;
     let growth = 0;
     let extraShare = Infinity;
     for (const record of records) {
@@ -45,7 +54,7 @@ export class Room {
    */
   mayMerge(bytes: number, record: SignedRecord, liveOf: LiveOf, tombstoneBytes = 0): boolean {
     const cost = this.#recordCost(record);
-    if (this.mayGrow(bytes, cost, 0)) return true;
+    if (this.mayGrow(bytes, cost, 0) || this.#fitReserve([record])) return true;
     const { removed } = mergeKey(liveOf(record.key), record);
     const extraShare = Math.min(
       DELETING_SHARE,
@@ -66,6 +75,12 @@ export class Room {
   mayGrow(bytes: number, growth: number, extraShare: number): boolean {
     if (growth <= 0) return true;
     return bytes + growth <= this.bytesMax * (1 + extraShare);
+  }
+
+  /** The cluster's own keys keep their share however far the others exceed the bound, which may have been lowered. */
+  #fitReserve(records: readonly SignedRecord[]): boolean {
+    if (!records.every(({ key }) => isReserved(key))) return false;
+    return this.#reservedBytes() + this.#costOf(records) <= this.bytesMax * RESERVED_SHARE;
   }
 
   #shareOf(tombstoneBytes: number): number {

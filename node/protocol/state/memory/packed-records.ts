@@ -24,6 +24,7 @@ import {
 import type { FormerRecord } from '../former-record.ts';
 import { bufferOf, DIGEST_BYTES, RECORD_AT, type KeptRecord } from '../kept-record.ts';
 import { bodyBytesOf, type Dot, type SignedRecord } from '../record.ts';
+import { isReserved } from '../reserved.ts';
 import { Seals } from './seals.ts';
 import type { StoredRecord } from '../write.ts';
 
@@ -60,6 +61,8 @@ const HEAD_BYTES = 64;
 const CONTEXT_ENTRY_BYTES = 5;
 /** The seal of a record that was written alone, less what packing saves. */
 const SEAL_SHARE_BYTES = 64;
+/** The longest seal and the indexes of one record, rounded up. */
+const OVERHEAD_BYTES_MAX = 600;
 
 export class PackedRecords {
   readonly #blocks: Blocks;
@@ -76,6 +79,7 @@ export class PackedRecords {
   /** of the records whose bodies are in the store, without the keys: their heads count those */
   #elsewhereBytes = 0;
   readonly #tombstones = { count: 0, bytes: 0 };
+  #reservedBytes = 0;
   #scratch = Buffer.alloc(0);
 
   /**
@@ -117,6 +121,11 @@ export class PackedRecords {
     const { count, bytes } = this.#tombstones;
     const store = count === 0 ? 0 : bytes + (this.#seals.liveBytes * count) / records;
     return { memory: store + count * indexBytes, store };
+  }
+
+  /** The most that the records of reserved keys take, in memory or in the store. */
+  get reservedBytes(): number {
+    return this.#reservedBytes;
   }
 
   /** Whether the body of any record is in the store. */
@@ -169,6 +178,7 @@ export class PackedRecords {
       if (link !== null) this.#seals.remove(link);
     }
     this.#countTombstone(position, -1);
+    this.#countReserved(position, -1);
     this.#blocks.release(position);
   }
 
@@ -245,6 +255,7 @@ export class PackedRecords {
       this.#elsewhereBytes += bodyBytesOf(record.bytes, record.from) - packedKeyBytes(packed, 0);
     packed.copy(this.#blocks.bytesOf(position), this.#blocks.startOf(position), 0, length);
     this.#countTombstone(position, 1);
+    this.#countReserved(position, 1);
     return position;
   }
 
@@ -252,6 +263,13 @@ export class PackedRecords {
     if (!this.isTombstone(position)) return;
     this.#tombstones.count += change;
     this.#tombstones.bytes += change * this.#blocks.lengthOf(position);
+  }
+
+  #countReserved(position: Position, change: 1 | -1): void {
+    const { memory, start, end } = this.keyOf(position);
+    if (memory[start] !== 0 || !isReserved(memory.toString('utf8', start, end))) return;
+    const bytes = this.#blocks.lengthOf(position) + (this.elsewhere(position)?.bytes ?? 0);
+    this.#reservedBytes += change * (bytes + OVERHEAD_BYTES_MAX);
   }
 
   #keyBytesOf(position: Position): number {

@@ -120,6 +120,11 @@ export class RecordStore {
     return this.#packed.storeBytes;
   }
 
+  /** The most that reserved keys take of `bytes`, and of `storeBytes`. */
+  get reservedBytes(): number {
+    return this.#packed.reservedBytes;
+  }
+
   /** About how much of `bytes` and `storeBytes` the tombstones take. */
   get tombstoneBytes(): { readonly memory: number; readonly store: number } {
     return this.#packed.tombstoneBytes(this.count, INDEX_BYTES);
