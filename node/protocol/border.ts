@@ -34,6 +34,8 @@ export interface Now {
   readonly monotonicMs: number;
   /** recent timer lag of this process, ms; absent: no lag */
   readonly lagMs?: number;
+  /** the store refuses commits, so all changes stay in memory; absent: it accepts them */
+  readonly isStoreFailing?: boolean;
 }
 
 /** What a node reports about itself with every heartbeat and in every poll. */

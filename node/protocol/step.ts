@@ -51,6 +51,10 @@ export class Step {
     return this.#now.lagMs ?? 0;
   }
 
+  get isStoreFailing(): boolean {
+    return this.#now.isStoreFailing ?? false;
+  }
+
   /** How much slower this process is than one on a machine that is merely in full use, ms. */
   get slownessMs(): number {
     return Math.max(0, this.lagMs - this.#usualLagMs);

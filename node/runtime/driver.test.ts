@@ -55,32 +55,30 @@ describe('the driver', () => {
   });
 
   it('collects further tombstones only when the last ones are durable', async () => {
-    const clock = new HandClock();
-    const { driver, store, core, time } = make({ members: 0, clock });
-    const { collectMax, collectPauseMs, collectEveryMs } = UPKEEP_DEFAULTS;
-    const keys = Array.from({ length: 3 * collectMax }, (_, n) => `k${n}`);
-    for (const [round, value] of ['1', null].entries()) {
-      const written = driver.write(
-        keys.map((key) => ({ key, value })),
-        null,
-      );
-      await store.asked(round + 1);
-      store.finish();
-      await written;
-    }
-    // Ticks collect too. After the one that the writes have requested, the next is further away than this test looks.
-    clock.pass(CONTACT_DEFAULTS.wakeMs);
-    for (const rounds of [10.5, 0.5]) {
-      time.wallMs += rounds * collectEveryMs;
-      driver.dispatch({ type: 'timer', timer: 'collect' });
-    }
-    await store.asked(3);
+    const { clock, store, core } = await collecting();
+    const { collectMax, collectPauseMs } = UPKEEP_DEFAULTS;
     clock.pass(10 * collectPauseMs);
     await turn();
     expect(core.state.tombstoneCount).toBe(2 * collectMax);
     store.finish();
     await store.asked(4);
     expect(core.state.tombstoneCount).toBe(collectMax);
+  });
+
+  it('collects no tombstones while the store refuses commits, and goes on afterwards', async () => {
+    const { clock, store, core } = await collecting();
+    const { collectMax } = UPKEEP_DEFAULTS;
+    for (let commit = 4; commit < 8; commit++) {
+      store.fail(new Error('disk full'));
+      await turn();
+      clock.pass(COMMITTER_DEFAULTS.retryMs);
+      await store.asked(commit);
+    }
+    expect(core.state.tombstoneCount).toBe(2 * collectMax);
+    store.finish();
+    await turn();
+    clock.pass(CONTACT_DEFAULTS.restBeatMs);
+    expect(core.state.tombstoneCount).toBeLessThan(2 * collectMax);
   });
 
   it('drops a write whose deadline passes while it waits behind a stalled commit', async () => {
@@ -777,6 +775,31 @@ class HeldKeeper implements Keeper {
   fail(error: Error): void {
     this.#end?.reject(error);
   }
+}
+
+/** A lone node with three steps of tombstones to collect. The first step waits for the disk, in commit 3. */
+async function collecting() {
+  const clock = new HandClock();
+  const { driver, store, core, time } = make({ members: 0, clock });
+  const { collectMax, collectEveryMs } = UPKEEP_DEFAULTS;
+  const keys = Array.from({ length: 3 * collectMax }, (_, n) => `k${n}`);
+  for (const [round, value] of ['1', null].entries()) {
+    const written = driver.write(
+      keys.map((key) => ({ key, value })),
+      null,
+    );
+    await store.asked(round + 1);
+    store.finish();
+    await written;
+  }
+  // Ticks collect too. After the one that the writes have requested, the next is further away than this test looks.
+  clock.pass(CONTACT_DEFAULTS.wakeMs);
+  for (const rounds of [10.5, 0.5]) {
+    time.wallMs += rounds * collectEveryMs;
+    driver.dispatch({ type: 'timer', timer: 'collect' });
+  }
+  await store.asked(3);
+  return { clock, store, core };
 }
 
 interface MakeOptions {

@@ -122,7 +122,12 @@ export class Driver {
 
   now(): Now {
     const { clock } = this.#modules;
-    return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), lagMs: clock.lagMs?.() ?? 0 };
+    return {
+      wallMs: clock.wallMs(),
+      monotonicMs: clock.monotonicMs(),
+      lagMs: clock.lagMs?.() ?? 0,
+      isStoreFailing: this.failure !== null,
+    };
   }
 
   dispatch(input: Input): void {

@@ -45,6 +45,8 @@ export class Tombstones {
   /** Called in every tick, and by its own timer while there is a backlog. */
   collect(): void {
     const { step, replica, members, stableSlotOf, view, concessions } = this.#modules;
+    // A collected tombstone takes about 4 KiB of memory until its step is durable.
+    if (step.isStoreFailing) return;
     if (concessions.resume()) step.setTimer('collect', this.#knobs.collectPauseMs);
     if (replica.tombstoneCount === 0) return;
     let stableSlot = replica.lastSlot;
