@@ -1,8 +1,10 @@
 import { REPLACING_SHARE } from './knobs.ts';
 import { Room } from './room.ts';
 
+const nothing = (): number => 0;
+
 describe('room for records', () => {
-  const room = new Room(1_000, () => 0);
+  const room = new Room(1_000, nothing, nothing);
 
   it('accepts what fits, to the last byte, and nothing more', () => {
     expect(room.mayGrow(900, 100, 0)).toBe(true);
@@ -27,6 +29,6 @@ describe('room for records', () => {
   });
 
   it('has no bound by default', () => {
-    expect(new Room(Infinity, () => 0).mayGrow(2 ** 50, 2 ** 50, 0)).toBe(true);
+    expect(new Room(Infinity, nothing, nothing).mayGrow(2 ** 50, 2 ** 50, 0)).toBe(true);
   });
 });

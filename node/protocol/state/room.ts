@@ -21,14 +21,10 @@ export class Room {
    * @param recordCost about what a record takes, in bytes
    * @param reservedBytes what the cluster's own keys take now
    */
-  constructor(
-    bytesMax: number,
-    recordCost: (record: SignedRecord) => number,
-    reservedBytes = () => Infinity,
-  ) {
-    this.#reservedBytes = reservedBytes;
+  constructor(bytesMax: number, recordCost: (record: SignedRecord) => number, reservedBytes: () => number) {
     this.bytesMax = bytesMax;
     this.#recordCost = recordCost;
+    this.#reservedBytes = reservedBytes;
   }
 
   /** Deletes may always be written, since they make room. @param bytes taken now */
