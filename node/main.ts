@@ -18,7 +18,7 @@ import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
 import { inTurn, loadCompose } from './load.ts';
 import { memoryLimitBytes } from './memory.ts';
 import { changesKeys, planReload, withSecretsOf } from './reload.ts';
-import { optimiseLater, tuneHeap } from './v8-flags.ts';
+import { tuneCompilers, tuneHeap } from './v8-flags.ts';
 
 enableCompileCache();
 
@@ -99,7 +99,7 @@ async function runNode(): Promise<void> {
     return failLater(exitCodeOf(error), messageOf(error));
   }
   heap.reset();
-  optimiseLater();
+  tuneCompilers();
 
   let isStopping = false;
   const stop = async (code: number, why: string): Promise<void> => {

@@ -23,15 +23,17 @@ export function tuneHeap(limitBytes: number): HeapGrowth {
 }
 
 /**
- * Makes Maglev wait 2.5 times as long as usual, and TurboFan ten times. The heal of a partition runs much code a few
- * thousand times, and then not again for days. With V8's thresholds, its compilers took 35 to 45 % of the nodes'
- * processor time in the two seconds after a heal. A higher threshold for Maglev saves more then, but halves the writes
- * per second of a node that has just started (ADR 54).
+ * Makes TurboFan wait ten times as long as usual. The heal of a partition runs much code a few thousand times, and then
+ * not again for days. With V8's thresholds, its compilers took 35 to 45 % of the nodes' processor time in the two
+ * seconds after a heal (ADR 54).
+ *
+ * Maglev keeps its usual threshold, and waits for 50 calls instead of 500 after a function has seen a new type. The
+ * code that runs once per message is then compiled sooner. A lower threshold takes much more memory (ADR 84).
  *
  * Call it after the records are loaded: loading runs few functions, and gains from compiling them early.
  */
-export function optimiseLater(): void {
-  setFlagsFromString('--invocation-count-for-maglev=1000');
+export function tuneCompilers(): void {
+  setFlagsFromString('--minimum-invocations-after-ic-update=50');
   setFlagsFromString('--invocation-count-for-turbofan=30000');
 }
 
