@@ -9,6 +9,8 @@ export interface RunCommand {
   readonly rounds: number;
   /** null: as long as the scenario needs */
   readonly durationMs: number | null;
+  /** the image that `rolling-upgrade` starts with */
+  readonly from: string | undefined;
   readonly seed: number;
   readonly results: string;
   /** print what would be done, and do nothing */

@@ -34,6 +34,8 @@ import { IS_PACKAGED } from './kernel/program.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
 import { random } from './scenarios/random.ts';
+import { rollingUpgrade } from './scenarios/rolling-upgrade.ts';
+import type { Scenario } from './scenarios/scenario.ts';
 import * as targets from './targets/commands.ts';
 
 /** Commands that build or start the lattice's node. */
@@ -134,7 +136,7 @@ async function performGate(command: GateCommand, signal: AbortSignal): Promise<n
 }
 
 async function performRun(command: RunCommand, signal: AbortSignal): Promise<number> {
-  const scenario = SCENARIOS.get(command.scenario) ?? readOwnScenario(command.scenario);
+  const scenario = scenarioOf(command);
   if (command.durationMs !== null && scenario !== random)
     throw new UsageError(`only random takes --duration; use --rounds to make ${scenario.name} longer`);
   if (command.plan) {
@@ -142,6 +144,17 @@ async function performRun(command: RunCommand, signal: AbortSignal): Promise<num
     return 0;
   }
   return told(await run({ ...optionsOf(command.results, signal), ...command, scenario }));
+}
+
+function scenarioOf({ scenario, from, rounds }: RunCommand): Scenario {
+  const isUpgrade = scenario === 'rolling-upgrade';
+  if (from !== undefined) {
+    if (!isUpgrade) throw new UsageError('only rolling-upgrade takes --from');
+    if (rounds > 1) throw new UsageError('a cluster can be upgraded only once; leave out --rounds');
+    return rollingUpgrade(from);
+  }
+  if (isUpgrade) print('Without --from IMAGE there is no other version, so this is a rolling-restart.');
+  return SCENARIOS.get(isUpgrade ? 'rolling-restart' : scenario) ?? readOwnScenario(scenario);
 }
 
 async function performReplay(command: ReplayCommand, signal: AbortSignal): Promise<number> {

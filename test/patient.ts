@@ -69,7 +69,6 @@ export const PATIENT = [
   'test/node/lying-member.test.ts',
   'test/node/members-met.test.ts',
   'test/node/members.test.ts',
-  'test/node/mixed-versions.test.ts',
   'test/node/notes.test.ts',
   'test/node/operator.test.ts',
   'test/node/power-loss.test.ts',

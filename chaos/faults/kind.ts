@@ -23,8 +23,8 @@ export interface Breaking<Spec> {
   readonly effect: Effect;
   /** special equipment that the fault needs; absent: none */
   readonly needs?: Need;
-  /** Whether the cluster must start with the previous version. Default: no. */
-  startsOld?(spec: Spec): boolean;
+  /** The image that the cluster must start with. Default: the image under test. */
+  firstImage?(spec: Spec): string | undefined;
   /** what proves that it took effect, as sentences for the docs */
   readonly proof: string;
   /** Every variant that must take effect and heal, for a cluster of at least three nodes. */

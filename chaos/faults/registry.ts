@@ -90,6 +90,6 @@ export function preparationFor(specs: readonly FaultSpec[]): Preparation {
   return {
     clocks: needs.has('clocks'),
     smallDisks: needs.has('smallDisks') || needs.has('powerCuts'),
-    previousVersion: specs.some((spec) => kindOf(spec).startsOld?.(spec) === true),
+    firstImage: specs.flatMap((spec) => kindOf(spec).firstImage?.(spec) ?? [])[0],
   };
 }

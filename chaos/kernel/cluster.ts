@@ -91,8 +91,8 @@ export interface Preparation {
   readonly clocks: boolean;
   /** every node's state lies on a small file system of its own; do not measure the cost of a flush there */
   readonly smallDisks: boolean;
-  /** the nodes start with the recorded previous version; default false */
-  readonly previousVersion?: boolean;
+  /** the image that containers start with; default: the image under test */
+  readonly firstImage?: string | undefined;
 }
 
 export interface ClusterOptions {

@@ -29,6 +29,7 @@ import type { Order } from '../reports/results.ts';
 import type { Proven } from '../reports/stored.ts';
 import { TimelineOf } from '../reports/timeline-of.ts';
 import type { Schedule } from '../player/schedule.ts';
+import { NODE_IMAGE } from '../worlds/containers/image.ts';
 import { describeEnvironment } from './environment.ts';
 import { leaveReports } from './leave.ts';
 import type { Ending } from './leave.ts';
@@ -70,6 +71,8 @@ export async function run(options: RunOptions): Promise<Run> {
   if (source !== undefined) writeFileSync(path.join(directory, FILES.scenario), source);
   const history = new History(path.join(directory, FILES.history));
   const ending = await playAndClose(options, runId, directory, history);
+  const firstImage = ending.schedule === null ? undefined : preparationOf(options).firstImage;
+  const images = firstImage === undefined ? [NODE_IMAGE] : [NODE_IMAGE, firstImage];
   return leaveReports(directory, {
     ...ending,
     runId,
@@ -77,7 +80,7 @@ export async function run(options: RunOptions): Promise<Run> {
     order: orderOf(options, ending.schedule),
     startedAt: startedAt.toISOString(),
     tookMs: Math.round(performance.now() - clock),
-    environment: await describeEnvironment(options.world === 'containers'),
+    environment: await describeEnvironment(options.world === 'containers', images),
     faults: ending.timeline.bands,
     report: (results, evidence) => renderReport({ results, evidence, timeline: ending.timeline }),
   });

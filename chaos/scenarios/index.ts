@@ -5,6 +5,7 @@ import { busyMachine } from './busy-machine.ts';
 import { readScenario } from './file.ts';
 import { liar } from './liar.ts';
 import { random } from './random.ts';
+import { rollingUpgrade } from './rolling-upgrade.ts';
 import type { Scenario } from './scenario.ts';
 
 /** Every change has to pass these. */
@@ -29,15 +30,16 @@ export const GATE: readonly { readonly scenario: Scenario; readonly quick: boole
   'disk-full',
   'intruder',
   'new-key',
-  'rolling-upgrade',
+  'rolling-restart',
 ].map((name) => ({ scenario: shipped(name), quick: QUICK.has(name) }));
 
-/** The last three compute their steps, so they are written in TypeScript. */
+/** The last four compute their steps, so they are written in TypeScript. */
 const MORE = [
   ...['bridge', 'clock-jump', 'crowd', 'dns-gone', 'far-sites', 'loss'].map(shipped),
   busyMachine,
   liar,
   random,
+  rollingUpgrade(null),
 ];
 
 export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(

@@ -2,15 +2,13 @@
  * What faults can do to a real node besides killing, stopping and freezing it. Processes and containers each have their
  * own way.
  */
-import type { ClusterNode, StartReport } from '../kernel/cluster.ts';
+import type { ClusterNode } from '../kernel/cluster.ts';
 
 export interface LabNode extends ClusterNode {
   /** when its process was created, ms since the epoch */
   readonly launchedAt: number;
   /** Kills it and starts it again at another address. @returns both addresses */
   startElsewhere(): Promise<{ readonly launchedAt: number; readonly from: string; readonly to: string }>;
-  /** Ends it, and starts the version under test on the same state. */
-  upgrade(): Promise<StartReport>;
   /** Starts this many busy processes where the node runs. */
   hog(count: number): Promise<Hogs>;
   /** Writes the file that tells libfaketime what time it is. Throws FaultError if the node uses the machine's clock. */
@@ -30,12 +28,6 @@ export interface LabNode extends ClusterNode {
   /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
   onState(script: string): Promise<string>;
 }
-
-/** The program that runs the recorded previous version, from the project's root, and what it prints at its start. */
-export const PREVIOUS_VERSION = {
-  program: 'test/versions/node.ts',
-  firstLine: 'This is the previous version.',
-} as const;
 
 export interface Hogs {
   /** how many are still running */

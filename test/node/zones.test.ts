@@ -1,13 +1,11 @@
-/** Zones on real processes: two nodes in Lisbon, one in Porto, and one of the previous version, which has no zone. */
+/** Zones on real processes: two nodes in Lisbon, one in Porto, and one without a zone. */
 import { execFile } from 'node:child_process';
-import path from 'node:path';
 import { promisify } from 'node:util';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { startProcessCluster, type ProcessSite } from '../../chaos/worlds/processes/cluster.ts';
 import { LatticeClient } from '../../client/index.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { keyUrl, talk } from '../support/talk.ts';
-import { previousNode } from '../versions/previous.ts';
 
 const MAIN = process.env['BUILT_NODE'] ?? '';
 const PATIENCE = { everyMs: 100, budgetMs: 60_000 };
@@ -16,15 +14,15 @@ let cluster: ProcessSite;
 beforeAll(async () => {
   const zones = ['lisbon', 'lisbon', 'porto'];
   cluster = await startProcessCluster({ nodes: 3, zones, main: MAIN, runId: `zones-${process.pid}` });
-  await cluster.grow({ program: path.relative('.', previousNode()), env: {} });
+  await cluster.grow();
 }, 120_000);
 afterAll(async () => {
   expect((await cluster.close()).leftovers).toEqual([]);
 });
 
 it('answers w=zones:2 only with a copy in a second zone, and says which zone is missing', async () => {
-  const [lisbon, , porto, older] = cluster.nodes;
-  if (lisbon === undefined || porto === undefined || older === undefined) throw new Error('four nodes');
+  const [lisbon, , porto] = cluster.nodes;
+  if (lisbon === undefined || porto === undefined) throw new Error('four nodes');
   const put = (key: string, query: string): ReturnType<typeof talk> =>
     talk(`${keyUrl(lisbon.url, key)}?${query}`, 'PUT', { value: 1 });
   const both = (inPorto: number): object => [
@@ -49,12 +47,6 @@ it('answers w=zones:2 only with a copy in a second zone, and says which zone is 
   await porto.start();
   await zonesBecome(lisbon.url, both(1));
   const client = new LatticeClient({ endpoints: lisbon.url, callMs: PATIENCE.budgetMs });
-  await client.put('kept', 1, { w: 'zones:2', timeoutMs: 30_000 });
-  // The previous version replicates the signed zones although it cannot read them.
-  const areEqual = async (): Promise<true | null> =>
-    (await statusOf(older.url)).merkle_root === (await statusOf(lisbon.url)).merkle_root ? true : null;
-  expect(await poll(areEqual, PATIENCE)).toBe(true);
-
   await client.put('last', 1, { w: 'zones:2', timeoutMs: 30_000 });
   await Promise.all(cluster.nodes.map((node) => node.kill()));
   await porto.start();

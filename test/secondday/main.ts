@@ -20,12 +20,11 @@ const HELP = `usage: npm run test:secondday -- [--compose-file FILE] [--port N]
 
 Starts five replicas with docker compose in a directory of its own. While clients write, it does what operators do
 later: down and up, scaling 5 → 2 → 5 twice, up without --scale, an upgrade to another image, kill -9, docker kill, and
-down -v in a second checkout. It also takes over the anonymous volumes of the earlier compose file. After each step,
-every replica must have every acknowledged write. A side container listens to one replica, and must read no key, value,
-root, name or id, neither while P2P carries nor while HTTP does.
+down -v in a second checkout. After each step, every replica must have every acknowledged write. A side container
+listens to one replica, and must read no key, value, root, name or id, neither while P2P carries nor while HTTP does.
 
-  --compose-file FILE   instead of docker-compose.yml: test/secondday/before-slots.yml must fail
-  --port N              first of ${3 * PORTS} ports on 127.0.0.1 (default 8440)
+  --compose-file FILE   instead of docker-compose.yml
+  --port N              first of ${2 * PORTS} ports on 127.0.0.1 (default 8440)
   AETHEL_TAG            tag of aethel/node, built where it is not that of this source
 
 Needs a Docker engine with compose on this machine, and root for kill -9. Removes everything it made, also after Ctrl-C.
@@ -63,15 +62,13 @@ async function main(): Promise<number> {
   };
   const first = checkout('first', 0, args.composeFile ?? composeFile);
   const second = checkout('second', 1, args.composeFile ?? composeFile);
-  const old = checkout('old', 2, path.join(ROOT, 'test', 'secondday', 'before-slots.yml'));
-  const checkouts = [first, second, old];
+  const checkouts = [first, second];
   let code: number = EXIT.harness;
   try {
     await ensureNodeImage(await connectEngine(), (line) => console.log(line), interrupt.signal);
     await docker(['tag', NODE_IMAGE, `${name}:${otherTag}`]);
     for (const each of checkouts) await assertOwn(each);
-    const takeOver = path.join(ROOT, 'scripts', 'take-over-volumes.sh');
-    await play({ first, second, old, composeFile, takeOver, otherTag, tally, signal: interrupt.signal });
+    await play({ first, second, otherTag, tally, signal: interrupt.signal });
     code = tally.failed === 0 ? EXIT.ok : EXIT.failed;
   } catch (error) {
     if (!interrupt.signal.aborted) {

@@ -6,7 +6,7 @@ import { poll } from '../../chaos/kernel/poll.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { audit } from './audit.ts';
 import type { Checkout, Replica } from './checkout.ts';
-import { docker, linesOf, run } from './docker.ts';
+import { docker, linesOf } from './docker.ts';
 import { eavesdrop } from './eavesdropper.ts';
 import { unlike, type Tally } from './tally.ts';
 import { FRESH_WRITES, freshWrites, Writer, WRITES_BUDGET_MS } from './writer.ts';
@@ -15,12 +15,6 @@ export interface Story {
   readonly first: Checkout;
   /** in a directory of another name, with ports of its own */
   readonly second: Checkout;
-  /** starts with the compose file of before the slots */
-  readonly old: Checkout;
-  /** path of the current compose file */
-  readonly composeFile: string;
-  /** script that takes anonymous volumes over */
-  readonly takeOver: string;
   /** another name of the same image */
   readonly otherTag: string;
   readonly tally: Tally;
@@ -173,42 +167,6 @@ export async function play(story: Story): Promise<void> {
     tally.claim('down -v deletes the volumes', volumes.length === 0 ? null : volumes.join(', '));
   } finally {
     for (const writer of writers) await writer.pause();
-  }
-  await takeOver(story);
-}
-
-/** State in anonymous volumes comes into slots. */
-async function takeOver({ old, composeFile, takeOver: script, tally, signal }: Story): Promise<void> {
-  const count = 3;
-  tally.step('anonymous volumes of the earlier compose file are taken over');
-  await old.up('--scale', `node=${count}`);
-  const before = await old.replicas(count, signal);
-  const writer = new Writer(old.urls, 'majority');
-  writer.start();
-  tally.claim('before the take-over: writes are acknowledged', await freshWrites([writer], signal));
-  await writer.pause();
-  const mounts = '{{range .Mounts}}{{if eq .Destination "/var/lib/aethel"}}{{.Name}}{{end}}{{end}}';
-  const volumes = await linesOf(['inspect', '-f', mounts, ...(await old.containers())]);
-  try {
-    await old.compose('down');
-    old.use(composeFile);
-    await run(script, ['--project', old.project, ...volumes], { env: old.environment });
-    const twice = await run(script, ['--project', old.project, ...volumes], { env: old.environment });
-    const again = twice.split('\n').filter((line) => line.includes('already')).length;
-    tally.claim('taken over: once is enough', again === count ? null : twice);
-    await old.up('--scale', `node=${count}`);
-    const after = await old.replicas(count, signal);
-    tally.claim('taken over: each has a slot', notSlots(after, count));
-    tally.claim('taken over: the same identities', unlike(idsOf(after), idsOf(before)));
-    const urls = after.map(({ url }) => url);
-    tally.claim(
-      `taken over: all ${writer.acknowledged.size} writes are there`,
-      await audit(urls, writer.acknowledged, signal),
-    );
-  } finally {
-    await writer.pause();
-    await old.compose('down', '-v');
-    await docker(['volume', 'rm', '-f', ...volumes]);
   }
 }
 

@@ -12,9 +12,8 @@ import { ContainerNode } from './node.ts';
 import { lendClocks } from './lend-clocks.ts';
 import { watchContainers } from './events.ts';
 import { connectEngine, labelsOf, removeRun } from './engine.ts';
-import { PREVIOUS_VERSION } from '../lab-node.ts';
 import { Guardian } from '../guardian.ts';
-import { NODE_IMAGE, ensureFaultsImage, ensureNodeImage } from './image.ts';
+import { NODE_IMAGE, ensureFaultsImage, ensureNodeImage, requireOtherImage } from './image.ts';
 import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
 import { startAll } from '../start-all.ts';
 import { DISCOVERY_NAME } from '../ports.ts';
@@ -39,7 +38,9 @@ export async function startContainerCluster(options: ClusterOptions): Promise<Co
   const progress = options.progress ?? (() => undefined);
   const engine = await connectEngine();
   await ensureFaultsImage(engine, progress, options.signal);
-  await ensureNodeImage(engine, progress, options.signal);
+  const ours = await ensureNodeImage(engine, progress, options.signal);
+  if (options.prepare?.firstImage !== undefined)
+    await requireOtherImage(engine, options.prepare.firstImage, ours);
 
   options.signal?.throwIfAborted();
   const cluster = new DockerCluster(engine, options);
@@ -163,10 +164,9 @@ class DockerCluster implements ContainerSite {
       name: `node${index + 1}`,
       network: this.#network,
       runId: this.runId,
-      image: NODE_IMAGE,
+      image: this.#options.prepare?.firstImage ?? NODE_IMAGE,
       env: { ...this.#env, ...(zone !== undefined && { AETHEL_ZONE: zone }), ...guest?.env },
-      program:
-        guest?.program ?? (this.#options.prepare?.previousVersion === true ? PREVIOUS_VERSION.program : null),
+      program: guest?.program ?? null,
       adopted: null,
       reachedBy: 'port',
       apiToken: this.apiToken,

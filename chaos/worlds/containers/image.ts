@@ -61,6 +61,22 @@ export async function ensureNodeImage(
   return built.id;
 }
 
+/** Throws WorldUnavailableError unless the engine has this image, and its id is not `ours`. */
+export async function requireOtherImage(
+  engine: ContainerRuntimeClient,
+  name: string,
+  ours: string,
+): Promise<void> {
+  const image = await inspectImage(engine, name);
+  if (image === null)
+    throw new WorldUnavailableError(`the engine has no image ${name}`, 'pull or build it first');
+  if (image.id === ours)
+    throw new WorldUnavailableError(
+      `${name} is the image under test`,
+      'name another one, or run rolling-restart',
+    );
+}
+
 /** Builds the image of the side containers if it is missing. Throws WorldUnavailableError. */
 export async function ensureFaultsImage(
   engine: ContainerRuntimeClient,

@@ -41,19 +41,14 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const SOURCE = '/source';
 
 /** Read-only mounts of the sources that a program of this project needs and the image lacks. */
-export const SOURCE_MOUNTS: readonly object[] = [
-  'package.json',
-  'node_modules',
-  'node',
-  'sim',
-  'chaos',
-  'test/versions',
-].map((name) => ({
-  Type: 'bind',
-  Source: path.join(ROOT, name),
-  Target: path.posix.join(SOURCE, name),
-  ReadOnly: true,
-}));
+export const SOURCE_MOUNTS: readonly object[] = ['package.json', 'node_modules', 'node', 'sim', 'chaos'].map(
+  (name) => ({
+    Type: 'bind',
+    Source: path.join(ROOT, name),
+    Target: path.posix.join(SOURCE, name),
+    ReadOnly: true,
+  }),
+);
 
 /** @param program a module, from the project's root */
 export function entryTo(program: string): string[] {

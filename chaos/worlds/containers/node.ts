@@ -76,7 +76,6 @@ export class ContainerNode implements LabNode {
   readonly #serial = new Serial();
   readonly #volume: NodeVolume;
   #image: string;
-  #program: string | null;
   #id: string | null = null;
   #place: Place | null = null;
   #state: NodeState = 'stopped';
@@ -93,7 +92,6 @@ export class ContainerNode implements LabNode {
     this.#options = options;
     this.name = options.name;
     this.#image = options.image;
-    this.#program = options.program;
     this.#id = options.adopted;
     this.#volume = new NodeVolume(engine, options.name, options.network, options.runId);
   }
@@ -183,20 +181,15 @@ export class ContainerNode implements LabNode {
   }
 
   /** Ends it, and starts it on the same state from another image. */
-  changeImage(image: string, program = this.#program): Promise<StartReport> {
+  changeImage(image: string): Promise<StartReport> {
     return this.#serial.run(async () => {
       await this.#stop();
       this.#oldLogs += await this.#logs();
       if (this.#id !== null) await this.#container.remove({ force: true });
       this.#id = null;
       this.#image = image;
-      this.#program = program;
       return this.#start();
     });
-  }
-
-  upgrade(): Promise<StartReport> {
-    return this.changeImage(this.#image, null);
   }
 
   /** Ends it and removes its container and its state. */
@@ -420,7 +413,7 @@ export class ContainerNode implements LabNode {
     const labels = labelsOf(this.#options.runId);
     if (this.#options.hasSmallDisk) await this.#volume.keepDisk();
     const container = new NodeContainer(this.#image, this.#options.network, this.#mounts());
-    if (this.#program !== null) container.withEntrypoint(entryTo(this.#program));
+    if (this.#options.program !== null) container.withEntrypoint(entryTo(this.#options.program));
     const started = await container
       .withName(`${this.#options.network}-${this.name}`)
       .withHostname(this.name)
@@ -445,7 +438,7 @@ export class ContainerNode implements LabNode {
       state,
       ...(clocks === null ? [] : [{ Type: 'volume', Source: clocks, Target: CLOCKS_DIRECTORY }]),
       ...(key === null ? [] : [{ Type: 'volume', Source: key, Target: KEY_DIRECTORY, ReadOnly: true }]),
-      ...(this.#program === null ? [] : SOURCE_MOUNTS),
+      ...(this.#options.program === null ? [] : SOURCE_MOUNTS),
     ];
   }
 

@@ -16,7 +16,7 @@ import { Forwarder } from './forwarder.ts';
 import { Links } from './links.ts';
 import type { Link } from './links.ts';
 import { clockEnvironment } from '../lab-node.ts';
-import { PREVIOUS_VERSION, type LabNode } from '../lab-node.ts';
+import type { LabNode } from '../lab-node.ts';
 import type { Equipment, Guest, KeyStep, Site } from '../site.ts';
 import { Guardian } from '../guardian.ts';
 import { freePorts } from './free-ports.ts';
@@ -199,18 +199,11 @@ class LoopbackCluster implements ProcessSite {
   async #add(place: Place, guest?: Guest): Promise<ProcessNode> {
     const name = `node${this.#nodes.length + 1}`;
     this.#places.set(name, place);
-    const isPrevious = guest === undefined && this.#options.prepare?.previousVersion === true;
     const node = new ProcessNode({
       name,
       directory: path.join(this.directory, name),
       main: guest === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
-      previous: isPrevious ? path.join(ROOT, PREVIOUS_VERSION.program) : null,
-      // The previous version is unpacked in TMPDIR, so it is removed with the cluster.
-      env: () => ({
-        ...this.#envOf(name),
-        ...(guest?.env ?? this.#options.mainEnv),
-        ...(isPrevious ? { TMPDIR: this.directory } : {}),
-      }),
+      env: () => ({ ...this.#envOf(name), ...(guest?.env ?? this.#options.mainEnv) }),
       url: () => `http://127.0.0.1:${this.#placeOf(name).httpPort}`,
       move: () => this.#move(name),
       onChange: () => this.#writeRunFile(),

@@ -32,8 +32,6 @@ interface ProcessNodeOptions {
   readonly name: string;
   readonly directory: string;
   readonly main: string;
-  /** the program that runs instead of `main` until the upgrade; null: none */
-  readonly previous: string | null;
   /** called at every start, because the addresses in it may have changed */
   readonly env: () => Readonly<Record<string, string>>;
   readonly url: () => string;
@@ -47,7 +45,6 @@ export class ProcessNode implements LabNode {
   readonly name: string;
   readonly #options: ProcessNodeOptions;
   readonly #logFile: string;
-  #main: string;
   #child: ChildProcess | null = null;
   #state: NodeState = 'stopped';
   /** true from a successful start until the node exits or the lab stops it */
@@ -57,7 +54,6 @@ export class ProcessNode implements LabNode {
   constructor(options: ProcessNodeOptions) {
     this.#options = options;
     this.name = options.name;
-    this.#main = options.previous ?? options.main;
     this.#logFile = path.join(options.directory, 'node.log');
     mkdirSync(this.stateDirectory, { recursive: true });
   }
@@ -83,7 +79,7 @@ export class ProcessNode implements LabNode {
     if (this.#child !== null) return this.#started;
     const launchedAt = Date.now();
     const log = openSync(this.#logFile, 'a');
-    const child = spawn(process.execPath, ['--import', REDIRECT, this.#main], {
+    const child = spawn(process.execPath, ['--import', REDIRECT, this.#options.main], {
       // Run in its own directory, so that no .env overrides the lab's settings.
       cwd: this.#options.directory,
       env: { ...inherited(), ...this.#options.env() },
@@ -153,12 +149,6 @@ export class ProcessNode implements LabNode {
     await this.#options.move();
     const { launchedAt } = await this.start();
     return { launchedAt, from, to: this.url };
-  }
-
-  async upgrade(): Promise<StartReport> {
-    await this.stop();
-    this.#main = this.#options.main;
-    return this.start();
   }
 
   async hog(count: number): Promise<Hogs> {
