@@ -33,6 +33,7 @@ export class BatchThread {
   readonly #options: BatchThreadOptions;
   #thread: Worker | null = null;
   #state: 'asleep' | 'starting' | 'up' | 'ending' | 'dead' = 'asleep';
+  #failure: string | null = null;
   /** callbacks of the batches that the thread has, oldest first */
   #away: ((memory: ArrayBuffer | null) => void)[] = [];
   readonly #memory: ArrayBuffer[] = [];
@@ -46,6 +47,11 @@ export class BatchThread {
     return this.#state === 'up';
   }
 
+  /** Why the thread died; null: it did not. */
+  get failure(): string | null {
+    return this.#failure;
+  }
+
   /** Number of batches that the thread has. */
   get away(): number {
     return this.#away.length;
@@ -55,6 +61,15 @@ export class BatchThread {
   wake(): void {
     if (this.#state !== 'asleep') return;
     this.#state = 'starting';
+    try {
+      this.#spawn();
+    } catch (error) {
+      // The system may allow no more threads.
+      this.#died(String(error));
+    }
+  }
+
+  #spawn(): void {
     const { workerData, heapMb } = this.#options;
     const thread = new Worker(this.#modules.program, {
       workerData,
@@ -114,7 +129,10 @@ export class BatchThread {
 
   #died(why: string): void {
     if (this.#state === 'dead') return;
-    if (this.#state !== 'ending') this.#modules.logger.warn(this.#options.lament, { reason: why });
+    if (this.#state !== 'ending') {
+      this.#failure = `${this.#options.lament} (${why})`;
+      this.#modules.logger.warn(this.#options.lament, { reason: why });
+    }
     this.#state = 'dead';
     this.#thread = null;
     const away = this.#away;

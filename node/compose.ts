@@ -7,10 +7,11 @@
  */
 import { join } from 'node:path';
 import type { Config } from './config.ts';
+import { checksOf, type CheckedParts } from './compose/conditions.ts';
 import { makeLungs, type Lungs } from './compose/lungs.ts';
 import { systemClock as clock, verifyingThreads } from './compose/machine.ts';
 import { makeMeetings, membersToTell } from './compose/meetings.ts';
-import { isAlone, openState, type OpenState } from './compose/open-state.ts';
+import { openState, type OpenState } from './compose/open-state.ts';
 import { SecretWatch } from './compose/secret-watch.ts';
 import { createApp } from './http/app.ts';
 import type { HttpServer, ServedApp } from './http/server.ts';
@@ -18,6 +19,7 @@ import { askerOf } from './lungs/http/askers.ts';
 import { isMembersRequest } from './lungs/http/claims.ts';
 import { memberRoutes } from './lungs/http/member-routes.ts';
 import { AUDIT_FILE, AuditLog } from './observe/audit-log.ts';
+import { ConditionWatch } from './observe/condition-watch.ts';
 import { EventLog } from './observe/events.ts';
 import type { NodeLogger } from './observe/logger.ts';
 import { meteredApi, NodeMetrics } from './observe/metrics.ts';
@@ -33,7 +35,6 @@ import { Healing } from './runtime/healing.ts';
 import { Intake } from './runtime/intake.ts';
 import { Leaving } from './runtime/leaving.ts';
 import { Lifecycle } from './runtime/lifecycle.ts';
-import { SecondLung } from './runtime/second-lung.ts';
 import { Turns, TURNS_DEFAULTS } from './runtime/turns.ts';
 import { VERIFICATION_DEFAULTS } from './runtime/verification.ts';
 import { VERIFYING_DEFAULTS, VerifyingThreads } from './signing/verifying-threads.ts';
@@ -48,8 +49,8 @@ export interface Outside {
   readonly logger: NodeLogger;
   /** already listening; the app takes over when the node starts */
   readonly server: HttpServer;
-  /** the tokens in force, and which reads need one; a reload may change both */
-  readonly tokens: () => Pick<Config['api'], 'token' | 'tokens' | 'closedReads' | 'closedMetrics'>;
+  /** the configuration in force, which a reload may change, and why the last reload failed */
+  readonly settings: CheckedParts['settings'];
   /** the paths of the files with secrets; a reload may change them */
   readonly secretFiles: readonly (() => string | null)[];
   /** by path: the marks of these files when the settings were read */
@@ -84,11 +85,12 @@ export async function composeNode(config: Config, outside: Outside): Promise<Com
 
 /** Parts that need each other receive functions. These run only after all parts exist. */
 function connect(state: OpenState, outside: Outside): ComposedNode {
-  const { logger, server, tokens, end } = outside;
+  const { logger, server, settings, end } = outside;
   const { config, identity, storage, stateWatch, core, reserve, faults, loss } = state;
   const metrics = new NodeMetrics({
     status: () => api.status(),
-    notReady: () => api.notReady(),
+    checks: () => conditions.checks,
+    certificates: () => settings.config.certificates,
     dropped: () => logger.dropped(),
   });
   const lungs = makeLungs(config, {
@@ -111,7 +113,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
       p2p?.current.healed(event.peer);
   };
-  const traces = makeTraces(config, identity.id, logger);
+  const traces = makeTraces(config, identity.id);
   const keeper: Keeper = {
     keep: (batch) => (stateWatch.failure === null ? storage.keep(batch) : Promise.reject(stateWatch.failure)),
   };
@@ -152,18 +154,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
   const verifier = new VerifyingThreads({ logger }, { ...VERIFYING_DEFAULTS, threads: verifyingThreads() });
   const turns = new Turns(clock, TURNS_DEFAULTS);
   const intake = new Intake({ driver, core, verifier, emit, met, turns, logger }, VERIFICATION_DEFAULTS);
-  const secondLung = new SecondLung({
-    clock,
-    logger,
-    p2pReached: () =>
-      p2p === null ? null : core.peers().filter((peer) => peer.p2p.state === 'alive').length,
-    httpReached: () => {
-      // Passive members are rarely asked, so their last answer is stale.
-      const { activeView } = core.members();
-      return http.answering.filter((peer) => activeView?.includes(peer) ?? true).length;
-    },
-    proxies: () => http.proxiesInUse(),
-  });
+  const leaving = new Leaving({ driver, core, clock, end });
 
   reserve.follow(driver);
   const api = new Api({
@@ -172,7 +163,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     core,
     identity,
     healing,
-    leaving: new Leaving({ driver, core, clock, end }),
+    leaving,
     changes,
     storage,
     clock,
@@ -189,9 +180,8 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       }),
       httpUrls: () => http.urls(),
       urlOf: (peer) => http.urlOf(peer),
-      warnings: () => secondLung.warnings(),
+      conditions: () => conditions.current(),
       subscribe: (listener) => events.subscribe(listener),
-      isAlone: isAlone(config),
       expectsOthers: () => {
         const own = p2p?.current.listenMultiaddrs() ?? [];
         const isOwn = (address: string): boolean =>
@@ -214,11 +204,13 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
     noted: (action) => metrics.observeAudit(action),
   });
+  const parts = { driver, healing, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
+  const conditions: ConditionWatch = new ConditionWatch({ clock, logger }, checksOf({ ...state, ...parts }));
   const app = mount(state, lungs, {
     api: meteredApi(api, metrics, traces),
     metrics,
     logger,
-    tokens,
+    settings,
     traces,
     audit,
   });
@@ -246,8 +238,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       introductions,
       healing,
       reachable: () => core.members().reachable,
-      secondLung,
-      watches: [stateWatch, ...secretWatches],
+      watches: [stateWatch, conditions, ...secretWatches],
       discovery,
     },
     {
@@ -272,14 +263,12 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
   };
 }
 
-function makeTraces({ traces, nodeName }: Config, self: NodeId, logger: NodeLogger): Traces | null {
+function makeTraces({ traces, nodeName }: Config, self: NodeId): Traces | null {
   const { url, percent } = traces;
-  return url === null
-    ? null
-    : new Traces({ clock, logger }, { url, share: percent / 100, self, name: nodeName });
+  return url === null ? null : new Traces({ clock }, { url, share: percent / 100, self, name: nodeName });
 }
 
-interface AppParts extends Pick<Outside, 'logger' | 'tokens'> {
+interface AppParts extends Pick<Outside, 'logger' | 'settings'> {
   readonly traces: Traces | null;
   readonly audit: AuditLog;
   readonly api: LatticeApi;
@@ -288,7 +277,7 @@ interface AppParts extends Pick<Outside, 'logger' | 'tokens'> {
 
 /** The public API, behind the routes on which the HTTP lung answers members. */
 function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
-  const { api, metrics, logger, tokens, traces, audit } = parts;
+  const { api, metrics, logger, settings, traces, audit } = parts;
   const { http, holders, memberKeys } = lungs;
   const hasOperator = config.operator !== null;
   return createApp(
@@ -319,17 +308,17 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
     },
     {
       get apiToken() {
-        return tokens().token;
+        return settings.config.api.token;
       },
       get apiTokens() {
-        return tokens().tokens;
+        return settings.config.api.tokens;
       },
       insecure: config.api.insecure,
       get closedReads() {
-        return tokens().closedReads;
+        return settings.config.api.closedReads;
       },
       get closedMetrics() {
-        return tokens().closedMetrics;
+        return settings.config.api.closedMetrics;
       },
       hostNames: config.http.names,
     },

@@ -29,7 +29,7 @@ import {
   type Secret,
   type SecretName,
 } from './config/secrets.ts';
-import { readTls, type TlsFiles } from './config/tls.ts';
+import { readTls, type Validity, type TlsFiles } from './config/tls.ts';
 import { readTokens } from './config/token-file.ts';
 import { clip, codeOf, type Complain, type Env } from './config/values.ts';
 import { READ, Variables } from './config/variables.ts';
@@ -79,6 +79,8 @@ export interface Config {
     readonly closedMetrics: boolean;
   };
   readonly tls: TlsFiles;
+  /** of each certificate in the files of `tls` */
+  readonly certificates: readonly Validity[];
   readonly heartbeatIntervalMs: number;
   readonly suspicionMs: number;
   readonly httpPollIntervalMs: number;
@@ -206,7 +208,7 @@ export function inspectConfig(env: Env, files: Files): Inspection {
     complain(token.source, 'must be visible ASCII without spaces, as it goes into a header');
   }
 
-  const tls = readTls(context);
+  const { certificates, ...tls } = readTls(context);
   const secrets = new Map<SecretName, { source: string; bytes: number }>();
   const found = {
     AETHEL_CLUSTER_KEY: clusterKey,
@@ -241,6 +243,7 @@ export function inspectConfig(env: Env, files: Files): Inspection {
       tokensFile: apiTokensFile,
     },
     tls,
+    certificates,
     envFile: file.path,
     warnings,
   });
@@ -274,7 +277,14 @@ function textOf({ bytes }: Secret): string {
 
 interface Besides extends Pick<
   Config,
-  'proxies' | 'clusterKey' | 'clusterKeyFile' | 'acceptedKey' | 'tls' | 'envFile' | 'warnings'
+  | 'proxies'
+  | 'clusterKey'
+  | 'clusterKeyFile'
+  | 'acceptedKey'
+  | 'tls'
+  | 'certificates'
+  | 'envFile'
+  | 'warnings'
 > {
   readonly tokens: Pick<Config['api'], 'token' | 'tokenFile' | 'tokens' | 'tokensFile'>;
 }

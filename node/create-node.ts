@@ -44,7 +44,7 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
       logger,
       server,
       end: () => void stop(),
-      tokens: () => config.api,
+      settings: { config, failure: null },
       secretFiles: [],
       fileMarks: new Map(),
       onSecretChange: () => undefined,

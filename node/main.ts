@@ -17,7 +17,7 @@ import type { Config } from './config.ts';
 import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
 import { inTurn, loadCompose } from './load.ts';
 import { memoryLimitBytes } from './memory.ts';
-import { changesKeys, planReload, withSecretsOf } from './reload.ts';
+import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './reload.ts';
 import { tuneCompilers, tuneHeap } from './v8-flags.ts';
 
 enableCompileCache();
@@ -76,6 +76,7 @@ async function runNode(): Promise<void> {
 
   const { composeNode } = await loadCompose();
   const heap = tuneHeap(memoryLimitBytes(config.memoryMax));
+  let reloadFailure: string | null = null;
   let node: Awaited<ReturnType<typeof composeNode>>;
   try {
     node = await composeNode(config, {
@@ -83,7 +84,14 @@ async function runNode(): Promise<void> {
       server,
       end: () => void setTimeout(() => void stop(EXIT.ok, 'left the cluster'), FLUSH_MS),
       stepped: (records) => heap.stepped(records),
-      tokens: () => config.api,
+      settings: {
+        get config() {
+          return config;
+        },
+        get failure() {
+          return reloadFailure;
+        },
+      },
       secretFiles: [
         () => config.clusterKeyFile,
         () => config.api.tokenFile,
@@ -126,6 +134,7 @@ async function runNode(): Promise<void> {
       const problem = newFile === null ? null : prepareLogFile(newFile);
       if (problem !== null) throw new ConfigError([{ name: 'AETHEL_LOG_FILE', problem }]);
       config = next;
+      reloadFailure = null;
       logger.reload(config.log);
       logger.info('Reloaded', { tag: 'STARTUP', changed });
       if (changed.length > 0)
@@ -136,6 +145,7 @@ async function runNode(): Promise<void> {
       if (needRestart.length > 0)
         logger.warn('Settings that were changed need a restart', { tag: 'STARTUP', settings: needRestart });
     } catch (error) {
+      reloadFailure = wrongSettingsOf(error);
       logger.reload(config.log);
       logger.error('Reload failed, the old settings stay', { tag: 'STARTUP', reason: messageOf(error) });
     }

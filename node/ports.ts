@@ -346,8 +346,16 @@ export interface NodeStatus {
   readonly peers: readonly PeerStatus[];
   /** the members that count for `w=` */
   readonly members: Omit<MembersReport, 'reachable' | 'suspects'>;
-  /** what an operator should look at although the node serves */
-  readonly warnings: readonly string[];
+  readonly conditions: readonly Condition[];
+}
+
+/** Something that is wrong with the node now; see compose/conditions.ts. */
+export interface Condition {
+  readonly name: string;
+  /** false: a warning */
+  readonly blocksReadiness: boolean;
+  readonly text: string;
+  readonly remedy: string;
 }
 
 export interface ReadEntry {
@@ -483,10 +491,7 @@ export interface LatticeApi {
    * call `return`, as a loop over it does.
    */
   backup(held: Held): AsyncGenerator<Uint8Array, void, undefined>;
-  /** what an operator should look at although the node serves */
-  warnings(): readonly string[];
-  /** reasons why the node is not ready; empty when it is */
-  notReady(): readonly string[];
+  conditions(): readonly Condition[];
   subscribe(listener: (event: DatedEvent) => void): () => void;
   sign(bytes: Uint8Array): Uint8Array;
 }

@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Config } from './config.ts';
+import { ConfigError } from './errors.ts';
 
 export interface ReloadPlan {
   /** the configuration that runs from now on */
@@ -32,13 +33,15 @@ export function withSecretsOf(running: Config, read: Config): Config {
   const { clusterKey, acceptedKey, clusterKeyFile } = read;
   // Turning TLS on or off takes a restart. So does dropping client certificates, which would open up the node.
   const isOpening = running.tls.clientCa !== null && read.tls.clientCa === null;
-  const tls = running.tls.cert === null || read.tls.cert === null || isOpening ? running.tls : read.tls;
+  const { tls, certificates } =
+    running.tls.cert === null || read.tls.cert === null || isOpening ? running : read;
   return {
     ...running,
     clusterKey,
     acceptedKey,
     clusterKeyFile,
     tls,
+    certificates,
     api: withTokensOf(running.api, read.api),
   };
 }
@@ -60,8 +63,14 @@ export function changesKeys(changed: readonly string[]): boolean {
   return changed.some((name) => name === SETTINGS.clusterKey || name === SETTINGS.acceptedKey);
 }
 
+/** Why a reload failed, for clients of the API: names only, because a problem may quote a value. */
+export function wrongSettingsOf(error: unknown): string {
+  const names = error instanceof ConfigError ? error.problems.map(({ name }) => name) : [];
+  return names.filter((name) => /^AETHEL_[A-Z2_]+$/.test(name)).join(', ') || 'see the log';
+}
+
 type SettingNames = {
-  readonly [K in Exclude<keyof Config, 'envFile' | 'warnings'>]: Config[K] extends
+  readonly [K in Exclude<keyof Config, 'envFile' | 'warnings' | 'certificates'>]: Config[K] extends
     | string
     | number
     | boolean

@@ -187,14 +187,29 @@ tests:
   - name: AethelWarnings
     interval: 1m
     input_series:
-      - series: 'aethel_warnings{instance="a",job="aethel"}'
+      - series: 'aethel_degraded{condition="journal",instance="a",job="aethel"}'
         values: '0 1x20'
     alert_rule_test:
       - { eval_time: 10m, alertname: AethelWarnings }
       - eval_time: 12m
         alertname: AethelWarnings
         exp_alerts:
-          - exp_labels: { severity: warning, instance: a, job: aethel }
+          - exp_labels: { severity: warning, instance: a, job: aethel, condition: journal }
             exp_annotations:
-              summary: 'a has 1 warnings'
-              description: 'GET /ready at this node lists them.'
+              summary: 'a is degraded: journal'
+              description: 'GET /ready at this node says what to do.'
+
+  - name: AethelCertificateExpires
+    interval: 1m
+    input_series:
+      - series: 'aethel_certificate_expiry_timestamp_seconds{instance="a"}'
+        values: '259500x10'
+    alert_rule_test:
+      - { eval_time: 4m, alertname: AethelCertificateExpires }
+      - eval_time: 6m
+        alertname: AethelCertificateExpires
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: 'A TLS certificate of a expires within three days, or has expired'
+              description: 'Clients cannot connect after that.'

@@ -96,9 +96,16 @@ groups:
           description: Whoever reads its log is too slow or gone, or the disk of its log file is full.
 
       - alert: AethelWarnings
-        expr: aethel_warnings > 0
+        expr: aethel_degraded == 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value }} warnings'
-          description: GET /ready at this node lists them.
+          summary: '{{ $labels.instance }} is degraded: {{ $labels.condition }}'
+          description: GET /ready at this node says what to do.
+
+      - alert: AethelCertificateExpires
+        expr: aethel_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+        labels: { severity: critical }
+        annotations:
+          summary: A TLS certificate of {{ $labels.instance }} expires within three days, or has expired
+          description: Clients cannot connect after that.

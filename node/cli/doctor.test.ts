@@ -1,5 +1,5 @@
 import type { StatusResponse } from '../http/schemas.ts';
-import { ofMembers, ofNode, ofOthers, ofRoom, type Finding } from './doctor.ts';
+import { ofMembers, ofOthers, type Finding } from './doctor.ts';
 
 type Peer = StatusResponse['peers'][number];
 const link = (state: Peer['p2p']['state']): Peer['p2p'] => ({ state, last_heard_ms: 1, rtt_ms: 1 });
@@ -11,7 +11,7 @@ const peer = (p2p: Peer['p2p']['state'], http: Peer['p2p']['state']): Peer => ({
   http: link(http),
   merkle_root: 'r',
 });
-const status = { enabled: true, merkle_root: 'r', peers: [], state_bytes: 10, state_bytes_max: 100 };
+const status = { enabled: true, merkle_root: 'r', peers: [] };
 const withPeers = (...peers: readonly Peer[]): StatusResponse =>
   ({ ...status, peers }) as unknown as StatusResponse;
 
@@ -19,7 +19,6 @@ it.each<[string, readonly Finding[], RegExp, RegExp]>([
   ['a member without P2P', ofMembers(withPeers(peer('dead', 'alive'))), /over HTTP only/, /P2P port \(9000/],
   ['a member without HTTP', ofMembers(withPeers(peer('alive', 'dead'))), /over P2P only/, /HTTP port \(8000/],
   ['a member that is gone', ofMembers(withPeers(peer('dead', 'dead'))), /not reached/, /Start it/],
-  ['a wrong clock', ofNode({ status: 'not ready', reasons: ['clock: this node…'] }), /^clock: this/, /NTP/],
   [
     'another clock',
     ofOthers([
@@ -29,7 +28,6 @@ it.each<[string, readonly Finding[], RegExp, RegExp]>([
     /http:\/\/b is 60 s behind/,
     /NTP/,
   ],
-  ['full memory', ofRoom({ ...withPeers(), state_bytes: 90 }), /90 % of AETHEL_STATE_BYTES_MAX/, /Raise/],
 ])('names %s, and says what to do', (_what, findings, text, advice) => {
   const [problem] = findings.filter(({ isFine }) => !isFine);
   expect(problem?.text).toMatch(text);

@@ -6,7 +6,7 @@ import { existsSync, statfsSync } from 'node:fs';
 import { disk } from '../config/exposure.ts';
 import { inspectConfig } from '../config.ts';
 import { EXIT, lineOf, messageOf } from '../errors.ts';
-import type { ReadyResponse, StatusResponse } from '../http/schemas.ts';
+import type { StatusResponse } from '../http/schemas.ts';
 import { VERSION } from '../version.ts';
 import type { Command } from './command.ts';
 import type { NodeClient } from './node-client.ts';
@@ -29,10 +29,9 @@ export interface Seen {
   readonly aheadMs: number;
 }
 
-const STATUS_UNAVAILABLE = 503;
 /** The Date header has a resolution of one second. Members refuse records that are 60 s ahead. */
 const CLOCK_MAX_MS = 5_000;
-const FULL = 0.85;
+const DISK_FREE_MIN = 0.15;
 const PATIENCE_MS = 5_000;
 const PEERS_ASKED_MAX = 32;
 
@@ -60,11 +59,9 @@ async function examine(nodeOf: () => NodeClient): Promise<readonly Finding[]> {
   const settings = ofSettings();
   let node: NodeClient;
   let status: StatusResponse;
-  let ready: ReadyResponse;
   try {
     node = nodeOf();
     status = await statusOf(node);
-    ready = JSON.parse((await node.ask('/ready', { expected: [STATUS_UNAVAILABLE] })).text) as ReadyResponse;
   } catch (error) {
     const advice = 'Start the node, or read the end of its log. Is --at right, and the token?';
     return [...settings, { about: 'node', isFine: false, text: messageOf(error), advice }];
@@ -74,7 +71,7 @@ async function examine(nodeOf: () => NodeClient): Promise<readonly Finding[]> {
     .slice(0, PEERS_ASKED_MAX);
   const seen = await Promise.all([node, ...others].map(look));
   const answering = seen.filter((one) => one !== null);
-  return [...settings, ...ofNode(ready), ...ofMembers(status), ...ofOthers(answering), ...ofRoom(status)];
+  return [...settings, ...ofNode(status), ...ofMembers(status), ...ofOthers(answering), ...ofDisk()];
 }
 
 function ofSettings(): readonly Finding[] {
@@ -88,34 +85,21 @@ function ofSettings(): readonly Finding[] {
       advice: 'Change it in the environment or in .env. `aethel config check` shows all settings.',
     });
   if (problems.length + warnings.length === 0) return [fine('settings', 'no problems')];
-  return [...problems.map(toFinding(false)), ...warnings.map(toFinding(true))];
+  // The only warnings about certificates are about their dates, and those end in an outage.
+  const noted = warnings.map((one) => toFinding(!/^AETHEL_TLS_(CERT|CLIENT_CA)_/.test(one.name))(one));
+  return [...problems.map(toFinding(false)), ...noted];
 }
 
-/** Looked up by the prefix of the reason that `/ready` gives. */
-const ADVICE: readonly (readonly [begins: string, advice: string])[] = [
-  [
-    'healing',
-    'Wait until the members have returned what was lost. OPERATIONS.md, "Damage and loss", has the rest.',
-  ],
-  ['store', 'Look at the disk: free space, permissions, errors of the kernel.'],
-  ['identity', 'Two processes run with one identity. Stop one of them, and empty its state directory.'],
-  ['state', 'Raise AETHEL_STATE_BYTES_MAX or AETHEL_STORE_BYTES_MAX, or delete keys.'],
-  ['members', 'Admit the node: aethel member admit ID --operator DIR.'],
-  ['clock', 'Correct the clock of this machine, for example with NTP.'],
-  ['no lung', 'Check AETHEL_LATTICE_NODES, AETHEL_P2P_BOOTSTRAP or AETHEL_DISCOVERY_DNS, and the firewall.'],
-];
-
-export function ofNode({ status, reasons, warnings = [] }: ReadyResponse): readonly Finding[] {
-  const advice = (reason: string): string =>
-    ADVICE.find(([begins]) => reason.startsWith(begins))?.[1] ?? 'Read the end of the node’s log.';
-  const problems = reasons.map((text): Finding => ({
-    about: 'node',
-    isFine: false,
-    text,
-    advice: advice(text),
-  }));
-  const notes = warnings.map((text): Finding => ({ about: 'node', isFine: true, text, advice: null }));
-  return [...(status === 'ready' ? [fine('node', 'it is ready')] : []), ...problems, ...notes];
+function ofNode({ conditions = [] }: StatusResponse): readonly Finding[] {
+  return [
+    ...(conditions.some((one) => one.blocks_readiness) ? [] : [fine('node', 'it is ready')]),
+    ...conditions.map(({ text, remedy }): Finding => ({
+      about: 'node',
+      isFine: false,
+      text,
+      advice: remedy,
+    })),
+  ];
 }
 
 /** A node of a large cluster has links with its active view only. For other members it only knows who is absent. */
@@ -166,36 +150,15 @@ export function ofOthers([own, ...others]: readonly Seen[]): readonly Finding[] 
   ];
 }
 
-export function ofRoom(status: StatusResponse): readonly Finding[] {
-  const uses = [
-    ['AETHEL_STATE_BYTES_MAX', status.state_bytes, status.state_bytes_max],
-    ['AETHEL_STORE_BYTES_MAX', status.store_bytes, status.store_bytes_max],
-  ] as const;
-  const findings = uses.flatMap(([name, bytes = 0, bytesMax]): Finding[] => {
-    if (!bytesMax || bytes / bytesMax < FULL) return [];
-    const text = `records take ${Math.round((bytes / bytesMax) * 100)} % of ${name}`;
-    return [{ about: 'room', isFine: false, text, advice: 'Raise it, or delete keys. Writes end at 100 %.' }];
-  });
-  const free = freeShare();
-  if (free !== null && free < 1 - FULL) {
-    const text = `the disk with the state directory has ${Math.round(free * 100)} % left`;
-    findings.push({
-      about: 'room',
-      isFine: false,
-      text,
-      advice: 'Free some space, or move to a larger disk.',
-    });
-  }
-  return findings.length > 0 ? findings : [fine('room', 'there is enough')];
-}
-
-/** The free fraction of the disk that holds the state; null: the state is not on this machine. */
-function freeShare(): number | null {
+/** Finds nothing when the state is not on this machine. */
+function ofDisk(): readonly Finding[] {
   const dirs = [settingOf('AETHEL_STATE_SLOTS'), settingOf('AETHEL_STATE_DIR')];
   const dir = dirs.find((one) => one !== null && existsSync(one)) ?? null;
-  if (dir === null) return null;
+  if (dir === null) return [];
   const { bavail, blocks } = statfsSync(dir);
-  return bavail / blocks;
+  const text = `the disk with the state directory has ${Math.round((100 * bavail) / blocks)} % left`;
+  if (bavail >= DISK_FREE_MIN * blocks) return [fine('room', text)];
+  return [{ about: 'room', isFine: false, text, advice: 'Free some space, or move to a larger disk.' }];
 }
 
 /** Null when the node does not answer. The check of the members already reports that. */

@@ -37,7 +37,9 @@ export interface OpenState {
   /** the slot of a shared volume; null: the node has a directory of its own */
   readonly slot: number | null;
   readonly identity: Identity;
-  readonly storage: Storage & Keeper & Pick<LmdbStorage, 'commitLog' | 'settleLog'>;
+  readonly storage: Storage &
+    Keeper &
+    Pick<LmdbStorage, 'commitLog' | 'settleLog' | 'journalFailure' | 'threadFailure'>;
   readonly reserve: DiskReserve;
   readonly stateWatch: StateWatch;
   readonly core: Core;
@@ -73,6 +75,7 @@ export async function openState(
     mark({ stateDir, storage, logger });
     const reserve: DiskReserve = new DiskReserve({
       space: () => storage.space(),
+      howToMakeRoom: () => restored.core.howToMakeRoom(),
       hasKey: (key) => restored.core.state.live(key, 'stub').length > 0,
       clock: systemClock,
     });

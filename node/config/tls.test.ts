@@ -35,7 +35,9 @@ const KEY = { AETHEL_TLS_KEY_FILE: 'key' };
   it('must not be a key that others can change, and a certificate that ends soon gets a warning', () => {
     expect(inspect({ ...CERT, ...KEY }, { is: 'writable', mode: '666' }).problems).toHaveLength(1);
     const { warnings } = inspect({ ...CERT, ...KEY });
-    expect(warnings.map(({ problem }) => problem)).toEqual([expect.stringMatching(/^expires in \d days$/)]);
+    expect(warnings.map(({ problem }) => problem)).toEqual([
+      expect.stringMatching(/CN=member expires in \d days$/),
+    ]);
   });
 
   function inspect(env: Readonly<Record<string, string>>, exposure: Exposure = CLOSED) {

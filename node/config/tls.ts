@@ -1,5 +1,5 @@
 /** The certificate of the HTTP API and its key, and the authority whose certificates clients need. All PEM. */
-import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isClosedEnough, type SecretContext } from './secrets.ts';
 import { clip, unreadable } from './values.ts';
 
@@ -14,20 +14,30 @@ export interface TlsFiles {
   readonly clientCaFile: string | null;
 }
 
+/** When a certificate is valid, ms since the epoch. */
+export interface Validity {
+  /** the setting that names its file */
+  readonly setting: string;
+  readonly subject: string;
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
 const DAY_MS = 86_400_000;
 /** A guess: enough time to renew a certificate by hand. */
 const SOON_DAYS = 14;
+const PEM_BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g;
 
 /** @returns the valid files; the others are reported as problems */
-export function readTls(context: SecretContext, now = Date.now()): TlsFiles {
+export function readTls(context: SecretContext): TlsFiles & { readonly certificates: readonly Validity[] } {
   const { given, complain, warn } = context;
   const [certFile, keyFile, clientCaFile] = ['CERT', 'KEY', 'CLIENT_CA'].map(
     (what) => given[`AETHEL_TLS_${what}_FILE`]?.trim() || null,
   ) as [string | null, string | null, string | null];
   const [cert, key, clientCa] = [
-    read('AETHEL_TLS_CERT_FILE', certFile, context, (bytes) => new X509Certificate(bytes)),
+    read('AETHEL_TLS_CERT_FILE', certFile, context, certificatesIn),
     read('AETHEL_TLS_KEY_FILE', keyFile, context, (bytes) => createPrivateKey(bytes)),
-    read('AETHEL_TLS_CLIENT_CA_FILE', clientCaFile, context, (bytes) => new X509Certificate(bytes)),
+    read('AETHEL_TLS_CLIENT_CA_FILE', clientCaFile, context, certificatesIn),
   ];
   if ((certFile === null) !== (keyFile === null))
     complain(
@@ -36,7 +46,15 @@ export function readTls(context: SecretContext, now = Date.now()): TlsFiles {
     );
   else if (clientCaFile !== null && certFile === null)
     complain('AETHEL_TLS_CLIENT_CA_FILE', 'needs AETHEL_TLS_CERT_FILE and AETHEL_TLS_KEY_FILE');
-  if (cert !== null && key !== null) judge(cert.parsed, key.parsed, now, complain, warn);
+  if (key !== null && cert?.parsed[0]?.checkPrivateKey(key.parsed) === false)
+    complain('AETHEL_TLS_KEY_FILE', 'is not the key of the certificate');
+  const certificates = [cert, clientCa].flatMap((file) => {
+    if (file === null) return [];
+    const all = file.parsed.map((one) => validityOf(file.name, one));
+    const problem = notValid(all) ?? expiring(all);
+    if (problem !== undefined) warn(file.name, problem);
+    return all;
+  });
   const bytesOf = (file: { readonly bytes: Uint8Array } | null): Uint8Array | null => file?.bytes ?? null;
   return {
     cert: bytesOf(cert),
@@ -45,20 +63,40 @@ export function readTls(context: SecretContext, now = Date.now()): TlsFiles {
     certFile,
     keyFile,
     clientCaFile,
+    certificates,
   };
 }
 
-function judge(
-  cert: X509Certificate,
-  key: KeyObject,
-  now: number,
-  complain: SecretContext['complain'],
-  warn: SecretContext['warn'],
-): void {
-  if (!cert.checkPrivateKey(key)) complain('AETHEL_TLS_KEY_FILE', 'is not the key of the certificate');
-  const daysLeft = Math.floor((Date.parse(cert.validTo) - now) / DAY_MS);
-  if (daysLeft < 0) warn('AETHEL_TLS_CERT_FILE', `has expired: it was valid until ${cert.validTo}`);
-  else if (daysLeft < SOON_DAYS) warn('AETHEL_TLS_CERT_FILE', `expires in ${daysLeft} days`);
+/** Describes a certificate that is valid now, but not for long. */
+export function expiring(certificates: readonly Validity[], now = Date.now()): string | undefined {
+  const one = certificates.find(({ untilMs }) => now <= untilMs && untilMs < now + SOON_DAYS * DAY_MS);
+  return (
+    one && `the TLS certificate ${one.subject} expires in ${Math.floor((one.untilMs - now) / DAY_MS)} days`
+  );
+}
+
+/** Describes a certificate with which handshakes fail now. */
+export function notValid(certificates: readonly Validity[], now = Date.now()): string | undefined {
+  const one = certificates.find(({ fromMs, untilMs }) => now < fromMs || untilMs < now);
+  if (one === undefined) return undefined;
+  const [what, ms] = now < one.fromMs ? ['is not valid before', one.fromMs] : ['has expired on', one.untilMs];
+  return `the TLS certificate ${one.subject} ${what} ${new Date(ms).toISOString()}`;
+}
+
+function validityOf(
+  setting: string,
+  { subject, serialNumber, validFrom, validTo }: X509Certificate,
+): Validity {
+  const name = (subject || serialNumber).replaceAll('\n', ',');
+  return { setting, subject: name, fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) };
+}
+
+/** `X509Certificate` alone reads only the first one. @throws when there is none, or one is broken */
+function certificatesIn(bytes: Buffer): readonly X509Certificate[] {
+  const text = bytes.toString('latin1');
+  const blocks = (text.match(PEM_BLOCK) ?? []).filter((block) => block.endsWith('CERTIFICATE-----'));
+  if (blocks.length === 0) throw new Error('not PEM');
+  return blocks.map((block) => new X509Certificate(block));
 }
 
 function read<T>(
@@ -66,7 +104,7 @@ function read<T>(
   path: string | null,
   context: SecretContext,
   parse: (bytes: Buffer) => T,
-): { readonly bytes: Uint8Array; readonly parsed: T } | null {
+): { readonly name: string; readonly bytes: Uint8Array; readonly parsed: T } | null {
   if (path === null) return null;
   const { files, complain } = context;
   let bytes: Uint8Array;
@@ -79,7 +117,7 @@ function read<T>(
     return null;
   }
   try {
-    return { bytes, parsed: parse(Buffer.from(bytes)) };
+    return { name, bytes, parsed: parse(Buffer.from(bytes)) };
   } catch {
     complain(name, `${clip(path)} is not a ${name.includes('KEY') ? 'private key' : 'certificate'} in PEM`);
     return null;

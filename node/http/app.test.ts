@@ -51,7 +51,7 @@ describe("the node's own status", () => {
     lattice.reasons = [];
     lattice.told = ['HTTP reaches no member'];
     // A node that serves is ready, whatever its warnings.
-    expect(parse(ReadyResponse, await get('/ready')).warnings).toEqual(['HTTP reaches no member']);
+    expect(parse(ReadyResponse, await get('/ready')).warnings).toEqual(['HTTP reaches no member. Mend it.']);
     lattice.told = [];
   });
 

@@ -7,7 +7,7 @@ import { hasQuery, parseQuery } from './query.ts';
 import type { PlainHandler, RouteContext } from './route-context.ts';
 import { NoQuery, type ReadyResponse } from './schemas.ts';
 import { HEALTHY } from './starting.ts';
-import { statusView } from './views.ts';
+import { statusView, warningsView } from './views.ts';
 
 export interface MonitorRoutes {
   readonly health: PlainHandler;
@@ -27,10 +27,11 @@ export function monitorRoutes({ api, mayKnowReasons }: RouteContext): MonitorRou
 
     ready(request, response) {
       if (hasQuery(request)) parseQuery(request, NoQuery);
-      const reasons = [...api.notReady()];
+      const conditions = api.conditions();
+      const reasons = conditions.filter((one) => one.blocksReadiness).map(({ text }) => text);
       const isReady = reasons.length === 0;
       const told = mayKnowReasons(request)
-        ? { reasons, warnings: [...api.warnings()] }
+        ? { reasons, warnings: warningsView(conditions) }
         : { reasons: isReady ? [] : [HIDDEN], warnings: [] };
       const answer: ReadyResponse = { status: isReady ? 'ready' : 'not ready', ...told };
       sendJson(response, isReady ? 200 : 503, JSON.stringify(answer));

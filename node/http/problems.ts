@@ -91,8 +91,7 @@ function problemOf(error: unknown): HttpProblem {
   }
   if (error instanceof StorageFailedError) {
     if (error.code === 'DISK_RESERVE') {
-      const detail =
-        'Nothing was written: the disk is nearly full. Delete keys, a few at a time, to make room.';
+      const detail = `Nothing was written: ${error.detail} Only a few deletes fit at a time. Or enlarge the disk.`;
       return new HttpProblem('storage-full', detail, { extra: { accepted: false } });
     }
     return codesOf(error).includes('ENOSPC')

@@ -47,7 +47,11 @@ export function statusView(status: NodeStatus): StatusResponse {
       http: linkView(peer.http),
       merkle_root: peer.root,
     })),
-    warnings: [...status.warnings],
+    warnings: warningsView(status.conditions),
+    conditions: status.conditions.map(({ blocksReadiness, ...rest }) => ({
+      ...rest,
+      blocks_readiness: blocksReadiness,
+    })),
     members: {
       ...(status.members.admitted !== null && { admitted: status.members.admitted }),
       counted: status.members.counted,
@@ -130,4 +134,8 @@ function siblingText({ value, version, author, timestamp }: ReadEntry['siblings'
 
 function linkView(link: LinkStatus): LinkStatusResponse {
   return { state: link.state, last_heard_ms: link.lastHeardMs, rtt_ms: link.rttMs };
+}
+
+export function warningsView(conditions: NodeStatus['conditions']): string[] {
+  return conditions.filter((one) => !one.blocksReadiness).map(({ text, remedy }) => `${text}. ${remedy}`);
 }

@@ -164,12 +164,12 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
       });
     }
     case 'full': {
-      const { of, bytes, bytesMax } = outcome;
+      const { of, bytes, bytesMax, remedy } = outcome;
       const { what, field, setting } = LIMITS[of];
       return new HttpProblem(
         'storage-full',
         `Nothing was written: the records use ${bytes} of at most ${bytesMax} bytes ${what} (${setting}). ` +
-          'Delete keys to make room.',
+          `${remedy} Or raise the limit.`,
         { extra: { accepted: false, [field]: bytes, [`${field}_max`]: bytesMax } },
       );
     }

@@ -39,12 +39,18 @@ export class AuditLog {
   readonly #file: string;
   readonly #modules: AuditLogModules;
   #last: string;
+  #failure: string | null = null;
   #writing: Promise<void> = Promise.resolve();
 
   constructor(file: string, modules: AuditLogModules) {
     this.#file = file;
     this.#modules = modules;
     this.#last = endOf(file, modules);
+  }
+
+  /** Why the last line was not written; null: it was. */
+  get failure(): string | null {
+    return this.#failure;
   }
 
   note(done: OperatorAction): void {
@@ -85,8 +91,10 @@ export class AuditLog {
       if (existsSync(this.#file) && statSync(this.#file).size > BYTES_MAX)
         renameSync(this.#file, `${this.#file}.1`);
       await appendLine(this.#file, line);
+      this.#failure = null;
       this.#modules.ends(hashOf(line));
     } catch (error) {
+      this.#failure = String(error);
       this.#modules.logger.error('the audit log cannot be written', { reason: String(error), line });
     }
   }

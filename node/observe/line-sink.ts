@@ -84,6 +84,12 @@ export class LineSink {
     return this.#modules.target.name;
   }
 
+  /** Why lines do not reach the target; null: they do. A slow reader counts once lines are dropped. */
+  get failure(): string | null {
+    if (this.#isReopenFailureTold && this.#reopenAt !== null) return `${this.name} cannot be opened again`;
+    return this.#isTroubleTold ? `${this.name} (${this.#trouble?.code ?? 'EAGAIN'})` : null;
+  }
+
   /** @param line with its line break */
   add(line: string): void {
     const trouble = this.#trouble;

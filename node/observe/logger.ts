@@ -37,6 +37,8 @@ export interface NodeLogger extends Logger {
    * Applies the settings. It always opens the file again, because the old one may have been moved by a log rotation.
    */
   reload(settings: LogSettings): void;
+  /** See `LineSink.failure`. */
+  readonly failure: string | null;
   /** Lines that were lost since the start. */
   dropped(): readonly DroppedLines[];
   /** Writes synchronously as much as possible, for a process that exits now. */
@@ -104,6 +106,9 @@ export function createLogger(options: LoggerOptions): NodeLogger {
       }
       for (const old of sinks.filter(({ name }) => name === 'file')) void old.close(CLOSE_MS);
       sinks = [...sinks.filter(({ name }) => name !== 'file'), ...fileOf(next).map(open)];
+    },
+    get failure() {
+      return sinks.find(({ failure }) => failure !== null)?.failure ?? null;
     },
     dropped: () =>
       SINKS.flatMap((sink) => DROP_REASONS.map((reason) => ({ sink, reason, lines: dropped[sink][reason] }))),

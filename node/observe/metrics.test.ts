@@ -64,9 +64,13 @@ it('reads the gauges at each scrape', async () => {
 });
 
 it('tells why the node is not ready, who counts, and how full the state is', async () => {
-  const reasons = ['clock: 10 min ahead', 'no lung reaches a member', 'stopping'];
+  const checks = ['store', 'clock', 'lungs', 'stopping'].map((name) => ({
+    name,
+    blocksReadiness: true as const,
+  }));
+  const conditions = checks.slice(1).map((check) => ({ ...check, text: '', remedy: '' }));
   const metrics = new NodeMetrics(
-    { status: () => statusIn('NONE'), notReady: () => reasons },
+    { status: () => ({ ...statusIn('NONE'), conditions }), checks: () => checks },
     { withProcess: false },
   );
   const text = await metrics.text();
@@ -218,6 +222,6 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
       zones: [{ name: 'b', counted: 1, reachable: 0 }],
       absent: [silent(9), silent(null)],
     },
-    warnings: [],
+    conditions: [],
   };
 }

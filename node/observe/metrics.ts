@@ -4,6 +4,7 @@
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import type { CountBytes, LatticeApi, NodeStatus, OperatorAction, TrafficKind } from '../ports.ts';
+import type { Check } from './condition-watch.ts';
 import type { DroppedLines } from './logger.ts';
 import { Durations } from './durations.ts';
 import type { WriteOutcome } from '../protocol/border.ts';
@@ -14,8 +15,10 @@ import type { Traces } from './traces.ts';
 export interface MetricsModules {
   /** null until the node is composed */
   readonly status: () => NodeStatus | null;
-  /** why the node is not ready, each reason prefixed with its name; absent: always ready */
-  readonly notReady?: () => readonly string[];
+  /** all conditions that the status may have */
+  readonly checks?: () => readonly Pick<Check, 'name' | 'blocksReadiness'>[];
+  /** the TLS certificates in use */
+  readonly certificates?: () => readonly { readonly setting: string; readonly untilMs: number }[];
   /** log lines that were lost since the start */
   readonly dropped?: () => readonly DroppedLines[];
 }
@@ -41,8 +44,6 @@ const SWITCH_REASONS = [
 ];
 const LUNGS: readonly LungName[] = ['p2p', 'http'];
 const LINK_STATES: readonly LinkState[] = ['unknown', 'alive', 'suspect', 'dead'];
-/** The prefixes of the reasons why a node is not ready. A reason without a prefix counts as `lungs`. */
-const NOT_READY = ['healing', 'store', 'identity', 'state', 'members', 'clock', 'lungs', 'stopping'];
 /** Steps take microseconds; one above 10 ms delays heartbeats. */
 const STEP_BUCKETS = [0.000_01, 0.000_05, 0.000_1, 0.000_5, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5];
 /** A flush takes 0.2–0.3 ms on the reference machine. */
@@ -56,9 +57,7 @@ interface Carried {
 
 export class NodeMetrics {
   readonly #registry = new Registry();
-  readonly #status: () => NodeStatus | null;
-  readonly #notReady: () => readonly string[];
-  readonly #dropped: () => readonly DroppedLines[];
+  readonly #modules: MetricsModules;
 
   readonly #switches = this.#counter('aethel_mode_switches_total', 'Changes of sync_mode', [
     'from',
@@ -168,6 +167,12 @@ export class NodeMetrics {
     ['zone', 'state'],
   );
   readonly #warnings = this.#gauge('aethel_warnings', 'What an operator should look at; see /ready', []);
+  readonly #degraded = this.#gauge('aethel_degraded', '1 for each warning that the node has', ['condition']);
+  readonly #expiry = this.#gauge(
+    'aethel_certificate_expiry_timestamp_seconds',
+    'When the first TLS certificate in the file of this setting expires',
+    ['setting'],
+  );
   readonly #keys = this.#gauge('aethel_state_keys', 'Keys that have a value', []);
   readonly #siblings = this.#gauge(
     'aethel_state_siblings',
@@ -199,9 +204,7 @@ export class NodeMetrics {
   );
 
   constructor(modules: MetricsModules, options: MetricsOptions = {}) {
-    this.#status = modules.status;
-    this.#notReady = modules.notReady ?? (() => []);
-    this.#dropped = modules.dropped ?? (() => []);
+    this.#modules = modules;
     this.#gauge('aethel_build_info', 'Always 1; the label is the version', ['version']).set(
       { version: VERSION },
       1,
@@ -312,7 +315,8 @@ export class NodeMetrics {
       sum.bytes = 0;
     }
     this.#logLines.reset();
-    for (const { sink, reason, lines } of this.#dropped()) this.#logLines.inc({ sink, reason }, lines);
+    for (const { sink, reason, lines } of this.#modules.dropped?.() ?? [])
+      this.#logLines.inc({ sink, reason }, lines);
     if (this.#written > 0) this.#writes.inc({ outcome: 'ok' }, this.#written);
     this.#written = 0;
     const durations = [this.#step, this.#commit, this.#write].map((one) => one.text());
@@ -320,7 +324,7 @@ export class NodeMetrics {
   }
 
   #readStatus(): void {
-    const status = this.#status();
+    const status = this.#modules.status();
     if (status === null) return;
     this.#keys.set(status.size);
     this.#siblings.set(status.siblings);
@@ -330,14 +334,12 @@ export class NodeMetrics {
       .filter(({ peerId, root }) => root !== null && (status.members.activeView?.includes(peerId) ?? true))
       .map(({ stableSlot }) => stableSlot);
     this.#confirmed.set(slots.length === 0 ? 0 : Math.min(...slots));
-    this.#warnings.set(status.warnings.length);
+    this.#readConditions(status);
     this.#members.set({ state: 'counted' }, status.members.counted);
     // A member that stopped on purpose is silent too, but soon stops counting.
     const silent = status.members.absent.filter(({ countsUntilMs }) => countsUntilMs !== null);
     this.#members.set({ state: 'silent' }, silent.length);
     this.#readZones(status);
-    const reasons = new Set(this.#notReady().map((text) => /^(\w+)(?::|$)/.exec(text)?.[1] ?? 'lungs'));
-    for (const reason of NOT_READY) this.#unready.set({ reason }, reasons.has(reason) ? 1 : 0);
     for (const where of ['memory', 'store'] as const) {
       const { bytes, bytesMax } = status.room[where];
       this.#used.set({ in: where }, bytes);
@@ -352,6 +354,17 @@ export class NodeMetrics {
         this.#peers.set({ lung, state }, status.peers.filter((peer) => peer[lung].state === state).length);
       }
     }
+  }
+
+  #readConditions({ conditions }: NodeStatus): void {
+    const { checks, certificates } = this.#modules;
+    this.#warnings.set(conditions.filter((one) => !one.blocksReadiness).length);
+    for (const { name, blocksReadiness } of checks?.() ?? []) {
+      const gauge: Gauge = blocksReadiness ? this.#unready : this.#degraded;
+      gauge.labels(name).set(Number(conditions.some((one) => one.name === name)));
+    }
+    for (const { setting, untilMs } of certificates?.().toSorted((a, b) => b.untilMs - a.untilMs) ?? [])
+      this.#expiry.set({ setting }, untilMs / 1000);
   }
 
   #readZones({ zone, members }: NodeStatus): void {
@@ -415,8 +428,7 @@ export function meteredApi(
     judge: (...given) => api.judge(...given),
     leave: (...given) => api.leave(...given),
     backup: (...given) => api.backup(...given),
-    notReady: (...given) => api.notReady(...given),
-    warnings: (...given) => api.warnings(...given),
+    conditions: (...given) => api.conditions(...given),
     subscribe: (...given) => api.subscribe(...given),
     sign: (...given) => api.sign(...given),
   };

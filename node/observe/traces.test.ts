@@ -35,24 +35,24 @@ it.each([200, 500])('does not read the endless answer %i of a receiver', async (
 });
 
 it('gives up a receiver that answers one byte at a time', async () => {
-  const { traces, clock, asked, warnings } = await traced(1);
+  const { traces, clock, asked } = await traced(1);
   traces.answered(answerOf(1), 0);
   clock.pass(1_000);
   const [, response] = await asked;
   const drip = setInterval(() => response.write(' '), 100);
   response.once('close', () => clearInterval(drip)).flushHeaders();
   clock.pass(5_000);
-  await eventually(() => warnings.length > 0);
-  expect(warnings).toMatchObject([{ reason: 'no complete answer in 5000 ms' }]);
+  await eventually(() => traces.failure !== null);
+  expect(traces.failure).toBe('no complete answer in 5000 ms');
 });
 
 it('warns when the receiver refuses the spans', async () => {
-  const { traces, clock, asked, warnings } = await traced(1);
+  const { traces, clock, asked } = await traced(1);
   traces.answered(answerOf(1), 0);
   clock.pass(1_000);
   (await asked)[1].writeHead(503).end();
-  await eventually(() => warnings.length > 0);
-  expect(warnings).toMatchObject([{ spans: 1, reason: expect.stringContaining('503') }]);
+  await eventually(() => traces.failure !== null);
+  expect(traces.failure).toContain('503');
 });
 
 it("adds one span to the client's trace, however many records the request writes", async () => {
@@ -70,12 +70,10 @@ async function traced(share: number) {
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const clock = new HandClock();
-  const warnings: unknown[] = [];
-  const warn = (_message: string, fields?: unknown): void => void warnings.push(fields);
-  const logger = { error: warn, warn, info: warn, debug: warn };
-  const traces = new Traces({ clock, logger }, { url, share, self: testIdentity(1).id, name: 'a' });
+
+  const traces = new Traces({ clock }, { url, share, self: testIdentity(1).id, name: 'a' });
   const asked = once(server, 'request') as Promise<[IncomingMessage, ServerResponse]>;
-  return { traces, clock, warnings, asked };
+  return { traces, clock, asked };
 }
 
 function answerOf(records: number): WriteAnswer {

@@ -15,7 +15,7 @@ import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import axios from 'axios';
 import { messageOf } from '../errors.ts';
-import type { Clock, Keeper, Logger, WriteAnswer } from '../ports.ts';
+import type { Clock, Keeper, WriteAnswer } from '../ports.ts';
 import type { NodeId, RecordId } from '../protocol/ids.ts';
 import { VERSION } from '../version.ts';
 
@@ -59,19 +59,18 @@ const SEND_EVERY_MS = 1_000;
 const SEND_TIMEOUT_MS = 5_000;
 /** A receiver answers with a few bytes. */
 const ANSWER_BYTES_MAX = 65_536;
-const TELL_EVERY_MS = 60_000;
 /** version, trace, parent, flags: https://www.w3.org/TR/trace-context/ */
 const TRACEPARENT = /^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/;
 
 export class Traces {
-  readonly #modules: { readonly clock: Clock; readonly logger: Logger };
+  readonly #modules: { readonly clock: Clock };
   readonly #options: TracesOptions;
   readonly #callers = new AsyncLocalStorage<string>();
   #waiting: Span[] = [];
   #isSending = false;
-  #toldAt = -Infinity;
+  #failure: string | null = null;
 
-  constructor(modules: { readonly clock: Clock; readonly logger: Logger }, options: TracesOptions) {
+  constructor(modules: { readonly clock: Clock }, options: TracesOptions) {
     this.#modules = modules;
     this.#options = options;
   }
@@ -165,11 +164,9 @@ export class Traces {
       // The receiver is assumed to be on the local network, so proxies are bypassed.
       const options = { signal: late.signal, proxy: false, maxContentLength: ANSWER_BYTES_MAX } as const;
       await axios.post(`${this.#options.url}/v1/traces`, this.#message(spans), options);
+      this.#failure = null;
     } catch (error) {
-      this.#tell(
-        spans.length,
-        late.signal.aborted ? `no complete answer in ${SEND_TIMEOUT_MS} ms` : messageOf(error),
-      );
+      this.#failure = late.signal.aborted ? `no complete answer in ${SEND_TIMEOUT_MS} ms` : messageOf(error);
     }
     cancel();
     if (this.#waiting.length > 0) this.#sendLater();
@@ -188,15 +185,9 @@ export class Traces {
     return { resourceSpans: [{ resource: { attributes: attributesOf(about) }, scopeSpans }] };
   }
 
-  #tell(spans: number, reason: string): void {
-    const { clock, logger } = this.#modules;
-    if (clock.monotonicMs() - this.#toldAt < TELL_EVERY_MS) return;
-    this.#toldAt = clock.monotonicMs();
-    logger.warn('traces are lost, because sending them to the receiver failed', {
-      url: this.#options.url,
-      spans,
-      reason,
-    });
+  /** Why the last spans were lost; null: they arrived. */
+  get failure(): string | null {
+    return this.#failure;
   }
 }
 

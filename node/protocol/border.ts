@@ -113,7 +113,12 @@ export type WriteOutcome =
   /** not written: the condition does not hold, or there is nothing to delete */
   | Mismatch
   /** not written: no room in memory, or in the store */
-  | ({ readonly ok: false; readonly reason: 'full'; readonly of: 'memory' | 'store' } & Use)
+  | ({
+      readonly ok: false;
+      readonly reason: 'full';
+      readonly of: 'memory' | 'store';
+      readonly remedy: string;
+    } & Use)
   /** invalid entries: a limit, a lone surrogate */
   | { readonly ok: false; readonly reason: 'invalid'; readonly detail: string };
 

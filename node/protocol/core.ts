@@ -275,7 +275,7 @@ export class Core implements ReadView {
       this.#refusal(need, acks?.zones ?? 0) ??
       orInvalid(() => this.#replica.write(entries(), precondition, this.#step.wallMs));
     if (result.ok) return { request, need: result.written.length > 0 ? need : 1, acks, result };
-    this.#reply(request, result);
+    this.#reply(request, result.reason === 'full' ? { ...result, remedy: this.howToMakeRoom() } : result);
     return null;
   }
 
@@ -421,6 +421,14 @@ export class Core implements ReadView {
   room(): ReturnType<ReadView['room']> {
     const { memory, store } = this.#replica.quotas;
     return { memory, store, isShort: this.#refusals.hasCrowdedOut };
+  }
+
+  howToMakeRoom(): string {
+    return this.#tombstones.howToMakeRoom(this.members().absent);
+  }
+
+  get damagedValues(): number {
+    return this.#repair.lostCount;
   }
 
   /** Lost records count as seen until they are recovered. */

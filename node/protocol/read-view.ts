@@ -27,6 +27,10 @@ export interface ReadView {
   peers(): readonly PeerReport[];
   /** What the records take, in memory and in the store. `isShort`: members have records for which there was no room. */
   room(): { readonly memory: Use; readonly store: Use; readonly isShort: boolean };
+  /** Advice for the operator of a full node, in sentences. */
+  howToMakeRoom(): string;
+  /** Large values that the store has lost, and no member has returned yet. */
+  readonly damagedValues: number;
   /** Why this node has stopped accepting writes; null: it accepts them. */
   readonly retirement: string | null;
   /** The store lost records that have not come back. */

@@ -16,6 +16,7 @@ import { Reads } from './reads.ts';
 import { Watcher } from './watcher.ts';
 import type {
   Clock,
+  Condition,
   Identity,
   KeyPage,
   LatticeApi,
@@ -30,13 +31,11 @@ import type {
 import type { Held } from '../protocol/backup/format.ts';
 import type { AckDemand, Precondition, WriteEntry } from '../protocol/border.ts';
 import { readCertificate, type MemberVerdict } from '../protocol/members/certificate.ts';
-import { describeClock } from '../protocol/upkeep/own-clock.ts';
 import type { DatedEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LinkHealth } from '../protocol/contact/detector.ts';
 import type { PeerReport, ReadView } from '../protocol/read-view.ts';
 import type { CommitLog } from '../protocol/state/commit-log.ts';
-import type { Use } from '../protocol/state/write.ts';
 import { proofDocument, signRoot, type ProofDocument } from '../protocol/state/proof-document.ts';
 
 /** What the runtime does not know itself; read for each status. */
@@ -46,11 +45,8 @@ interface Surroundings {
   readonly p2p: () => NodeStatus['p2p'];
   readonly httpUrls: () => readonly string[];
   readonly urlOf: (peer: NodeId) => string | null;
-  /** warnings about the lungs */
-  readonly warnings: () => readonly string[];
+  readonly conditions: () => readonly Condition[];
   readonly subscribe: (listener: (event: DatedEvent) => void) => () => void;
-  /** a node that is alone by configuration is ready without members */
-  readonly isAlone: boolean;
   /** whether an address or a DNS name may lead to another node */
   readonly expectsOthers: () => boolean;
   /** signs certificates of members; null: nobody does */
@@ -196,7 +192,7 @@ export class Api implements LatticeApi {
         .peers()
         .map((peer) => peerStatus(peer, core.zoneOf(peer.id), surroundings.urlOf(peer.id), now)),
       members: core.members(),
-      warnings: this.warnings(),
+      conditions: this.conditions(),
     };
   }
 
@@ -239,41 +235,8 @@ export class Api implements LatticeApi {
     return writeBackup({ driver, state: core.state, identity, clock }, held);
   }
 
-  warnings(): readonly string[] {
-    const { core, surroundings, reserve } = this.#modules;
-    const suspects = core
-      .members()
-      .suspects.map(
-        ({ id, members }) =>
-          `${id} admitted ${members} members that this node never heard, and w=majority fails. If they do not exist, ` +
-          `run at each node: aethel member revoke ${id}`,
-      );
-    return [...surroundings.warnings(), ...reserve.warnings(), ...suspects];
-  }
-
-  notReady(): readonly string[] {
-    const { driver, core, surroundings, healing, leaving, reserve } = this.#modules;
-    if (!driver.takesWrites) return ['stopping'];
-    const reasons: string[] = [];
-    if (healing.reason !== null) reasons.push(`healing: ${healing.reason}`);
-    const failure = surroundings.storeFailure() ?? driver.failure;
-    if (failure !== null) reasons.push(`store: ${failure.message}`);
-    if (core.retirement !== null) reasons.push(`identity: ${core.retirement}`);
-    const room = core.room();
-    if (room.isShort) {
-      const { bytes, bytesMax, where } = fullest(room);
-      const why = reserve.isShort
-        ? 'state: the disk is nearly full'
-        : `state: full at ${bytes} of ${bytesMax} bytes${where}`;
-      reasons.push(`${why}, other members have records that are missing here`);
-    }
-    if (leaving.isUnderWay) reasons.push('members: this node is leaving the cluster');
-    else if (!core.members().isMember)
-      reasons.push('members: the operator has revoked this node, or has not admitted it');
-    const clock = core.clock();
-    if (!clock.isSane) reasons.push(`clock: ${describeClock(clock)}`);
-    if (!surroundings.isAlone && core.mode().mode === 'NONE') reasons.push('no lung reaches a member');
-    return reasons;
+  conditions(): readonly Condition[] {
+    return this.#modules.surroundings.conditions();
   }
 
   subscribe(listener: (event: DatedEvent) => void): () => void {
@@ -302,12 +265,6 @@ export class Api implements LatticeApi {
       if (signal.aborted) end();
     });
   }
-}
-
-/** Memory or store, whichever is closer to its limit. */
-function fullest({ memory, store }: ReturnType<ReadView['room']>): Use & { readonly where: string } {
-  const isStore = store.bytes / store.bytesMax > memory.bytes / memory.bytesMax;
-  return isStore ? { ...store, where: ' on disk' } : { ...memory, where: '' };
 }
 
 function peerStatus(peer: PeerReport, zone: string | null, url: string | null, now: number): PeerStatus {

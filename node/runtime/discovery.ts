@@ -35,6 +35,7 @@ export class Discovery {
   readonly #options: DiscoveryOptions;
   #cancel: (() => void) | null = null;
   #stopped = false;
+  #failure: string | null = null;
   #hasResolved = false;
   #last = '';
   #isFamilyTold = false;
@@ -51,6 +52,11 @@ export class Discovery {
     return this.#hasResolved;
   }
 
+  /** Why the last lookup failed; null: it did not. */
+  get failure(): string | null {
+    return this.#failure;
+  }
+
   start(): void {
     void this.#look();
   }
@@ -65,8 +71,9 @@ export class Discovery {
     let addresses: readonly string[] = [];
     try {
       addresses = await this.#modules.resolve(name);
+      this.#failure = null;
     } catch (error) {
-      this.#modules.logger.debug('discovery name does not resolve', { name, error: String(error) });
+      this.#failure = String(error);
     }
     if (this.#stopped) return;
     this.#hasResolved ||= addresses.length > 0;

@@ -99,6 +99,7 @@ describe('members’ records', () => {
 
 function reserveOf(disk: { room: number; used: number; live: number }): DiskReserve {
   return new DiskReserve({
+    howToMakeRoom: () => 'Delete keys.',
     space: () => ({
       roomBytes: disk.room * MIB,
       usedBytes: disk.used * MIB,

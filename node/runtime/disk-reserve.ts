@@ -21,11 +21,14 @@ export interface DiskReserveModules {
   /** null: unknown */
   readonly space: () => DiskSpace | null;
   readonly hasKey: (key: string) => boolean;
+  readonly howToMakeRoom: () => string;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
 type Commits = Pick<Driver, 'eventuallySettled' | 'settled'>;
 
+/** From this share of a quota or of the disk on, the node warns. A guess. */
+export const NEARLY_FULL = 0.85;
 const MIB = 1_048_576;
 /** Writes in the journal are not measured yet. This part of the reserve does not shrink. */
 const JOURNAL_BYTES = 2 * MIB;
@@ -79,7 +82,10 @@ export class DiskReserve implements DiskRoom {
     const bytes = this.#admit(entries, false);
     if (bytes === null)
       return Promise.reject(
-        new StorageFailedError({ code: 'DISK_RESERVE', detail: 'the disk is nearly full' }),
+        new StorageFailedError({
+          code: 'DISK_RESERVE',
+          detail: `the disk is nearly full. ${this.#modules.howToMakeRoom()}`,
+        }),
       );
     this.#pendingBytes += bytes;
     this.#takenBytes += bytes;
@@ -124,10 +130,10 @@ export class DiskReserve implements DiskRoom {
     return spareBytesOf(space, this.#refused === 'small') - this.#pendingBytes < roomyBytes;
   }
 
-  warnings(): readonly string[] {
+  get isNearlyFull(): boolean {
     const space = this.#modules.space();
-    if (space === null || space.liveBytes < GUARDED_BYTES_MIN || spareBytesOf(space) >= MIB) return [];
-    return ['the disk is nearly full, and writes may get 507. Delete keys, or enlarge the disk'];
+    if (space === null || space.liveBytes < GUARDED_BYTES_MIN) return false;
+    return this.isShort || spareBytesOf(space) < Math.max(MIB, space.liveBytes * (1 / NEARLY_FULL - 1));
   }
 
   /** Runs after the step, when the committer has its records. */

@@ -11,7 +11,6 @@ it('keeps the driver and its heartbeats running until the clients have left', as
     storage: { close: does('close store') },
     http: { stop: nothing },
     healing: { stop: nothing },
-    secondLung: { stop: nothing },
     introductions: [],
     watches: [],
     logger: { info: nothing },

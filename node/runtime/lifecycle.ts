@@ -9,7 +9,6 @@ import type { LungName } from '../protocol/events.ts';
 import type { Discovery } from './discovery.ts';
 import type { Driver } from './driver.ts';
 import type { Healing } from './healing.ts';
-import type { SecondLung } from './second-lung.ts';
 import type { Intake } from './intake.ts';
 
 /** Longest wait until the others have heard that this node stops, ms. Usually a few ms. */
@@ -32,8 +31,7 @@ export interface LifecycleModules {
   readonly healing: Healing;
   /** members that would answer now, this node included */
   readonly reachable: () => number;
-  readonly secondLung: SecondLung;
-  /** notice when the state directory goes away, and when the file with the cluster's keys changes */
+  /** poll the state directory, the files with secrets and the node's conditions */
   readonly watches: readonly { start(): void; stop(): void }[];
   readonly discovery: Discovery | null;
   readonly logger: Logger;
@@ -69,11 +67,10 @@ export class Lifecycle {
 
   /** Resolves when both lungs have started or failed. */
   async start(): Promise<void> {
-    const { driver, intake, server, http, p2p, discovery, healing, secondLung, watches } = this.#modules;
+    const { driver, intake, server, http, p2p, discovery, healing, watches } = this.#modules;
     const { peerId, httpPeers, discoveryName } = this.#options;
     driver.dispatch({ type: 'start', loss: healing.loss });
     healing.start();
-    secondLung.start();
     for (const watch of watches) watch.start();
     this.#say('STARTUP', `HTTP serving on port ${server.serve()}`);
     this.#say('STARTUP', `peer_id: ${peerId}`);
@@ -105,13 +102,11 @@ export class Lifecycle {
   }
 
   async #stop(): Promise<void> {
-    const { driver, server, http, p2p, introductions, discovery, healing, secondLung, storage, watches } =
-      this.#modules;
+    const { driver, server, http, p2p, introductions, discovery, healing, storage, watches } = this.#modules;
     this.#say('STARTUP', 'Stopping');
     discovery?.stop();
     for (const each of introductions) each.stop();
     healing.stop();
-    secondLung.stop();
     for (const watch of watches) watch.stop();
     const endsAt = performance.now() + this.#options.drainMs;
     // In this order, because telling the members is the last write.

@@ -86,6 +86,11 @@ export class VerifyingThreads implements Verifier {
     );
   }
 
+  /** Why a thread died; null: none did. */
+  get failure(): string | null {
+    return this.#threads.find(({ failure }) => failure !== null)?.failure ?? null;
+  }
+
   /** Whether the threads were told to start. */
   get hasWoken(): boolean {
     return this.#hasWoken;

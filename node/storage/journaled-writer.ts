@@ -17,9 +17,16 @@ import { STORAGE_KNOBS } from './knobs.ts';
 const META_BYTES_MAX = 512;
 const SEAL_BYTES = 4;
 
+interface JournalOptions {
+  /** whether the caller's thread waits for the disk: that is cheaper, and suits a thread that only writes */
+  readonly waits: boolean;
+  /** called when the journal does not open; the writer then works without one. Absent: the constructor throws */
+  readonly onNoJournal?: (error: unknown) => void;
+}
+
 export class JournaledWriter {
   readonly #writer: LmdbWriter;
-  readonly #journal: Journal | null;
+  readonly #journal: Journal | null = null;
   readonly #waits: boolean;
   /** batches in the half of the journal that is being filled */
   #filling: StoreBatch[] = [];
@@ -34,13 +41,16 @@ export class JournaledWriter {
   /** memory for the batch that is being written */
   readonly #encoded = new ArrayBuffer(STORAGE_KNOBS.journalDueBytes);
 
-  /**
-   * @param waits whether the caller's thread waits for the disk: that is cheaper, and suits a thread that only writes
-   */
-  constructor(writer: LmdbWriter, dir: string, { waits }: { readonly waits: boolean }) {
+  constructor(writer: LmdbWriter, dir: string, { waits, onNoJournal }: JournalOptions) {
     this.#writer = writer;
-    this.#journal = journalIn(dir);
     this.#waits = waits;
+    try {
+      // Other systems lack O_DSYNC, or it does not flush the drive's cache. LMDB handles that.
+      if (process.platform === 'linux') this.#journal = new Journal(dir);
+    } catch (error) {
+      if (onNoJournal === undefined) throw error;
+      onNoJournal(error);
+    }
   }
 
   /** Whether the journal should be written to LMDB. */
@@ -191,17 +201,6 @@ class PendingSize implements CommitSize {
     return () => {
       [this.appended.length, this.scattered.length, this.logEntries] = before;
     };
-  }
-}
-
-function journalIn(dir: string): Journal | null {
-  // Other systems lack O_DSYNC, or it does not flush the drive's cache. LMDB handles that.
-  if (process.platform !== 'linux') return null;
-  try {
-    return new Journal(dir);
-  } catch {
-    // No space for a journal: the store works without one.
-    return null;
   }
 }
 

@@ -19,7 +19,7 @@ import type { DiskSpace, KeptBatch, Keeper, Storage, StoreBatch, StoreFault } fr
 import type { NodeId } from '../protocol/ids.ts';
 import type { CommitLog } from '../protocol/state/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
-import { StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
+import { messageOf, StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
 import {
   FORMAT_KEY,
   META_KEY,
@@ -110,6 +110,7 @@ export class LmdbStorage implements Storage, Keeper {
   #mayLackCommits: boolean;
   /** the writer was asked to settle the journal, and is not asked again before this resolves */
   #hurrying: Promise<void> | null = null;
+  #journalFailure: string | null = null;
   #closing: Promise<void> | null = null;
   /** What was wrong with the file and what was done about it before it was opened, as sentences. */
   readonly repairs: readonly string[];
@@ -133,7 +134,12 @@ export class LmdbStorage implements Storage, Keeper {
     this.#self = modules?.self ?? null;
     this.#writer = opened.writer;
     this.#log = opened.log;
-    this.#inPlace = new WritingInPlace(opened.writer, opened.dir);
+    this.#inPlace = new WritingInPlace(opened.writer, opened.dir, (error) => {
+      this.#journalFailure = messageOf(error);
+      modules?.logger.error('the journal cannot be opened; writes stay durable, but are slower', {
+        reason: this.#journalFailure,
+      });
+    });
     this.#thread = modules === null ? null : new WritingThread(modules, { dir: opened.dir });
   }
 
@@ -230,6 +236,16 @@ export class LmdbStorage implements Storage, Keeper {
   /** Whether the writing thread is up. */
   get hasThread(): boolean {
     return this.#thread?.isUp === true;
+  }
+
+  /** Why the writing thread died; null: it did not. */
+  get threadFailure(): string | null {
+    return this.#thread?.failure ?? null;
+  }
+
+  /** Why the store works without its journal; null: it has one, or needs none. */
+  get journalFailure(): string | null {
+    return this.#isThreads ? null : this.#journalFailure;
   }
 
   /** Starts the writing thread without waiting for it. */

@@ -8,8 +8,7 @@ import { STORAGE_KNOBS } from './knobs.ts';
 import type { LmdbWriter } from './lmdb-writer.ts';
 
 export class WritingInPlace {
-  readonly #writer: LmdbWriter;
-  readonly #dir: string;
+  readonly #open: () => JournaledWriter;
   /** null: LMDB has everything, and another thread may write */
   #journaled: JournaledWriter | null = null;
   #isWriting = false;
@@ -17,9 +16,8 @@ export class WritingInPlace {
   #isHurried = false;
   #quiet: NodeJS.Timeout | null = null;
 
-  constructor(writer: LmdbWriter, dir: string) {
-    this.#writer = writer;
-    this.#dir = dir;
+  constructor(writer: LmdbWriter, dir: string, onNoJournal: (error: unknown) => void) {
+    this.#open = () => new JournaledWriter(writer, dir, { waits: false, onNoJournal });
   }
 
   /** Whether LMDB may lack something. */
@@ -29,7 +27,7 @@ export class WritingInPlace {
 
   /** See `JournaledWriter.write`. */
   async write(...batches: readonly (StoreBatch | null)[]): Promise<void> {
-    const journaled = (this.#journaled ??= new JournaledWriter(this.#writer, this.#dir, { waits: false }));
+    const journaled = (this.#journaled ??= this.#open());
     this.#isWriting = true;
     try {
       await journaled.write(...batches);

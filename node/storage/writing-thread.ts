@@ -40,6 +40,11 @@ export class WritingThread {
     return this.#thread.isUp;
   }
 
+  /** See `BatchThread.failure`. */
+  get failure(): string | null {
+    return this.#thread.failure;
+  }
+
   /** Starts the thread; later calls do nothing. */
   wake(): void {
     this.#thread.wake();

@@ -188,8 +188,10 @@ describe('a node whose disk is full', () => {
     if (disk === null) return;
     const [smallPort, largePort] = [await freePort(), await freePort()];
     const [smallUrl, largeUrl] = [`http://127.0.0.1:${smallPort}`, `http://127.0.0.1:${largePort}`];
-    const reasons = async (url: string): Promise<string> =>
-      String((await talk(`${url}/ready`)).body['reasons']);
+    const reasons = async (url: string): Promise<string> => {
+      const { body } = await talk(`${url}/ready`);
+      return [body['reasons'], body['warnings']].flat().join();
+    };
     large.start(environment(largePort, {}));
     await until(async () => ((await reasons(largeUrl)) === '' ? true : null), nodes);
     const keys = Array.from({ length: 1_000 }, (_, n) => `key-${n}`);
@@ -200,12 +202,11 @@ describe('a node whose disk is full', () => {
       environment(smallPort, { AETHEL_STATE_DIR: join(disk, 'state'), AETHEL_LATTICE_NODES: largeUrl }),
     );
     const complaint = await until(
-      async () => /(state|store): .*/.exec(await reasons(smallUrl))?.[0] ?? null,
+      async () => /.*(missing here|store: ).*/.exec(await reasons(smallUrl))?.[0] ?? null,
       nodes,
     );
-    expect(complaint).toMatch(
-      'state: the disk is nearly full, other members have records that are missing here',
-    );
+    expect(complaint).toMatch(/the disk is nearly full.*other members have records that are missing here/);
+    await until(async () => (await talk(`${smallUrl}/ready`)).status === 200 || null, nodes);
     const [taken = ''] = (await entries(smallUrl)).keys();
     expect((await talk(keyUrl(smallUrl, taken), 'DELETE')).status).toBe(200);
 

@@ -79,13 +79,11 @@ it('a member with less room stops taking, says so, and takes the rest once there
   const small = await started({ AETHEL_STATE_BYTES_MAX: String(BOUND), ...others(port) }, otherPort);
   const written = await fill(large.url);
   expect(written).toHaveLength(KEYS);
-  const reasons = await until(async () => {
-    const { status, body } = await talk(`${small.url}/ready`);
-    return status === 503 && JSON.stringify(body).includes('full') ? JSON.stringify(body) : null;
+  const ready = await until(async () => {
+    const answer = await talk(`${small.url}/ready`);
+    return answer.status === 200 && /missing here/.test(String(answer.body['warnings'])) ? answer : null;
   }, nodes);
-  expect(reasons).toMatch(
-    /state: full at \d+ of 100000 bytes, other members have records that are missing here/,
-  );
+  expect(String(ready.body['warnings'])).toMatch(/records take \d+ % of AETHEL_STATE_BYTES_MAX/);
   const { body } = await talk(`${small.url}/api/lattice/p2p/status`);
   expect(body['state_bytes']).toBeLessThanOrEqual(BOUND);
   // a member that refused does not count as one that has it
@@ -94,7 +92,10 @@ it('a member with less room stops taking, says so, and takes the rest once there
 
   for (const key of written.slice(0, KEYS - 5))
     expect((await talk(keyUrl(large.url, key), 'DELETE')).status).toBe(200);
-  await until(async () => ((await talk(`${small.url}/ready`)).status === 200 ? true : null), nodes);
+  await until(
+    async () => !/missing here/.test(String((await talk(`${small.url}/ready`)).body['warnings'])) || null,
+    nodes,
+  );
   // Room appears bit by bit, so a later write may arrive before an earlier one.
   for (const key of ['both', ...written.slice(KEYS - 5)])
     expect(await until(async () => (await talk(keyUrl(small.url, key))).body['value'] ?? null, nodes)).toBe(

@@ -235,7 +235,7 @@ export class FakeLattice implements LatticeApi {
         zones: [],
         absent: [{ id: '12D3KooWAway' as NodeId, silentMs: 1, heardAtMs: 1, countsUntilMs: 2 }],
       },
-      warnings: this.told,
+      conditions: this.conditions(),
     };
   }
 
@@ -267,13 +267,14 @@ export class FakeLattice implements LatticeApi {
     })();
   }
 
-  warnings(): readonly string[] {
-    return this.told;
-  }
-
-  notReady(): readonly string[] {
+  conditions(): NodeStatus['conditions'] {
     this.#assertWhole();
-    return this.reasons;
+    return [...this.reasons, ...this.told].map((text) => ({
+      name: 'fake',
+      blocksReadiness: this.reasons.includes(text),
+      text,
+      remedy: 'Mend it.',
+    }));
   }
 
   subscribe(listener: (event: DatedEvent) => void): () => void {

@@ -26,18 +26,18 @@ export function hasOpenssl(): boolean {
 }
 
 /** @param names in the notation of certificates: `DNS:member.test`, `IP:127.0.0.1` */
-export function throwAwayCa(names: readonly string[]): ThrowAwayCa {
+export function throwAwayCa(names: readonly string[], days = 2): ThrowAwayCa {
   const dir = newDirectory();
   const at = (name: string): string => join(dir, name);
   const openssl = (line: string): void => {
     execFileSync('openssl', line.split(' '), { cwd: dir, stdio: 'ignore' });
   };
   const newKey = '-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes';
-  openssl(`req -x509 ${newKey} -keyout ca.key -out ca.pem -days 2 -subj /CN=test-ca`);
+  openssl(`req -x509 ${newKey} -keyout ca.key -out ca.pem -days ${days} -subj /CN=test-ca`);
   openssl(`req ${newKey} -keyout server.key -out server.csr -subj /CN=member`);
   writeFileSync(at('names'), `subjectAltName=${names.join(',')}\n`);
   openssl(
-    'x509 -req -in server.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days 2 -extfile names -out server.pem',
+    `x509 -req -in server.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days ${days} -extfile names -out server.pem`,
   );
   const read = (name: string): string => readFileSync(at(name), 'utf8');
   return {

@@ -156,6 +156,17 @@ export const StatusResponse = z.object({
     .describe('Limit of `store_bytes`. Writes beyond it are answered with 507. Null: the disk is the limit.'),
   peers: z.array(PeerStatusResponse).describe('Every member that this node knows.'),
   members: MembersResponse.optional(),
+  conditions: z
+    .array(
+      z.object({
+        name: z.string().describe('The label of the condition in the metrics.'),
+        text: z.string().describe('What is wrong.'),
+        remedy: z.string().describe('What to do.'),
+        blocks_readiness: z.boolean().describe('Whether `/ready` answers 503 because of it.'),
+      }),
+    )
+    .optional()
+    .describe('Everything that is wrong with the node now.'),
   warnings,
 });
 export type StatusResponse = z.infer<typeof StatusResponse>;

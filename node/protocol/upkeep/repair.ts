@@ -33,6 +33,10 @@ export class Repair {
     this.#modules = modules;
   }
 
+  get lostCount(): number {
+    return this.#modules.bodies.lostCount;
+  }
+
   /** Searches for damage, and asks for what is lost. */
   tick(): void {
     this.#modules.scrub.advance();

@@ -29,6 +29,9 @@ export interface TombstonesModules {
 
 type TombstonesKnobs = UpkeepKnobs & { readonly graceMs: number };
 
+/** Advice names at most this many members. */
+const NAMED_MAX = 5;
+
 export class Tombstones {
   readonly #modules: TombstonesModules;
   readonly #knobs: TombstonesKnobs;
@@ -66,6 +69,28 @@ export class Tombstones {
     );
     if (tombstones > 0) step.emit({ type: 'collected', tombstones });
     if (tombstones >= collectMax) step.setTimer('collect', collectPauseMs);
+  }
+
+  /** Deletes alone may not help, so the advice names the members that tombstones wait for. */
+  howToMakeRoom(absent: readonly { readonly id: NodeId }[]): string {
+    const { replica, members, stableSlotOf, view } = this.#modules;
+    const graced = new Set(members.graced());
+    const away = absent.map(({ id }) => id).filter((id) => graced.has(id));
+    const named = (ids: readonly NodeId[]): string => ids.slice(0, NAMED_MAX).join(' ');
+    const advice = `Delete keys to make room. Their tombstones (now ${replica.tombstoneCount}) take room`;
+    if (away.length > 0)
+      return (
+        `${advice} while a member is away. Start ${named(away)}, ` +
+        `or run \`aethel member forget ${named(away)}\` if it is gone for good.`
+      );
+    if (replica.tombstoneCount === 0) return 'Delete keys to make room.';
+    if (view.active !== null) return `${advice} for ${this.#knobs.collectUnseenAfterMs / 60_000} minutes.`;
+    const behind = [...graced]
+      .filter((id) => stableSlotOf(id) < replica.lastSlot)
+      .sort((a, b) => stableSlotOf(a) - stableSlotOf(b));
+    return behind.length === 0
+      ? `${advice} for some seconds.`
+      : `${advice} until this node is in sync with ${named(behind)}. If that lasts, run \`aethel doctor\` there.`;
   }
 
   /**

@@ -1,0 +1,192 @@
+/**
+ * Everything that can be wrong with a running node, each with its remedy. This one table feeds `/ready`, the status,
+ * the log, the metrics and `aethel doctor`. OPERATIONS.md, "Health", lists the names.
+ */
+import type { Config } from '../config.ts';
+import { expiring, notValid } from '../config/tls.ts';
+import type { Check } from '../observe/condition-watch.ts';
+import type { ReadView } from '../protocol/read-view.ts';
+import { describeClock } from '../protocol/upkeep/own-clock.ts';
+import { NEARLY_FULL } from '../runtime/disk-reserve.ts';
+import type { Driver } from '../runtime/driver.ts';
+import type { Healing } from '../runtime/healing.ts';
+import type { Leaving } from '../runtime/leaving.ts';
+import type { Lungs } from './lungs.ts';
+import { isAlone, type OpenState } from './open-state.ts';
+
+/** A part that the node can run without. `failure`: why it does not work now; null: it works. */
+interface Fallible {
+  readonly failure: string | null;
+}
+
+export interface CheckedParts extends OpenState {
+  readonly driver: Driver;
+  readonly healing: Healing;
+  readonly leaving: Leaving;
+  readonly lungs: Lungs;
+  readonly settings: Fallible & { readonly config: Config };
+  readonly verifier: Fallible;
+  readonly logger: Fallible;
+  readonly audit: Fallible;
+  readonly traces: Fallible | null;
+  readonly discovery: Fallible | null;
+}
+
+/** Three times as long as one lung takes to introduce a member to the other. */
+const NETWORK_PATIENCE_MS = 30_000;
+const RENEW = 'Renew it and replace the file; no restart is needed. `aethel tls init` renews what it made.';
+
+export function checksOf(parts: CheckedParts): readonly Check[] {
+  const blocking = reasonsOf(parts).map((check): Check => ({ ...check, blocksReadiness: true }));
+  return [...blocking, ...warningsOf(parts)];
+}
+
+/** Why a node is not ready: clients are better off at another one. */
+function reasonsOf({ config, core, driver, healing, leaving, stateWatch }: CheckedParts): readonly Check[] {
+  return [
+    { name: 'stopping', find: () => !driver.takesWrites && 'stopping', remedy: 'Use another node.' },
+    {
+      name: 'healing',
+      find: () => prefixed('healing', healing.reason),
+      remedy: 'Wait until the members have returned what was lost. See OPERATIONS.md, "Damage and loss".',
+    },
+    {
+      name: 'store',
+      find: () => prefixed('store', (stateWatch.failure ?? driver.failure)?.message),
+      remedy: 'Look at the disk: free space, permissions, errors of the kernel.',
+    },
+    {
+      name: 'identity',
+      find: () => prefixed('identity', core.retirement),
+      remedy: 'Two processes run with one identity. Stop one of them, and empty its state directory.',
+    },
+    {
+      name: 'members',
+      find: () =>
+        leaving.isUnderWay
+          ? 'members: this node is leaving the cluster'
+          : !core.members().isMember && 'members: the operator has revoked this node, or has not admitted it',
+      remedy: 'Use another node, or admit this one: aethel member admit ID --operator DIR.',
+    },
+    {
+      name: 'clock',
+      find: () => !core.clock().isSane && `clock: ${describeClock(core.clock())}`,
+      remedy: 'Correct the clock of this machine, for example with NTP.',
+    },
+    {
+      name: 'lungs',
+      find: () => !isAlone(config) && core.mode().mode === 'NONE' && 'no lung reaches a member',
+      remedy: 'Check AETHEL_LATTICE_NODES, AETHEL_P2P_BOOTSTRAP or AETHEL_DISCOVERY_DNS, and the firewall.',
+    },
+  ];
+}
+
+/** What has stopped working, or soon will. A full node is ready: all fill up together, and deletes must reach them. */
+function warningsOf(parts: CheckedParts): readonly Check[] {
+  const { core, reserve, storage, lungs, settings, verifier, logger, audit, traces, discovery } = parts;
+  const quota = (of: 'memory' | 'store', setting: string): Check => ({
+    name: `${of}_quota`,
+    find: () => {
+      const { bytes, bytesMax } = core.room()[of];
+      const percent = Math.round((100 * bytes) / bytesMax);
+      return (
+        bytes >= NEARLY_FULL * bytesMax && `records take ${percent} % of ${setting}; writes end at 100 %`
+      );
+    },
+    remedy: () => `${core.howToMakeRoom()} Or raise ${setting}.`,
+  });
+  return [
+    quota('memory', 'AETHEL_STATE_BYTES_MAX'),
+    quota('store', 'AETHEL_STORE_BYTES_MAX'),
+    {
+      name: 'disk',
+      find: () => reserve.isNearlyFull && 'the disk is nearly full, and writes may get 507',
+      remedy: () => `${core.howToMakeRoom()} Or enlarge the disk.`,
+    },
+    {
+      name: 'missing_records',
+      find: () =>
+        core.room().isShort && 'this node is full, and other members have records that are missing here',
+      remedy: 'Make room, and it fetches them. Until then, reads and backups at this node lack them.',
+    },
+    {
+      name: 'damaged_values',
+      find: () => core.damagedValues > 0 && `${core.damagedValues} values are damaged in the store`,
+      remedy: 'Check the disk. If no member returns them, write these keys again or restore a backup.',
+    },
+    {
+      name: 'journal',
+      find: () => prefixed('writes are slower, because the journal did not open', storage.journalFailure),
+      remedy: 'Check free space and the permissions of the state directory, then restart the node.',
+    },
+    {
+      name: 'threads',
+      find: () => storage.threadFailure ?? verifier.failure,
+      remedy: 'Check the limits on memory, threads and open files, then restart the node.',
+    },
+    { name: 'certificate_expiring', find: () => expiring(settings.config.certificates), remedy: RENEW },
+    { name: 'certificate_invalid', find: () => notValid(settings.config.certificates), remedy: RENEW },
+    {
+      name: 'reload',
+      find: () => prefixed('the last reload failed, so the old settings stay', settings.failure),
+      remedy:
+        'Correct what the log or `aethel config check` names, then send SIGHUP. A restart may fail until then.',
+    },
+    {
+      name: 'second_lung',
+      afterMs: NETWORK_PATIENCE_MS,
+      find: () => deadLung(core, lungs),
+      remedy: 'Allow TCP between the members on both ports (8000 and 9000 by default).',
+    },
+    {
+      name: 'discovery',
+      afterMs: NETWORK_PATIENCE_MS,
+      find: () => prefixed('AETHEL_DISCOVERY_DNS does not resolve', discovery?.failure),
+      remedy: 'Check the name and the DNS server.',
+    },
+    {
+      name: 'invented_members',
+      find: () =>
+        core
+          .members()
+          .suspects.map(({ id, members }) => `${id} admitted ${members} members that this node never heard`)
+          .join('; '),
+      remedy: () => {
+        const ids = core.members().suspects.map(({ id }) => id);
+        return `So w=majority fails. If they do not exist, run at each node: aethel member revoke ${ids.join(' ')}`;
+      },
+    },
+    {
+      name: 'log',
+      find: () => prefixed('log lines cannot be written', logger.failure),
+      remedy: 'Check the reader of standard output, and the disk and permissions of AETHEL_LOG_FILE.',
+    },
+    {
+      name: 'audit_log',
+      find: () => prefixed('the last line of the audit log was not written', audit.failure),
+      remedy: 'Check free space and the permissions of audit.jsonl. The log of the node has the lost lines.',
+    },
+    {
+      name: 'traces',
+      find: () => prefixed('traces are lost', traces?.failure),
+      remedy: 'Check the receiver at AETHEL_TRACES_URL.',
+    },
+  ];
+}
+
+function prefixed(prefix: string, detail: string | null = null): string | null {
+  return detail === null ? null : `${prefix}: ${detail}`;
+}
+
+/** The usual cause: the container inherited HTTP_PROXY, and the proxy swallows requests to members. */
+function deadLung(core: ReadView, { http, p2p }: Lungs): string | null {
+  // Passive members are rarely asked, so their last answer is stale.
+  const { activeView } = core.members();
+  const overHttp = http.answering.some((peer) => activeView?.includes(peer) ?? true);
+  if (p2p === null || overHttp === core.peers().some((peer) => peer.p2p.state === 'alive')) return null;
+  const [dead, other] = overHttp ? ['P2P', 'HTTP'] : ['HTTP', 'P2P'];
+  const proxies = overHttp ? '' : http.proxiesInUse().join(', ');
+  const through =
+    proxies && `. It uses the proxy ${proxies}; add members on this node's own network to NO_PROXY`;
+  return `${dead} reaches no member, but ${other} does: if ${other} fails, this node is isolated${through}`;
+}

@@ -1,0 +1,71 @@
+/** Runs the checks of compose/conditions.ts for whoever asks, and logs when a condition begins or ends. */
+import { lookAgain } from '../look-again.ts';
+import type { Clock, Condition, Logger } from '../ports.ts';
+
+export interface Check {
+  /** the label in the metrics */
+  readonly name: string;
+  /** absent: a warning */
+  readonly blocksReadiness?: true;
+  /** how long it must last before it counts; absent: it counts at once */
+  readonly afterMs?: number;
+  /** What is wrong now, if anything. Every call of `/ready` runs it, so it must be cheap. */
+  readonly find: () => string | false | null | undefined;
+  readonly remedy: string | (() => string);
+}
+
+/** A condition that comes and goes is logged at most this often. A guess. */
+const LOOK_MS = 5_000;
+
+export class ConditionWatch {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly checks: readonly Check[];
+  /** since when each check has found something, monotonic ms */
+  readonly #since = new Map<Check, number>();
+  #logged: readonly string[] = [];
+  #cancel = (): void => undefined;
+
+  constructor(modules: { readonly clock: Clock; readonly logger: Logger }, checks: readonly Check[]) {
+    this.#clock = modules.clock;
+    this.#logger = modules.logger;
+    this.checks = checks;
+  }
+
+  start(): void {
+    this.#cancel = lookAgain(this.#clock, LOOK_MS, () => this.#log());
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  current(): readonly Condition[] {
+    const now = this.#clock.monotonicMs();
+    return this.checks.flatMap((check) => {
+      const { name, blocksReadiness = false, afterMs = 0, remedy } = check;
+      const text = check.find();
+      const since = this.#since.get(check) ?? now;
+      if (text) this.#since.set(check, since);
+      else this.#since.delete(check);
+      if (!text || now - since < afterMs) return [];
+      return { name, blocksReadiness, text, remedy: typeof remedy === 'string' ? remedy : remedy() };
+    });
+  }
+
+  #log(): void {
+    const current = this.current();
+    const names = current.map(({ name }) => name);
+    for (const { name: condition, blocksReadiness, text: detail, remedy } of current)
+      if (!this.#logged.includes(condition))
+        this.#logger.warn(blocksReadiness ? 'Not ready' : 'Degraded', {
+          tag: 'HEALTH',
+          condition,
+          detail,
+          remedy,
+        });
+    for (const condition of this.#logged)
+      if (!names.includes(condition)) this.#logger.info('Condition ended', { tag: 'HEALTH', condition });
+    this.#logged = names;
+  }
+}

@@ -1,0 +1,90 @@
+/** Parts of a running node fail, and the node says so in its log, `/ready`, its metrics and `aethel doctor`. */
+import { X509Certificate } from 'node:crypto';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { useClosables } from '../support/closables.ts';
+import { expectDegraded, untilMended } from '../support/degraded.ts';
+import { newDirectory } from '../support/directory.ts';
+import { freePort, startedNode, type NodeProcess } from '../support/node-process.ts';
+import { keyUrl, metricOf, talk } from '../support/talk.ts';
+import { hasOpenssl, throwAwayCa } from '../support/throw-away-ca.ts';
+
+const BUDGET_MS = 120_000;
+const nodes = useClosables<NodeProcess>();
+const onLinux = process.platform === 'linux' ? it : it.skip;
+
+(hasOpenssl() ? onLinux : it.skip)(
+  'reports a certificate that expires while the node runs, until it is renewed',
+  async () => {
+    const dir = newDirectory();
+    const [pem, clock] = [join(dir, 'node.pem'), join(dir, 'clock.cjs')];
+    const install = (days: number): number => {
+      const { cert, key } = throwAwayCa(['IP:127.0.0.1'], days).server;
+      writeFileSync(pem, cert + key, { mode: 0o600 });
+      return Date.parse(new X509Certificate(cert).validTo) / 1_000;
+    };
+    const expiry = install(30);
+    writeFileSync(
+      clock,
+      `const { now } = Date; let days = 0;
+    process.on('SIGUSR2', () => (days += 20));
+    Date.now = () => now() + days * 86400000;`,
+    );
+    const started = await startedNode(nodes, {
+      AETHEL_TLS_CERT_FILE: pem,
+      AETHEL_TLS_KEY_FILE: pem,
+      NODE_OPTIONS: `--require ${clock}`,
+    });
+    const series = 'aethel_certificate_expiry_timestamp_seconds{setting="AETHEL_TLS_CERT_FILE"}';
+    expect(await metricOf(started.url, series)).toBe(expiry);
+    expect((await talk(`${started.url}/ready`)).body['warnings']).toEqual([]);
+    started.node.kill('SIGUSR2');
+    await expectDegraded(started, 'certificate_expiring', /CN=member expires in 9 days/);
+    started.node.kill('SIGUSR2');
+    await expectDegraded(started, 'certificate_invalid', /CN=member has expired/);
+    const renewed = install(90);
+    await untilMended(started, 'certificate_invalid');
+    expect(await metricOf(started.url, series)).toBe(renewed);
+  },
+  BUDGET_MS,
+);
+
+onLinux(
+  'reports a journal that does not open, with the cause, and still takes writes',
+  async () => {
+    const started = await startedNode(nodes);
+    started.node.kill('SIGTERM');
+    await started.node.ended(BUDGET_MS);
+    const journal = join(started.stateDir, 'store', 'journal');
+    rmSync(journal, { force: true });
+    mkdirSync(journal);
+    const again = await startedNode(nodes, { AETHEL_STATE_DIR: started.stateDir });
+    expect((await talk(keyUrl(again.url, 'key'), 'PUT', { value: 1 })).status).toBe(201);
+    await again.node.says(/error .*journal.*EISDIR/, 10_000);
+    await expectDegraded(again, 'journal', /journal did not open: EISDIR/);
+  },
+  BUDGET_MS,
+);
+
+onLinux(
+  'reports a log, an audit log and traces that cannot be written',
+  async () => {
+    const started = await startedNode(nodes, {
+      AETHEL_LOG_FILE: '/dev/full',
+      AETHEL_TRACES_URL: `http://127.0.0.1:${await freePort()}`,
+      AETHEL_TRACES_PERCENT: '100',
+    });
+    const audit = join(started.stateDir, 'audit.jsonl');
+    const operate = async (): Promise<unknown> => (await fetch(`${started.url}/api/lattice/backup`)).bytes();
+    mkdirSync(audit);
+    await operate();
+    await talk(keyUrl(started.url, 'key'), 'PUT', { value: 1 });
+    await expectDegraded(started, 'log', /file \(ENOSPC\)/);
+    await expectDegraded(started, 'audit_log', /audit log.*EISDIR/);
+    await expectDegraded(started, 'traces', /traces are lost.*ECONNREFUSED/);
+    rmSync(audit, { recursive: true });
+    await operate();
+    await untilMended(started, 'audit_log');
+  },
+  BUDGET_MS,
+);
