@@ -6,7 +6,7 @@ import { createReadStream } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { isNodeId, nodeIdOf } from '../node/protocol/ids.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
-import { expiryOf, isExpiry, withoutExpiry } from '../node/protocol/state/expiry.ts';
+import { isExpiry } from '../node/protocol/state/expiry.ts';
 import { contenders } from '../node/protocol/state/key-view.ts';
 import { verifyDocument } from '../node/protocol/state/proof-document.ts';
 import { judgeAcknowledgements } from './acknowledgements.ts';
@@ -219,9 +219,9 @@ function describe(verdict: ValidDocument, isExpected: boolean): string {
   const { key, state, winner, signed } = verdict;
   const siblings = contenders(verdict.siblings);
   const name = printable(JSON.stringify(key));
-  const expiresAt = expiryOf(winner?.value ?? null);
+  const expiresAt = winner?.expiresAt ?? null;
   const facts = {
-    value: `the key ${name} has the value ${printable(withoutExpiry(winner?.value ?? null) ?? '')}`,
+    value: `the key ${name} has the value ${printable(winner?.value ?? '')}`,
     tombstone: `the key ${name} ${winner !== null && isExpiry(winner) ? 'has expired' : 'was deleted'}`,
     absent: `nothing is known of the key ${name}`,
   };
@@ -243,7 +243,7 @@ function describe(verdict: ValidDocument, isExpected: boolean): string {
 }
 
 function siblingLine({ value, dot }: ValidDocument['siblings'][number]): string {
-  return `${printable(withoutExpiry(value) ?? 'deleted')} by ${dot.author}`;
+  return `${printable(value ?? 'deleted')} by ${dot.author}`;
 }
 
 /** JSON text on one line. Control and bidirectional characters, which occur in strings only, are escaped. */

@@ -1,5 +1,5 @@
 /** Values that expire (ADR 59): gone everywhere, never early, and no other write goes with them. */
-import { expiryOf, isExpiry, withExpiry, withoutExpiry } from '../node/protocol/state/expiry.ts';
+import { isExpiry } from '../node/protocol/state/expiry.ts';
 import { partOf } from '../node/protocol/state/reserved.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { testIdentity, testRecord } from '../test/support/records.ts';
@@ -157,7 +157,7 @@ describe('a liar', () => {
   it('cannot make members write into its reserved keys', () => {
     const { world, hosts, a } = cluster();
     const key = `${partOf(liar.id)}bait`;
-    a.plant([testRecord({ author: liar, key, value: withExpiry('1', 0) })]);
+    a.plant([testRecord({ author: liar, key, value: '1', expiresAt: 0 })]);
     settle(world, hosts);
     pass(world, BUDGET_MS);
     expect(hosts.map(({ core }) => core.state.live(key).map(isExpiry))).toEqual([[false], [false], [false]]);
@@ -179,7 +179,7 @@ describe('a liar', () => {
     const { world, hosts, a } = cluster();
     put(a, '1');
     const stamp = { wallMs: a.wallMs() + 5_000, counter: 65_535 };
-    a.plant([testRecord({ author: liar, key: KEY, value: withExpiry('666', 0), stamp })]);
+    a.plant([testRecord({ author: liar, key: KEY, value: '666', expiresAt: 0, stamp })]);
     pass(world, BUDGET_MS);
     expect(values(hosts)).toEqual(['1', '1', '1']);
     expect(haveEqualRoots(hosts)).toBe(true);
@@ -216,7 +216,7 @@ it.each([1, 2, 3])('ends all that is due and nothing else, under cuts, kills and
   for (const { core } of hosts) {
     const entries = core.state.entriesAfter(null, 100);
     expect(entries.map(({ key }) => key)).toEqual(lasting.toSorted());
-    expect(entries.filter(({ winner }) => expiryOf(winner.value) !== null)).toEqual([]);
+    expect(entries.filter(({ winner }) => winner.expiresAt !== undefined)).toEqual([]);
   }
 });
 
@@ -247,7 +247,7 @@ function settle(world: World, hosts: readonly Host[]): void {
 }
 
 function values(hosts: readonly Host[]): readonly (string | null)[] {
-  return hosts.map(({ core }) => withoutExpiry(core.state.get(KEY)?.winner.value ?? null));
+  return hosts.map(({ core }) => core.state.get(KEY)?.winner.value ?? null);
 }
 
 /** Who wrote the tombstones that end the key here. */

@@ -19,6 +19,7 @@ import type { NodeId } from '../node/protocol/ids.ts';
 import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
 import type { Rest } from '../node/protocol/members/rest.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
+import { keptForm } from '../node/protocol/state/kept-record.ts';
 import type { Loss } from '../node/protocol/state/loss.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 import { identityFromSeed, type SigningIdentity } from '../node/protocol/state/signature.ts';
@@ -207,7 +208,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     this.#isUp = true;
     this.#core = this.#newCore();
     const { records, meta } = this.disk.platter;
-    const kept = [...records].map(([slot, { bytes }]) => ({ slot, bytes }));
+    const kept = [...records].map(([slot, record]) => ({ slot, bytes: keptForm(record) }));
     this.#core.load(meta, kept, this.wallMs());
     this.step({ type: 'start', loss });
     this.step({ type: 'lung', lung: 'http', state: 'up', reason: 'simulated' });

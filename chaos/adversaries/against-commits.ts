@@ -147,7 +147,7 @@ async function untilCommit(arena: Arena, name: string): Promise<{ hash: string; 
   const record = decodeRecord(Buffer.from(proven, 'base64'));
   return {
     hash: Buffer.from(hashOfStatement(signedOf(record).message)).toString('hex'),
-    previous: Buffer.from(sealOf(record)?.previous ?? []).toString('hex'),
+    previous: Buffer.from(sealOf(record).previous).toString('hex'),
   };
 }
 

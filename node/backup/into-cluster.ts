@@ -9,18 +9,13 @@
  */
 import { hash } from 'node:crypto';
 import type { BackupContent } from '../protocol/backup/content.ts';
-import { expiryOf } from '../protocol/state/expiry.ts';
 import { compareRecords, type Ranked } from '../protocol/state/merge.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import type { StateNote } from '../protocol/state/state-note.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
-export interface Entry {
-  readonly key: string;
-  /** JSON text, with its expiry as in a record; null: deleted */
-  readonly value: string | null;
-}
+export type Entry = Pick<SignedRecord, 'key' | 'value' | 'expiresAt'>;
 
 export interface Cluster {
   /** Records the operator's action before anything is written. */
@@ -57,13 +52,13 @@ export async function restoreCluster(
   const content = await verifyBackup(file);
   await cluster.announce(content.note);
   const now = new Map<string, string>();
-  for await (const { key, value } of cluster.entries()) now.set(key, printOf(value));
+  for await (const entry of cluster.entries()) now.set(entry.key, printOf(entry));
   const batch = new Batch(cluster);
   let unchanged = 0;
-  const bringBack = async ({ key, value }: SignedRecord): Promise<void> => {
-    if (value === null || (expiryOf(value) ?? Infinity) <= Date.now()) return;
-    if (now.get(key) === printOf(value)) unchanged += 1;
-    else await batch.add({ key, value });
+  const bringBack = async ({ key, value, expiresAt }: SignedRecord): Promise<void> => {
+    if (value === null || (expiresAt ?? Infinity) <= Date.now()) return;
+    if (now.get(key) === printOf({ value, expiresAt })) unchanged += 1;
+    else await batch.add({ key, value, expiresAt });
     now.delete(key);
   };
   for await (const winner of winnersIn(file, content)) await bringBack(winner);
@@ -127,6 +122,6 @@ class Batch {
   }
 }
 
-function printOf(value: string | null): string {
-  return hash('sha256', value ?? '', 'base64').slice(0, 24);
+function printOf({ value, expiresAt }: Omit<Entry, 'key'>): string {
+  return hash('sha256', `${expiresAt} ${value}`, 'base64').slice(0, 24);
 }

@@ -1,6 +1,5 @@
 /** Reads and writes all entries of a lattice through one of its nodes. */
 import type { Entry } from '../backup/into-cluster.ts';
-import { expiryOf, withExpiry, withoutExpiry } from '../protocol/state/expiry.ts';
 import type { NodeClient, Question } from './node-client.ts';
 import { itemsOf, membersOf } from './raw-json.ts';
 
@@ -43,7 +42,7 @@ export async function* entriesOf(node: NodeClient): AsyncGenerator<Entry, void, 
       const entry = membersOf(text);
       const key = JSON.parse(entry.get('key') ?? '""') as string;
       const [value = 'null', expiresAt] = [entry.get('value'), entry.get('expires_at')];
-      yield { key, value: expiresAt === undefined ? value : withExpiry(value, Number(expiresAt)) };
+      yield { key, value, expiresAt: expiresAt === undefined ? undefined : Number(expiresAt) };
     }
 }
 
@@ -53,7 +52,7 @@ export async function* entriesOf(node: NodeClient): AsyncGenerator<Entry, void, 
  * @returns the keys that the node refuses even then. A key that is to be deleted may already be gone
  */
 export async function writeEntries(node: NodeClient, entries: readonly Entry[]): Promise<readonly string[]> {
-  const items = entries.map(({ key, value }) => `{"key":${JSON.stringify(key)},${fieldsOf(value)}}`);
+  const items = entries.map((entry) => `{"key":${JSON.stringify(entry.key)},${fieldsOf(entry)}}`);
   const { status } = await node.ask(STATE, {
     method: 'POST',
     body: `{"entries":[${items.join(',')}]}`,
@@ -66,11 +65,12 @@ export async function writeEntries(node: NodeClient, entries: readonly Entry[]):
 }
 
 /** A value may be nested two levels deeper here than in a batch. @returns false if the node refuses it */
-async function writeEntry(node: NodeClient, { key, value }: Entry): Promise<boolean> {
+async function writeEntry(node: NodeClient, entry: Entry): Promise<boolean> {
+  const { key, value } = entry;
   // A URL cannot name these keys.
   if (key === '.' || key === '..') return false;
   const question: Question =
-    value === null ? { method: 'DELETE' } : { method: 'PUT', body: `{${fieldsOf(value)}}` };
+    value === null ? { method: 'DELETE' } : { method: 'PUT', body: `{${fieldsOf(entry)}}` };
   const { status } = await node.ask(`${STATE}/${encodeURIComponent(key)}`, {
     ...question,
     expected: ABOUT_AN_ENTRY,
@@ -79,8 +79,7 @@ async function writeEntry(node: NodeClient, { key, value }: Entry): Promise<bool
 }
 
 /** The JSON members that write this value, or delete it. */
-function fieldsOf(value: string | null): string {
+function fieldsOf({ value, expiresAt }: Entry): string {
   if (value === null) return '"delete":true';
-  const expiresAt = expiryOf(value);
-  return `"value":${withoutExpiry(value)}${expiresAt === null ? '' : `,"expires_at":${expiresAt}`}`;
+  return `"value":${value}${expiresAt === undefined ? '' : `,"expires_at":${expiresAt}`}`;
 }

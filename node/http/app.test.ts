@@ -397,13 +397,6 @@ describe('bad input', () => {
     ['a number that a double cannot hold', 400, 'PUT', put, { body: '{"value":[12345678901234567890]}' }],
     ['deep nesting', 400, 'PUT', put, { body: `{"value":${'['.repeat(5000)}${']'.repeat(5000)}}` }],
     ['a value above 64 KiB', 413, 'PUT', put, { body: { value: 'x'.repeat(65_535) } }],
-    [
-      'a value without room for its time',
-      413,
-      'PUT',
-      put,
-      { body: { value: 'x'.repeat(65_479), ttl_ms: 1 } },
-    ],
     ['a time-to-live of 0', 400, 'PUT', put, { body: { value: 1, ttl_ms: 0 } }],
     ['a time beyond 48 bits', 400, 'PUT', put, { body: { value: 1, expires_at: 2 ** 48 } }],
     ['two times', 400, 'PUT', put, { body: { value: 1, ttl_ms: 1, expires_at: 1 } }],

@@ -5,7 +5,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ProofDocument, ReadEntry, WriteAnswer } from '../ports.ts';
 import type { AckDemand, Precondition, WriteEntry, Written } from '../protocol/border.ts';
-import { EXPIRY_BYTES, withExpiry } from '../protocol/state/expiry.ts';
 import {
   prepareJson,
   sendJson,
@@ -181,11 +180,10 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
     if (ttlMs !== undefined && expiresAt !== undefined)
       throw new HttpProblem('bad-request', 'Body: give ttl_ms or expires_at, not both.');
     const value = json.textOf(given.value);
-    const bytesMax = limits.valueBytesMax - ((ttlMs ?? expiresAt) === undefined ? 0 : EXPIRY_BYTES);
-    if (Buffer.byteLength(value) > bytesMax)
-      throw new HttpProblem('too-large', `The value is larger than ${bytesMax} bytes of JSON.`);
+    if (Buffer.byteLength(value) > limits.valueBytesMax)
+      throw new HttpProblem('too-large', `The value is larger than ${limits.valueBytesMax} bytes of JSON.`);
     if (ttlMs !== undefined) return { key, value, ttlMs };
-    return { key, value: expiresAt === undefined ? value : withExpiry(value, expiresAt) };
+    return { key, value, expiresAt };
   }
 
   function readBatch(json: ExactJson): readonly WriteEntry[] {
@@ -206,7 +204,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
 
 /**
  * Refuses `.` and `..`. Clients that follow the URL standard resolve them as path steps, also as `%2E`, so nobody could
- * read such a key. If an older member sent one, listings show it and a batch can delete it.
+ * read such a key. If a member sent one, listings show it and a batch can delete it.
  */
 function assertNoDots(key: string): void {
   if (key !== '.' && key !== '..') return;

@@ -3,8 +3,7 @@
  * be computed from them: none if the whole commit is present. Numbers are varints unless stated otherwise.
  *
  *     records   count, then groups until `count` records are read
- *     group     0, block            one record with a signature of its own
- *               leaves, 32 author, first sequence, 32 previous, 64 signature, members - 1,
+ *     group     leaves, 32 author, first sequence, 32 previous, 64 signature, members - 1,
  *               members × (number of records left out since the one before, u8 flags, block),
  *               hashes of 32 bytes, level by level from the left
  *     block     of a member: its body from the stamp on
@@ -23,8 +22,9 @@ import {
   writeSealHead,
   type Seal,
 } from './state/commit.ts';
-import { ID_AT, receiveRecord, type ReceivedRecord } from './state/received-record.ts';
-import { bodyBytesOf, decodeRecord, sealOf, STAMP_AT, type SignedRecord } from './state/record.ts';
+import { ID_AT } from './state/kept-record.ts';
+import { receiveRecord, type ReceivedRecord } from './state/received-record.ts';
+import { bodyBytesOf, flagsOf, sealOf, STAMP_AT, type SignedRecord } from './state/record.ts';
 import { SIGNATURE_BYTES } from './state/signature.ts';
 
 /** The most records in an answer. */
@@ -50,12 +50,11 @@ export function* writingRecords(writer: ByteWriter, records: readonly SignedReco
   for (const record of records) {
     const seal = sealOf(record);
     const last = group.at(-1);
-    if (last !== undefined && (seal === null || !follows(last, record, seal))) {
+    if (last !== undefined && !follows(last, record, seal)) {
       writeGroup(writer, group);
       group = [];
     }
-    if (seal === null) writer.varint(0).block(record.bytes);
-    else group.push({ record, seal });
+    group.push({ record, seal });
     piece += 1;
     if (piece < PIECE_RECORDS) continue;
     piece = 0;
@@ -88,12 +87,6 @@ export function* readingRecords(
       yield;
     }
     const leaves = reader.varint();
-    if (leaves === 0) {
-      const record = decodeRecord(reader.block(bytesMax));
-      if (sealOf(record) !== null) throw new CodecError('record of a commit outside of its group');
-      records.push(record);
-      continue;
-    }
     const group = readGroup(reader, leaves, count - records.length, bytesMax);
     const [last, first] = [records.at(-1), group[0]];
     if (last !== undefined && first !== undefined && isOneGroup(last, first))
@@ -118,8 +111,8 @@ function writeGroup(writer: ByteWriter, group: readonly Member[]): void {
     .varint(group.length - 1);
   let next = 0;
   for (const { record, seal } of group) {
-    const { bytes, value } = record;
-    writer.varint(seal.index - next).u8(value === null ? 1 : 0);
+    const { bytes } = record;
+    writer.varint(seal.index - next).u8(flagsOf(record));
     writer.block(bytes.subarray(STAMP_AT, bodyBytesOf(bytes)));
     next = seal.index + 1;
   }
@@ -177,8 +170,7 @@ function follows({ record: before, seal: last }: Member, record: SignedRecord, s
 }
 
 function isOneGroup(last: SignedRecord, next: SignedRecord): boolean {
-  const [seal, after] = [sealOf(last), sealOf(next)];
-  return seal !== null && after !== null && follows({ record: last, seal }, next, after);
+  return follows({ record: last, seal: sealOf(last) }, next, sealOf(next));
 }
 
 /** The bytes that these records take in one message. */
@@ -200,8 +192,7 @@ export class ListBytes {
     if (this.#count > WRITTEN_MAX) return Infinity;
     const seal = sealOf(record);
     const last = this.#last;
-    this.#last = seal === null ? null : { record, seal };
-    if (seal === null) return NUMBERS_BYTES_MAX + record.bytes.length;
+    this.#last = { record, seal };
     const body = NUMBERS_BYTES_MAX + bodyBytesOf(record.bytes) - STAMP_AT;
     const isNeighbour = last !== null && follows(last, record, seal);
     if (isNeighbour && seal.index === last.seal.index + 1) {

@@ -241,7 +241,7 @@ describe('the driver', () => {
     const writes = [1, 2, 3].map((n) => driver.write([{ key: `k${n}`, value: '1' }], null));
     await store.asked(1);
     const stored = [...(store.batches[0]?.put.values() ?? [])];
-    expect(stored.map((record) => sealOf(record)?.leaves)).toEqual([3, 3, 3]);
+    expect(stored.map((record) => sealOf(record).leaves)).toEqual([3, 3, 3]);
     for (const record of stored) expect(verifyRecord(record)).not.toBeNull();
     store.finish();
     await Promise.all(writes);

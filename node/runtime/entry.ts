@@ -1,7 +1,6 @@
 /** What readers see of a key: its value with version, author and siblings. */
 import { NodeHealingError } from '../errors.ts';
 import type { ReadEntry } from '../ports.ts';
-import { expiryOf, withoutExpiry } from '../protocol/state/expiry.ts';
 import { contenders, standingOf } from '../protocol/state/key-view.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
@@ -28,16 +27,15 @@ export function entryOf({ view, version }: Seen): ReadEntry | null {
     const known = entries.get(winner);
     if (known !== undefined) return known;
   }
-  const { key, value, id, dot, stamp } = winner;
-  const expiresAt = expiryOf(value);
+  const { key, value, expiresAt, id, dot, stamp } = winner;
   const entry: ReadEntry = {
     key,
-    value: withoutExpiry(value),
+    value,
     version: version ?? id,
     author: dot.author,
     timestamp: stamp.wallMs,
     siblings: siblings.map(standingOf),
-    ...(expiresAt !== null && { expiresAt }),
+    ...(expiresAt !== undefined && { expiresAt }),
   };
   if (siblings.length === 0) entries.set(winner, entry);
   return entry;

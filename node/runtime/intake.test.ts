@@ -133,12 +133,12 @@ describe('the intake', () => {
     const older = question(recordsOf(1)).fill(2, 0, 1);
     let answered: Uint8Array | null = null;
     made.sink({ type: 'asked', peer, bytes: older, answer: (bytes) => (answered = bytes) });
-    const text = Buffer.from('other_version_3_not_2');
+    const text = Buffer.from('other_version_4_not_2');
     const length = Buffer.from([0, text.length]);
     expect(answered).toEqual(
       new Uint8Array(Buffer.concat([Buffer.from([2, 9]), Buffer.alloc(32), length, text])),
     );
-    expect(made.events).toMatchObject([{ type: 'refused', reason: 'version 2 of anti-entropy, not 3' }]);
+    expect(made.events).toMatchObject([{ type: 'refused', reason: 'version 2 of anti-entropy, not 4' }]);
   });
 
   it.each([[0], [2, 0], [16, 1], [255, 255, 255]])('refuses garbage without a word: %j …', (...bytes) => {

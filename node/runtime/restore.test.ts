@@ -24,7 +24,7 @@ describe('a restore', () => {
     const atOnce = newCore();
     atOnce.load(
       meta,
-      Array.from(records, ({ slot }) => ({ slot, bytes: recordOf(slot).bytes })),
+      Array.from(records, ({ slot }) => ({ slot, bytes: keptForm(recordOf(slot)) })),
       0,
     );
     expect(core.state.recordCount()).toBe(RECORDS);

@@ -43,12 +43,7 @@ import { WritingInPlace } from './writing-in-place.ts';
 import { WritingThread, type WritingThreadModules } from './writing-thread.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
-const FORMAT = 'aethel-store/9';
-/**
- * A store in one of these formats is upgraded when it is opened. Version 8 had no log of commits, 7 no addenda in its
- * knowledge, 6 a longer version vector, 5 no collected tombstones, 4 no commits; those before had no journal.
- */
-const FORMATS_BEFORE = [2, 3, 4, 5, 6, 7, 8].map((version) => `aethel-store/${version}`);
+const FORMAT = 'aethel-store/10';
 
 /**
  * The first entries of a store that has lost everything. Sequence and clock are those of a new node, which must not
@@ -469,8 +464,7 @@ function checkFormat(db: Database, dir: string): void {
   if (found === FORMAT) return;
   const isNew =
     found === undefined && db.get(META_KEY) === undefined && db.getKeysCount({ start: 0, limit: 1 }) === 0;
-  if (!isNew && !FORMATS_BEFORE.includes(found ?? ''))
-    throw new StorageFormatError({ dir, found: found?.slice(0, 80) ?? 'none', known: FORMAT });
+  if (!isNew) throw new StorageFormatError({ dir, found: found?.slice(0, 80) ?? 'none', known: FORMAT });
   db.transactionSync(() => db.putSync(FORMAT_KEY, Buffer.from(FORMAT)));
 }
 

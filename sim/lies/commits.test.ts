@@ -151,5 +151,5 @@ function hashOf(record: SignedRecord): string {
 }
 
 function previousOf(record: SignedRecord): string {
-  return Buffer.from(sealOf(record)?.previous ?? []).toString('hex');
+  return Buffer.from(sealOf(record).previous).toString('hex');
 }

@@ -92,7 +92,7 @@ export function withholdsCommits(modules: LiarModules): Lies {
 
 /** Passes on no commit of another author that begins at an odd sequence. Its vector and its root include them. */
 export function omitsCommits({ self }: LiarModules): Lies {
-  const firstOf = (record: SignedRecord): number => record.dot.sequence - (sealOf(record)?.index ?? 0);
+  const firstOf = (record: SignedRecord): number => record.dot.sequence - sealOf(record).index;
   return { hides: (record) => record.dot.author !== self && firstOf(record) % 2 === 1 };
 }
 

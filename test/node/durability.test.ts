@@ -1,6 +1,6 @@
 /** P1: an acknowledged write survives SIGKILL at any instant. Longer: `npm run test:kill -- --rounds 200`. */
 import { dirname } from 'node:path';
-import { canonicalOf } from '../../node/protocol/state/kept-record.ts';
+import { canonicalOf, keptForm } from '../../node/protocol/state/kept-record.ts';
 import { decodeRecord, signRecord } from '../../node/protocol/state/record.ts';
 import { loadOrCreateIdentity } from '../../node/storage/identity.ts';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
@@ -55,7 +55,7 @@ describe('a node that is killed', () => {
         const twin = signRecord({ ...decodeRecord(canonicalOf(first.bytes)), value: '-1' }, (bytes) =>
           identity.sign(bytes),
         );
-        await storage.commit({ put: [{ slot: first.slot, bytes: twin.bytes }], remove: [], meta });
+        await storage.commit({ put: [{ slot: first.slot, bytes: keptForm(twin) }], remove: [], meta });
         await storage.close();
       };
       const report = await killRounds({ ...ONE_FULL_ROUND, whileDead: useTwice });

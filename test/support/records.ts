@@ -22,6 +22,7 @@ export interface TestWrite {
   readonly author: SigningIdentity;
   readonly key?: string;
   readonly value?: string | null;
+  readonly expiresAt?: number | undefined;
   readonly sequence?: number;
   readonly context?: readonly Dot[];
   readonly stamp?: Stamp;
@@ -31,12 +32,13 @@ export function testRecord({
   author,
   key = 'key',
   value = '1',
+  expiresAt,
   sequence = 1,
   context = [],
   stamp = { wallMs: 1000, counter: 0 },
 }: TestWrite): VerifiedRecord {
   const dot: Dot = { author: author.id, sequence };
-  return signRecord({ key, value, dot, context, stamp }, (bytes) => author.sign(bytes));
+  return signRecord({ key, value, expiresAt, dot, context, stamp }, (bytes) => author.sign(bytes));
 }
 
 /**

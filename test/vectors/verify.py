@@ -71,6 +71,7 @@ class Record:
     key: str
     context: 'dict[bytes, int]'
     value: 'str | None'
+    expires_at: 'int | None'
     body: bytes
     seal: bytes
 
@@ -91,15 +92,17 @@ class Record:
 
 def read_record(data):
     reader = Reader(data)
-    require(reader.number(1) == 1, 'another version')
+    require(reader.number(1) == 2, 'another version')
     flags = reader.number(1)
+    require(flags <= 2, 'unknown flags')
     author, sequence = reader.bytes(32), reader.number(8)
     stamp = reader.number(6), reader.number(2)
     key = reader.bytes(reader.number(2)).decode()
     context = {reader.bytes(32): reader.number(8) for _ in range(reader.number(2))}
     value = reader.bytes(reader.number(4)).decode()
+    expires_at = reader.number(6) if flags == 2 else None
     body = data[: reader.at]
-    return Record(author, sequence, stamp, key, context, None if flags == 1 else value, body, reader.rest())
+    return Record(author, sequence, stamp, key, context, None if flags == 1 else value, expires_at, body, reader.rest())
 
 
 @dataclass(frozen=True)
@@ -131,10 +134,7 @@ def node_hash(left, right):
 
 
 def verify_record(record):
-    """Returns the statement of the record's commit; None for a record with its own signature."""
-    if len(record.seal) == 64:
-        verify(record.author, record.seal, b'aethel/record/v1\0' + record.body)
-        return None
+    """Returns the statement of the record's commit."""
     seal = Reader(record.seal)
     leaves, index, previous, signature = seal.number(2), seal.number(2), seal.bytes(32), seal.bytes(64)
     require(1 <= leaves <= 512 and index < leaves and index < record.sequence, 'no such place in a commit')
@@ -186,8 +186,7 @@ def read_records(reader):
     """Returns the canonical bytes of each record."""
     count, records = reader.varint(), []
     while len(records) < count:
-        leaves = reader.varint()
-        records += [reader.block()] if leaves == 0 else read_group(reader, leaves)
+        records += read_group(reader, reader.varint())
     return records
 
 
@@ -197,7 +196,7 @@ def read_group(reader, leaves):
     for _ in range(reader.varint() + 1):
         index += reader.varint() + 1
         flags = reader.bytes(1)
-        bodies[index] = b'\1' + flags + author + (first + index).to_bytes(8, 'big') + reader.block()
+        bodies[index] = b'\2' + flags + author + (first + index).to_bytes(8, 'big') + reader.block()
     level = {at: leaf_hash(sha256(b'aethel/id/v1\0' + body).digest()) for at, body in bodies.items()}
     levels, width = [], leaves
     while width > 1:
@@ -351,7 +350,7 @@ def vectors(name):
 
 
 def check_records():
-    for vector in vectors('record-v1.json'):
+    for vector in vectors('record-v2.json'):
         record = read_record(bytes.fromhex(vector['bytes']))
         require(record.id.hex() == vector['id'], 'another id')
         verify_record(record)

@@ -1,7 +1,7 @@
 /**
  * The backup file format: a stream that a node writes while it keeps running (ADR 46).
  *
- *     "aethel/backup/v1\n"
+ *     "aethel/backup/v2\n"
  *     parts     u8 kind, u32 length, body:
  *       1 anew      32-byte paths of keys: earlier records of these keys no longer count
  *       2 records   a list as in a message (record-list.ts)
@@ -16,7 +16,7 @@ import { readRecords, writeRecords } from '../record-list.ts';
 import { readStateNote, type StateNote } from '../state/state-note.ts';
 import type { SignedRecord } from '../state/record.ts';
 
-const BACKUP_MAGIC = Buffer.from('aethel/backup/v1\n', 'latin1');
+const BACKUP_MAGIC = Buffer.from('aethel/backup/v2\n', 'latin1');
 const KIND = { anew: 1, records: 2, end: 3, held: 4 } as const;
 const HEAD_BYTES = 1 + 4;
 const DIGEST_BYTES = 32;

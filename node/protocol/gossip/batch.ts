@@ -1,7 +1,7 @@
 /**
  * Bytes of one gossip message, and of a member's answer to it:
  *
- *     batch             u8 version = 3, u8 whether somebody waits for acknowledgements, if so: 32 who, varint number of
+ *     batch             u8 version = 4, u8 whether somebody waits for acknowledgements, if so: 32 who, varint number of
  *                       the batch; records (record-list.ts)
  *     acknowledgement   varint number, 64 signature (state/acknowledgement.ts) over all records of the batch
  *     relayed ones      32 who waits, varint number, u8 n, n × (32 member, 64 signature); longer than a single one
@@ -17,7 +17,7 @@ import type { SignedRecord } from '../state/record.ts';
 import { SIGNATURE_BYTES } from '../state/signature.ts';
 
 const BYTES_MAX = 1_048_576;
-const VERSION = 3;
+const VERSION = 4;
 
 /** Who waits for acknowledgements of a batch, and the number that identifies the batch in them. */
 export interface Awaited {

@@ -1,14 +1,9 @@
 /** Makes the records that this node writes: dot and context. They are sealed at the end of the step (author-log.ts). */
 import type { NodeId } from '../ids.ts';
-import type { Stamp } from './clock.ts';
 import { contextOf, type Replaced } from './merge.ts';
-import { draftRecord, type Dot, type DraftRecord } from './record.ts';
+import { draftRecord, type Dot, type DraftRecord, type LatticeRecord } from './record.ts';
 
-export interface Fields {
-  readonly key: string;
-  readonly value: string | null;
-  readonly stamp: Stamp;
-}
+export type Fields = Omit<LatticeRecord, 'dot' | 'context'>;
 
 export class Author {
   readonly #self: NodeId;
@@ -29,7 +24,7 @@ export class Author {
   }
 
   /** Drafts a record with the given context, to write an existing fact again. */
-  rewrite({ key, value, stamp }: Fields, claimed: readonly Dot[], sequence: number): DraftRecord {
+  rewrite({ key, value, expiresAt, stamp }: Fields, claimed: readonly Dot[], sequence: number): DraftRecord {
     const self = this.#self;
     // A context that claims more of our own writes than there are is capped.
     const context = claimed
@@ -37,6 +32,6 @@ export class Author {
         dot.author === self && dot.sequence >= sequence ? { author: self, sequence: sequence - 1 } : dot,
       )
       .filter((dot) => dot.sequence > 0);
-    return draftRecord({ key, value, stamp, context, dot: { author: self, sequence } });
+    return draftRecord({ key, value, expiresAt, stamp, context, dot: { author: self, sequence } });
   }
 }

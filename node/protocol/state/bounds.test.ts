@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { nodeIdOf } from '../ids.ts';
 import { toEnd } from '../pieces.ts';
+import { keptForm } from './kept-record.ts';
 import type { Stamp } from './clock.ts';
 import { Graves } from './graves.ts';
 import { decodeKnowledge, encodeKnowledge } from './knowledge.ts';
@@ -41,7 +42,10 @@ describe('an author that signs many records under one dot', () => {
   it('accuses nobody again at a start', () => {
     const replica = replicaOf(ada);
     for (const key of ['a', 'b']) replica.merge(testRecord({ author: bob, key, sequence: 7 }), 1_000);
-    const stored = (replica.takeChanges()?.put ?? []).map(({ slot, record: { bytes } }) => ({ slot, bytes }));
+    const stored = (replica.takeChanges()?.put ?? []).map(({ slot, record }) => ({
+      slot,
+      bytes: keptForm(record),
+    }));
     const loaded = replicaOf(ada);
     toEnd(loaded.loading(null, stored, null, 0));
     expect(loaded.recordCount()).toBe(2);
@@ -86,11 +90,11 @@ describe('a key that a liar crowds', () => {
     expect(other.root()).toBe(one.root());
   });
 
-  it('keeps that limit of a reserved key that was crowded under the previous version', () => {
+  it('keeps that limit of a reserved key when it loads a store', () => {
     const key = `${partOf(bob.id)}x`;
     const stored = Array.from({ length: SIBLINGS_FULL }, (_, n) => ({
       slot: n + 1,
-      bytes: testRecord({ author: bob, key, sequence: n + 1 }).bytes,
+      bytes: keptForm(testRecord({ author: bob, key, sequence: n + 1 })),
     }));
     const replica = replicaOf(ada);
     toEnd(replica.loading(null, stored, null, 0));
@@ -143,7 +147,7 @@ describe('tombstones', () => {
         n,
         testRecord({ author: bob, key: `k${n}`, value: null, sequence: n, context: inventedContext() }),
       );
-    expect(graves.forget()).toEqual([1]);
+    expect(graves.forget()).toEqual([1, 2]);
   });
 
   it('are forgotten a few at a time, oldest first, except one that was collected again meanwhile', () => {
@@ -294,7 +298,10 @@ describe('a node that saw thousands of invented authors', () => {
     );
     const knowledge = encodeKnowledge({ ...replica.remembered(replica.vector), members: [] });
     expect(knowledge.length).toBeLessThan(200);
-    const stored = (replica.takeChanges()?.put ?? []).map(({ slot, record: { bytes } }) => ({ slot, bytes }));
+    const stored = (replica.takeChanges()?.put ?? []).map(({ slot, record }) => ({
+      slot,
+      bytes: keptForm(record),
+    }));
     const loaded = replicaOf(ada);
     toEnd(loaded.loading(null, stored, decodeKnowledge(knowledge), 0));
     expect(loaded.vector.equals(replica.vector)).toBe(true);

@@ -26,7 +26,7 @@ describe('a commit', () => {
   });
 
   it('names the one before it', () => {
-    const previous = commits.map(([first]) => first && sealOf(first)?.previous);
+    const previous = commits.map(([first]) => first && sealOf(first).previous);
     const heads = commits.map(([first]) => first && hashOfStatement(signedOf(first).message));
     expect(previous.map(hexOf)).toEqual([new Uint8Array(32), ...heads.slice(0, 2)].map(hexOf));
   });

@@ -158,9 +158,8 @@ export function readStatement(statement: Uint8Array): {
   };
 }
 
-/** How many records share this signature: 1 if the message is a single record, not a commit. */
+/** How many records share this signature. */
 export function sharedBy({ message }: { readonly message: Uint8Array }): number {
-  if (!isStatement(message)) return 1;
   return (message[LEAVES_AT] ?? 0) * 256 + (message[LEAVES_AT + 1] ?? 0);
 }
 

@@ -29,24 +29,19 @@ export function storyOfNote({ peerId, log }: StateNote): Story | null {
 
 export function storyOfRecord(record: VerifiedRecord): Story {
   const { author, sequence } = record.dot;
-  const { index, leaves, previous } = sealOf(record) ?? { index: 0, leaves: 1, previous: null };
+  const { index, leaves, previous } = sealOf(record);
   const first = sequence - index;
   const commit = hashOfStatement(signedOf(record).message);
   return { author, first, last: first + leaves - 1, commit, previous };
 }
 
 /**
- * What proves that an author signed a record under its dot, in hex: the commit's statement and signature, 187 bytes. A
- * record with a signature of its own is its own proof; for a large one, only the id is returned.
+ * What proves that an author signed a record under its dot, in hex: the commit's statement and signature, 187 bytes.
  */
 export function evidenceOf(record: SignedRecord): string {
   const { message, signature } = signedOf(record);
-  if (isStatement(message)) return Buffer.concat([message, signature]).toString('hex');
-  return record.bytes.length > WHOLE_BYTES_MAX ? record.id : Buffer.from(record.bytes).toString('hex');
+  return Buffer.concat([message, signature]).toString('hex');
 }
-
-/** Larger records are reported by id only. */
-const WHOLE_BYTES_MAX = 1_024;
 
 /**
  * @param bytes a commit's statement, followed by its signature

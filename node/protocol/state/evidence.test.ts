@@ -1,4 +1,5 @@
 import { toEnd } from '../pieces.ts';
+import { keptForm } from './kept-record.ts';
 import type { StoredRecord } from './write.ts';
 import { trustStored } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
@@ -159,5 +160,5 @@ function collected(replica: Replica): Replica {
 
 function storedBy(replica: Replica): readonly { readonly slot: number; readonly bytes: Uint8Array }[] {
   const put: readonly StoredRecord[] = replica.takeChanges()?.put ?? [];
-  return put.map(({ slot, record }) => ({ slot, bytes: record.bytes }));
+  return put.map(({ slot, record }) => ({ slot, bytes: keptForm(record) }));
 }

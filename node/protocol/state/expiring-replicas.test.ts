@@ -1,6 +1,5 @@
 /** The tombstone of an expiry has a dot like any write, although it replaces only one record (ADR 59). */
 import { TEST_SALT, testIdentity } from '../../../test/support/records.ts';
-import { withExpiry, withoutExpiry } from './expiry.ts';
 import { trustStored, type SignedRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 
@@ -11,10 +10,10 @@ it('revives no overwritten value through a write that knows only the tombstone',
   const [a, b, c, d] = [replicaOf(1), replicaOf(2), replicaOf(3), replicaOf(4)];
   send(put(d, '"old"', 1_000), [b], 1_000);
   const overwriting = put(b, '"new"', 2_000);
-  const brief = put(a, withExpiry('"brief"', 3_500), 3_000);
+  const brief = put(a, '"brief"', 3_000, 3_500);
   send(brief, [b, c], 3_000);
   send(expire(b, brief, 4_000), [c], 4_000);
-  const last = put(c, withExpiry('"last"', 5_500), 5_000);
+  const last = put(c, '"last"', 5_000, 5_500);
   send(last, [b, d], 5_000);
   send(overwriting, [d], 5_000);
   send(expire(c, last, 6_000), [b, d], 6_000);
@@ -28,7 +27,7 @@ it.each([
   const [a, b] = [replicaOf(1), replicaOf(2)];
   const [ahead, right] = [2 * HOUR_MS, HOUR_MS];
   const kept = put(isOwn ? b : a, '"keep"', ahead);
-  const brief = put(replicaOf(3), withExpiry('"brief"', ahead + 2), ahead + 1);
+  const brief = put(replicaOf(3), '"brief"', ahead + 1, ahead + 2);
   send(brief, [a, b], ahead + 1);
   send(kept, [a, b], ahead + 1);
   expire(b, brief, ahead + 2);
@@ -44,8 +43,8 @@ it.each([
   expect([a, b].map((replica) => valuesOf(replica)[0])).toEqual(['"keep"', '"keep"']);
 });
 
-function put(replica: Replica, value: string, wallMs: number): SignedRecord {
-  const result = replica.write([{ key: KEY, value }], null, wallMs);
+function put(replica: Replica, value: string, wallMs: number, expiresAt?: number): SignedRecord {
+  const result = replica.write([{ key: KEY, value, expiresAt }], null, wallMs);
   replica.seal();
   if (!result.ok || result.records[0] === undefined) throw new Error('refused');
   return result.records[0];
@@ -63,7 +62,7 @@ function send(record: SignedRecord, replicas: readonly Replica[], wallMs: number
 }
 
 function valuesOf(replica: Replica): readonly (string | null)[] {
-  return replica.live(KEY).map(({ value }) => withoutExpiry(value));
+  return replica.live(KEY).map(({ value }) => value);
 }
 
 function replicaOf(number: number): Replica {

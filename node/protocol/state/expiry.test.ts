@@ -1,36 +1,29 @@
 import fc from 'fast-check';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
+import { ByteReader, ByteWriter } from '../codec.ts';
 import type { RecordId } from '../ids.ts';
+import { readRecords, writeRecords } from '../record-list.ts';
 import { compareStamps } from './clock.ts';
 import { Deadlines } from './deadlines.ts';
-import { expiryOf, expiryStampAfter, withExpiry, withoutExpiry } from './expiry.ts';
+import { expiryStampAfter } from './expiry.ts';
 import { KeptRecord, keptForm } from './kept-record.ts';
 
 const author = testIdentity(1);
 
-it('has the form that PROTOCOL.md gives', () => {
-  const bits = withExpiry('1', 0x01_9b_00_00_00_ff).slice(1).replaceAll(' ', '0').replaceAll('\t', '1');
-  expect(BigInt(`0b${bits}`).toString(16)).toBe('45019b000000ff');
-  expect(bits).toHaveLength(56);
-});
-
-it('keeps any value and any time, also in the stored form', () => {
+it('keeps any value and any time in a message and in the stored form', () => {
+  const time = fc.option(fc.integer({ min: 0, max: 2 ** 48 - 1 }), { nil: undefined });
   fc.assert(
-    fc.property(fc.json(), fc.integer({ min: 0, max: 2 ** 48 - 1 }), (json, atMs) => {
-      const value = withExpiry(json, atMs);
-      expect([withoutExpiry(value), expiryOf(value), expiryOf(json)]).toEqual([json, atMs, null]);
-      expect(new KeptRecord(keptForm(testRecord({ author, value }))).expiresAt).toBe(atMs);
+    fc.property(fc.json(), time, (value, expiresAt) => {
+      const record = testRecord({ author, value, expiresAt });
+      const message = new ByteWriter(2 ** 20);
+      writeRecords(message, [record]);
+      expect(readRecords(new ByteReader(message.finish()), 2 ** 20)).toMatchObject([
+        { value, expiresAt, id: record.id },
+      ]);
+      expect(new KeptRecord(keptForm(record)).expiresAt).toBe(expiresAt);
     }),
   );
 });
-
-it.each(['1 ', `1${' '.repeat(56)}`, `${withExpiry('1', 5)} `, withExpiry('1', 5).slice(0, -1)])(
-  'takes other blanks for no time: %j',
-  (value) => {
-    expect([expiryOf(value), withoutExpiry(value)]).toEqual([null, value]);
-    expect(new KeptRecord(keptForm(testRecord({ author, value }))).expiresAt).toBeNull();
-  },
-);
 
 it.each([0, 65_534, 65_535])('stamps the tombstone above a record with the counter %d', (counter) => {
   const stamp = { wallMs: 7, counter };

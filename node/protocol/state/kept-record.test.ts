@@ -6,7 +6,7 @@ import { testIdentity, testRecord } from '../../../test/support/records.ts';
 const [ada, bob] = [testIdentity(1), testIdentity(2)];
 
 describe('kept record', () => {
-  it('reads back as the same record, with or without digests in front', () => {
+  it('reads back as the same record', () => {
     const context = [ada, bob]
       .map(({ id }, at) => ({ author: id, sequence: 2 ** (40 * at + 1) }))
       .sort((a, b) => (a.author < b.author ? -1 : 1));
@@ -22,21 +22,17 @@ describe('kept record', () => {
       }),
     ];
     for (const record of records) {
-      for (const form of [record.bytes, keptForm(record)]) {
-        const kept = new KeptRecord(form);
-        const { dot, stamp, id, isTombstone } = kept;
-        expect({ dot, stamp, id, isTombstone }).toEqual({
-          dot: record.dot,
-          stamp: record.stamp,
-          id: record.id,
-          isTombstone: record.value === null,
-        });
-        expect(new Uint8Array(kept.bytes.subarray(kept.from))).toEqual(record.bytes);
-        expect(kept.digests.toString('hex', kept.digestsAt, kept.digestsAt + 2 * DIGEST_BYTES)).toBe(
-          pathOf(record.key) + record.id,
-        );
-        expect(decodeRecord(canonicalOf(form))).toEqual(decodeRecord(record.bytes));
-      }
+      const form = keptForm(record);
+      const kept = new KeptRecord(form);
+      const { dot, stamp, id, isTombstone } = kept;
+      expect({ dot, stamp, id, isTombstone }).toEqual({
+        dot: record.dot,
+        stamp: record.stamp,
+        id: record.id,
+        isTombstone: record.value === null,
+      });
+      expect(kept.bytes.toString('hex', 0, 2 * DIGEST_BYTES)).toBe(pathOf(record.key) + record.id);
+      expect(decodeRecord(canonicalOf(form))).toEqual(decodeRecord(record.bytes));
     }
   });
 });

@@ -2,8 +2,7 @@
  * A record as the store keeps it: with the path of its key and its id in front, so that startup need not rehash a
  * million records.
  *
- *     0x02, path (32), id (32), canonical bytes
- *     canonical bytes          the form of older versions; it begins with 0x01
+ *     path (32), id (32), canonical bytes
  *
  * A collected tombstone (graves.ts) has 3 in place of the flags.
  *
@@ -13,33 +12,39 @@
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES, type NodeId, type RecordId } from '../ids.ts';
 import type { Stamp } from './clock.ts';
-import { expiryIn } from './expiry.ts';
 import { areEqual } from './memory/hash-words.ts';
 import { writePath } from './merkle.ts';
-import { bodyBytesOf, decodeRecord, idOf, type Dot, type SignedRecord } from './record.ts';
+import {
+  bodyBytesOf,
+  decodeRecord,
+  EXPIRES,
+  EXPIRY_BYTES,
+  FLAGS_AT,
+  idOf,
+  TOMBSTONE,
+  type Dot,
+  type SignedRecord,
+} from './record.ts';
 import { isReserved } from './reserved.ts';
 
-const FLAGS_AT = 1;
-const TOMBSTONE = 1;
 const BURIED = 3;
 const DOT_AT = 2;
 const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
 const WALL_AT = DOT_AT + DOT_BYTES;
 const KEY_AT = WALL_AT + 6 + 2 + 2;
 
-export const KEPT = 2;
 export const DIGEST_BYTES = 32;
-/** Where the path is; the id follows it. */
-export const DIGESTS_AT = 1;
+export const PATH_AT = 0;
+export const ID_AT = PATH_AT + DIGEST_BYTES;
 /** Where the canonical bytes begin. */
-export const RECORD_AT = DIGESTS_AT + 2 * DIGEST_BYTES;
+export const RECORD_AT = ID_AT + DIGEST_BYTES;
 
 export function keptForm(record: Pick<SignedRecord, 'key' | 'id' | 'bytes' | 'kept'>): Uint8Array {
   if (record.kept !== undefined) return record.kept;
   const { key, id, bytes } = record;
   const kept = Buffer.allocUnsafe(RECORD_AT + bytes.length);
-  kept[0] = KEPT;
-  writeDigests(key, id, kept, DIGESTS_AT);
+  writePath(key, kept, PATH_AT);
+  kept.write(id, ID_AT, 'hex');
   kept.set(bytes, RECORD_AT);
   return kept;
 }
@@ -50,9 +55,9 @@ export function keptFormOf(canonical: Buffer): Uint8Array {
   return keptForm({ key: keyIn(canonical), id, bytes: canonical });
 }
 
-/** The canonical bytes in a stored form of either version. */
+/** The canonical bytes in a stored form. */
 export function canonicalOf(kept: Uint8Array): Uint8Array {
-  return kept[0] === KEPT ? kept.subarray(RECORD_AT) : kept;
+  return kept.subarray(RECORD_AT);
 }
 
 /** A collected tombstone as it is stored. */
@@ -68,74 +73,51 @@ export function isBuried(canonical: Uint8Array): boolean {
   return canonical[FLAGS_AT] === BURIED;
 }
 
-/** Reads a stored form of either version in place. The bytes may not change meanwhile. */
+/** Reads a stored form in place. The bytes may not change meanwhile. */
 export class KeptRecord {
   readonly bytes: Buffer;
-  /** where the canonical form begins; it runs to the end of `bytes` */
-  readonly from: number;
-  /** has the path of the key at `digestsAt`, and the id after it */
-  readonly digests: Buffer;
-  readonly digestsAt: number;
   readonly dot: Dot;
   readonly stamp: Stamp;
 
   constructor(kept: Uint8Array) {
     const bytes = bufferOf(kept);
-    const hasDigests = bytes[0] === KEPT;
     this.bytes = bytes;
-    this.from = hasDigests ? RECORD_AT : 0;
-    this.dot = readDot(bytes, this.from + DOT_AT);
-    const wallAt = this.from + WALL_AT;
+    this.dot = readDot(bytes, RECORD_AT + DOT_AT);
+    const wallAt = RECORD_AT + WALL_AT;
     this.stamp = { wallMs: bytes.readUIntBE(wallAt, 6), counter: bytes.readUInt16BE(wallAt + 6) };
-    this.digests = hasDigests ? bytes : this.#digested();
-    this.digestsAt = hasDigests ? DIGESTS_AT : 0;
   }
 
   get isTombstone(): boolean {
-    return this.bytes[this.from + FLAGS_AT] === TOMBSTONE;
+    return this.bytes[RECORD_AT + FLAGS_AT] === TOMBSTONE;
   }
 
   /** The tombstone, if it was collected; null for a live record. */
   get buried(): SignedRecord | null {
-    if (this.bytes[this.from + FLAGS_AT] !== BURIED) return null;
-    const bytes = new Uint8Array(this.bytes.subarray(this.from));
+    if (this.bytes[RECORD_AT + FLAGS_AT] !== BURIED) return null;
+    const bytes = new Uint8Array(this.bytes.subarray(RECORD_AT));
     bytes[FLAGS_AT] = TOMBSTONE;
     return decodeRecord(bytes);
   }
 
-  /** See `expiryOf`. */
-  get expiresAt(): number | null {
-    return expiryIn(this.bytes, this.from + bodyBytesOf(this.bytes, this.from));
+  get expiresAt(): number | undefined {
+    if (this.bytes[RECORD_AT + FLAGS_AT] !== EXPIRES) return undefined;
+    return this.bytes.readUIntBE(RECORD_AT + bodyBytesOf(this.bytes, RECORD_AT) - EXPIRY_BYTES, EXPIRY_BYTES);
   }
 
   get key(): string {
-    return keyIn(this.bytes.subarray(this.from));
+    return keyIn(this.bytes.subarray(RECORD_AT));
   }
 
   /** The key if it is reserved; null for ordinary keys, which startup need not read. */
   get reservedKey(): string | null {
-    if (this.bytes[this.from + KEY_AT] !== 0) return null;
+    if (this.bytes[RECORD_AT + KEY_AT] !== 0) return null;
     const { key } = this;
     return isReserved(key) ? key : null;
   }
 
   get id(): RecordId {
-    const at = this.digestsAt + DIGEST_BYTES;
-    return this.digests.toString('hex', at, at + DIGEST_BYTES) as RecordId;
+    return this.bytes.toString('hex', ID_AT, RECORD_AT) as RecordId;
   }
-
-  /** Path and id, which older versions did not store. */
-  #digested(): Buffer {
-    const bytes = this.bytes;
-    const digests = Buffer.allocUnsafe(2 * DIGEST_BYTES);
-    writeDigests(keyIn(bytes), idOf(bytes, bodyBytesOf(bytes)), digests, 0);
-    return digests;
-  }
-}
-
-function writeDigests(key: string, id: RecordId, target: Buffer, at: number): void {
-  writePath(key, target, at);
-  target.write(id, at + DIGEST_BYTES, 'hex');
 }
 
 /** Most records have the same author as the previous record. */

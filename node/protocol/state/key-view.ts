@@ -1,6 +1,6 @@
 /** What readers and writers see of a key: its winner, the siblings that lost, and a version. */
 import { hash } from 'node:crypto';
-import { isExpiry, withoutExpiry } from './expiry.ts';
+import { isExpiry } from './expiry.ts';
 import { recalled } from './former-record.ts';
 import { REPLACED_CHARS_MAX } from './knobs.ts';
 import type { SignedRecord } from './record.ts';
@@ -49,7 +49,7 @@ export function hasValue([winner]: readonly SignedRecord[]): boolean {
 }
 
 export function standingOf({ id, dot, stamp, value }: SignedRecord): Standing {
-  return { version: id, author: dot.author, timestamp: stamp.wallMs, value: withoutExpiry(value) };
+  return { version: id, author: dot.author, timestamp: stamp.wallMs, value };
 }
 
 const NO_STANDING: readonly Standing[] = [];

@@ -6,11 +6,11 @@
 import type { Pieces } from '../pieces.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import { Deadlines } from './deadlines.ts';
-import { expiryOf, isExpiry } from './expiry.ts';
+import { isExpiry } from './expiry.ts';
 import { withoutBody } from './former-record.ts';
 import { Graves } from './graves.ts';
 import { surplusOf } from './incidents.ts';
-import { buried, DIGEST_BYTES, DIGESTS_AT, KeptRecord } from './kept-record.ts';
+import { buried, ID_AT, KeptRecord, PATH_AT } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
 import { LOADED_PIECE_RECORDS } from './knobs.ts';
 import type { Bodies } from './memory/bodies.ts';
@@ -22,7 +22,7 @@ import { TrieLoad } from './memory/trie-load.ts';
 import { covers, hidesValue, isCovered, SIBLINGS_MAX } from './merge.ts';
 import type { TrieView } from './merkle.ts';
 import { PendingChanges, type RecordChanges } from './pending-changes.ts';
-import { ID_AT, type ReceivedRecord } from './received-record.ts';
+import type { ReceivedRecord } from './received-record.ts';
 import type { DraftRecord, SignedRecord } from './record.ts';
 import { isReserved, ReservedKeys } from './reserved.ts';
 import { Sketch, type SketchOptions, type SketchView } from './sketch/sketch.ts';
@@ -144,7 +144,7 @@ export class LiveRecords {
 
   /** Whether this record is certainly the first of its key here. Always false unless it came in a message. */
   isFirst(record: SignedRecord): record is ReceivedRecord {
-    return record.kept !== undefined && this.#store.lacks(record.kept, DIGESTS_AT);
+    return record.kept !== undefined && this.#store.lacks(record.kept, PATH_AT);
   }
 
   /** Like `add`, for a record that passed `isFirst`: nothing is looked up, nothing is hashed. */
@@ -157,9 +157,9 @@ export class LiveRecords {
     this.#dropGraves(record);
     this.#sketch.addShort(short);
     this.#store.putFirst(slot, record, short);
-    this.#trie.setIn(kept, DIGESTS_AT);
+    this.#trie.setIn(kept, PATH_AT);
     if (value === null) this.#tombstones.add(slot, record);
-    else this.#noteDeadline(record, expiryOf(value));
+    else this.#noteDeadline(record);
     this.#count(isReserved(key) ? key : null, false, value !== null);
     this.#changes.put({ slot, record });
   }
@@ -307,10 +307,10 @@ export class LiveRecords {
   #load(slot: number, kept: KeptRecord, trie: TrieLoad): void {
     this.#lastSlot = Math.max(this.#lastSlot, slot);
     if (kept.isTombstone) this.#tombstones.add(slot, kept);
-    else this.#noteDeadline(kept, kept.expiresAt);
+    else this.#noteDeadline(kept);
     this.#count(kept.reservedKey, false, !kept.isTombstone);
-    trie.add(kept.digests, kept.digestsAt);
-    const short = this.#sketch.shortIn(kept.digests, kept.digestsAt + DIGEST_BYTES);
+    trie.add(kept.bytes, PATH_AT);
+    const short = this.#sketch.shortIn(kept.bytes, ID_AT);
     // seam: load-symbols
     this.#sketch.addShort(short);
     this.#store.load(slot, kept, short);
@@ -334,7 +334,7 @@ export class LiveRecords {
     else this.#forgetSlot(only.id, this.#store.replace(only, stored));
     if (draft !== null) this.#store.markDraft(draft);
     if (record.value === null) this.#tombstones.add(slot, record);
-    else this.#noteDeadline(record, expiryOf(record.value));
+    else this.#noteDeadline(record);
     // seam: remove-replaced
     if (only === undefined) for (const gone of removed) this.#forget(gone.id);
     this.#dropGraves(record);
@@ -369,8 +369,9 @@ export class LiveRecords {
    * Reserved keys never expire: only their owner may write the tombstone. No record expires before its stamp, so the
    * stamp of the tombstone is never ahead.
    */
-  #noteDeadline(record: Pick<SignedRecord, 'id' | 'key' | 'dot' | 'stamp'>, expiresAt: number | null): void {
-    if (expiresAt === null) return;
+  #noteDeadline(record: Pick<SignedRecord, 'id' | 'key' | 'dot' | 'stamp' | 'expiresAt'>): void {
+    const { expiresAt } = record;
+    if (expiresAt === undefined) return;
     const { id, key, dot, stamp } = record;
     if (isReserved(key)) return;
     const deadlines = dot.author === this.#self ? this.deadlines.own : this.deadlines.others;

@@ -1,5 +1,4 @@
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
-import { withExpiry } from './expiry.ts';
 import { DEADLINE_BYTES, REPLACING_SHARE, RESERVED_SHARE } from './knobs.ts';
 import type { QuotaOptions } from './quotas.ts';
 import { trustStored } from './record.ts';
@@ -29,12 +28,12 @@ describe('a full replica', () => {
   });
 
   it.each([
-    ['longer values', (round: number) => JSON.stringify('x'.repeat(50 * round))],
-    ['deadlines', () => withExpiry('1', 9_000)],
-  ])('does not outgrow its limit through overwrites with %s', (_what, valueIn) => {
+    ['longer values', (round: number) => ({ value: JSON.stringify('x'.repeat(50 * round)) })],
+    ['deadlines', () => ({ value: '1', expiresAt: 9_000 })],
+  ])('does not outgrow its limit through overwrites with %s', (_what, fieldsIn) => {
     const { full, member, keys } = filled(JSON.stringify('x'.repeat(100)));
     for (let round = 1; round <= 8; round += 1)
-      for (const key of keys) pass(member, full, [{ key, value: valueIn(round) }]);
+      for (const key of keys) pass(member, full, [{ key, ...fieldsIn(round) }]);
     // Equal sizes may always be overwritten, although such a record then shares no seal.
     expect(member.quotas.memory.bytes).toBeLessThan((1.05 + REPLACING_SHARE) * BYTES_MAX);
     expect(full.root()).toBe(member.root());
@@ -92,13 +91,13 @@ describe.each([
 it('counts the deadlines of values that expire', () => {
   const [plain, expiring] = [replicaOf(ada), replicaOf(ada)];
   plain.write([{ key: 'k', value: '1' }], null, 1_000);
-  expiring.write([{ key: 'k', value: withExpiry('1', 9_000) }], null, 1_000);
+  expiring.write([{ key: 'k', value: '1', expiresAt: 9_000 }], null, 1_000);
   expect(expiring.quotas.memory.bytes - plain.quotas.memory.bytes).toBeGreaterThanOrEqual(DEADLINE_BYTES);
 });
 
 it('keeps no more for the deadline of a long key than it counts', () => {
   const replica = replicaOf(ada);
-  replica.write([{ key: 'k'.repeat(500), value: withExpiry('1', 9_000) }], null, 1_000);
+  replica.write([{ key: 'k'.repeat(500), value: '1', expiresAt: 9_000 }], null, 1_000);
   const deadline = replica.deadlines.own.takeDue(9_000);
   expect(deadline).not.toBeNull();
   expect(Object.values(deadline ?? {}).join('').length).toBeLessThan(DEADLINE_BYTES);

@@ -1,9 +1,7 @@
 /** Checks whether records fit in memory and in the store. Each has a limit of its own (`room.ts`). */
-import { expiryOf } from './expiry.ts';
 import { unsealedBytes } from './former-record.ts';
 import { DEADLINE_BYTES } from './knobs.ts';
 import type { LiveRecords } from './live-records.ts';
-import { isWhole } from './memory/bodies.ts';
 import { Room, type LiveOf } from './room.ts';
 import type { SignedRecord } from './record.ts';
 import type { Use } from './write.ts';
@@ -44,7 +42,8 @@ export class Quotas {
     this.#disk = disk;
     this.#records = records;
     this.#deadlines = deadlines;
-    const memoryCost = (record: SignedRecord): number => records.costOf(record) + this.#deadlineBytes(record);
+    const memoryCost = (record: SignedRecord): number =>
+      records.costOf(record) + (record.expiresAt === undefined ? 0 : DEADLINE_BYTES);
     this.#memory = new Room(bytesMax, memoryCost, () => records.reservedBytes);
     this.#store = new Room(storeBytesMax, unsealedBytes, () => records.reservedBytes);
   }
@@ -82,13 +81,5 @@ export class Quotas {
       this.#store.isRoomy(this.store.bytes, store) &&
       (this.#disk?.isRoomy() ?? true)
     );
-  }
-
-  #deadlineBytes(record: SignedRecord): number {
-    const { own, others } = this.#deadlines;
-    const expires = isWhole(record)
-      ? expiryOf(record.value) !== null
-      : own.has(record.id) || others.has(record.id);
-    return expires ? DEADLINE_BYTES : 0;
   }
 }

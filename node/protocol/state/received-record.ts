@@ -3,7 +3,7 @@
  * front (kept-record.ts). So both are hashed once, and nobody copies the record again before it is stored.
  */
 import { CodecError, type ByteReader } from '../codec.ts';
-import { DIGEST_BYTES, DIGESTS_AT, KEPT, RECORD_AT } from './kept-record.ts';
+import { DIGEST_BYTES, ID_AT, PATH_AT, RECORD_AT } from './kept-record.ts';
 import { writePath } from './merkle.ts';
 import {
   AUTHOR_AT,
@@ -16,8 +16,6 @@ import {
   type SignedRecord,
 } from './record.ts';
 
-/** Where the id is in the stored form. */
-export const ID_AT = DIGESTS_AT + DIGEST_BYTES;
 /** Larger records have memory of their own, so that one that is kept does not keep a shared buffer alive. */
 const SHARED_BYTES_MAX = 1_024;
 
@@ -44,11 +42,9 @@ export function receiveRecord(reader: ByteReader, received: Received, bytesMax: 
   if (length > bytesMax) throw new CodecError(`block of ${length} bytes, at most ${bytesMax}`);
   if (length > reader.remaining) throw new CodecError(`${length} bytes wanted, ${reader.remaining} left`);
   const { author, dot, flags, sealBytes, signed } = received;
-  if (flags > 1) throw new CodecError(`record flags ${flags}`);
   const bodyBytes = STAMP_AT + length;
   const bytes = RECORD_AT + bodyBytes + sealBytes;
   const kept = bytes > SHARED_BYTES_MAX ? Buffer.allocUnsafeSlow(bytes) : Buffer.allocUnsafe(bytes);
-  kept[0] = KEPT;
   kept[RECORD_AT] = RECORD_VERSION;
   kept[RECORD_AT + 1] = flags;
   kept.set(author, RECORD_AT + AUTHOR_AT);
@@ -57,13 +53,14 @@ export function receiveRecord(reader: ByteReader, received: Received, bytesMax: 
   reader.copyAhead(length, kept, RECORD_AT + STAMP_AT);
 
   const left = reader.remaining - length;
-  const { key, value, context, stamp } = readFrom(reader, dot, flags);
+  const { key, value, expiresAt, context, stamp } = readFrom(reader, dot, flags);
   if (reader.remaining !== left) throw new CodecError(`record that does not fill its ${length} bytes`);
-  writePath(key, kept, DIGESTS_AT);
+  writePath(key, kept, PATH_AT);
   writeId(kept, RECORD_AT, bodyBytes, kept, ID_AT);
   return {
     key,
     value,
+    expiresAt,
     dot,
     context,
     stamp,
@@ -82,6 +79,6 @@ export function isShared({ kept }: SignedRecord): boolean {
 /** The same record in memory of its own. */
 export function unshared(record: SignedRecord): SignedRecord {
   if (!isShared(record)) return record;
-  const { key, value, dot, context, stamp, id, bytes } = record;
-  return { key, value, dot, context, stamp, id, bytes: new Uint8Array(bytes) };
+  const { key, value, expiresAt, dot, context, stamp, id, bytes } = record;
+  return { key, value, expiresAt, dot, context, stamp, id, bytes: new Uint8Array(bytes) };
 }

@@ -3,7 +3,9 @@ import fc from 'fast-check';
 import { CODE_POINT } from '../../../test/support/code-point.ts';
 import { CodecError } from '../codec.ts';
 import {
+  bodyBytesOf,
   decodeRecord,
+  draftRecord,
   RECORD_LIMITS,
   signRecord,
   verifyRecord,
@@ -15,7 +17,7 @@ import { volume } from '../../../test/support/volume.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 const sign = (bytes: Uint8Array): Uint8Array => ada.sign(bytes);
-const VECTORS = new URL('../../../test/vectors/record-v1.json', import.meta.url);
+const VECTORS = new URL('../../../test/vectors/record-v2.json', import.meta.url);
 
 describe('record', () => {
   it('is read back as it was signed, and verifies', () => {
@@ -25,8 +27,8 @@ describe('record', () => {
         const read = decodeRecord(signed.bytes);
         expect(read).toEqual(signed);
         expect(verifyRecord(read)).toBe(read);
-        const { key, value, dot, context, stamp } = read;
-        expect(signRecord({ key, value, dot, context, stamp }, sign).bytes).toEqual(signed.bytes);
+        const { key, value, expiresAt, dot, context, stamp } = read;
+        expect(signRecord({ key, value, expiresAt, dot, context, stamp }, sign).bytes).toEqual(signed.bytes);
       }),
       { numRuns: volume(25, 100) },
     );
@@ -34,7 +36,7 @@ describe('record', () => {
 
   it('keeps to the published vectors', () => {
     const vectors = goldenVectors();
-    // A new version of the format: UPDATE_VECTORS=1, and the old file stays.
+    // A new version of the format: UPDATE_VECTORS=1.
     if (process.env['UPDATE_VECTORS'] === '1')
       writeFileSync(VECTORS, `${JSON.stringify(vectors, null, 2)}\n`);
     expect(vectors).toEqual(JSON.parse(readFileSync(VECTORS, 'utf8')));
@@ -67,9 +69,9 @@ describe('record', () => {
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 400 }), mangled), (input) => {
         const record = decodeOrRefuse(input);
         if (record === null) return;
-        const { key, value, dot, context, stamp } = record;
-        const again = signRecord({ key, value, dot, context, stamp }, () => record.bytes.slice(-64));
-        expect(Buffer.compare(again.bytes, input)).toBe(0);
+        const { key, value, expiresAt, dot, context, stamp } = record;
+        const again = draftRecord({ key, value, expiresAt, dot, context, stamp });
+        expect(Buffer.compare(again.bytes, input.subarray(0, bodyBytesOf(input)))).toBe(0);
         expect(again.id).toBe(record.id);
       }),
       { numRuns: 1000 },
@@ -99,6 +101,8 @@ describe('record', () => {
     ['a value that is no JSON', { value: '{a:1}' }],
     ['an empty value', { value: '' }],
     ['a value above the limit', { value: `"${'x'.repeat(65_536)}"` }],
+    ['a tombstone that expires', { value: null, expiresAt: 1 }],
+    ['an expiry time beyond 48 bits', { expiresAt: 2 ** 48 }],
     ['sequence 0', { dot: { author: ada.id, sequence: 0 } }],
     ['an unsorted context', { context: dots.toReversed(), dot: { author: ada.id, sequence: 9 } }],
     [
@@ -129,6 +133,13 @@ describe('record', () => {
     }
   });
 
+  it.each([
+    ['version 1', 0, 1],
+    ['flags 3', 1, 3],
+  ])('refuses %s', (what, at, byte) => {
+    expect(() => decodeRecord(contextRecord().bytes.with(at, byte))).toThrow(`record ${what}`);
+  });
+
   it('refuses a tombstone that carries a value', () => {
     const bytes = testRecord({ author: ada, value: '1' }).bytes.slice();
     bytes[1] = 1;
@@ -145,10 +156,17 @@ function decodeOrRefuse(bytes: Uint8Array): ReturnType<typeof decodeRecord> | nu
   }
 }
 
-/** A record that replaces writes of two others. */
+/** A record that expires, and replaces writes of two others. */
 function contextRecord(): ReturnType<typeof signRecord> {
   const context = [bob.id, eve.id].sort().map((author, i) => ({ author, sequence: 2 ** 40 + i }));
-  return testRecord({ author: ada, key: 'naïve/\0key', value: '{"a":[1,"é"]}', sequence: 300, context });
+  return testRecord({
+    author: ada,
+    key: 'naïve/\0key',
+    value: '{"a":[1,"é"]}',
+    expiresAt: 1_800_000_000_000,
+    sequence: 300,
+    context,
+  });
 }
 
 function goldenVectors(): readonly {
@@ -168,7 +186,7 @@ function goldenVectors(): readonly {
       context: [{ author: ada.id, sequence: 1 }],
       stamp: { wallMs: 1_700_000_000_000, counter: 65_535 },
     }),
-    'a context of two': contextRecord(),
+    'a context of two, and an expiry time': contextRecord(),
   };
   const seeds = new Map([ada, bob, eve].map(({ id, seed }) => [id, seed]));
   return Object.entries(records).map(([name, { dot, id, bytes }]) => ({

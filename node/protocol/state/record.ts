@@ -1,29 +1,36 @@
 /**
  * A record: an immutable, signed fact about a key, and its one canonical encoding.
  *
- *     u8  version = 1
- *     u8  flags            1 = tombstone
+ *     u8  version = 2
+ *     u8  flags            0 = value, 1 = tombstone, 2 = value that expires
  *     32  author           Ed25519 public key
  *     u64 sequence         the author's own counter, 1 to 2^53-1
  *     u48 wallMs, u16 counter
  *     u16 length, key      UTF-8, not empty
  *     u16 count, count × (32 author, u64 sequence)    sorted by author, one each
  *     u32 length, value    JSON text; empty for a tombstone
+ *     u48 expiresAt        ms since the epoch; only with flags 2
  *     seal                 shows that the author signed what is before it: see commit.ts
  *
  * Every field has one encoding and the decoder refuses all others. The id does not cover the seal: a second valid one
  * for the same fact is the same fact.
- *
- * A record from before there were commits has a signature of its own in place of the seal: 64 bytes over
- * "aethel/record/v1\0" and everything before.
  */
 import { hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId, type RecordId } from '../ids.ts';
 import type { Stamp } from './clock.ts';
-import { COMMIT_DOMAIN, isStatement, Seal, SEAL_BYTES_MAX, statementFrom } from './commit.ts';
+import { HASH_BYTES, rootFrom } from './commit-tree.ts';
+import {
+  COMMIT_DOMAIN,
+  Seal,
+  SEAL_BYTES_MAX,
+  SEAL_HEAD_BYTES,
+  statementFrom,
+  statementOf,
+  writeSealHead,
+} from './commit.ts';
 import { sha256, writeDigest } from './memory/hash-words.ts';
-import { SIGNATURE_BYTES, verifySignature } from './signature.ts';
+import { verifySignature } from './signature.ts';
 
 /** Names one write: the `sequence`-th of its author. */
 export interface Dot {
@@ -36,6 +43,8 @@ export interface LatticeRecord {
   readonly key: string;
   /** JSON text; null is a tombstone */
   readonly value: string | null;
+  /** when the value expires, ms since the epoch (ADR 59); undefined: never */
+  readonly expiresAt?: number | undefined;
   readonly dot: Dot;
   /**
    * What this record replaces: per author the greatest sequence of this key, sorted by author, transitively closed.
@@ -56,7 +65,7 @@ export interface SignedRecord extends LatticeRecord {
   readonly kept?: Buffer;
 }
 
-/** What an author signed: a commit, or one record. The message names the author. */
+/** What an author signed: the statement of a commit, which names the author. */
 export interface Signed {
   readonly message: Uint8Array;
   readonly signature: Uint8Array;
@@ -86,9 +95,11 @@ export interface RecordLimits {
 
 export const RECORD_LIMITS: RecordLimits = { keyBytesMax: 512, valueBytesMax: 65_536, contextMax: 256 };
 
-export const RECORD_VERSION = 1;
-const TOMBSTONE = 1;
-const SIGNATURE_DOMAIN = Buffer.from('aethel/record/v1\0', 'latin1');
+export const RECORD_VERSION = 2;
+export const FLAGS_AT = 1;
+export const TOMBSTONE = 1;
+export const EXPIRES = 2;
+export const EXPIRY_BYTES = 6;
 const ID_DOMAIN = Buffer.from('aethel/id/v1\0', 'latin1');
 const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
 /** Where the author is, after version and flags. */
@@ -97,11 +108,11 @@ export const AUTHOR_AT = 1 + 1;
 export const STAMP_AT = AUTHOR_AT + DOT_BYTES;
 /** where the length of the key is */
 const KEY_LENGTH_AT = STAMP_AT + 6 + 2;
-/** everything but key, context, value and seal */
-const FIXED_BYTES = KEY_LENGTH_AT + 2 + 2 + 4;
+/** the most bytes beside key, context, value and seal */
+const FIXED_BYTES = KEY_LENGTH_AT + 2 + 2 + 4 + EXPIRY_BYTES;
 
 /**
- * Signs a single record, as earlier versions did for all records.
+ * Seals a record as a commit of its own that names no previous one. For authors without a log, such as an operator.
  *
  * @param sign Ed25519 of the dot's author
  * @throws CodecError when the fields are no legal record
@@ -112,23 +123,25 @@ export function signRecord(
   limits: RecordLimits = RECORD_LIMITS,
 ): VerifiedRecord {
   const record = draftRecord(fields, limits);
-  const signature = sign(messageOf(record.bytes));
-  if (signature.length !== SIGNATURE_BYTES) throw new RangeError(`signature of ${signature.length} bytes`);
-  const body = record.bytes;
-  record.bytes = new Uint8Array(body.length + SIGNATURE_BYTES);
+  const { id, dot, bytes: body } = record;
+  const previous = new Uint8Array(HASH_BYTES);
+  const root = rootFrom(id, 1, 0, new Uint8Array(0));
+  const signature = sign(statementOf(publicKeyOf(dot.author), dot.sequence, 1, previous, root));
+  record.bytes = new Uint8Array(body.length + SEAL_HEAD_BYTES);
   record.bytes.set(body);
-  record.bytes.set(signature, body.length);
+  writeSealHead({ leaves: 1, previous, signature }, 0, record.bytes, body.length);
   return record as SignedRecord as VerifiedRecord;
 }
 
 /** @throws CodecError when the fields are no legal record */
 export function draftRecord(fields: LatticeRecord, limits: RecordLimits = RECORD_LIMITS): DraftRecord {
-  const { key, value, dot, context, stamp } = fields;
+  const { key, value, expiresAt, dot, context, stamp } = fields;
   checkDots(dot, context);
   if (value !== null) checkJson(value);
+  else if (expiresAt !== undefined) throw new CodecError('tombstone with an expiry time');
   const writer = new ByteWriter(bodyBytesMax(limits))
     .u8(RECORD_VERSION)
-    .u8(value === null ? TOMBSTONE : 0)
+    .u8(flagsOf(fields))
     .bytes(publicKeyOf(dot.author))
     .u64(dot.sequence)
     .u48(stamp.wallMs)
@@ -137,9 +150,15 @@ export function draftRecord(fields: LatticeRecord, limits: RecordLimits = RECORD
     .u16(context.length);
   for (const entry of context) writer.bytes(publicKeyOf(entry.author)).u64(entry.sequence);
   writer.text32(value ?? '');
+  if (expiresAt !== undefined) writer.u48(expiresAt);
   checkLimits(fields, limits);
   const bytes = writer.finish();
-  return { key, value, dot, context, stamp, id: idOf(bytes, bytes.length), bytes } as DraftRecord;
+  return { key, value, expiresAt, dot, context, stamp, id: idOf(bytes, bytes.length), bytes } as DraftRecord;
+}
+
+export function flagsOf({ value, expiresAt }: LatticeRecord): number {
+  if (value === null) return TOMBSTONE;
+  return expiresAt === undefined ? 0 : EXPIRES;
 }
 
 /**
@@ -163,14 +182,12 @@ function readFields(reader: ByteReader, limits: RecordLimits): LatticeRecord {
   const version = reader.u8();
   if (version !== RECORD_VERSION) throw new CodecError(`record version ${version}`);
   const flags = reader.u8();
-  if (flags !== 0 && flags !== TOMBSTONE) throw new CodecError(`record flags ${flags}`);
   return readFrom(reader, readDot(reader), flags, limits);
 }
 
 /**
  * Reads the fields after the dot.
  *
- * @param flags 0 or 1
  * @throws CodecError as `decodeRecord`
  */
 export function readFrom(
@@ -179,6 +196,7 @@ export function readFrom(
   flags: number,
   limits: RecordLimits = RECORD_LIMITS,
 ): LatticeRecord {
+  if (flags > EXPIRES) throw new CodecError(`record flags ${flags}`);
   const stamp: Stamp = { wallMs: reader.u48(), counter: reader.u16() };
   const key = reader.text16(limits.keyBytesMax);
   if (key === '') throw new CodecError('empty key');
@@ -190,7 +208,8 @@ export function readFrom(
   const text = reader.text32(limits.valueBytesMax);
   if (flags === TOMBSTONE && text !== '') throw new CodecError('tombstone with a value');
   if (flags !== TOMBSTONE) checkJson(text);
-  return { key, value: flags === TOMBSTONE ? null : text, dot, context, stamp };
+  const expiresAt = flags === EXPIRES ? reader.u48() : undefined;
+  return { key, value: flags === TOMBSTONE ? null : text, expiresAt, dot, context, stamp };
 }
 
 /**
@@ -202,29 +221,23 @@ export function bodyBytesOf(bytes: Uint8Array, from = 0): number {
   const keyAt = from + KEY_LENGTH_AT;
   const contextAt = keyAt + 2 + u16(bytes, keyAt);
   const valueAt = contextAt + 2 + u16(bytes, contextAt) * DOT_BYTES;
-  return valueAt + 4 + u16(bytes, valueAt) * 65_536 + u16(bytes, valueAt + 2) - from;
+  const expiryBytes = bytes[from + FLAGS_AT] === EXPIRES ? EXPIRY_BYTES : 0;
+  return valueAt + 4 + u16(bytes, valueAt) * 65_536 + u16(bytes, valueAt + 2) + expiryBytes - from;
 }
 
 function u16(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0) * 256 + (bytes[at + 1] ?? 0);
 }
 
-/** The seal of a record; null when it has a signature of its own. */
-export function sealOf({ bytes, dot }: Pick<SignedRecord, 'bytes' | 'dot'>): Seal | null {
-  const from = bodyBytesOf(bytes);
-  return bytes.length - from === SIGNATURE_BYTES ? null : new Seal(bytes, from, dot.sequence);
+export function sealOf({ bytes, dot }: Pick<SignedRecord, 'bytes' | 'dot'>): Seal {
+  return new Seal(bytes, bodyBytesOf(bytes), dot.sequence);
 }
 
 /** What its author must have signed for this record to be genuine. Two records of one commit have equal ones. */
 export function signedOf(record: SignedRecord): Signed {
   if (record.signed !== undefined) return record.signed;
-  const { bytes, dot, id } = record;
+  const { dot, id } = record;
   const seal = sealOf(record);
-  if (seal === null)
-    return {
-      message: messageOf(bytes.subarray(0, -SIGNATURE_BYTES)),
-      signature: bytes.subarray(-SIGNATURE_BYTES),
-    };
   return { message: statementFrom(dot.author, dot.sequence, id, seal), signature: seal.signature };
 }
 
@@ -235,13 +248,9 @@ export function verifyRecord(record: SignedRecord): VerifiedRecord | null {
 
 /** Whether the author in the message signed it. */
 export function verifySigned({ message, signature }: Signed): boolean {
-  const authorAt = isStatement(message) ? COMMIT_DOMAIN.length : SIGNATURE_DOMAIN.length + AUTHOR_AT;
+  const authorAt = COMMIT_DOMAIN.length;
   // seam: check-signature
   return verifySignature(signature, message, message.subarray(authorAt, authorAt + PUBLIC_KEY_BYTES));
-}
-
-function messageOf(body: Uint8Array): Uint8Array {
-  return Buffer.concat([SIGNATURE_DOMAIN, body]);
 }
 
 /**

@@ -82,9 +82,9 @@ describe('replica', () => {
       stamp: { wallMs: 2000, counter: 0 },
     });
     const other = testRecord({ author: bob, key: 'other' });
-    const records = [replaced, newer, replaced, other, other].map(({ bytes }, at) => ({
+    const records = [replaced, newer, replaced, other, other].map((record, at) => ({
       slot: at + 1,
-      bytes,
+      bytes: keptForm(record),
     }));
     const replica = replicaOf(ada);
     toEnd(replica.loading(null, records, null, 0));
@@ -309,9 +309,9 @@ describe('replica', () => {
       stamp: { wallMs: 1001, counter: 0 },
     });
     const records = [
-      { slot: 4, bytes: young.bytes },
-      { slot: 7, bytes: old.bytes },
-      { slot: 9, bytes: young.bytes },
+      { slot: 4, bytes: keptForm(young) },
+      { slot: 7, bytes: keptForm(old) },
+      { slot: 9, bytes: keptForm(young) },
     ];
     toEnd(replica.loading(null, records, null, 0));
     expect(replica.takeChanges()).toMatchObject({ put: [], remove: [7, 9] });
@@ -424,7 +424,7 @@ class Store {
     if (changes === null) return;
     for (const { slot, record } of changes.put) {
       expect(this.#slots.has(slot)).toBe(false);
-      this.#slots.set(slot, slot % 2 === 0 ? keptForm(record) : record.bytes);
+      this.#slots.set(slot, keptForm(record));
     }
     for (const slot of changes.remove) expect(this.#slots.delete(slot)).toBe(true);
     this.#meta = changes;

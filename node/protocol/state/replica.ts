@@ -150,12 +150,12 @@ export class Replica {
     const records: DraftRecord[] = [];
     const written: Written[] = [];
     const conflicts = new ConflictReport();
-    for (const { key, value } of lastOfEach(entries)) {
+    for (const { key, value, expiresAt } of lastOfEach(entries)) {
       const live = this.#liveOf(key);
       const replaced = this.evidence.withKnown(key, live);
       clock = tickAfter(clock, replaced, wallMs, this.#options.aheadMaxMs);
       sequence += 1;
-      const record = this.#author.write({ key, value, stamp: clock }, replaced, sequence);
+      const record = this.#author.write({ key, value, expiresAt, stamp: clock }, replaced, sequence);
       records.push(record);
       written.push({ key, version: record.id, created: !hasValue(live), replaced: conflicts.of(live) });
     }
@@ -227,7 +227,7 @@ export class Replica {
     const next = tickAfter(this.#clock, live, wallMs, this.#options.aheadMaxMs);
     const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : next;
     this.#incidents.note({ type: 'crowded', key, siblings: live.length - 1 });
-    return this.#replace(live, { key, value: winner.value, stamp }, wallMs);
+    return this.#replace(live, { key, value: winner.value, expiresAt: winner.expiresAt, stamp }, wallMs);
   }
 
   /** Writes the tombstone that replaces this record and no other one of its key. @returns null when it is gone */
@@ -274,9 +274,9 @@ export class Replica {
     const isAhead = (stamp: Stamp): boolean => this.#isAhead(stamp, wallMs);
     const written: SignedRecord[] = [];
     for (const { record, stamp } of toRestamp(this.#live.records, this.#self, isAhead, { wallMs, max })) {
-      const { key, value } = record;
+      const { key, value, expiresAt } = record;
       const context = contextAgain(record, this.live(key));
-      const again = this.#author.rewrite({ key, value, stamp }, context, this.#sequence.last + 1);
+      const again = this.#author.rewrite({ key, value, expiresAt, stamp }, context, this.#sequence.last + 1);
       this.#sequence.set(again.dot.sequence);
       this.#live.remove(record);
       this.#addOwn(again, wallMs);

@@ -8,7 +8,9 @@ export interface WriteEntry {
   readonly key: string;
   /** JSON text; null deletes */
   readonly value: string | null;
-  /** the value expires after this many ms; absent: never */
+  /** as in a record */
+  readonly expiresAt?: number | undefined;
+  /** the core turns this into `expiresAt`, see `Expiries.dated` */
   readonly ttlMs?: number;
 }
 

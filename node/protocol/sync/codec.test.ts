@@ -4,6 +4,8 @@ import { decodeBatch, encodeBatch } from '../gossip/batch.ts';
 import type { Digest, RecordId } from '../ids.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { vectors } from '../../../test/support/version-vectors.ts';
+import { keptForm } from '../state/kept-record.ts';
+import { signedOf } from '../state/record.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest, replyBytes, requestBytes } from './codec.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 
@@ -13,9 +15,11 @@ const prefix = fc.stringMatching(/^[0-9a-f]{0,64}$/);
 const records = fc
   .array(fc.integer({ min: 1, max: 5 }), { maxLength: 4 })
   .map((sequences) =>
-    sequences.map((sequence) =>
-      testRecord({ author: testIdentity(1), key: `k${sequence}`, value: String(sequence), sequence }),
-    ),
+    sequences
+      .map((sequence) =>
+        testRecord({ author: testIdentity(1), key: `k${sequence}`, value: String(sequence), sequence }),
+      )
+      .map((record) => ({ ...record, signed: signedOf(record), kept: Buffer.from(keptForm(record)) })),
   );
 
 const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });

@@ -2,7 +2,7 @@
  * Bytes of the anti-entropy exchange, the same over a libp2p stream and over HTTP. Numbers are varints unless stated
  * otherwise.
  *
- *     u8 version = 3, u8 kind, 32 root, then by kind
+ *     u8 version = 4, u8 kind, 32 root, then by kind
  *     1 delta        vector;  dot or none;  bytesMax;  records
  *     2 sketch       from, count;  block estimator
  *     3 compare      n × subtree: u8 nibbles, prefix; 32 digest
@@ -37,7 +37,7 @@ import {
   type SyncRequest,
 } from './messages.ts';
 
-const VERSION = 3;
+const VERSION = 4;
 /** A message whose first byte is above this is garbage, not a later version. */
 const VERSION_MAX = 15;
 const KIND = {

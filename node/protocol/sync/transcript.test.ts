@@ -1,5 +1,5 @@
 /**
- * `test/vectors/sync-v3.json`: the messages of three sessions, one for each way to find a difference, from fixed
+ * `test/vectors/sync-v4.json`: the messages of three sessions, one for each way to find a difference, from fixed
  * states. Another implementation that starts from the same records must send these bytes. `UPDATE_VECTORS=1` writes the
  * file anew.
  */
@@ -30,11 +30,10 @@ interface Transcript {
   readonly root: string;
 }
 
-const FILE = fileURLToPath(new URL('../../../test/vectors/sync-v3.json', import.meta.url));
+const FILE = fileURLToPath(new URL('../../../test/vectors/sync-v4.json', import.meta.url));
 const NOW = 1_767_225_600_000;
 const SALT = new Uint8Array(16).fill(7);
 
-/** The asker's own are from before there were commits. */
 const [shared, onlyAsker, onlyAnswerer] = [
   testCommits(testIdentity(1), [40], 'shared/').flat(),
   records(2, 'asker', 3),

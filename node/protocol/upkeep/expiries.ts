@@ -6,7 +6,6 @@
  * it is done. If it is not, they choose at random, so that they share a backlog and do not all expire the same records.
  */
 import type { NodeId } from '../ids.ts';
-import { withExpiry } from '../state/expiry.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
@@ -35,15 +34,14 @@ export class Expiries {
     this.#modules = modules;
   }
 
-  /** Adds the expiry time to the value of each entry with a TTL. A clock that is behind does not shorten the TTL. */
+  /** Sets the expiry time of each entry with a TTL. A clock that is behind does not shorten the TTL. */
   dated(entries: readonly WriteEntry[]): readonly WriteEntry[] {
     if (entries.every(({ ttlMs }) => ttlMs === undefined)) return entries;
     const { step, agreedMs } = this.#modules;
     const nowMs = Math.ceil(Math.max(step.wallMs, agreedMs() ?? 0));
-    return entries.map(({ key, value, ttlMs }) => ({
-      key,
-      value: value === null || ttlMs === undefined ? value : withExpiry(value, nowMs + ttlMs),
-    }));
+    return entries.map(({ ttlMs, ...entry }) =>
+      entry.value === null || ttlMs === undefined ? entry : { ...entry, expiresAt: nowMs + ttlMs },
+    );
   }
 
   /** @returns own tombstones, to be spread as writes */

@@ -5,14 +5,14 @@
  *
  *     length, key           UTF-8
  *     slot
- *     4 × entries of the context + 1 for a tombstone + 2 when its body is elsewhere
+ *     8 × entries of the context + the flags of the record + 4 when its body is elsewhere
  *     dot
  *     wallMs                its difference d to sequence / 1000: 2d when d ≥ 0, else -2d - 1
  *     counter
+ *     expiresAt             if the value expires
  *     entries × entry       a dot whose origin is numbered from 1; or 0 and the 40 canonical bytes
  *     value                 up to what follows
- *     signature             64 bytes, if the record has one of its own
- *     u16 index, u32 link   the seal (`seals.ts`); link 0: a draft without one, 1: a signature of its own
+ *     u16 index, u32 link   the seal (`seals.ts`); link 0: a draft without one
  *
  * A large record has only its head here: value and seal are replaced by its id (32 bytes) and its length (u32).
  * `bodies.ts` returns the full bytes for that id.
@@ -28,8 +28,18 @@
 import { nodeIdOf, PUBLIC_KEY_BYTES, type RecordId } from '../../ids.ts';
 import type { Stamp } from '../clock.ts';
 import { bufferOf } from '../kept-record.ts';
-import { bodyBytesOf, idOf, type Dot, type SignedRecord } from '../record.ts';
-import { SIGNATURE_BYTES } from '../signature.ts';
+import {
+  bodyBytesOf,
+  EXPIRES,
+  EXPIRY_BYTES,
+  FLAGS_AT,
+  flagsOf,
+  idOf,
+  RECORD_VERSION,
+  TOMBSTONE,
+  type Dot,
+  type SignedRecord,
+} from '../record.ts';
 import type { StoredRecord } from '../write.ts';
 import type { OriginTable } from './origin-table.ts';
 import type { SealLink, Seals } from './seals.ts';
@@ -45,10 +55,7 @@ const LINK_BYTES = 4;
 /** After the value: index and link. */
 const SEAL_BYTES = 2 + LINK_BYTES;
 const NO_SEAL = 0;
-const OWN_SIGNATURE = 1;
-const VERSION = 1;
-const TOMBSTONE = 1;
-const ELSEWHERE = 2;
+const ELSEWHERE = 4;
 const LENGTH_BYTES = 4;
 const ELSEWHERE_BYTES = 32 + LENGTH_BYTES;
 
@@ -101,22 +108,24 @@ export function pack(
   let to = writeVarint(target, 0, keyEnd - keyAt);
   to += bytes.copy(target, to, keyAt, keyEnd);
   to = writeVarint(target, to, slot);
-  const kind = (bytes[from + 1] === TOMBSTONE ? TOMBSTONE : 0) + (id === null ? 0 : ELSEWHERE);
-  to = writeVarint(target, to, 4 * count + kind);
+  const kind = bytes.readUInt8(from + FLAGS_AT) + (id === null ? 0 : ELSEWHERE);
+  to = writeVarint(target, to, 8 * count + kind);
   to = packDot(bytes, from + 2, origins, target, to);
   const late = bytes.readUIntBE(from + HEAD_BYTES, WALL_BYTES) - msOf(sequenceAt(bytes, from + 2));
   to = writeVarint(target, to, late < 0 ? -2 * late - 1 : 2 * late);
   to = writeVarint(target, to, bytes.readUInt16BE(from + HEAD_BYTES + WALL_BYTES));
+  const bodyEnd = from + bodyBytesOf(bytes, from);
+  if ((kind & EXPIRES) !== 0)
+    to = writeVarint(target, to, bytes.readUIntBE(bodyEnd - EXPIRY_BYTES, EXPIRY_BYTES));
   const valueAt = keyEnd + 2 + count * DOT_BYTES + VALUE_LENGTH_BYTES;
   for (let at = keyEnd + 2; at < valueAt - VALUE_LENGTH_BYTES; at += DOT_BYTES)
     to = packEntry(bytes, at, origins, target, to);
-  if (id !== null) return target.writeUInt32LE(bodyBytesOf(bytes, from), to + id.copy(target, to));
+  if (id !== null) return target.writeUInt32LE(bodyEnd - from, to + id.copy(target, to));
   const valueEnd = valueAt + bytes.readUInt32BE(valueAt - VALUE_LENGTH_BYTES);
-  const isOwn = bytes.length - valueEnd === SIGNATURE_BYTES;
-  to += bytes.copy(target, to, valueAt, isOwn ? bytes.length : valueEnd);
+  to += bytes.copy(target, to, valueAt, valueEnd);
   const end = to + SEAL_BYTES;
-  if (isOwn || valueEnd === bytes.length) writeSeal(target, end, 0, isOwn ? OWN_SIGNATURE : NO_SEAL);
-  else packSeal(bytes, valueEnd, seals, target, end);
+  if (bodyEnd === bytes.length) writeSeal(target, end, 0, NO_SEAL);
+  else packSeal(bytes, bodyEnd, seals, target, end);
   return end;
 }
 
@@ -137,21 +146,13 @@ function writeSeal(packed: Buffer, end: number, index: number, link: SealLink): 
 /** The link to the seal of a record that is packed whole; null when `Seals` has none. */
 export function packedSealLink(packed: Buffer, end: number): SealLink | null {
   const link = packed.readUInt32LE(end - LINK_BYTES);
-  return link > OWN_SIGNATURE ? link : null;
+  return link === NO_SEAL ? null : link;
 }
 
 /** The seal of a packed record, valid until the next call. */
 function sealIn(packed: Buffer, end: number, seals: Seals): Buffer {
   const link = packed.readUInt32LE(end - LINK_BYTES);
-  if (link > OWN_SIGNATURE) return seals.read(link, packed.readUInt16LE(end - SEAL_BYTES));
-  const to = end - SEAL_BYTES;
-  return packed.subarray(link === OWN_SIGNATURE ? to - SIGNATURE_BYTES : to, to);
-}
-
-/** Where the value of a packed record ends. */
-function valueEndOf(packed: Buffer, end: number): number {
-  const isOwn = packed.readUInt32LE(end - LINK_BYTES) === OWN_SIGNATURE;
-  return end - SEAL_BYTES - (isOwn ? SIGNATURE_BYTES : 0);
+  return link === NO_SEAL ? packed.subarray(0, 0) : seals.read(link, packed.readUInt16LE(end - SEAL_BYTES));
 }
 
 /** The record packed into the bytes from `start` to `end`. If its body is lost, see `isWhole`. */
@@ -169,8 +170,9 @@ export function unpack(
   const packedDot = reader.dot();
   const late = reader.varint();
   const counter = reader.varint();
+  const expiresAt = (flags & EXPIRES) === 0 ? undefined : reader.varint();
   const entries: PackedEntry[] = [];
-  for (let left = flags >>> 2; left > 0; left--) entries.push(reader.entry());
+  for (let left = flags >>> 3; left > 0; left--) entries.push(reader.entry());
   const key = packed.toString('utf8', keyAt, keyAt + keyBytes);
   const lengthTo = valueLengthAt(keyBytes, entries.length);
   if ((flags & ELSEWHERE) !== 0) {
@@ -179,18 +181,22 @@ export function unpack(
     const bytes = bodyOf(slot, id) ?? NO_BYTES;
     const context = entries.map((entry) => dotOf(entry, origins));
     const stamp = { wallMs: wallMsOf(dot, late), counter };
-    return { slot, record: { key, value: valueIn(bytes, lengthTo), dot, context, stamp, id, bytes } };
+    return {
+      slot,
+      record: { key, value: valueIn(bytes, lengthTo), expiresAt, dot, context, stamp, id, bytes },
+    };
   }
 
   const valueAt = reader.at;
-  const valueEnd = valueEndOf(packed, end);
+  const valueEnd = end - SEAL_BYTES;
   const seal = sealIn(packed, end, seals);
   const keyTo = HEAD_BYTES + WALL_BYTES + 2 + 2;
-  const bodyBytes = lengthTo + VALUE_LENGTH_BYTES + valueEnd - valueAt;
+  const bodyBytes =
+    lengthTo + VALUE_LENGTH_BYTES + valueEnd - valueAt + (expiresAt === undefined ? 0 : EXPIRY_BYTES);
   const bytes = new Uint8Array(bodyBytes + seal.length);
   const canonical = Buffer.from(bytes.buffer);
-  canonical[0] = VERSION;
-  canonical[1] = flags & TOMBSTONE;
+  canonical[0] = RECORD_VERSION;
+  canonical[FLAGS_AT] = flags & (TOMBSTONE | EXPIRES);
   const dot = writeDot(packedDot, origins, canonical, 2);
   const wallMs = wallMsOf(dot, late);
   canonical.writeUIntBE(wallMs, HEAD_BYTES, WALL_BYTES);
@@ -203,11 +209,13 @@ export function unpack(
   );
   canonical.writeUInt32BE(valueEnd - valueAt, lengthTo);
   packed.copy(canonical, lengthTo + VALUE_LENGTH_BYTES, valueAt, valueEnd);
+  if (expiresAt !== undefined) canonical.writeUIntBE(expiresAt, bodyBytes - EXPIRY_BYTES, EXPIRY_BYTES);
   seal.copy(canonical, bodyBytes);
 
   const record: SignedRecord = {
     key,
     value: (flags & TOMBSTONE) === 0 ? packed.toString('utf8', valueAt, valueEnd) : null,
+    expiresAt,
     dot,
     context,
     stamp: { wallMs, counter },
@@ -221,10 +229,10 @@ const NO_BYTES = new Uint8Array(0);
 
 /** The large record with this head. @param body its canonical bytes; null: they are not here, see `isWhole` */
 export function withBody(head: SignedRecord, body: Uint8Array | null): SignedRecord {
-  const { key, dot, context, stamp, id } = head;
+  const { key, expiresAt, dot, context, stamp, id } = head;
   const bytes = body ?? NO_BYTES;
   const value = valueIn(bytes, valueLengthAt(Buffer.byteLength(key), context.length));
-  return { key, value, dot, context, stamp, id, bytes };
+  return { key, value, expiresAt, dot, context, stamp, id, bytes };
 }
 
 /** Where the canonical form has the length of the value. */
@@ -258,23 +266,24 @@ export function isPacked(
   end: number,
   { origins, seals }: Shared,
 ): boolean {
-  const { bytes, dot, context, stamp } = record;
+  const { bytes, expiresAt, dot, context, stamp } = record;
   const reader = new Reader(packed, start);
   const keyBytes = reader.varint();
   const keyAt = reader.skip(keyBytes);
   reader.varint();
   const flags = reader.varint();
   if ((flags & ELSEWHERE) !== 0) return packedId(packed, end) === record.id;
-  if (flags !== 4 * context.length + (record.value === null ? TOMBSTONE : 0)) return false;
+  if (flags !== 8 * context.length + flagsOf(record)) return false;
   if (!isDot(dot, reader.dot(), origins) || wallMsOf(dot, reader.varint()) !== stamp.wallMs) return false;
   if (reader.varint() !== stamp.counter) return false;
+  if (expiresAt !== undefined && reader.varint() !== expiresAt) return false;
   for (const entry of context) if (!isDot(entry, reader.entry(), origins)) return false;
   const keyFrom = HEAD_BYTES + WALL_BYTES + 2 + 2;
   const valueFrom = keyFrom + keyBytes + 2 + context.length * DOT_BYTES + VALUE_LENGTH_BYTES;
-  const valueBytes = valueEndOf(packed, end) - reader.at;
+  const valueBytes = end - SEAL_BYTES - reader.at;
   const bodyBytes = bodyBytesOf(bytes);
   if (
-    bodyBytes !== valueFrom + valueBytes ||
+    bodyBytes !== valueFrom + valueBytes + (expiresAt === undefined ? 0 : EXPIRY_BYTES) ||
     !areSame(packed, keyAt, bytes, keyFrom, keyBytes) ||
     !areSame(packed, reader.at, bytes, valueFrom, valueBytes)
   )

@@ -22,7 +22,7 @@ import {
   type Shared,
 } from './packed-record.ts';
 import type { FormerRecord } from '../former-record.ts';
-import { bufferOf, DIGEST_BYTES, RECORD_AT, type KeptRecord } from '../kept-record.ts';
+import { bufferOf, ID_AT, RECORD_AT, type KeptRecord } from '../kept-record.ts';
 import { bodyBytesOf, type Dot, type SignedRecord } from '../record.ts';
 import { isReserved } from '../reserved.ts';
 import { Seals } from './seals.ts';
@@ -148,10 +148,9 @@ export class PackedRecords {
   }
 
   /** Adds a record that the store has. */
-  load(slot: number, { bytes, from, digests, digestsAt }: KeptRecord): Position {
-    const idAt = digestsAt + DIGEST_BYTES;
-    const id = this.#bodies.takes(bytes, from) ? digests.subarray(idAt, idAt + DIGEST_BYTES) : null;
-    return this.#add(slot, { bytes, from, id });
+  load(slot: number, { bytes }: KeptRecord): Position {
+    const id = this.#bodies.takes(bytes, RECORD_AT) ? bytes.subarray(ID_AT, RECORD_AT) : null;
+    return this.#add(slot, { bytes, from: RECORD_AT, id });
   }
 
   /** Adds the seal to a record that was a draft. @param bytes of the record, canonical */

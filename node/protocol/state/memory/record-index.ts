@@ -4,7 +4,7 @@
  */
 import type { RecordId } from '../../ids.ts';
 import type { Pieces } from '../../pieces.ts';
-import type { KeptRecord } from '../kept-record.ts';
+import { PATH_AT, type KeptRecord } from '../kept-record.ts';
 import type { Dot, SignedRecord } from '../record.ts';
 import type { ShortId } from '../sketch/short-id.ts';
 import { FingerprintList, FingerprintMap } from './fingerprint-map.ts';
@@ -81,7 +81,7 @@ export class RecordIndex {
 
   /** Like `add`, for a stored record; also indexes its path. Lookups find it only after `loaded`. */
   load(kept: KeptRecord, short: ShortId, cell: number): void {
-    this.#loading.byPath.add(this.#fingerprinter.in(kept.digests, kept.digestsAt), cell);
+    this.#loading.byPath.add(this.#fingerprinter.in(kept.bytes, PATH_AT), cell);
     this.#loading.byId.add(this.#fingerprinter.ofShort(short), cell);
     this.#loading.byDot.add(this.#fingerprinter.ofDot(kept.dot), cell);
     this.dots.add(kept.dot);

@@ -35,6 +35,16 @@ const KEYS = [
 ];
 
 describe('record store', () => {
+  it.each([0, 1_800_000_000_000, 2 ** 48 - 1])('keeps the expiry time %d', (expiresAt) => {
+    const store = new RecordStore(SECRET, shortOf);
+    const author = testIdentity(1);
+    const record = testRecord({ author, expiresAt });
+    store.put(1, record);
+    expect(Array.from(store.heads(), ({ read }) => read())).toEqual([record]);
+    expect(store.holds(record)).toBe(true);
+    expect(store.holds(testRecord({ author, expiresAt: 5 }))).toBe(false);
+  });
+
   it('caches no record that lies in shared memory', () => {
     const store = new RecordStore(SECRET, shortOf);
     for (const [at, key] of ['a', 'b'].entries()) {
@@ -137,11 +147,7 @@ describe('record store', () => {
 
         const store = new RecordStore(SECRET, shortOf);
         for (const { slot, record } of stored)
-          store.load(
-            slot,
-            new KeptRecord(slot % 2 === 0 ? keptForm(record) : record.bytes),
-            shortOf(record.id),
-          );
+          store.load(slot, new KeptRecord(keptForm(record)), shortOf(record.id));
         const left = [...toEnd(store.loaded())];
         expect(left.map(({ slot }) => slot)).toEqual(
           stored.flatMap(({ slot }, at) => (isFirst[at] ? [] : [slot])),

@@ -8,7 +8,7 @@
 import type { RecordId } from '../../ids.ts';
 import type { Pieces } from '../../pieces.ts';
 import type { Form } from '../former-record.ts';
-import { DIGEST_BYTES, DIGESTS_AT, type KeptRecord } from '../kept-record.ts';
+import { DIGEST_BYTES, PATH_AT, type KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, type KeyRange } from '../key-range.ts';
 import { hasValue } from '../key-view.ts';
 import { LOADED_PIECE_RECORDS } from '../knobs.ts';
@@ -165,7 +165,7 @@ export class RecordStore {
   /** Like `put`, for a record whose key passed `lacks`: nothing is looked up. */
   putFirst(slot: number, record: ReceivedRecord, short: ShortId): void {
     const cell = this.#cells.add(this.#packed.add(slot, record));
-    this.#index.byPath.add(this.#index.ofPathIn(record.kept, DIGESTS_AT), cell);
+    this.#index.byPath.add(this.#index.ofPathIn(record.kept, PATH_AT), cell);
     this.#index.byId.add(this.#index.ofShort(short), cell);
     this.#index.addDot(record.dot, cell);
     this.#order.add(cell);
@@ -258,7 +258,7 @@ export class RecordStore {
 
   /** Like `live`, but may return stubs, and leaves the hot keys alone. @param kept a stored form with the key's path */
   beforeChange(key: string, kept?: Buffer): readonly SignedRecord[] {
-    if (kept !== undefined) this.#wayOf(key, kept.toString('hex', DIGESTS_AT, DIGESTS_AT + DIGEST_BYTES));
+    if (kept !== undefined) this.#wayOf(key, kept.toString('hex', PATH_AT, PATH_AT + DIGEST_BYTES));
     return this.#cache.get(key) ?? this.#unpackKey(key, 'stub');
   }
 
