@@ -86,7 +86,7 @@ function recordsOf(genes: Genes, wallMs: number, bytesMax: number): readonly Sig
   const value = JSON.stringify('x'.repeat(valueBytes));
   return Array.from({ length: authors }, (_, a) => {
     const author = identity(a);
-    const fitting = Math.min(RECORDS, bytesMax / (300 + 40 * contextEntries + valueBytes));
+    const fitting = Math.min(RECORDS, bytesMax / (300 + 48 * contextEntries + valueBytes));
     const share = Math.ceil(fitting / authors);
     const drafts = Array.from({ length: share }, (_, n) =>
       draftRecord({

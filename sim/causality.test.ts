@@ -80,12 +80,14 @@ describe('a node restored from an old disk', () => {
     const { world, hosts } = steady(3);
     const restored = at(hosts, 2);
     const backup = restored.backup();
+    restored.kill();
+    restored.start();
     for (let i = 0; i < 20; i += 1) write(restored, `lost${i}`, '1');
     converge(world, hosts);
     const used = at(hosts, 0).core.state.vector.last(restored.id);
     restored.kill();
     restored.restore(backup);
-    restored.clockOffsetMs = -30_000;
+    restored.clockOffsetMs = 1_000 - Math.floor(world.now);
     restored.start();
     converge(world, hosts);
     expect(eventsOf([restored], 'restored')).toHaveLength(1);

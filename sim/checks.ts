@@ -9,6 +9,7 @@ import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { NodeId, RecordId } from '../node/protocol/ids.ts';
 import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';
 import { Sketch } from '../node/protocol/state/sketch/sketch.ts';
+import { CausalHistory } from './causal-history.ts';
 import type { Platter } from './disk.ts';
 import { Honesty } from './honesty.ts';
 import { EPOCH_MS, SKETCH_SALT, type Host, type HostWatch } from './host.ts';
@@ -56,6 +57,7 @@ export class Checks implements HostWatch {
   readonly #hosts: () => readonly Host[];
   readonly #honesty: Honesty;
   readonly #log = new RecordLog();
+  readonly #history = new CausalHistory();
   /** acknowledged unique facts: key to value and record */
   readonly #facts = new Map<string, { readonly value: string; readonly id: RecordId }>();
   readonly #deletes = new Set<string>();
@@ -115,6 +117,7 @@ export class Checks implements HostWatch {
     this.#noteKept(host);
     for (const record of put) {
       this.#checkStamp(host, record);
+      this.#checkContext(host, record);
       const other = this.#log.add(record, host.number, EPOCH_MS + this.#world.now);
       if (this.#doubled.has(dotOf(record))) this.#log.excuse(record.id, 'signed-twice');
       else if (other !== null)
@@ -173,6 +176,7 @@ export class Checks implements HostWatch {
     this.#restores += 1;
     this.#restored.add(host.number);
     this.#membersOf.delete(host.number);
+    this.#history.restore(host.id, backup.records.values());
     this.#log.wipe(host.number, new Set([...backup.records.values()].map(({ id }) => id)));
   }
 
@@ -297,6 +301,15 @@ export class Checks implements HostWatch {
   #noteKept(host: Host): void {
     if (!host.isUp || !host.disk.isIdle) return;
     for (const member of this.#membersOf.get(host.number)?.values() ?? []) member.isKept = true;
+  }
+
+  /** P5: a write replaces no live record that its author did not know. The other checks believe its context. */
+  #checkContext(host: Host, record: SignedRecord): void {
+    const known = this.#history.add(host.id, record);
+    if (known === null) return;
+    const erased = this.#log.expected(record.key).find((one) => !known.has(one.id) && covers(record, one));
+    if (erased === undefined) return;
+    this.fail('safety', 'P5', `${nameOf(record)} replaces ${nameOf(erased)}, which its author did not know`);
   }
 
   /** P5: a tombstone is collected only after every member has seen it; else its value could come back. */

@@ -267,8 +267,8 @@ function drawFaults(rng: Rng, options: ScheduleOptions, quiet: Quiet | null): re
     );
     // Always draw the fault, so that the quiet period removes faults without changing the others.
     const fault = drawFault(rng, cast, round(at), round(forMs));
-    const after = drawAfterJump(rng, fault, nodes);
-    if (quiet === null || at < quiet.from || at >= quiet.to) steps.push(fault, ...after);
+    const writes = [...drawAfterJump(rng, fault, nodes), ...writesAroundRestore(fault, faultsMs)];
+    if (quiet === null || at < quiet.from || at >= quiet.to) steps.push(fault, ...writes);
   }
   return steps;
 }
@@ -287,6 +287,15 @@ function drawAfterJump(rng: Rng, fault: Bare, nodes: number): readonly Bare[] {
     { do: 'facts', at, host, count: 2, gapMs: 20, bytes: 0, wait: null },
     { do: 'facts', at: round(fault.at + 0.9 * fault.forMs), host, count: 1, gapMs: 0, bytes: 0, wait: null },
   ];
+}
+
+/** A host writes a key, forgets that in a restore, and writes the key twice more before it hears from anybody. */
+function writesAroundRestore(fault: Bare, faultsMs: number): readonly Bare[] {
+  if (fault.do !== 'kill' || fault.backup === null) return [];
+  const startedAt = fault.at + fault.forMs;
+  return [fault.at - 100, startedAt + 0.1, startedAt + 0.2]
+    .filter((at) => at >= CALM_MS && at < faultsMs)
+    .map((at) => ({ do: 'share', at: round(at), hosts: [fault.host], key: SHARED_KEYS }));
 }
 
 /** Who plays which part in a run. */

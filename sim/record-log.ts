@@ -7,7 +7,7 @@
  * a future stamp.
  */
 import type { RecordId } from '../node/protocol/ids.ts';
-import { ANYBODY } from '../node/protocol/state/merge.ts';
+import { ANYBODY } from '../node/protocol/state/context.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 
 export interface Logged {
@@ -119,10 +119,10 @@ function isWrittenAnew(record: SignedRecord, by: SignedRecord): boolean {
 }
 
 function knows(by: SignedRecord, record: SignedRecord): boolean {
-  return by.context.some(({ author, sequence }) =>
+  return by.context.some(({ author, sequence, after = 0 }) =>
     author === ANYBODY
       ? sequence >= record.stamp.wallMs
-      : author === record.dot.author && sequence >= record.dot.sequence,
+      : author === record.dot.author && after < record.dot.sequence && sequence >= record.dot.sequence,
   );
 }
 

@@ -70,8 +70,10 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
   } = options;
   const step = new Step(policy.usualLagMs);
   const bodies = new Bodies(modules.bodies ?? null);
-  const replica = new Replica(
-    { ...modules, bodies },
+  const knowsOwnPast = (): boolean =>
+    members.size > 0 && members.every((id) => reconciler.stableSlotOf(id) > 0);
+  const replica: Replica = new Replica(
+    { ...modules, bodies, knowsOwnPast },
     { aheadMaxMs, sketch, bytesMax, storeBytesMax, hotKeysMax, disk: modules.disk ?? null },
   );
   const refusals = new Refusals(aheadMaxMs);

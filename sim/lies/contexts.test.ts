@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { nodeIdOf } from '../../node/protocol/ids.ts';
 import { expiryStampAfter } from '../../node/protocol/state/expiry.ts';
-import { ANYBODY } from '../../node/protocol/state/merge.ts';
+import { ANYBODY } from '../../node/protocol/state/context.ts';
 import type { Dot, VerifiedRecord } from '../../node/protocol/state/record.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { haveEqualRoots, startHosts } from '../cluster.ts';

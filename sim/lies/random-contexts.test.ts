@@ -3,7 +3,7 @@
  * Afterwards the roots must come to rest, and an honest write must win everywhere.
  */
 import { expiryStampAfter } from '../../node/protocol/state/expiry.ts';
-import { ANYBODY } from '../../node/protocol/state/merge.ts';
+import { ANYBODY } from '../../node/protocol/state/context.ts';
 import type { VerifiedRecord } from '../../node/protocol/state/record.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { volume } from '../../test/support/volume.ts';

@@ -72,13 +72,21 @@ export const MUTANTS: readonly Mutant[] = [
     seedsMax: 20,
     broken: ['P1'],
   },
+  {
+    name: 'replaces the writes that it forgot in a restore',
+    seam: 'join-ranges',
+    code: () => 'const joins = last?.author === author;',
+    seedsMax: 30,
+    broken: ['P5'],
+  },
   { name: 'prefers its own of two concurrent writes', ...prefersOwn, seedsMax: 10, broken: ['P1', 'P2'] },
   { name: 'lets the last writer win', ...lastWriterWins, seedsMax: 10, broken: ['P1', 'P5'] },
   { name: 'swallows siblings', ...swallowsSiblings, seedsMax: 10, broken: ['P1', 'P5'] },
   {
     name: 'keeps what was replaced as a sibling',
     seam: 'context-covers',
-    code: () => 'return entry !== null && entry.sequence > sequence;',
+    code: () =>
+      'return !isBlind(by, record) && by.context.every((one) => one.sequence !== record.dot.sequence);',
     seedsMax: 10,
     broken: ['P5'],
   },

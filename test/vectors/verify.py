@@ -69,7 +69,7 @@ class Record:
     sequence: int
     stamp: 'tuple[int, int]'
     key: str
-    context: 'dict[bytes, int]'
+    context: 'list[tuple[bytes, int, int]]'
     value: 'str | None'
     expires_at: 'int | None'
     body: bytes
@@ -86,8 +86,9 @@ class Record:
         return not is_expiry, self.stamp, self.author, self.id
 
     def covers(self, other):
-        is_named = self.context.get(other.author, 0) >= other.sequence
-        return (is_named or self.context.get(ANYBODY, -1) >= other.stamp[0]) and self.stamp > other.stamp
+        is_named = any(author == other.author and after < other.sequence <= last for author, last, after in self.context)
+        until = next((last for author, last, _ in self.context if author == ANYBODY), -1)
+        return (is_named or until >= other.stamp[0]) and self.stamp > other.stamp
 
 
 def read_record(data):
@@ -98,7 +99,7 @@ def read_record(data):
     author, sequence = reader.bytes(32), reader.number(8)
     stamp = reader.number(6), reader.number(2)
     key = reader.bytes(reader.number(2)).decode()
-    context = {reader.bytes(32): reader.number(8) for _ in range(reader.number(2))}
+    context = [(reader.bytes(32), reader.number(8), reader.number(8)) for _ in range(reader.number(2))]
     value = reader.bytes(reader.number(4)).decode()
     expires_at = reader.number(6) if flags == 2 else None
     body = data[: reader.at]

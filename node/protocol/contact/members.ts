@@ -173,6 +173,11 @@ export class Members {
     return this.#counting;
   }
 
+  every(holds: (id: NodeId) => boolean): boolean {
+    for (const id of this.#entries.keys()) if (!holds(id)) return false;
+    return true;
+  }
+
   /** In order of first acquaintance. */
   *known(): Iterable<KnownMember & { readonly counts: boolean }> {
     for (const [id, entry] of this.#entries) {

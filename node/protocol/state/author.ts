@@ -1,37 +1,45 @@
 /** Makes the records that this node writes: dot and context. They are sealed at the end of the step (author-log.ts). */
 import type { NodeId } from '../ids.ts';
-import { contextOf, type Replaced } from './merge.ts';
-import { draftRecord, type Dot, type DraftRecord, type LatticeRecord } from './record.ts';
+import { compact, contextOf, type Replaced } from './context.ts';
+import { OWN_RANGES_MAX } from './knobs.ts';
+import { draftRecord, type DotRange, type DraftRecord, type LatticeRecord } from './record.ts';
+import type { VersionVector } from './version-vector.ts';
 
 export type Fields = Omit<LatticeRecord, 'dot' | 'context'>;
 
 export class Author {
   readonly #self: NodeId;
+  readonly #seen: Pick<VersionVector, 'hasAll'>;
+  readonly #knowsOwnPast: () => boolean;
 
-  constructor(self: NodeId) {
+  /** @param seen every dot that this node has merged */
+  constructor(self: NodeId, seen: Pick<VersionVector, 'hasAll'>, knowsOwnPast = (): boolean => false) {
     this.#self = self;
+    this.#seen = seen;
+    this.#knowsOwnPast = knowsOwnPast;
   }
 
-  /**
-   * A write that replaces the live records of its key.
-   *
-   * @param live the key's live records
-   * @param sequence of this write
-   * @throws CodecError when the fields are no legal record
-   */
-  write(fields: Fields, live: readonly Replaced[], sequence: number): DraftRecord {
-    return this.rewrite(fields, contextOf(live), sequence);
+  /** The context of a write that replaces all that this node knows of its key. @param known includes all live records */
+  contextOf(known: readonly Replaced[]): readonly DotRange[] {
+    const context = contextOf(known, (author, from, to) => this.#seen.hasAll(author, from, to));
+    const { confirmed, unconfirmed } = OWN_RANGES_MAX;
+    if (context.length <= confirmed) return context;
+    return compact(context, this.#self, this.#knowsOwnPast() ? confirmed : unconfirmed);
   }
 
-  /** Drafts a record with the given context, to write an existing fact again. */
-  rewrite({ key, value, expiresAt, stamp }: Fields, claimed: readonly Dot[], sequence: number): DraftRecord {
+  /** @throws CodecError when the fields are no legal record */
+  write(
+    { key, value, expiresAt, stamp }: Fields,
+    claimed: readonly DotRange[],
+    sequence: number,
+  ): DraftRecord {
     const self = this.#self;
     // A context that claims more of our own writes than there are is capped.
     const context = claimed
-      .map((dot) =>
-        dot.author === self && dot.sequence >= sequence ? { author: self, sequence: sequence - 1 } : dot,
+      .map((one) =>
+        one.author === self && one.sequence >= sequence ? { ...one, sequence: sequence - 1 } : one,
       )
-      .filter((dot) => dot.sequence > 0);
+      .filter((one) => one.sequence > (one.after ?? 0));
     return draftRecord({ key, value, expiresAt, stamp, context, dot: { author: self, sequence } });
   }
 }

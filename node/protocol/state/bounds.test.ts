@@ -141,13 +141,13 @@ describe('a key that a liar crowds', () => {
 describe('tombstones', () => {
   it('are forgotten by their bytes too, once they are collected', () => {
     const shortOf = (id: string): number => Number.parseInt(id.slice(0, 12), 16);
-    const graves = new Graves({ secret: TEST_SALT, shortOf }, 8);
+    const graves = new Graves({ secret: TEST_SALT, shortOf }, 11);
     for (let n = 1; n <= 8; n += 1)
       graves.add(
         n,
         testRecord({ author: bob, key: `k${n}`, value: null, sequence: n, context: inventedContext() }),
       );
-    expect(graves.forget()).toEqual([1, 2]);
+    expect(graves.forget()).toEqual([1]);
   });
 
   it('are forgotten a few at a time, oldest first, except one that was collected again meanwhile', () => {

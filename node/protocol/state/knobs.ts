@@ -43,13 +43,23 @@ export const FORGOTTEN_SHARE = 1 / 8;
  */
 export const GRAVES_FORGOTTEN_PER_ADD = 4;
 
+// ── author.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Ranges of its own sequences that a write names: one for each run in which the node wrote the key. Beyond that, the
+ * oldest are joined, and a write that the node has forgotten between those runs is replaced unseen. `confirmed` applies
+ * once the node has had all records of every member, so only a backup can still hold such a write. Both are guesses.
+ * Each range takes 48 bytes in every later record of the key.
+ */
+export const OWN_RANGES_MAX = { confirmed: 3, unconfirmed: 32 } as const;
+
 // ── evidence.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A write also replaces the collected tombstones of its key, unless their context has more authors than this. A guess
- * at how many members write one key. Raising it lets a liar make our records larger, by 40 bytes an author.
+ * A write also replaces the collected tombstones of its key, unless their context has more ranges than this. A guess:
+ * 16 members that write one key, four ranges each. Raising it lets a liar make our records larger, by 48 bytes a range.
  */
-export const KNOWN_CONTEXT_MAX = 16;
+export const KNOWN_CONTEXT_MAX = 64;
 
 // ── room.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 

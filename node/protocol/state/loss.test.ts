@@ -1,5 +1,5 @@
 import { Loss } from './loss.ts';
-import { contextOf } from './merge.ts';
+import { contextOf } from './context.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 import { VersionVector } from './version-vector.ts';

@@ -4,7 +4,8 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { ANYBODY, mergeKey, winnerOf } from './merge.ts';
+import { ANYBODY } from './context.ts';
+import { mergeKey, winnerOf } from './merge.ts';
 import { decodeRecord, type SignedRecord, type VerifiedRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { STAMP_ZERO, observe, tick, type Stamp } from './clock.ts';
-import { contextOf, isCovered, mergeKey, winnerOf } from './merge.ts';
+import { contextOf } from './context.ts';
+import { isCovered, mergeKey, winnerOf } from './merge.ts';
 import type { VerifiedRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
@@ -132,7 +133,13 @@ function history(authorsMax?: number): fc.Arbitrary<History> {
         replica.sequence += 1;
         const value = step.isDelete ? null : String(records.length);
         const { author, sequence, live } = replica;
-        const record = testRecord({ author, sequence, stamp, value, context: contextOf(live, authorsMax) });
+        const record = testRecord({
+          author,
+          sequence,
+          stamp,
+          value,
+          context: contextOf(live, () => false, authorsMax),
+        });
         past.set(record.id, new Set(live.flatMap(({ id }) => [id, ...(past.get(id) ?? [])])));
         replica.live = join(live, record);
         records.push(record);

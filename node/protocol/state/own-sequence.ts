@@ -2,16 +2,22 @@
  * The sequence of this node's last write. No sequence is ever used twice, not even after the store was restored from a
  * backup and has forgotten sequences that peers have seen.
  *
- * Each start continues from the wall clock in µs, or from the last sequence if that is greater. So the forgotten
- * sequences are skipped as long as the clock is past the time at which they were used, and a node may write a million
- * records a second before it outruns its clock.
+ * Each start continues from the wall clock in µs, which skips the forgotten sequences: a node would have to write a
+ * million records a second to outrun its clock. If the clock is behind the store, the start jumps by an amount that
+ * depends on the clock, so that two starts from one copy differ.
  */
 import type { NodeId } from '../ids.ts';
 import type { Dot, SignedRecord } from './record.ts';
 
+/** A start whose clock is behind its store skips this many sequences, and up to as many again. A guess. */
+const SKIPPED_MIN = 2 ** 27;
+
+/** The sequence after which a run begins. @param wallMs ms since the epoch; 0 continues from `last` */
 export function firstSequence(last: number, wallMs: number): number {
+  const micros = wallMs * 1_000;
+  if (micros === 0) return last;
   // seam: first-sequence
-  return Math.max(last, wallMs * 1_000);
+  return micros >= last ? micros : last + SKIPPED_MIN + (micros % SKIPPED_MIN);
 }
 
 export class OwnSequence {

@@ -7,7 +7,7 @@
  *     u64 sequence         the author's own counter, 1 to 2^53-1
  *     u48 wallMs, u16 counter
  *     u16 length, key      UTF-8, not empty
- *     u16 count, count × (32 author, u64 sequence)    sorted by author, one each
+ *     u16 count, count × (32 author, u64 sequence, u64 after)    the context
  *     u32 length, value    JSON text; empty for a tombstone
  *     u48 expiresAt        ms since the epoch; only with flags 2
  *     seal                 shows that the author signed what is before it: see commit.ts
@@ -39,6 +39,17 @@ export interface Dot {
   readonly sequence: number;
 }
 
+/** The writes of an author with sequences above `after`, up to and including `sequence`. */
+export interface DotRange extends Dot {
+  /** absent: 0 */
+  readonly after?: number;
+}
+
+/** The range that ends with this dot. */
+export function dotRange({ author, sequence }: Dot, after: number): DotRange {
+  return after === 0 ? { author, sequence } : { author, sequence, after };
+}
+
 export interface LatticeRecord {
   readonly key: string;
   /** JSON text; null is a tombstone */
@@ -47,10 +58,10 @@ export interface LatticeRecord {
   readonly expiresAt?: number | undefined;
   readonly dot: Dot;
   /**
-   * What this record replaces: per author the greatest sequence of this key, sorted by author, transitively closed.
-   * The author's own entry is below the dot's sequence.
+   * What this record replaces: see context.ts. Sorted by author and sequence, with a gap between any two ranges.
+   * The author's own ranges are below the dot's sequence.
    */
-  readonly context: readonly Dot[];
+  readonly context: readonly DotRange[];
   readonly stamp: Stamp;
 }
 
@@ -89,7 +100,7 @@ export interface DraftRecord extends SignedRecord {
 export interface RecordLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
-  /** entries of a context, 40 bytes each; `contextOf` says what happens beyond */
+  /** entries of a context, 48 bytes each; `contextOf` says what happens beyond */
   readonly contextMax: number;
 }
 
@@ -102,6 +113,8 @@ export const EXPIRES = 2;
 export const EXPIRY_BYTES = 6;
 const ID_DOMAIN = Buffer.from('aethel/id/v1\0', 'latin1');
 const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
+/** of one entry of a context */
+export const RANGE_BYTES = DOT_BYTES + 8;
 /** Where the author is, after version and flags. */
 export const AUTHOR_AT = 1 + 1;
 /** Where the stamp is, after author and sequence. */
@@ -148,7 +161,11 @@ export function draftRecord(fields: LatticeRecord, limits: RecordLimits = RECORD
     .u16(stamp.counter)
     .text16(key)
     .u16(context.length);
-  for (const entry of context) writer.bytes(publicKeyOf(entry.author)).u64(entry.sequence);
+  for (const entry of context)
+    writer
+      .bytes(publicKeyOf(entry.author))
+      .u64(entry.sequence)
+      .u64(entry.after ?? 0);
   writer.text32(value ?? '');
   if (expiresAt !== undefined) writer.u48(expiresAt);
   checkLimits(fields, limits);
@@ -202,8 +219,8 @@ export function readFrom(
   if (key === '') throw new CodecError('empty key');
   const count = reader.u16();
   if (count > limits.contextMax)
-    throw new CodecError(`context of ${count} authors, at most ${limits.contextMax}`);
-  const context = count === 0 ? NO_DOTS : readDots(reader, count);
+    throw new CodecError(`context of ${count} ranges, at most ${limits.contextMax}`);
+  const context = count === 0 ? NO_DOTS : readRanges(reader, count);
   checkDots(dot, context);
   const text = reader.text32(limits.valueBytesMax);
   if (flags === TOMBSTONE && text !== '') throw new CodecError('tombstone with a value');
@@ -220,7 +237,7 @@ export function readFrom(
 export function bodyBytesOf(bytes: Uint8Array, from = 0): number {
   const keyAt = from + KEY_LENGTH_AT;
   const contextAt = keyAt + 2 + u16(bytes, keyAt);
-  const valueAt = contextAt + 2 + u16(bytes, contextAt) * DOT_BYTES;
+  const valueAt = contextAt + 2 + u16(bytes, contextAt) * RANGE_BYTES;
   const expiryBytes = bytes[from + FLAGS_AT] === EXPIRES ? EXPIRY_BYTES : 0;
   return valueAt + 4 + u16(bytes, valueAt) * 65_536 + u16(bytes, valueAt + 2) + expiryBytes - from;
 }
@@ -262,15 +279,15 @@ export function trustStored(record: SignedRecord): VerifiedRecord {
 }
 
 function bodyBytesMax(limits: RecordLimits): number {
-  return FIXED_BYTES + limits.keyBytesMax + limits.contextMax * DOT_BYTES + limits.valueBytesMax;
+  return FIXED_BYTES + limits.keyBytesMax + limits.contextMax * RANGE_BYTES + limits.valueBytesMax;
 }
 
 const NO_DOTS: readonly Dot[] = [];
 
-function readDots(reader: ByteReader, count: number): readonly Dot[] {
-  const dots: Dot[] = [];
-  while (dots.length < count) dots.push(readDot(reader));
-  return dots;
+function readRanges(reader: ByteReader, count: number): readonly DotRange[] {
+  const ranges: DotRange[] = [];
+  while (ranges.length < count) ranges.push(dotRange(readDot(reader), reader.u64()));
+  return ranges;
 }
 
 function readDot(reader: ByteReader): Dot {
@@ -280,15 +297,17 @@ function readDot(reader: ByteReader): Dot {
 /**
  * Ids of equal length in base58 sort as the bytes of the keys do, so the order of the texts is the order on the wire.
  */
-function checkDots(dot: Dot, context: readonly Dot[]): void {
+function checkDots(dot: Dot, context: readonly DotRange[]): void {
   if (dot.sequence < 1) throw new CodecError('sequence below 1');
-  let previous = '';
-  for (const { author, sequence } of context) {
-    if (author <= previous) throw new CodecError('context not sorted by author, or an author twice');
-    if (sequence < 1) throw new CodecError('sequence below 1 in a context');
+  let previous = { author: '', sequence: 0 };
+  for (const range of context) {
+    const { author, sequence, after = 0 } = range;
+    if (author < previous.author || (author === previous.author && after <= previous.sequence))
+      throw new CodecError('context not sorted, or two of its ranges touch');
+    if (sequence <= after) throw new CodecError('empty range in a context');
     if (author === dot.author && sequence >= dot.sequence)
       throw new CodecError('context covers its own record');
-    previous = author;
+    previous = range;
   }
 }
 
@@ -302,7 +321,7 @@ function checkLimits({ key, value, context }: LatticeRecord, limits: RecordLimit
     throw new CodecError(`value of ${valueBytes} bytes, at most ${limits.valueBytesMax}`);
   }
   if (context.length > limits.contextMax) {
-    throw new CodecError(`context of ${context.length} authors, at most ${limits.contextMax}`);
+    throw new CodecError(`context of ${context.length} ranges, at most ${limits.contextMax}`);
   }
 }
 

@@ -8,6 +8,8 @@ import { SKETCH_DEFAULTS, type SketchOptions } from './sketch/sketch.ts';
 
 export interface ReplicaModules {
   readonly self: NodeId;
+  /** Whether no member has a write of ours that we have forgotten. Default: unknown, so false. */
+  readonly knowsOwnPast?: () => boolean;
   /** Ed25519 of `self` */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   /** specific to the cluster, at least 16 bytes; see `Sketch` */

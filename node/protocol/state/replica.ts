@@ -15,6 +15,7 @@ import type { Pieces } from '../pieces.ts';
 import { AuthorLog } from './author-log.ts';
 import { Author, type Fields } from './author.ts';
 import { isTooFarAhead, observe, STAMP_ZERO, tickAfter, type Stamp } from './clock.ts';
+import { contextOf } from './context.ts';
 import type { Deadline } from './deadlines.ts';
 import { expiryStampAfter, isExpiry } from './expiry.ts';
 import type { Form } from './former-record.ts';
@@ -26,14 +27,14 @@ import { ALL_KEYS, inBoth, keysBehind, type KeyRange, type Walk } from './key-ra
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { Bodies, isWhole } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
-import { isOneTooMany, knows, mergeKey, SIBLINGS_MAX, replacedByExpiry, type Replaced } from './merge.ts';
+import { isOneTooMany, knows, mergeKey, SIBLINGS_MAX } from './merge.ts';
 import type { CurrentKnowledge, Knowledge } from './knowledge.ts';
 import type { TrieView } from './merkle.ts';
 import { OwnSequence } from './own-sequence.ts';
 import { mismatchOf } from './precondition.ts';
 import type { ReceivedRecord } from './received-record.ts';
-import type { Dot, DraftRecord, SignedRecord, VerifiedRecord } from './record.ts';
-import { contextAgain, toRestamp } from './restamp.ts';
+import type { Dot, DotRange, DraftRecord, SignedRecord, VerifiedRecord } from './record.ts';
+import { toRestamp } from './restamp.ts';
 import type { Changes, MergeOutcome, WriteResult } from './outcomes.ts';
 import { Quotas } from './quotas.ts';
 import { rememberedOf } from './remembered-authors.ts';
@@ -77,7 +78,7 @@ export class Replica {
     const { self, sketchSalt, atHand = null, bodies = new Bodies(null), gravesMax } = modules;
     this.#self = self;
     this.#options = options;
-    this.#author = new Author(self);
+    this.#author = new Author(self, this.#vector, modules.knowsOwnPast);
     this.#log = new AuthorLog(self, modules.sign);
     this.#sequence = new OwnSequence(self, options.aheadMaxMs);
     // A signature that never leaves the process is a secret.
@@ -155,7 +156,8 @@ export class Replica {
       const replaced = this.evidence.withKnown(key, live);
       clock = tickAfter(clock, replaced, wallMs, this.#options.aheadMaxMs);
       sequence += 1;
-      const record = this.#author.write({ key, value, expiresAt, stamp: clock }, replaced, sequence);
+      const context = this.#author.contextOf(replaced);
+      const record = this.#author.write({ key, value, expiresAt, stamp: clock }, context, sequence);
       records.push(record);
       written.push({ key, version: record.id, created: !hasValue(live), replaced: conflicts.of(live) });
     }
@@ -227,16 +229,19 @@ export class Replica {
     const next = tickAfter(this.#clock, live, wallMs, this.#options.aheadMaxMs);
     const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : next;
     this.#incidents.note({ type: 'crowded', key, siblings: live.length - 1 });
-    return this.#replace(live, { key, value: winner.value, expiresAt: winner.expiresAt, stamp }, wallMs);
+    return this.#replace(
+      this.#author.contextOf(live),
+      { key, value: winner.value, expiresAt: winner.expiresAt, stamp },
+      wallMs,
+    );
   }
 
   /** Writes the tombstone that replaces this record and no other one of its key. @returns null when it is gone */
   expire({ id }: Deadline, wallMs: number): SignedRecord | null {
     const record = this.#live.records.recordOrStub(id, 'stub');
     if (record === null) return null;
-    const { key } = record;
-    const replaced = replacedByExpiry(record, this.evidence.withKnown(key, this.#liveOf(key)));
-    return this.#replace(replaced, { key, value: null, stamp: expiryStampAfter(record.stamp) }, wallMs);
+    const { key, stamp } = record;
+    return this.#replace(contextOf([record]), { key, value: null, stamp: expiryStampAfter(stamp) }, wallMs);
   }
 
   get large(): Pick<LiveRecords['records'], 'hasLarge' | 'largeFrom'> {
@@ -275,8 +280,9 @@ export class Replica {
     const written: SignedRecord[] = [];
     for (const { record, stamp } of toRestamp(this.#live.records, this.#self, isAhead, { wallMs, max })) {
       const { key, value, expiresAt } = record;
-      const context = contextAgain(record, this.live(key));
-      const again = this.#author.rewrite({ key, value, expiresAt, stamp }, context, this.#sequence.last + 1);
+      // What the record replaced stays replaced, also for a peer that never accepted it.
+      const context = isExpiry(record) ? record.context : this.#author.contextOf([...this.live(key), record]);
+      const again = this.#author.write({ key, value, expiresAt, stamp }, context, this.#sequence.last + 1);
       this.#sequence.set(again.dot.sequence);
       this.#live.remove(record);
       this.#addOwn(again, wallMs);
@@ -476,8 +482,8 @@ export class Replica {
   }
 
   /** A local write that no client asked for. */
-  #replace(replaced: readonly Replaced[], fields: Fields, wallMs: number): SignedRecord {
-    const record = this.#author.write(fields, replaced, this.#sequence.last + 1);
+  #replace(context: readonly DotRange[], fields: Fields, wallMs: number): SignedRecord {
+    const record = this.#author.write(fields, context, this.#sequence.last + 1);
     this.#sequence.set(record.dot.sequence);
     this.#clock = observe(this.#clock, record.stamp, 0);
     this.#addOwn(record, wallMs);

@@ -10,8 +10,7 @@ import { expiryStampAfter, isExpiry } from './expiry.ts';
 import { RESTAMP_BYTES_MAX } from './knobs.ts';
 import { isWhole } from './memory/bodies.ts';
 import type { RecordStore } from './memory/record-store.ts';
-import { contextOf } from './merge.ts';
-import type { Dot, SignedRecord } from './record.ts';
+import type { SignedRecord } from './record.ts';
 import type { StoredRecord } from './write.ts';
 
 interface Unread {
@@ -39,16 +38,6 @@ export function toRestamp(
     const stamp = stamps[i] ?? STAMP_ZERO;
     return { record, stamp: isExpiry(record) ? expiryStampAfter(stamp) : stamp };
   });
-}
-
-/**
- * What the record replaced stays replaced, also for a peer that never accepted it. An expiry keeps its context as it
- * is.
- */
-export function contextAgain(record: SignedRecord, live: readonly SignedRecord[]): readonly Dot[] {
-  return isExpiry(record)
-    ? record.context
-    : contextOf([...live.filter(({ id }) => id !== record.id), record]);
 }
 
 function readOldest(unread: readonly Unread[], max: number): readonly StoredRecord[] {

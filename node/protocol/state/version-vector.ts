@@ -48,8 +48,13 @@ export class VersionVector {
   #authors: readonly NodeId[] | null = null;
 
   has({ author, sequence }: Dot): boolean {
+    return this.hasAll(author, sequence, sequence);
+  }
+
+  /** Whether it has every sequence from `from` to `to`, both included. */
+  hasAll(author: NodeId, from: number, to: number): boolean {
     const ranges = this.#ranges.get(author);
-    return ranges !== undefined && covers(ranges, sequence, sequence);
+    return ranges !== undefined && covers(ranges, from, to);
   }
 
   add({ author, sequence }: Dot): void {

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { toEnd } from '../../pieces.ts';
 import { keptForm, KeptRecord } from '../kept-record.ts';
-import { contextOf, mergeKey } from '../merge.ts';
+import { contextOf } from '../context.ts';
+import { mergeKey } from '../merge.ts';
 import type { SignedRecord } from '../record.ts';
 import { ShortIds, type ShortId } from '../sketch/short-id.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';

@@ -1,6 +1,6 @@
 /**
  * The in-memory layout of a live record and its slot: the canonical bytes without redundant fields, and with short
- * numbers for authors and sequences. That saves about 60 bytes against the canonical form, and 35 per context entry.
+ * numbers for authors and sequences. That saves about 60 bytes against the canonical form, and 40 per context entry.
  * Unpacking gives the same record, byte for byte.
  *
  *     length, key           UTF-8
@@ -10,7 +10,8 @@
  *     wallMs                its difference d to sequence / 1000: 2d when d ≥ 0, else -2d - 1
  *     counter
  *     expiresAt             if the value expires
- *     entries × entry       a dot whose origin is numbered from 1; or 0 and the 40 canonical bytes
+ *     entries × entry       the length of the range; then its last dot, whose origin is numbered from 1, or 0 and the
+ *                           dot's 40 canonical bytes
  *     value                 up to what follows
  *     u16 index, u32 link   the seal (`seals.ts`); link 0: a draft without one
  *
@@ -30,14 +31,17 @@ import type { Stamp } from '../clock.ts';
 import { bufferOf } from '../kept-record.ts';
 import {
   bodyBytesOf,
+  dotRange,
   EXPIRES,
   EXPIRY_BYTES,
   FLAGS_AT,
   flagsOf,
   idOf,
+  RANGE_BYTES,
   RECORD_VERSION,
   TOMBSTONE,
   type Dot,
+  type DotRange,
   type SignedRecord,
 } from '../record.ts';
 import type { StoredRecord } from '../write.ts';
@@ -117,8 +121,8 @@ export function pack(
   const bodyEnd = from + bodyBytesOf(bytes, from);
   if ((kind & EXPIRES) !== 0)
     to = writeVarint(target, to, bytes.readUIntBE(bodyEnd - EXPIRY_BYTES, EXPIRY_BYTES));
-  const valueAt = keyEnd + 2 + count * DOT_BYTES + VALUE_LENGTH_BYTES;
-  for (let at = keyEnd + 2; at < valueAt - VALUE_LENGTH_BYTES; at += DOT_BYTES)
+  const valueAt = keyEnd + 2 + count * RANGE_BYTES + VALUE_LENGTH_BYTES;
+  for (let at = keyEnd + 2; at < valueAt - VALUE_LENGTH_BYTES; at += RANGE_BYTES)
     to = packEntry(bytes, at, origins, target, to);
   if (id !== null) return target.writeUInt32LE(bodyEnd - from, to + id.copy(target, to));
   const valueEnd = valueAt + bytes.readUInt32BE(valueAt - VALUE_LENGTH_BYTES);
@@ -171,15 +175,15 @@ export function unpack(
   const late = reader.varint();
   const counter = reader.varint();
   const expiresAt = (flags & EXPIRES) === 0 ? undefined : reader.varint();
-  const entries: PackedEntry[] = [];
-  for (let left = flags >>> 3; left > 0; left--) entries.push(reader.entry());
+  const entries: PackedRange[] = [];
+  for (let left = flags >>> 3; left > 0; left--) entries.push(reader.range());
   const key = packed.toString('utf8', keyAt, keyAt + keyBytes);
   const lengthTo = valueLengthAt(keyBytes, entries.length);
   if ((flags & ELSEWHERE) !== 0) {
     const dot = dotOf(packedDot, origins);
     const id = packedId(packed, end);
     const bytes = bodyOf(slot, id) ?? NO_BYTES;
-    const context = entries.map((entry) => dotOf(entry, origins));
+    const context = entries.map((entry) => rangeOf(entry, origins));
     const stamp = { wallMs: wallMsOf(dot, late), counter };
     return {
       slot,
@@ -205,7 +209,7 @@ export function unpack(
   packed.copy(canonical, keyTo, keyAt, keyAt + keyBytes);
   canonical.writeUInt16BE(entries.length, keyTo + keyBytes);
   const context = entries.map((entry, at) =>
-    writeDot(entry, origins, canonical, keyTo + keyBytes + 2 + at * DOT_BYTES),
+    writeRange(entry, origins, canonical, keyTo + keyBytes + 2 + at * RANGE_BYTES),
   );
   canonical.writeUInt32BE(valueEnd - valueAt, lengthTo);
   packed.copy(canonical, lengthTo + VALUE_LENGTH_BYTES, valueAt, valueEnd);
@@ -237,7 +241,7 @@ export function withBody(head: SignedRecord, body: Uint8Array | null): SignedRec
 
 /** Where the canonical form has the length of the value. */
 function valueLengthAt(keyBytes: number, contextEntries: number): number {
-  return HEAD_BYTES + WALL_BYTES + 2 + 2 + keyBytes + 2 + contextEntries * DOT_BYTES;
+  return HEAD_BYTES + WALL_BYTES + 2 + 2 + keyBytes + 2 + contextEntries * RANGE_BYTES;
 }
 
 /** @param canonical of a record with a value, or nothing. @param at of the value's length */
@@ -277,9 +281,12 @@ export function isPacked(
   if (!isDot(dot, reader.dot(), origins) || wallMsOf(dot, reader.varint()) !== stamp.wallMs) return false;
   if (reader.varint() !== stamp.counter) return false;
   if (expiresAt !== undefined && reader.varint() !== expiresAt) return false;
-  for (const entry of context) if (!isDot(entry, reader.entry(), origins)) return false;
+  for (const range of context) {
+    const { length, last } = reader.range();
+    if (length !== range.sequence - (range.after ?? 0) || !isDot(range, last, origins)) return false;
+  }
   const keyFrom = HEAD_BYTES + WALL_BYTES + 2 + 2;
-  const valueFrom = keyFrom + keyBytes + 2 + context.length * DOT_BYTES + VALUE_LENGTH_BYTES;
+  const valueFrom = keyFrom + keyBytes + 2 + context.length * RANGE_BYTES + VALUE_LENGTH_BYTES;
   const valueBytes = end - SEAL_BYTES - reader.at;
   const bodyBytes = bodyBytesOf(bytes);
   if (
@@ -365,7 +372,12 @@ interface PackedDot {
   readonly more: number;
 }
 
-/** An entry of a context: as a dot, or its canonical bytes if the table has no origin for it. */
+interface PackedRange {
+  readonly length: number;
+  readonly last: PackedEntry;
+}
+
+/** The last dot of a range: packed, or its canonical bytes if the table has no origin for it. */
 type PackedEntry = PackedDot | Buffer;
 
 function packEntry(
@@ -377,7 +389,8 @@ function packEntry(
 ): number {
   const sequence = sequenceAt(canonical, from);
   const origin = origins.numberInContext(canonical, from, sequence);
-  const at = writeVarint(target, to, origin === null ? 0 : origin + 1);
+  const length = sequence - readU64(canonical, from + DOT_BYTES);
+  const at = writeVarint(target, writeVarint(target, to, length), origin === null ? 0 : origin + 1);
   if (origin === null) return at + canonical.copy(target, at, from, from + DOT_BYTES);
   return writeVarint(target, at, sequence - origins.originOf(origin).sequence);
 }
@@ -390,7 +403,10 @@ function packDot(canonical: Buffer, from: number, origins: OriginTable, target: 
 
 /** @param at where the dot is in the canonical form */
 function sequenceAt(canonical: Buffer, at: number): number {
-  const from = at + PUBLIC_KEY_BYTES;
+  return readU64(canonical, at + PUBLIC_KEY_BYTES);
+}
+
+function readU64(canonical: Buffer, from: number): number {
   return canonical.readUInt32BE(from) * 2 ** 32 + canonical.readUInt32BE(from + 4);
 }
 
@@ -410,9 +426,28 @@ function writeDot(packed: PackedEntry, origins: OriginTable, target: Buffer, to:
   const dot = dotOf(packed, origins);
   if (packed instanceof Uint8Array) packed.copy(target, to);
   else origins.writeKey(packed.origin, target, to);
-  target.writeUInt32BE(Math.floor(dot.sequence / 2 ** 32), to + PUBLIC_KEY_BYTES);
-  target.writeUInt32BE(dot.sequence % 2 ** 32, to + PUBLIC_KEY_BYTES + 4);
+  writeU64(target, to + PUBLIC_KEY_BYTES, dot.sequence);
   return dot;
+}
+
+function rangeOf({ length, last }: PackedRange, origins: OriginTable): DotRange {
+  const dot = dotOf(last, origins);
+  return dotRange(dot, dot.sequence - length);
+}
+
+function writeRange(
+  { length, last }: PackedRange,
+  origins: OriginTable,
+  target: Buffer,
+  to: number,
+): DotRange {
+  const dot = writeDot(last, origins, target, to);
+  writeU64(target, to + DOT_BYTES, dot.sequence - length);
+  return dotRange(dot, dot.sequence - length);
+}
+
+function writeU64(target: Buffer, to: number, value: number): void {
+  target.writeUInt32BE(value % 2 ** 32, target.writeUInt32BE(Math.floor(value / 2 ** 32), to));
 }
 
 /** The start time, in ms, of a process whose first sequence is this one. */
@@ -455,7 +490,11 @@ class Reader {
     return { origin: this.varint(), more: this.varint() };
   }
 
-  entry(): PackedEntry {
+  range(): PackedRange {
+    return { length: this.varint(), last: this.#entry() };
+  }
+
+  #entry(): PackedEntry {
     const number = this.varint();
     if (number > 0) return { origin: number - 1, more: this.varint() };
     return this.#bytes.subarray(this.skip(DOT_BYTES), this.at);

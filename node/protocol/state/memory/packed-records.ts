@@ -58,7 +58,7 @@ export interface MemoryUse {
 
 /** Packed size, without the key, of a record whose body is in the store. */
 const HEAD_BYTES = 64;
-const CONTEXT_ENTRY_BYTES = 5;
+const CONTEXT_ENTRY_BYTES = 7;
 /** The seal of a record that was written alone, less what packing saves. */
 const SEAL_SHARE_BYTES = 64;
 /** The longest seal and the indexes of one record, rounded up. */

@@ -4,7 +4,8 @@ import { countCalls } from '../../../../test/support/count-calls.ts';
 import type { RecordId } from '../../ids.ts';
 import { keptForm, KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, keysBehind, keysWithPrefix, type KeyRange } from '../key-range.ts';
-import { contextOf, mergeKey } from '../merge.ts';
+import { contextOf } from '../context.ts';
+import { mergeKey } from '../merge.ts';
 
 import { decodeRecord, signRecord, type SignedRecord, type VerifiedRecord } from '../record.ts';
 import { FingerprintMap } from './fingerprint-map.ts';
