@@ -1,7 +1,6 @@
 /**
  * What a node does with a delta of 10,000 records: it decodes the message, verifies, merges and computes its root. One
- * thread, without network or disk. The same records are measured twice: in commits, and with a signature each, as they
- * were before ADR 30. Nodes still read both forms.
+ * thread, without network or disk. The same records are measured twice: in commits, and with a signature each.
  */
 import { setImmediate } from 'node:timers/promises';
 import { ByteReader, ByteWriter } from '../../node/protocol/codec.ts';

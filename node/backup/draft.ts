@@ -26,8 +26,6 @@ export class BackupDraft {
   constructor(file: string) {
     this.#file = file;
     this.directory = `${file}.part`;
-    // The previous version left a file of this name.
-    if (lstatSync(this.directory, { throwIfNoEntry: false })?.isFile() === true) rmSync(this.directory);
   }
 
   get isEmpty(): boolean {

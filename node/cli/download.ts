@@ -13,7 +13,6 @@ const BACKUP = '/api/lattice/backup';
 /** The pauses between tries are 1, 2, … 7 s. Together that is long enough for a node to start again. */
 const TRIES_MAX = 8;
 const PAUSE_MS = 1_000;
-const STATUS_BAD_REQUEST = 400;
 const STATUS_SERVER_ERROR = 500;
 const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
@@ -61,9 +60,7 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
     } catch (error) {
       if (error instanceof DamagedBackupError) throw error;
       const status = error instanceof RefusedError ? error.status : null;
-      // A node of the previous version cannot resume a backup.
-      if (status === STATUS_BAD_REQUEST && held !== '') draft.clear();
-      else if (status !== null && status < STATUS_SERVER_ERROR) throw error;
+      if (status !== null && status < STATUS_SERVER_ERROR) throw error;
       else if (error instanceof CommandError && tries === 1 && draft.isEmpty) throw error;
       if (tries === TRIES_MAX || isOfFile(error))
         throw incomplete(error, draft.isEmpty ? '' : `; the same command resumes from ${draft.directory}`);

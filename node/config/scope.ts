@@ -4,7 +4,7 @@
  *
  *   scoped key = HKDF-SHA256(cluster key, info "aethel/cluster-scope/v1\n<topic>\n<name>"), 32 bytes
  *
- * With the default topic and no name, the scoped key is the cluster key itself, as in versions without scopes.
+ * With the default topic and no name, the scoped key is the cluster key itself.
  */
 import { hkdfSync } from 'node:crypto';
 import type { ClusterKeys } from '../ports.ts';

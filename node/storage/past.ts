@@ -34,7 +34,7 @@ const MARK_TEXT =
   `To start without the lost data, stop the node and create an empty file ${ACCEPT_LOSS_FILE} beside this one.\n`;
 
 export interface Past {
-  /** a store was created here once; older versions left no mark */
+  /** a store was created here once */
   readonly hadStore: boolean;
   /** a key was here, because it is created before the store */
   readonly hadIdentity: boolean;

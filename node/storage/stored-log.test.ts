@@ -15,7 +15,7 @@ import { base64 } from '../protocol/state/strict-json.ts';
 import { encodeMark, Journal } from './journal.ts';
 import { JOURNAL_KEY, LOG_KEY, openDatabase } from './lmdb-environment.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
-import { decodeBatch, encodeBatch } from './writing-message.ts';
+import { encodeBatch } from './writing-message.ts';
 
 const PAGE = 4_096;
 const DAMAGED = 'a page of the log of commits is damaged';
@@ -209,10 +209,6 @@ describe('the stored log of commits', () => {
     storage.endLogAfterLoss();
     expect([storage.commitLog()?.size, lines]).toMatchObject([250, said]);
     await storage.close();
-  });
-
-  it('reads a frame of the version before, which ends with the knowledge', () => {
-    expect(decodeBatch(encodeBatch(batch([])).subarray(0, -4))).toEqual(batch([]));
   });
 
   /** A closed store with 100 records, and a log named 10 whose page 3 is nearly full. */

@@ -2,14 +2,14 @@
  * The messages to and from the writing thread, each in one piece of memory that is transferred, not copied. Frames of
  * the journal have the same form. Numbers are little-endian; slots are f64.
  *
- *     u32 1, u32 epoch, u32 0 (it was a list of drafts), u32 bytes that the knowledge follows (0: it replaces)
+ *     u32 1, u32 epoch, u32 bytes that the knowledge follows (0: it replaces)
  *     u32 records, u32 values, u32 removes, u32 bytes of knowledge + 1 (0: none)
  *     f64 sequence, f64 wallMs, f64 counter
  *     records × (slot, u32 length, canonical bytes)
  *     values × (slot, u32 length, bytes as they are stored)
  *     removes × slot
  *     knowledge
- *     u32 commits, commits × (f64 first, u32 leaves, 32 hash); frames of earlier versions end before this
+ *     u32 commits, commits × (f64 first, u32 leaves, 32 hash)
  *
  * The answer is u32 0; or u32 1, u32 length and the failure as JSON text.
  */
@@ -20,7 +20,7 @@ import { StorageFailedError } from '../errors.ts';
 
 const BATCH = 1;
 const FAILED = 1;
-const HEAD_BYTES = 8 * 4 + 3 * 8;
+const HEAD_BYTES = 7 * 4 + 3 * 8;
 const ENTRY_HEAD_BYTES = 8 + 4;
 const COMMIT_BYTES = 8 + 4 + HASH_BYTES;
 const ANSWER_HEAD_BYTES = 2 * 4;
@@ -46,7 +46,7 @@ export function writeBatch(
   const entries = records.concat(values);
   for (const entry of entries) bytes += ENTRY_HEAD_BYTES + entry.bytes.length;
   const message = new Writer(memoryOf(bytes));
-  for (const number of [BATCH, epoch, 0, meta.follows ?? 0]) message.u32(number);
+  for (const number of [BATCH, epoch, meta.follows ?? 0]) message.u32(number);
   for (const list of [records, values, remove]) message.u32(list.length);
   message.u32(meta.knowledge === null ? 0 : knowledge.length + 1);
   for (const number of [meta.sequence, meta.wallMs, meta.counter]) message.f64(number);
@@ -81,8 +81,8 @@ export function isKept(batch: KeptBatch | StoreBatch): batch is KeptBatch {
 /** A batch as the thread reads it. All bytes are copies. */
 export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readonly batch: StoreBatch } {
   const message = new Reader(memory);
-  const [kind, epoch, drafts, follows = 0] = times(4, () => message.u32());
-  if (kind !== BATCH || drafts !== 0) throw new Error('the message is not a batch');
+  const [kind, epoch, follows = 0] = times(3, () => message.u32());
+  if (kind !== BATCH) throw new Error('the message is not a batch');
   const [records, values, removes] = times(3, () => message.u32()) as Numbers;
   const knowledgeBytes = message.u32();
   const [sequence, wallMs, counter] = times(3, () => message.f64()) as Numbers;
@@ -99,7 +99,7 @@ export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readon
   const remove = times(removes, () => message.f64());
   const knowledge = knowledgeBytes === 0 ? null : Buffer.from(message.bytes(knowledgeBytes - 1));
   const meta: BatchMeta = { sequence, wallMs, counter, knowledge, ...(follows > 0 && { follows }) };
-  const commits = times(message.isAtEnd ? 0 : message.u32(), () => ({
+  const commits = times(message.u32(), () => ({
     first: message.f64(),
     leaves: message.u32(),
     hash: new Uint8Array(message.bytes(HASH_BYTES)),
@@ -186,10 +186,6 @@ class Reader {
 
   constructor(memory: ArrayBuffer) {
     this.#bytes = Buffer.from(memory);
-  }
-
-  get isAtEnd(): boolean {
-    return this.#at === this.#bytes.length;
   }
 
   u32(): number {

@@ -40,7 +40,7 @@ const LOSSES: readonly (readonly [string, (stateDir: string) => void, RegExp])[]
     /data\.mdb: the file is missing: this directory had a store/,
   ],
   [
-    'data.mdb is gone where an older program left no mark',
+    'data.mdb is gone where the mark is gone too',
     (stateDir) => {
       rmSync(join(stateDir, 'store.made'));
       rmSync(join(stateDir, 'store', 'data.mdb'));
@@ -92,7 +92,7 @@ it('an operator may accept the loss: it is recorded, and the permission counts o
   expect(await node.ended(BUDGET_MS)).toBe(3);
 }, 60_000);
 
-it('a store made by an older version is marked, and its loss is noticed from then on', async () => {
+it('a store without a mark is marked, and its loss is noticed from then on', async () => {
   const { node, env, stateDir, url } = await filled();
   rmSync(join(stateDir, 'store.made'));
   node.start(env);

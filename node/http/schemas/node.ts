@@ -8,7 +8,6 @@ export const ABSENT_TOLD_MAX = 64;
 export const HealthResponse = z.object({ status: z.literal('healthy') });
 export type HealthResponse = z.infer<typeof HealthResponse>;
 
-/** Optional, because nodes of the previous version do not send it. */
 const warnings = z
   .array(z.string())
   .optional()

@@ -9,22 +9,14 @@ import { ByteReader, ByteWriter, CodecError } from '../../protocol/codec.ts';
 import type { Digest, NodeId } from '../../protocol/ids.ts';
 import { isNodeId } from '../../protocol/ids.ts';
 import { VersionVector } from '../../protocol/state/version-vector.ts';
-import { isUnsupportedProtocol, reasonOf } from './failures.ts';
+import { reasonOf } from './failures.ts';
 import { FrameError } from '../../errors.ts';
 import { FrameCutter, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from './types.ts';
-import {
-  AdditionRate,
-  VectorReceiver,
-  VectorSender,
-  WHOLE_RANGES_MAX,
-  type VectorPart,
-} from './vector-parts.ts';
+import { AdditionRate, VectorReceiver, VectorSender, type VectorPart } from './vector-parts.ts';
 import { holdWindowUpdates } from './window-updates.ts';
 
 export const BEAT_PROTOCOL = '/aethel/beat/3.1.0';
-/** Of older members. It lacks the flags 16 and 32, so long vectors are left out. */
-const FORMER_PROTOCOL = '/aethel/beat/3.0.0';
 
 /**
  * offset  0  u32  sequence, from 1, of this stream
@@ -91,7 +83,7 @@ export class Beats {
 
   async start(): Promise<void> {
     await this.#modules.stack.handle(
-      [BEAT_PROTOCOL, FORMER_PROTOCOL],
+      BEAT_PROTOCOL,
       (stream, connection) => this.#accept(stream, connection),
       {
         maxInboundStreams: STREAMS_MAX,
@@ -130,7 +122,10 @@ export class Beats {
   async #open(peer: NodeId, pulse: Pulse, connection: Connection): Promise<void> {
     pulse.opening = true;
     try {
-      const stream = await this.#newStream(connection);
+      const stream = await connection.newStream(BEAT_PROTOCOL, {
+        signal: AbortSignal.timeout(this.#streamTimeoutMs),
+        maxOutboundStreams: STREAMS_MAX,
+      });
       if (this.#pulses.get(peer) !== pulse) {
         stream.abort(new Error('peer is gone'));
         return;
@@ -147,29 +142,12 @@ export class Beats {
     }
   }
 
-  /** A stream may propose only one protocol (negotiation.ts). */
-  async #newStream(connection: Connection): Promise<Stream> {
-    const propose = (protocol: string): Promise<Stream> =>
-      connection.newStream(protocol, {
-        signal: AbortSignal.timeout(this.#streamTimeoutMs),
-        maxOutboundStreams: STREAMS_MAX,
-      });
-    try {
-      return await propose(BEAT_PROTOCOL);
-    } catch (error) {
-      if (isUnsupportedProtocol(error)) return propose(FORMER_PROTOCOL);
-      throw error;
-    }
-  }
-
   #send(pulse: Pulse, stream: Stream, beacon: Beacon): boolean {
     if (stream.writableNeedsDrain || stream.writeBufferLength > 0) return false;
     const now = this.#modules.clock.monotonicMs();
     pulse.sequence += 1;
     const echo = pulse.heard === null ? null : { sentMs: pulse.heard.sentMs, holdMs: now - pulse.heard.atMs };
-    const { vector } = beacon;
-    const isTold = vector !== null && (stream.protocol === BEAT_PROTOCOL || vector.size <= WHOLE_RANGES_MAX);
-    const part = isTold ? pulse.vectors.next(vector) : null;
+    const part = beacon.vector && pulse.vectors.next(beacon.vector);
     try {
       const bytes = encodeBeat({ sequence: pulse.sequence, sentMs: now, echo, beacon, part });
       stream.send(frameOf(bytes));

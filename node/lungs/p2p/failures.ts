@@ -22,11 +22,6 @@ export function handshakeFailure(reason: string): Error {
   return Object.assign(new Error(reason), { name: 'EncryptionFailedError' });
 }
 
-/** The other side does not support the protocol of a stream. */
-export function isUnsupportedProtocol(error: unknown): boolean {
-  return isNamed(error, 'UnsupportedProtocolError');
-}
-
 /** No address of `listen` could be used. */
 export function isUnsupportedListenAddress(error: unknown): boolean {
   return isNamed(error, 'UnsupportedListenAddressesError');

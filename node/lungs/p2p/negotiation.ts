@@ -24,7 +24,7 @@ export interface MuxedStream extends Stream {
   onData(data: { subarray(): Uint8Array }): void;
 }
 
-/** Refuses peers that name no muxer in the Noise handshake. Nodes of all versions name one. */
+/** Refuses peers that name no muxer in the Noise handshake. */
 export function withEarlyMuxer(make: MakeEncrypter): MakeEncrypter {
   return afterHandshake(make, ({ streamMuxer }) => {
     if (streamMuxer === undefined) throw new FrameError('the handshake names no muxer');

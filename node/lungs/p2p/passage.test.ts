@@ -1,4 +1,3 @@
-/** These tests use two real stacks, because libp2p's own refusal shows that a member runs the previous version. */
 import { multiaddr } from '@multiformats/multiaddr';
 import { startTestStack } from '../../../test/support/p2p-stack.ts';
 import { Passage } from './passage.ts';
@@ -34,9 +33,11 @@ describe('the passage of large messages', () => {
     expect(connection.streams.filter(({ protocol }) => protocol.includes('passage'))).toEqual([]);
   });
 
-  it('is assumed when the member does not know the protocol, like the previous version', async () => {
+  it('is not proven when the member does not know the protocol', async () => {
     const { near, connection } = await connected();
-    await expect(new Passage(near).proveOn(connection)).resolves.toBeUndefined();
+    await expect(new Passage(near).proveOn(connection)).rejects.toMatchObject({
+      name: 'UnsupportedProtocolError',
+    });
   });
 
   it('is not proven when the connection closes', async () => {

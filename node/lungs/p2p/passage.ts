@@ -12,7 +12,7 @@
 import type { Logger } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import { NARROW_TIMES } from './options.ts';
-import { isUnsupportedProtocol, reasonOf } from './failures.ts';
+import { reasonOf } from './failures.ts';
 import { frameOf, readFrame } from './framing.ts';
 import type { Connection, Stack, Stream } from './types.ts';
 
@@ -39,10 +39,7 @@ export class Passage {
     });
   }
 
-  /**
-   * Resolves when large messages pass in both directions. Also resolves when the member does not support this protocol,
-   * like the previous version, because then nothing is known. Rejects when the connection closes before.
-   */
+  /** Resolves when large messages pass in both directions. Rejects when the connection closes before. */
   async proveOn(connection: Connection): Promise<void> {
     let stream: Stream | null = null;
     const signal = new AbortController().signal;
@@ -53,8 +50,6 @@ export class Passage {
       reply.catch(() => undefined);
       stream.send(frameOf(new Uint8Array(PROBE_BYTES)));
       await reply;
-    } catch (error) {
-      if (!isUnsupportedProtocol(error)) throw error;
     } finally {
       stream?.abort(new Error('passage known'));
     }

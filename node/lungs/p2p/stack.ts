@@ -188,7 +188,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
       }),
     },
   })) as Stack;
-  // negotiation.ts needs a single proposal. Nodes of all versions choose this one.
+  // negotiation.ts needs a single proposal.
   stack.services.gossip.protocols = ['/meshsub/1.2.0'];
   stack.services.gossip.topicValidators.set(options.topic, (peer, message) => {
     const bytes = messageOf(message.data)?.length ?? Infinity;

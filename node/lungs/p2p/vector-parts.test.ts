@@ -74,12 +74,6 @@ describe('between two stacks', () => {
     expect(await sizesOf([160, 160])).toEqual([null, 160]);
   });
 
-  it('an older member gets every heartbeat, and only short vectors', async () => {
-    const { sizesOf, listener } = await pair();
-    await listener.unhandle(BEAT_PROTOCOL);
-    expect(await sizesOf([63, 64, 65, 65])).toEqual([63, 64, null, null]);
-  });
-
   it('a flood of additions is refused, also on a new stream, until a second has passed', async () => {
     const { sizesOf, clock } = await pair();
     const sizes = Array.from({ length: 101 }, () => 65);

@@ -9,7 +9,7 @@ import { VersionVector } from '../../protocol/state/version-vector.ts';
 import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX, BEACON_WRITERS_MAX } from '../../protocol/sync/knobs.ts';
 
 /** A vector with up to this many ranges is sent whole. */
-export const WHOLE_RANGES_MAX = 64;
+const WHOLE_RANGES_MAX = 64;
 /** With `BEACON_WRITERS_MAX` authors, a part takes 3,713 bytes at most. */
 const PART_RANGES_MAX = 96;
 /** The sum of the parts may still have holes that the vector has closed. */

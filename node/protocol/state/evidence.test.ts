@@ -64,12 +64,12 @@ describe('what shows that a record was replaced', () => {
     expect(replica.merge(value, NOW)).toBe('fresh');
   });
 
-  it('is not known for what was collected before tombstones were kept: it stays away', () => {
+  it('is not known for a value whose tombstone was forgotten: it stays away', () => {
     const replica = replicaOf();
     const vector = replicaOf();
     vector.merge(value, NOW);
     toEnd(
-      replica.loading(null, [], { vector: vector.vector, head: new Uint8Array(32), forgottenMs: null }, NOW),
+      replica.loading(null, [], { vector: vector.vector, head: new Uint8Array(32), forgottenMs: NOW }, NOW),
     );
     expect(replica.merge(value, NOW)).toBe('covered');
     const later = testRecord({ author: ada, sequence: 3, stamp: at(NOW + 1) });

@@ -6,9 +6,6 @@
  *     u16 members × (32 public key, u48 ms of silence, u48 when heard last, ms since the epoch)
  *     addenda × (u48 number, 32 hash of the own last commit, a version vector of further dots); see knowledge-log.ts
  *
- * Version 4 had a longer form of the vector. Version 3 kept no collected tombstones. Version 2 had no hash. Version 1
- * had only the keys of the members.
- *
  * Known members count for `w=` and delay the collection of tombstones, because an absent one may still have the old
  * value.
  */
@@ -33,8 +30,8 @@ interface Member {
 export interface Knowledge {
   /** see `AuthorLog.head` */
   readonly head: Uint8Array;
-  /** see `Graves`; null: no collected tombstone was kept until the moment this is read */
-  readonly forgottenMs: number | null;
+  /** see `Graves` */
+  readonly forgottenMs: number;
   readonly vector: Pick<VersionVector, 'write'>;
   readonly members: readonly Member[];
 }
@@ -52,10 +49,7 @@ export function encodeAddendum(number: number, head: Uint8Array, dots: VersionVe
 }
 
 export function encodeKnowledge({ head, forgottenMs, vector, members }: Knowledge): Uint8Array {
-  const writer = new ByteWriter(BYTES_MAX)
-    .u8(VERSION)
-    .bytes(head)
-    .u48(forgottenMs ?? MS_MAX);
+  const writer = new ByteWriter(BYTES_MAX).u8(VERSION).bytes(head).u48(forgottenMs);
   vector.write(
     writer,
     members.map(({ id }) => id),
@@ -78,19 +72,17 @@ export interface StoredKnowledge extends Knowledge {
 export function decodeKnowledge(bytes: Uint8Array): StoredKnowledge {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
-  if (version < 1 || version > VERSION) throw new CodecError(`knowledge version ${version}`);
-  let head = version < 3 ? new Uint8Array(HASH_BYTES) : Uint8Array.from(reader.bytes(HASH_BYTES));
-  const told = version < 4 ? MS_MAX : reader.u48();
-  const forgottenMs = told === MS_MAX ? null : told;
-  const vector = version < 5 ? VersionVector.readLong(reader) : VersionVector.read(reader);
+  if (version !== VERSION) throw new CodecError(`knowledge version ${version}`);
+  let head = Uint8Array.from(reader.bytes(HASH_BYTES));
+  const forgottenMs = reader.u48();
+  const vector = VersionVector.read(reader);
   const members: Member[] = [];
   for (let count = reader.u16(); count > 0; count -= 1) {
     const id = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
-    const isTold = version > 1;
-    members.push({ id, silentMs: isTold ? reader.u48() : 0, heardAtMs: isTold ? reader.u48() : 0 });
+    members.push({ id, silentMs: reader.u48(), heardAtMs: reader.u48() });
   }
   let hasGap = false;
-  for (let last: number | null = null; version === VERSION && reader.remaining > 0;) {
+  for (let last: number | null = null; reader.remaining > 0;) {
     const number = reader.u48();
     hasGap ||= last !== null && number > last + 1;
     last = number;

@@ -122,8 +122,7 @@ export class Replica {
       return outcome === 'fresh' ? removed : null;
     });
     if (seen !== null) this.#log.load(seen.head);
-    this.#live.graves.forgottenMs =
-      seen === null ? 0 : (seen.forgottenMs ?? Math.max(wallMs, this.#clock.wallMs));
+    this.#live.graves.forgottenMs = seen?.forgottenMs ?? 0;
     this.#sequence.start(wallMs);
     this.#sequenceTaken = this.#sequence.last;
   }

@@ -96,11 +96,9 @@ describe('a version vector', () => {
     expect(vector.last(must(1))).toBe(0);
   });
 
-  it('is refused when an author in it has no ranges, in both forms (S24)', () => {
+  it('is refused when an author in it has no ranges', () => {
     const author = publicKeyOf(must(0));
-    const long = new ByteWriter(99).u16(1).bytes(author).u16(0).finish();
     const short = new ByteWriter(99).varint(1).bytes(author).varint(0).finish();
-    expect(() => VersionVector.readLong(new ByteReader(long))).toThrow('without ranges');
     expect(() => VersionVector.read(new ByteReader(short))).toThrow('without ranges');
   });
 

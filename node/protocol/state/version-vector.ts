@@ -288,36 +288,8 @@ export class VersionVector {
 
   /** @throws CodecError on anything but one whole vector in its one encoding */
   static read(reader: ByteReader): VersionVector {
-    const next = (end: number): readonly [number, number] => {
-      const from = end + reader.varint();
-      return [from, from + reader.varint()];
-    };
-    return VersionVector.#read(reader, () => reader.varint(), next);
-  }
-
-  /**
-   * Reads the form that stores had before version 5 of knowledge.ts:
-   *
-   *     u16 authors × (32 key, u16 ranges × (u64 from, u64 to))
-   *
-   * @throws CodecError on anything else
-   */
-  static readLong(reader: ByteReader): VersionVector {
-    return VersionVector.#read(
-      reader,
-      () => reader.u16(),
-      () => [reader.u64(), reader.u64()],
-    );
-  }
-
-  /** @param next reads a range, given the end of the one before */
-  static #read(
-    reader: ByteReader,
-    count: () => number,
-    next: (end: number) => readonly [number, number],
-  ): VersionVector {
     const vector = new VersionVector();
-    const authors = count();
+    const authors = reader.varint();
     if (authors > VECTOR_LIMITS.authorsMax) throw new CodecError(`vector of ${authors} authors`);
     let room: number = VECTOR_LIMITS.rangesMax;
     let previous = '';
@@ -325,7 +297,7 @@ export class VersionVector {
       const author = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
       if (author <= previous) throw new CodecError('vector not sorted by author, or an author twice');
       previous = author;
-      const told = count();
+      const told = reader.varint();
       if (told === 0) throw new CodecError('vector with an author without ranges');
       room -= told;
       if (room < 0) throw new CodecError(`vector of more than ${VECTOR_LIMITS.rangesMax} ranges`);
@@ -333,8 +305,9 @@ export class VersionVector {
       // A range begins at least two above the previous one's end; otherwise they would be one range.
       let least = 1;
       for (let i = 0; i < told; i += 1) {
-        const [from, to] = next(ranges.at(-1) ?? 0);
-        if (from < least || to < from || !Number.isSafeInteger(to))
+        const from = (ranges.at(-1) ?? 0) + reader.varint();
+        const to = from + reader.varint();
+        if (from < least || !Number.isSafeInteger(to))
           throw new CodecError('vector with ranges out of order');
         ranges.push(from, to);
         least = to + 2;
