@@ -16,7 +16,7 @@ import { SecretWatch } from './compose/secret-watch.ts';
 import { createApp } from './http/app.ts';
 import type { HttpServer, ServedApp } from './http/server.ts';
 import { askerOf } from './lungs/http/askers.ts';
-import { isMembersRequest } from './lungs/http/claims.ts';
+import { isSync } from './lungs/http/member.ts';
 import { memberRoutes } from './lungs/http/member-routes.ts';
 import { AUDIT_FILE, AuditLog } from './observe/audit-log.ts';
 import { ConditionWatch } from './observe/condition-watch.ts';
@@ -279,29 +279,25 @@ interface AppParts extends Pick<Outside, 'logger' | 'settings'> {
 function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
   const { api, metrics, logger, settings, traces, audit } = parts;
   const { http, holders, memberKeys } = lungs;
-  const hasOperator = config.operator !== null;
   return createApp(
     {
       api,
       metricsText: () => metrics.text(),
       logger,
-      extensions: memberRoutes(
-        {
-          self: identity.id,
-          keys: memberKeys,
-          clock,
-          sink: http.sink,
-          isOutsider: (member) => core.isOutsider(member),
-          records: () => core.state.recordCount(),
-          isHealing: () => core.isHealing,
-          onAsker: (member, host, port) => http.askedBy(member, host, port),
-          onBytes: metrics.bytesOf('http'),
-          holders,
-          sign: (bytes) => identity.sign(bytes),
-        },
-        { hasOperator },
-      ),
-      isExtensions: (request) => isMembersRequest(request, hasOperator),
+      extensions: memberRoutes({
+        self: identity.id,
+        keys: memberKeys,
+        clock,
+        sink: http.sink,
+        isOutsider: (member) => core.isOutsider(member),
+        records: () => core.state.recordCount(),
+        isHealing: () => core.isHealing,
+        onAsker: (member, host, port) => http.askedBy(member, host, port),
+        onBytes: metrics.bytesOf('http'),
+        holders,
+        sign: (bytes) => identity.sign(bytes),
+      }),
+      isExtensions: isSync,
       isForMember: (response) => askerOf(response) !== null,
       audit: (action) => audit.note(action),
       ...(traces !== null && { began: (request) => traces.began(request) }),

@@ -264,12 +264,9 @@ const PROBLEMS = {
   'not-a-member': [401, 'Not a member'],
   outsider: [403, 'Not admitted'],
   'unknown-session': [401, 'Unknown session'],
-  'wrong-time': [401, 'Wrong time'],
-  'other-receiver': [401, 'Another receiver'],
   replayed: [401, 'Replayed request'],
   'other-body': [401, 'Another body'],
   'not-understood': [422, 'Not understood'],
-  'too-many-requests': [503, 'Too many requests'],
   busy: [503, 'Busy'],
   'no-answer': [504, 'No answer in time'],
 } as const satisfies Record<string, readonly [number, string]>;

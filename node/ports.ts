@@ -85,7 +85,7 @@ export type LungEffect =
   | { readonly type: 'view'; readonly peers: readonly NodeId[] | null };
 
 export type LungEvent =
-  /** an authenticated link to this member is up (p2p: connected and subscribed to the topic; http: a signed answer) */
+  /** an authenticated link to this member is up (p2p: connected and subscribed to the topic; http: a sealed answer) */
   | { readonly type: 'link'; readonly peer: NodeId; readonly state: 'up'; readonly address: string }
   /** the last link to this member is certainly down (closed, reset, aborted), not merely silent */
   | { readonly type: 'link'; readonly peer: NodeId; readonly state: 'down'; readonly reason: string }
@@ -97,8 +97,6 @@ export type LungEvent =
       readonly beacon: Beacon | null;
       /** the member's wall clock, if the message had no beacon; ms since the epoch */
       readonly wallMs?: number;
-      /** the message proves the member's identity. Default: true over P2P, false over HTTP */
-      readonly isProven?: boolean;
     }
   /** a poll of this member failed */
   | { readonly type: 'silent'; readonly peer: NodeId; readonly reason: string }
@@ -115,8 +113,6 @@ export type LungEvent =
       readonly answer: (bytes: Uint8Array | null, taken?: () => void) => void;
       /** whether the member still waits for the reply; absent: it does */
       readonly isAwaited?: () => boolean;
-      /** the message itself proves who asks. Default: true over P2P, false over HTTP */
-      readonly isProven?: boolean;
     }
   | {
       readonly type: 'answered';

@@ -145,7 +145,7 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     name: 'accepts who is no member',
-    edits: [{ seam: 'find-member-key', code: () => 'return { ...facts, key: (key ?? keys[0])! };' }],
+    edits: [{ seam: 'member-keys', code: () => 'const psks = () => [keys().own.psk, new Uint8Array(32)];' }],
     scenario: 'intruder',
     caughtBy: ['members-only'],
   },

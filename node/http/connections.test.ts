@@ -10,7 +10,7 @@ const HEALTH = '/health';
 const STATUS = '/api/lattice/p2p/status';
 const KEY = '/api/lattice/state/k';
 /** The real header is a signature. These tests need only its name. */
-const MEMBER = 'Aethel-Mac: x\r\n';
+const MEMBER = 'x-member: x\r\n';
 
 const servers: HttpServer[] = [];
 const sockets: Socket[] = [];
@@ -152,7 +152,7 @@ async function start(connections: NonNullable<HttpServerOptions['connections']>)
           next();
         },
       ],
-      isExtensions: ({ headers }) => headers['aethel-mac'] !== undefined,
+      isExtensions: ({ headers }) => headers['x-member'] !== undefined,
     },
     { apiToken: null, insecure: true },
   );

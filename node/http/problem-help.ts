@@ -142,17 +142,11 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'The session has ended, and a new one begins.',
     'A sessão terminou, e uma nova começa.',
   ),
-  'wrong-time': member('The clocks are too far apart.', 'Os relógios estão longe demais um do outro.'),
-  'other-receiver': member('The message is for another node.', 'A mensagem é para outro nó.'),
   replayed: member('The message is a replay.', 'A mensagem já veio antes.'),
   'other-body': member('The message was changed on its way.', 'A mensagem foi alterada no caminho.'),
   'not-understood': member(
     'The versions of the nodes may differ.',
     'As versões dos nós podem ser diferentes.',
-  ),
-  'too-many-requests': member(
-    'It asks too often, and tries again later.',
-    'Ele pergunta demais, e tenta de novo depois.',
   ),
   busy: member(
     'This node is busy, and the other one tries again.',

@@ -166,8 +166,6 @@ export type Input =
       readonly beacon: Beacon | null;
       /** the peer's wall clock if it came without a beacon, ms since the epoch */
       readonly wallMs?: number;
-      /** the peer's own key signed the message. Default: true over P2P, false over HTTP */
-      readonly isProven?: boolean;
     }
   | { readonly type: 'silent'; readonly peer: NodeId; readonly lung: LungName; readonly reason: string }
   /** in the order in which they are applied */

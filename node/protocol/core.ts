@@ -219,7 +219,7 @@ export class Core implements ReadView {
 
   // ── members and their health ─────────────────────────────────────────────────────────────────────────────────────
 
-  #heard({ peer: id, lung, rttMs, beacon, wallMs, isProven = lung === 'p2p' }: Of<'heard'>): void {
+  #heard({ peer: id, lung, rttMs, beacon, wallMs }: Of<'heard'>): void {
     const { state } = this.#contact.health(id, lung);
     // Requests sent while the lung was in doubt may be lost, so they are repeated at once.
     if (beacon !== null && (state === 'suspect' || state === 'dead'))
@@ -230,7 +230,7 @@ export class Core implements ReadView {
     this.#contact.heard(id, lung, rttMs);
     const toldMs = beacon?.wallMs ?? wallMs;
     if (toldMs !== undefined) this.#clock.hear(id, toldMs);
-    if (isProven) this.#spread(this.#roster.meet(id, lung), 'write', null);
+    this.#spread(this.#roster.meet(id, lung), 'write', null);
     if (beacon === null) return;
     this.#contact.hearPace(id, lung, beacon);
     this.#reconciler.consider(id);

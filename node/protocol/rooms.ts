@@ -136,7 +136,6 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       isPresumed: (id) => contact.presumes(id),
       contact,
       stir,
-      isKnown: (id) => contact.knows(id),
       isHeard,
       // A visited member has an HTTP link, even if the rumours say that it is down.
       mayAnswer: (id) => reach.mayAnswer(id) && (view.active === null || !view.isDown(id) || isHeard(id)),

@@ -86,7 +86,6 @@ function answerOf(core: Core, message: Question['message'], answersMax = Infinit
   const question = {
     peer,
     lung: 'p2p',
-    payer: peer,
     message,
     isAwaited: () => slices.length < leavesAfter,
   } as const;

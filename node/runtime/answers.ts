@@ -14,7 +14,7 @@ import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { encodingReply } from '../protocol/sync/codec.ts';
 import type { SyncReply, SyncRequest } from '../protocol/sync/messages.ts';
 import type { Driver } from './driver.ts';
-import type { Bill, Payer, Turns } from './turns.ts';
+import type { Bill, Turns } from './turns.ts';
 
 /** Records looked up in one slice: 5 to 15 ms. */
 const SLICE_RECORDS = 1_000;
@@ -28,7 +28,6 @@ export interface AnswersModules {
 export interface Question {
   readonly peer: NodeId;
   readonly lung: LungName;
-  readonly payer: Payer;
   readonly message: SyncRequest<VerifiedRecord>;
   /** whether the member still waits for the answer */
   readonly isAwaited: () => boolean;
@@ -46,14 +45,14 @@ export class Answers {
   /** @param tell gets the bytes, or null to refuse; it calls back once the member has taken them */
   answer(question: Question, tell: (bytes: Uint8Array | null, taken?: () => void) => void): void {
     const { turns } = this.#modules;
-    const { payer } = question;
+    const { peer } = question;
     const bill = { ms: 0 };
     this.#find(question, bill, (reply) => {
       if (reply === null || !question.isAwaited()) return tell(null);
       turns.inPieces(
-        payer,
+        peer,
         this.#encoding(reply),
-        (bytes) => tell(bytes, () => turns.taken(payer, bill)),
+        (bytes) => tell(bytes, () => turns.taken(peer, bill)),
         bill,
       );
     });
@@ -77,11 +76,11 @@ export class Answers {
     more(message);
   }
 
-  #ask({ peer, lung, payer, message }: Question, bill: Bill, told: (reply: SyncReply | null) => void): void {
+  #ask({ peer, lung, message }: Question, bill: Bill, told: (reply: SyncReply | null) => void): void {
     const { driver, turns } = this.#modules;
     const exchange = driver.expectAnswer(told);
     const asked = { type: 'asked', peer, lung, exchange, message, recordsMax: SLICE_RECORDS } as const;
-    turns.soon(payer, () => driver.dispatch(asked), bill);
+    turns.soon(peer, () => driver.dispatch(asked), bill);
   }
 
   /** @returns null when no lung could carry the answer */

@@ -9,7 +9,6 @@ import { VersionVector } from '../protocol/state/version-vector.ts';
 import { encodeReply, encodeRequest } from '../protocol/sync/codec.ts';
 import type { SyncReply, SyncRequest } from '../protocol/sync/messages.ts';
 import { Intake } from './intake.ts';
-import type { Payer } from './turns.ts';
 
 const author = testIdentity(1);
 const peer = testIdentity(2).id;
@@ -148,13 +147,12 @@ describe('the intake', () => {
     expect(answered).toBeNull();
   });
 
-  it('lets members pay for their questions only if they prove who they are', () => {
+  it('lets members pay for their questions on both lungs', () => {
     const made = make();
     const asked = { type: 'asked', peer, bytes: question([]), answer: () => {} } as const;
     made.sink(asked);
     made.overHttp(asked);
-    made.overHttp({ ...asked, isProven: true });
-    expect(made.payers).toEqual([peer, 'unproven', peer]);
+    expect(made.payers).toEqual([peer, peer]);
   });
 
   it('limits how many records wait: then it drops gossip and answers, and refuses questions', async () => {
@@ -212,7 +210,7 @@ class HeldVerifier implements Verifier {
 function make(known: readonly SignedRecord[] = [], backlogBytes = 0) {
   const inputs: Input[] = [];
   const events: LatticeEvent[] = [];
-  const payers: Payer[] = [];
+  const payers: string[] = [];
   const verifier = new HeldVerifier();
   const intake = new Intake(
     {

@@ -20,7 +20,7 @@ import { isPush, recordsOf } from '../protocol/sync/messages.ts';
 import { Answers, type AnswersModules } from './answers.ts';
 import type { Driver } from './driver.ts';
 import { InOrder } from './in-order.ts';
-import type { Payer, Turns } from './turns.ts';
+import type { Turns } from './turns.ts';
 import { Verification, type VerificationModules, type VerificationOptions } from './verification.ts';
 
 export interface IntakeModules extends VerificationModules, AnswersModules {
@@ -79,7 +79,7 @@ export class Intake {
           if (input !== null) driver.dispatch(input);
         });
       case 'asked':
-        return this.#modules.turns.take(payerOf(lung, event), {
+        return this.#modules.turns.take(event.peer, {
           bytes: event.bytes.length,
           isQuestion: true,
           run: () => this.#asked(lung, event),
@@ -141,24 +141,23 @@ export class Intake {
   #asked(lung: LungName, event: LungEvent & { readonly type: 'asked' }): void {
     const { turns, driver } = this.#modules;
     const { peer, bytes, answer, isAwaited = () => true } = event;
-    const payer = payerOf(lung, event);
-    turns.inPieces(payer, this.#decoding(lung, peer, decodingRequest(bytes)), (message) => {
+    turns.inPieces(peer, this.#decoding(lung, peer, decodingRequest(bytes)), (message) => {
       if (message === null) return answer(versionRefusal(bytes));
       const offered = recordsOf(message);
       if (offered.length > 0 && !isPush(message)) driver.dispatch({ type: 'asking', peer, lung });
       const merged: VerifiedRecord[] = [];
       const part = (records: readonly VerifiedRecord[]): void => {
         merged.push(...records);
-        turns.soon(payer, () => driver.dispatch({ type: 'asking', peer, lung, records }));
+        turns.soon(peer, () => driver.dispatch({ type: 'asking', peer, lung, records }));
       };
       this.#verification.verify(
-        { lung, peer, payer, records: offered },
+        { lung, peer, payer: peer, records: offered },
         (rest) => {
           const records = [...merged, ...(rest ?? [])];
           // The answer refers to records by position, and it would claim to have taken one that was refused.
           if (rest === null || records.length < offered.length) return answer(null);
           const verified = 'records' in message ? { ...message, records } : message;
-          this.#answers.answer({ peer, lung, payer, message: verified, isAwaited }, answer);
+          this.#answers.answer({ peer, lung, message: verified, isAwaited }, answer);
         },
         part,
       );
@@ -223,11 +222,6 @@ export class Intake {
     this.#refuse(lung, peer, error.reason);
     return null;
   }
-}
-
-/** Over HTTP, whoever has the cluster's key can use any member's name, unless it proves that it is that member. */
-function payerOf(lung: LungName, event: { readonly peer: NodeId; readonly isProven?: boolean }): Payer {
-  return (event.isProven ?? lung === 'p2p') ? event.peer : 'unproven';
 }
 
 /** @throws CodecError */

@@ -2,7 +2,7 @@ import { HandClock } from '../../test/support/hand-clock.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { Pieces } from '../protocol/pieces.ts';
 import { Slices } from './slices.ts';
-import { Turns, TURNS_DEFAULTS, type Bill, type Payer } from './turns.ts';
+import { Turns, TURNS_DEFAULTS, type Bill } from './turns.ts';
 
 const [greedy, modest] = ['greedy', 'modest'] as NodeId[] as [NodeId, NodeId];
 const OPTIONS = {
@@ -202,9 +202,10 @@ function make(options = OPTIONS) {
   const used = { ms: 0 };
   const slices = new Slices(options.sliceMs, (run) => clock.after(1, run));
   const turns = new Turns(clock, options, () => used.ms, slices);
-  const runs: Payer[] = [];
-  const refusals: Payer[] = [];
-  const countOf = (list: readonly Payer[]) => (member: Payer) => list.filter((one) => one === member).length;
+  const runs: NodeId[] = [];
+  const refusals: NodeId[] = [];
+  const countOf = (list: readonly NodeId[]) => (member: NodeId) =>
+    list.filter((one) => one === member).length;
   const ask = (member: NodeId, costMs: number, bytes = 1): void =>
     turns.take(member, {
       bytes,

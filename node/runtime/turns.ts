@@ -62,9 +62,6 @@ export const TURNS_DEFAULTS: TurnsOptions = {
   waitingMsMax: 2_000,
 };
 
-/** The account to charge. Senders without a proven identity share one, so that they cannot drain a member's. */
-export type Payer = NodeId | 'unproven';
-
 export interface Turn {
   /** size of the message, which is kept while it waits */
   readonly bytes: number;
@@ -108,7 +105,7 @@ export class Turns {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly #usedMs: () => number;
   readonly #options: TurnsOptions;
-  readonly #members = new Map<Payer, Member>();
+  readonly #members = new Map<NodeId, Member>();
   readonly #all: Account;
   /** members that have waiting messages */
   readonly #waiting = new Set<Member>();
@@ -137,7 +134,7 @@ export class Turns {
   }
 
   /** Handles a message at once, or when it is its sender's turn. */
-  take(payer: Payer, turn: Turn): void {
+  take(payer: NodeId, turn: Turn): void {
     const member = this.#memberOf(payer);
     this.#earn();
     if (member.waiting.length === 0 && this.#owedMs(member, turn) === 0 && !this.#slices.isOver)
@@ -156,7 +153,7 @@ export class Turns {
    * Whether to look at a small message that cannot wait, a heartbeat for example. A member must owe a whole burst
    * before it is ignored: honest ones owe a fraction of that while they fetch a snapshot.
    */
-  mayBeHeard(payer: Payer): boolean {
+  mayBeHeard(payer: NodeId): boolean {
     return this.#memberOf(payer).left > -this.#options.burstMs;
   }
 
@@ -166,7 +163,7 @@ export class Turns {
    * @param payer null: this node requested the work, so nobody is charged
    * @param bill collects the cost of an answer, which is owed until the member reads it
    */
-  spend<T>(payer: Payer | null, work: () => T, bill: Bill | null = null): T {
+  spend<T>(payer: NodeId | null, work: () => T, bill: Bill | null = null): T {
     if (this.#isSpending) return work();
     this.#isSpending = true;
     const before = this.#usedMs();
@@ -181,13 +178,13 @@ export class Turns {
   }
 
   /** As `spend`, now or in a later turn of the event loop. Work runs in the order of the calls. */
-  soon(payer: Payer | null, work: () => void, bill: Bill | null = null): void {
+  soon(payer: NodeId | null, work: () => void, bill: Bill | null = null): void {
     this.#soon(() => this.spend(payer, work, bill));
   }
 
   /** As `spend`, for long work: some pieces now, the others in later turns of the event loop. */
   inPieces<T>(
-    payer: Payer | null,
+    payer: NodeId | null,
     pieces: Pieces<T>,
     done: (result: T) => void,
     bill: Bill | null = null,
@@ -207,14 +204,14 @@ export class Turns {
   }
 
   /** The member has taken the answer. */
-  taken(payer: Payer, { ms }: Bill): void {
+  taken(payer: NodeId, { ms }: Bill): void {
     const { untaken } = this.#memberOf(payer);
     untaken.left = Math.min(this.#options.burstMs, untaken.left + ms);
     if (this.#waiting.size > 0) this.#wake();
   }
 
   /** Charges what other threads do for a member. @param ms processor time */
-  charge(payer: Payer, ms: number): void {
+  charge(payer: NodeId, ms: number): void {
     const member = this.#memberOf(payer);
     member.left -= ms;
     member.used += ms;
@@ -226,7 +223,7 @@ export class Turns {
     else this.#slices.soon(run);
   }
 
-  #pay(payer: Payer, ms: number, bill: Bill | null): void {
+  #pay(payer: NodeId, ms: number, bill: Bill | null): void {
     this.charge(payer, ms);
     this.#earn();
     this.#all.left -= ms;
@@ -235,7 +232,7 @@ export class Turns {
     this.#memberOf(payer).untaken.left -= ms;
   }
 
-  #memberOf(payer: Payer): Member {
+  #memberOf(payer: NodeId): Member {
     const known = this.#members.get(payer);
     if (known !== undefined) {
       this.#earnOf(known);

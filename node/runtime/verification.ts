@@ -8,7 +8,7 @@ import type { NodeId } from '../protocol/ids.ts';
 import type { StateView } from '../protocol/read-view.ts';
 import { trustStored, type SignedRecord, type VerifiedRecord } from '../protocol/state/record.ts';
 import type { Driver } from './driver.ts';
-import type { Payer, Turns } from './turns.ts';
+import type { Turns } from './turns.ts';
 
 export interface VerificationModules {
   readonly driver: Pick<Driver, 'backlogBytes' | 'failure'>;
@@ -62,7 +62,7 @@ interface Received {
   readonly lung: LungName;
   readonly peer: NodeId;
   /** who is charged; null: this node requested the records */
-  readonly payer: Payer | null;
+  readonly payer: NodeId | null;
   readonly records: readonly SignedRecord[];
 }
 
@@ -149,7 +149,7 @@ export class Verification {
   }
 
   /** @returns why there is no room for these records now; null: there is */
-  #refusal(payer: Payer | null, count: number, bytes: number): string | null {
+  #refusal(payer: NodeId | null, count: number, bytes: number): string | null {
     const { waitingMax, waitingBytesMax, backlogBytesMax } = this.#options;
     if (payer !== null && this.#modules.driver.backlogBytes > backlogBytesMax) return 'disk_behind';
     const isFull = this.#waiting + count > waitingMax || this.#waitingBytes + bytes > waitingBytesMax;

@@ -1,10 +1,8 @@
-/** A real node's HTTP port: requests of anybody, and messages of a member that forges MACs and records. */
+/** A real node's HTTP port: requests of anybody, and messages of a member that forges messages and records. */
 import { connect } from 'node:net';
-import { proofOf } from '../../node/lungs/http/identity-proof.ts';
-import { digestOf, memberKeyOf, requestMac, STATUS_PATH, SYNC_PATH } from '../../node/lungs/http/member.ts';
-import type { Digest, NodeId } from '../../node/protocol/ids.ts';
-import { AuthorLog } from '../../node/protocol/state/author-log.ts';
-import { draftRecord, type SignedRecord } from '../../node/protocol/state/record.ts';
+import { memberKeyOf, STATUS_PATH } from '../../node/lungs/http/member.ts';
+import type { Digest } from '../../node/protocol/ids.ts';
+import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { testIdentity, testRecord } from '../support/records.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
 import { below, type Rng } from '../../sim/rng.ts';
@@ -73,34 +71,6 @@ export async function sealed(): Promise<Fuzzer> {
     attempt,
     close,
   };
-}
-
-/** Messages of somebody who has the cluster's key, or lies about it, as the version before sends them. */
-export async function members(): Promise<Fuzzer> {
-  const { url, close } = await started();
-  const victim = String((await talk(`${url}/api/lattice/p2p/identity`)).body['peer_id']) as NodeId;
-  await join(url, (record) => statusOf(url, pushed(victim, record)));
-
-  const attempt = async (rng: Rng): Promise<Failure | null> => {
-    const before = await rootOf(url);
-    const key = `forged-${below(rng, 1e9)}`;
-    const record =
-      rng() < 0.5
-        ? committed(key, 2)
-        : testRecord({ author: MEMBER, key, sequence: 2, stamp: { wallMs: Date.now(), counter: 0 } });
-    const isWrongMac = rng() < 0.5;
-    const request = pushed(
-      victim,
-      record,
-      isWrongMac ? { mac: (mac) => otherMac(mac, rng) } : { body: (body) => forged(body, rng) },
-    );
-    const status = await statusOf(url, request);
-    const input = request.toString('hex');
-    if (isWrongMac && status !== 401) return { what: `status ${status} to a wrong MAC`, input };
-    if ((await rootOf(url)) !== before) return { what: 'a forged record was merged', input };
-    return null;
-  };
-  return { claim: 'a wrong MAC is answered 401, and a forged record is not merged', attempt, close };
 }
 
 async function started(): Promise<{ readonly url: string; readonly close: () => Promise<void> }> {
@@ -227,8 +197,6 @@ const HEADERS = [
   'If-None-Match: "x", W/"y"',
   'Content-Type: text/plain',
   'Transfer-Encoding: chunked, x',
-  'Aethel-Member: x',
-  'Aethel-Mac: 00',
   'Idempotency-Key: "a"',
   'Host: evil.test',
   'Accept-Encoding: br',
@@ -253,49 +221,6 @@ function anyRequest(rng: Rng): Buffer {
   return rng() < 0.125 ? Buffer.concat([mutated(request, rng), Buffer.from('\r\n\r\n')]) : request;
 }
 
-/** @param change what is forged; default nothing */
-function pushed(
-  to: NodeId,
-  record: SignedRecord,
-  change: { readonly mac?: (mac: string) => string; readonly body?: (body: Uint8Array) => Uint8Array } = {},
-): Buffer {
-  const sound = transferOf([record]);
-  const body = change.body?.(sound) ?? sound;
-  const facts = {
-    method: 'POST',
-    target: SYNC_PATH,
-    member: MEMBER.id,
-    to,
-    time: Date.now(),
-    nonce: crypto.randomUUID().replaceAll('-', ''),
-    ifNoneMatch: '',
-    digest: digestOf(body),
-  };
-  const mac = change.mac?.(requestMac(KEY, facts)) ?? requestMac(KEY, facts);
-  const lines = [
-    `POST ${SYNC_PATH} HTTP/1.1`,
-    'Host: 127.0.0.1',
-    'Content-Type: application/octet-stream',
-    `Aethel-Member: ${facts.member}`,
-    `Aethel-To: ${to}`,
-    `Aethel-Time: ${facts.time}`,
-    `Aethel-Nonce: ${facts.nonce}`,
-    `Aethel-Digest: ${facts.digest}`,
-    `Aethel-Mac: ${mac}`,
-    `Aethel-Identity: ${proofOf(mac, (bytes) => MEMBER.sign(bytes))}`,
-    `Content-Length: ${body.length}`,
-    'Connection: close',
-  ];
-  return Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`), body]);
-}
-
-/** One hex digit is another one. */
-function otherMac(mac: string, rng: Rng): string {
-  const at = below(rng, mac.length);
-  const digit = (Number.parseInt(mac.charAt(at), 16) + 1 + below(rng, 15)) % 16;
-  return `${mac.slice(0, at)}${digit.toString(16)}${mac.slice(at + 1)}`;
-}
-
 /** One bit of the record in this message, its seal included, is another one. */
 function forged(transfer: Uint8Array, rng: Rng): Uint8Array {
   const bytes = Buffer.from(transfer);
@@ -309,11 +234,14 @@ function transferOf(records: readonly SignedRecord[]): Uint8Array {
   return encodeRequest({ type: 'transfer', root: ROOT, want: [], wantShort: [], records });
 }
 
-/** A commit of one record. */
+/** A commit of one record. It expires, so that its time is forged too. */
 function committed(key: string, sequence: number): SignedRecord {
-  const dot = { author: MEMBER.id, sequence };
-  const stamp = { wallMs: Date.now(), counter: 0 };
-  const record = draftRecord({ key, value: '1', dot, context: [], stamp });
-  new AuthorLog(MEMBER.id, (bytes) => MEMBER.sign(bytes)).seal([record]);
-  return record;
+  const now = Date.now();
+  return testRecord({
+    author: MEMBER,
+    key,
+    sequence,
+    expiresAt: now + 86_400_000,
+    stamp: { wallMs: now, counter: 0 },
+  });
 }

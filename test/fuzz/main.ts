@@ -11,7 +11,7 @@ import { rngOf } from '../../sim/rng.ts';
 import { backups } from './backups.ts';
 import { codecs } from './codecs.ts';
 import type { Failure, Fuzzer } from './fuzzer.ts';
-import { members, requests, sealed } from './http.ts';
+import { requests, sealed } from './http.ts';
 
 const { values } = parseArgs({ options: { seconds: { type: 'string' }, seed: { type: 'string' } } });
 const seconds = Number(values.seconds ?? 60);
@@ -19,7 +19,7 @@ const seconds = Number(values.seconds ?? 60);
 const seed = Number(values.seed ?? Math.floor(Date.now() / 86_400_000) * 1_000_000_000);
 if (!(seconds > 0) || !Number.isSafeInteger(seed)) throw new RangeError('--seconds and --seed are numbers');
 
-const FUZZERS = [codecs, backups, requests, members, sealed];
+const FUZZERS = [codecs, backups, requests, sealed];
 
 for (const open of FUZZERS) {
   const fuzzer = await open();

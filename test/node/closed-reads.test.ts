@@ -1,7 +1,8 @@
 /** A node with closed reads, and its members, which have no token and still keep in sync over HTTP. */
-import { randomBytes } from 'node:crypto';
+import { createHmac, hash, hkdfSync, randomBytes } from 'node:crypto';
 import { useClosables } from '../support/closables.ts';
-import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
+import { CLUSTER_KEY, environment, freePort, NodeProcess, until } from '../support/node-process.ts';
+import { testIdentity } from '../support/records.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
 const BUDGET_MS = 60_000;
@@ -44,3 +45,44 @@ it(
   },
   3 * BUDGET_MS,
 );
+
+it(
+  'answers 401 to an unencrypted request, even with a MAC of the cluster key',
+  async () => {
+    const [node, port] = [new NodeProcess(), await freePort()];
+    nodes.push(node);
+    node.start(environment(port, { AETHEL_API_TOKEN: TOKEN, AETHEL_API_READS: 'token' }));
+    await node.says('LATTICE READY', BUDGET_MS);
+    const url = `http://127.0.0.1:${port}`;
+    const bearer = { Authorization: `Bearer ${TOKEN}` };
+    expect((await talk(keyUrl(url, 'account'), 'PUT', { value: 'secret' }, bearer)).status).toBe(201);
+    const to = String(
+      (await talk(`${url}/api/lattice/p2p/identity`, 'GET', undefined, bearer)).body['peer_id'],
+    );
+    const statuses: number[] = [];
+    for (const path of ['state', 'state/account', 'state?entries=1', 'backup', 'sync']) {
+      const [method, target] = [path === 'sync' ? 'POST' : 'GET', `/api/lattice/${path}`];
+      statuses.push((await fetch(url + target, { method, headers: macHeaders(method, target, to) })).status);
+    }
+    expect(statuses).toEqual([401, 401, 401, 401, 401]);
+  },
+  BUDGET_MS,
+);
+
+/** A valid request of `aethel/http/v1`, the member protocol without encryption. */
+function macHeaders(method: string, target: string, to: string): Record<string, string> {
+  const key = Buffer.from(hkdfSync('sha256', Buffer.from(CLUSTER_KEY, 'hex'), '', 'aethel/http/v1', 32));
+  const claims = {
+    'aethel-member': testIdentity(9).id,
+    'aethel-to': to,
+    'aethel-time': String(Date.now()),
+    'aethel-nonce': randomBytes(16).toString('hex'),
+  };
+  const digest = hash('sha256', '');
+  const text = ['aethel/http-request/v1', method, target, ...Object.values(claims), '', digest].join('\n');
+  return {
+    ...claims,
+    'aethel-digest': digest,
+    'aethel-mac': createHmac('sha256', key).update(text).digest('hex'),
+  };
+}

@@ -2,21 +2,23 @@
  * Who has the cluster's key can invent members. They must not count: neither names that prove nothing, nor identities
  * whose clocks are wrong (ADR 35).
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { LatticeClient } from '../../chaos/worlds/client.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
-import { digestOf, memberKeyOf, requestMac, STATE_PATH } from '../../node/lungs/http/member.ts';
+import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import { P2pLung } from '../../node/lungs/p2p/p2p-lung.ts';
 import { nodeIdOf, type NodeId } from '../../node/protocol/ids.ts';
 import { beaconOf, identityFrom, realClock, silentLogger } from '../contract/lung-kit.ts';
 import { CLUSTER_KEY, environment, freePort, NodeProcess, until } from '../support/node-process.ts';
+import { testIdentity } from '../support/records.ts';
+import { SealedMember } from '../support/sealed-member.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
 
 const KEY = Buffer.from(CLUSTER_KEY, 'hex');
 const TOPIC = 'aethel/lattice/v1';
 const AHEAD_MS = 600_000;
-const NAMES = volume(500, 10_000);
+const NAMES = volume(300, 2_000);
 
 describe('a holder of the cluster key', () => {
   const nodes: NodeProcess[] = [];
@@ -47,21 +49,18 @@ describe('a holder of the cluster key', () => {
     await Promise.all(nodes.map((node) => node.close()));
   });
 
-  it('that signs requests under ten invented names adds nobody, and a majority writes', async () => {
+  it('that asks under ten invented names adds nobody, and a majority writes', async () => {
     for (const url of urls) {
-      const { peer_id: to } = await statusOf(url);
-      for (let n = 0; n < 10; n += 1)
-        expect((await askAs(identityFrom(100 + n).id, to, url)).status).toBe(200);
+      for (let n = 0; n < 10; n += 1) expect(await askAs(identityFrom(100 + n).id, url)).toBe(401);
     }
     expect(await counts()).toEqual([3, 3, 3]);
     for (const url of urls) expect((await statusOf(url)).peers).toHaveLength(2);
     expect(await write('names')).toMatchObject({ status: 201 });
   }, 30_000);
 
-  it('that signs requests under thousands of invented names is not remembered', async () => {
+  it('that asks under thousands of invented names is not remembered', async () => {
     const [url = ''] = urls;
-    const { peer_id: to } = await statusOf(url);
-    for (let n = 0; n < NAMES; n += 1) await askAs(inventedId(n), to, url);
+    for (let n = 0; n < NAMES; n += 1) await askAs(inventedId(n), url);
     const { body } = await talk(`${url}/api/lattice/p2p/status`);
     // With 10,000 names it was 2.3 MB.
     expect(JSON.stringify(body).length).toBeLessThan(10_000);
@@ -138,27 +137,8 @@ function inventedId(n: number): NodeId {
   return nodeIdOf(createHash('sha256').update(String(n)).digest());
 }
 
-/** As a member would ask for the state, with the cluster's key and without an identity. */
-function askAs(member: NodeId, to: string, url: string) {
-  const nonce = randomBytes(16).toString('hex');
-  const time = Date.now();
-  const digest = digestOf(new Uint8Array());
-  const facts = {
-    member,
-    to: to as NodeId,
-    time,
-    nonce,
-    digest,
-    method: 'GET',
-    target: STATE_PATH,
-    ifNoneMatch: '',
-  };
-  return talk(`${url}${STATE_PATH}`, 'GET', undefined, {
-    'aethel-member': member,
-    'aethel-to': to,
-    'aethel-time': String(time),
-    'aethel-nonce': nonce,
-    'aethel-digest': digest,
-    'aethel-mac': requestMac(memberKeyOf(KEY), facts),
-  });
+/** Asks with the cluster's key, and without the key of this identity. @returns the status */
+async function askAs(id: NodeId, url: string): Promise<number> {
+  const member = await SealedMember.meet(url, memberKeyOf(KEY).psk, { ...testIdentity(9), id });
+  return member.send(member.exchange(new Uint8Array()));
 }

@@ -10,7 +10,7 @@ import type { Clock, CountBytes, Logger, LungEvent } from '../../node/ports.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import { HttpLung, type HttpLungOptions } from '../../node/lungs/http/http-lung.ts';
 import { memberKeyOf, type MemberKey, type MemberKeys } from '../../node/lungs/http/member.ts';
-import type { NonceOptions, SyncRouteOptions } from '../../node/lungs/http/options.ts';
+import type { SyncRouteOptions } from '../../node/lungs/http/options.ts';
 import { memberRoutes } from '../../node/lungs/http/member-routes.ts';
 import { testIdentity } from './records.ts';
 
@@ -70,10 +70,8 @@ interface ServerSetup {
   readonly counted?: () => number;
   /** the answer of `GET /api/lattice/p2p/status` */
   readonly status?: object;
-  readonly nonces?: Partial<NonceOptions>;
   readonly onBytes?: CountBytes;
   readonly isOutsider?: (member: NodeId) => boolean;
-  readonly hasOperator?: boolean;
   /** PEM; with it the server speaks TLS */
   readonly tls?: { readonly key: string; readonly cert: string };
 }
@@ -91,10 +89,8 @@ export class World {
     sync = {},
     counted,
     status = {},
-    nonces = {},
     onBytes,
     isOutsider = () => false,
-    hasOperator = false,
     tls,
   }: ServerSetup = {}): Promise<TestServer> {
     const events: LungEvent[] = [];
@@ -116,7 +112,7 @@ export class World {
           ...(counted !== undefined && { records: counted }),
           ...(onBytes !== undefined && { onBytes }),
         },
-        { nonces, sync, hasOperator },
+        sync,
       ),
     );
     app.get('/api/lattice/state', async (request, response) => {

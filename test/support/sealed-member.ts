@@ -1,6 +1,6 @@
 /** A member that asks a node as real ones do, and can say or change anything. */
 import { request as httpRequest } from 'node:http';
-import { SYNC_PATH } from '../../node/lungs/http/member.ts';
+import { SYNC_PATH, WALL_HEADER } from '../../node/lungs/http/member.ts';
 import { newCredentials, type Credentials } from '../../node/lungs/http/seal/introduction.ts';
 import { SessionStart, type SealedRequest, type Session } from '../../node/lungs/http/seal/session.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
@@ -28,7 +28,8 @@ export class SealedMember {
 
   /** A message of anti-entropy. */
   exchange(body: Uint8Array): SealedRequest {
-    return this.#session.seal({ head: { method: 'POST', target: SYNC_PATH, headers: {} }, body });
+    const headers = { [WALL_HEADER]: String(Date.now()) };
+    return this.#session.seal({ head: { method: 'POST', target: SYNC_PATH, headers }, body });
   }
 
   /** Sends a question, and disconnects before the answer comes, or when it begins to. */

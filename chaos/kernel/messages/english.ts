@@ -141,10 +141,10 @@ export const ENGLISH = {
   'scenario.no-ports': 'these nodes have no ports to connect to',
 
   // what an intruder sends
-  'intruder.anonymous': 'a sync request that names no sender',
-  'intruder.forged-sync': "a sync request in a member's name with a forged MAC",
-  'intruder.forged-state': "a state request in a member's name with a forged MAC",
-  'intruder.zeros': 'an identity request with a MAC of zeros',
+  'intruder.unencrypted': 'an unencrypted sync request',
+  'intruder.wrong-key': 'a handshake with a wrong cluster key',
+  'intruder.forged-handshake': 'a request with a forged end of a handshake',
+  'intruder.invented-session': 'a request in an invented session',
 
   // what was measured
   'measured.mode': '{node} cut off → sync_mode {mode}',

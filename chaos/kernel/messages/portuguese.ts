@@ -137,10 +137,10 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'scenario.ring-too-small': 'um anel de maiorias exige {least} nós, e não {nodes}',
   'scenario.no-ports': 'estes nós não têm portas a que se conectar',
 
-  'intruder.anonymous': 'uma requisição de sincronização sem remetente',
-  'intruder.forged-sync': 'uma requisição de sincronização em nome de um membro, com MAC falso',
-  'intruder.forged-state': 'uma requisição de estado em nome de um membro, com MAC falso',
-  'intruder.zeros': 'uma requisição de identidade com MAC de zeros',
+  'intruder.unencrypted': 'uma requisição de sincronização sem criptografia',
+  'intruder.wrong-key': 'um handshake com uma chave de cluster errada',
+  'intruder.forged-handshake': 'uma requisição com um fim de handshake falso',
+  'intruder.invented-session': 'uma requisição em uma sessão inventada',
 
   'measured.mode': '{node} isolado → sync_mode {mode}',
   'measured.first-out': 'P2P cortado → primeira escrita por HTTP, de saída',

@@ -8,8 +8,6 @@ import type { Refusal } from './refusals.ts';
 
 export interface Asker {
   readonly member: NodeId;
-  /** the request itself proves the identity, not only that the cluster's key is known */
-  readonly isProven: boolean;
   /**
    * Reads the body, as this member sent it.
    *

@@ -199,7 +199,7 @@ export class Directory {
       } else if (this.answered(site, answer)) {
         const beacon = beaconIn(answer, site);
         const { member: peer, rttMs } = answer;
-        this.#modules.emit({ type: 'heard', peer, rttMs, beacon, isProven: true });
+        this.#modules.emit({ type: 'heard', peer, rttMs, beacon });
       }
     });
   }

@@ -52,7 +52,6 @@ describe('HttpLung', () => {
       peer: SELF,
       rttMs: null,
       beacon: null,
-      isProven: true,
       wallMs: expect.closeTo(Date.now(), -5),
     };
     expect(server.events).toEqual([askerHeard, askerHeard]);
@@ -318,7 +317,6 @@ describe('HttpLung', () => {
           isHealing: false,
           vector: null,
         },
-        isProven: true,
       });
     });
 
@@ -577,8 +575,6 @@ describe('HttpLung', () => {
       'HTTP/1.1 401 No',
       'HTTP/1.1 302 Found',
       'HTTP/1.1 999 ?',
-      `aethel-member: ${PEER}`,
-      'aethel-mac: 00',
       'location: http://127.0.0.1:1/',
       'content-length: 5',
       'content-length: -1',

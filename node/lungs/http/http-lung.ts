@@ -244,7 +244,7 @@ export class HttpLung implements Lung {
       if (reason !== null || answer.kind !== 'believed' || beacon === null)
         this.#emit({ type: 'silent', peer, reason: reason ?? 'an answer that is not a state' });
       else {
-        this.#emit({ type: 'heard', peer, rttMs: isHeld ? null : answer.rttMs, beacon, isProven: true });
+        this.#emit({ type: 'heard', peer, rttMs: isHeld ? null : answer.rttMs, beacon });
       }
     });
   }
@@ -277,7 +277,7 @@ export class HttpLung implements Lung {
       if (answer.kind === 'aborted') return;
       if (reason !== null || answer.kind !== 'believed')
         return unanswered(reason ?? 'no answer', doubtOf(answer));
-      this.#emit({ type: 'heard', peer, rttMs: null, beacon: null, isProven: true });
+      this.#emit({ type: 'heard', peer, rttMs: null, beacon: null });
       if (answer.status !== 200) return unanswered(`answered ${answer.status}`);
       this.#emit({ type: 'answered', peer, exchange, bytes: answer.body, rttMs: answer.rttMs });
     });

@@ -101,27 +101,3 @@ export const SYNC_ROUTE_DEFAULTS: SyncRouteOptions = {
   exchangesPerMemberMax: 4,
   timeLimitMs: 10_000,
 };
-
-export interface NonceOptions {
-  /**
-   * ms that a request's time may differ from this node's clock. Default 120,000: a guess; clocks without NTP drift by
-   * seconds a day
-   */
-  readonly skewMsMax: number;
-  /**
-   * nonces remembered at most, about 100 bytes each. Default 100,000: 400 requests a second for the 240 s in which a
-   * request can be fresh. Raise it together with `skewMsMax`
-   */
-  readonly noncesMax: number;
-  /**
-   * the same for one member. Default 40,000: 330 requests a second for the 120 s in which a request from a correct
-   * clock is fresh
-   */
-  readonly noncesPerMemberMax: number;
-}
-
-export const NONCE_DEFAULTS: NonceOptions = {
-  skewMsMax: 120_000,
-  noncesMax: 100_000,
-  noncesPerMemberMax: 40_000,
-};

@@ -7,18 +7,11 @@ const CLOSE = { Connection: 'close' };
 const AGAIN_SOON = { 'Retry-After': '1' };
 
 const REFUSALS = {
-  'not-a-member': ['This call needs a request signed with the cluster’s key.', CLOSE],
+  'not-a-member': ['This call needs a request sealed with the cluster’s key.', CLOSE],
   outsider: ['The cluster’s operator has revoked this node, or has not admitted it.', CLOSE],
   'unknown-session': ['This session is unknown or has expired. Open a new one.', {}],
-  'wrong-time': ['The request is signed, but its time differs too much from the clock of this node.', {}],
-  'other-receiver': ['The request is signed, but for another member.', {}],
-  'too-many-requests': [
-    'This member sent more requests than the node can remember. Try again later.',
-    AGAIN_SOON,
-  ],
   replayed: ['The node has already answered this request.', {}],
-  'other-body': ['The body is not the one that was signed.', {}],
-  'unsupported-media-type': ['Messages between members are application/octet-stream.', {}],
+  'other-body': ['The body is not the one that was sealed.', {}],
   'too-large': [`A message holds at most ${EXCHANGE_BYTES_MAX} bytes.`, CLOSE],
   'request-timeout': ['The body did not arrive in time.', CLOSE],
   busy: ['Too many exchanges are running. Try again.', AGAIN_SOON],
@@ -28,15 +21,10 @@ const REFUSALS = {
 
 export type Refusal = keyof typeof REFUSALS;
 
-/** @param extra JSON fields in addition to those of RFC 9457 */
-export function refuse(
-  response: Response,
-  refusal: Refusal,
-  extra: Readonly<Record<string, unknown>> = {},
-): void {
+export function refuse(response: Response, refusal: Refusal): void {
   if (response.destroyed || response.headersSent) return;
   const [detail, headers] = REFUSALS[refusal];
-  const problem = new HttpProblem(refusal, detail, { extra });
+  const problem = new HttpProblem(refusal, detail);
   response.status(problem.status).set({ 'Cache-Control': 'no-store', ...headers });
   response.setHeader('Content-Type', 'application/problem+json');
   response.end(problem.text());

@@ -1,11 +1,11 @@
-/** `POST /api/lattice/sync` carries the messages of anti-entropy between members. Mount it after the member check. */
+/** `POST /api/lattice/sync` carries the messages of anti-entropy between members. Mount it after `sealedRoute`. */
 import type { RequestHandler, Response } from 'express';
 import type { NodeId } from '../../protocol/ids.ts';
-import { askerOf, type Asker } from './askers.ts';
-import { isSync } from './claims.ts';
-import type { MemberModules } from './member-check.ts';
+import { askerOf } from './askers.ts';
+import { isSync } from './member.ts';
 import { SYNC_ROUTE_DEFAULTS, type SyncRouteOptions } from './options.ts';
 import { refuse, type Refusal } from './refusals.ts';
+import type { MemberModules } from './seal/sealed-route.ts';
 
 interface Answered {
   readonly bytes: Uint8Array;
@@ -34,7 +34,7 @@ export function syncRoute(
     try {
       const body = await asker.readBody(timeLimitMs);
       if (typeof body === 'string') return refuse(response, body);
-      const answer = await askCore(body, asker, response);
+      const answer = await askCore(body, member, response);
       if (typeof answer === 'string') return refuse(response, answer);
       response.status(200).setHeader('Content-Type', 'application/octet-stream');
       response.once('finish', answer.taken);
@@ -47,11 +47,7 @@ export function syncRoute(
     }
   };
 
-  function askCore(
-    body: Uint8Array,
-    { member: peer, isProven }: Asker,
-    response: Response,
-  ): Promise<Answered | Refusal> {
+  function askCore(body: Uint8Array, peer: NodeId, response: Response): Promise<Answered | Refusal> {
     return new Promise((resolve) => {
       const finish = (result: Answered | Refusal): void => {
         cancel();
@@ -62,7 +58,7 @@ export function syncRoute(
       response.once('close', () => finish('no-answer'));
       const answer = (bytes: Uint8Array | null, taken = (): void => undefined): void =>
         finish(bytes === null ? 'not-understood' : { bytes, taken });
-      sink({ type: 'asked', peer, bytes: body, answer, isAwaited: () => !response.destroyed, isProven });
+      sink({ type: 'asked', peer, bytes: body, answer, isAwaited: () => !response.destroyed });
     });
   }
 }

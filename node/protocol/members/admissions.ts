@@ -42,11 +42,6 @@ export class Admissions {
     return true;
   }
 
-  /** Whether to keep waiting for a newcomer to report its clock. */
-  awaitsTime(id: NodeId, now: number): boolean {
-    return now - this.#knownSince(id, now) < this.#knobs.awaitTimeMs;
-  }
-
   #knownSince(id: NodeId, now: number): number {
     const since = this.#waiting.get(id);
     if (since !== undefined) return since;

@@ -29,12 +29,6 @@ export interface MembersKnobs {
   /** Time until the next member in turn admits the newcomer. Default 500 ms: gossip takes a few. */
   readonly turnMs: number;
   /**
-   * How long a newcomer that has not reported its clock waits for admission. Default 5000 ms, a guess. Requests of
-   * older versions carry no time, and such a node behind a firewall sends nothing else. Raising this delays its
-   * admission.
-   */
-  readonly awaitTimeMs: number;
-  /**
    * A neighbour that neither lung hears is suspected after this long, see suspicions.ts. Default 2000 ms, a guess: a
    * restart or a first contact takes about that long. Raising it delays the choice of another neighbour.
    */
@@ -63,7 +57,6 @@ export const MEMBERS_DEFAULTS: MembersKnobs = {
   admissionEveryMs: 1_000,
   admittersMax: 8,
   turnMs: 500,
-  awaitTimeMs: 5_000,
   suspectAfterMs: 2_000,
   suspectUnfoundAfterMs: 30_000,
   rumourEveryMs: 2_000,

@@ -54,16 +54,13 @@ describe('a member', () => {
     expect(node.meets(testIdentity(2).id, 0)).toBe(true);
   });
 
-  it('waits for the time of a newcomer that has only asked, but not for ever', () => {
+  it('admits a newcomer only once it has reported its clock', () => {
     const node = new Node(1);
-    const [ahead, firewalled] = names;
+    const [newcomer] = names;
     node.hasOurTime = null;
-    expect([node.meets(ahead, 0), node.meets(firewalled, 0)]).toEqual([false, false]);
-    for (let n = 0; n < 100; n += 1) node.meets(testIdentity(200 + n).id, 1_000);
-    expect(node.meets(firewalled, 4_999)).toBe(false);
-    expect(node.meets(firewalled, 5_000)).toBe(true);
-    node.hasOurTime = false;
-    expect(node.meets(ahead, 5_000)).toBe(false);
+    expect([node.meets(newcomer, 0), node.meets(newcomer, 60_000)]).toEqual([false, false]);
+    node.hasOurTime = true;
+    expect(node.meets(newcomer, 60_000)).toBe(true);
   });
 
   it('takes its turn in a large cluster, after those with lesser names', () => {
@@ -287,7 +284,6 @@ class Node {
         ),
         isPresumed: () => false,
         stir: () => undefined,
-        isKnown: () => false,
         isHeard: () => true,
         mayAnswer: () => true,
         hasOurTime: () => this.hasOurTime,

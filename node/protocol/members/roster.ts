@@ -50,8 +50,6 @@ export interface RosterModules extends OutsidersModules {
   readonly view: { readonly active: ReadonlySet<NodeId> | null; readonly urls: ReadonlySet<NodeId> };
   /** it is a passive member, and no rumour says that it is down */
   readonly isPresumed: (id: NodeId) => boolean;
-  /** it was heard before, member or not */
-  readonly isKnown: (id: NodeId) => boolean;
   /** it was heard lately */
   readonly isHeard: (id: NodeId) => boolean;
   /** it will answer a question, as far as is known */
@@ -217,23 +215,10 @@ export class Roster {
       step.emit({ type: 'member', peer: id, ...change, members: this.count });
   }
 
-  /**
-   * Over HTTP, whoever has the cluster's key can use any name. One that is neither known nor proven is not remembered.
-   *
-   * @returns whether the other rooms must not get this input
-   */
+  /** @returns whether the input comes from an outsider, so that the other rooms must not get it */
   turnsAway(input: Input): boolean {
-    if ('peer' in input && input.type !== 'twin' && this.isOutsider(input.peer)) {
-      this.#outsiders.turnAway(input);
-      return true;
-    }
-    if (input.type !== 'heard' && input.type !== 'asking' && input.type !== 'asked') return false;
-    const { isKnown, presence, step } = this.#modules;
-    const { peer, lung } = input;
-    const isProven = lung === 'p2p' || (input.type === 'heard' && input.isProven === true);
-    if (this.#knobs.admission === 'open' || isProven || isKnown(peer) || presence.counts(peer)) return false;
-    const message = { type: 'refused', reason: 'unknown_member' } as const;
-    if (input.type === 'asked') step.say({ type: 'answer', exchange: input.exchange, message });
+    if (!('peer' in input) || input.type === 'twin' || !this.isOutsider(input.peer)) return false;
+    this.#outsiders.turnAway(input);
     return true;
   }
 
@@ -248,8 +233,7 @@ export class Roster {
     const { self, replica, step, mayWrite, hasOurTime } = this.#modules;
     const refusal = this.#refusalOf(id);
     if (refusal !== null) this.#tell(id, lung, refusal);
-    if (refusal !== null || !mayWrite()) return NOTHING;
-    if (hasOurTime(id) === null && this.#admissions.awaitsTime(id, step.now)) return NOTHING;
+    if (refusal !== null || !mayWrite() || hasOurTime(id) === null) return NOTHING;
     if (!this.#admissions.take(id, this.#turn, step.now)) return NOTHING;
     const result = replica.write([verdictEntry(self, id, 'admit')], null, step.wallMs);
     return result.ok ? result.records : NOTHING;
@@ -269,7 +253,7 @@ export class Roster {
     if (!this.#outsiders.areNamed && changed.every((key) => register.repeats(key, this.#list))) return;
     const list = register.list();
     for (const id of list) if (id !== self && !this.#list.has(id)) presence.admit(id);
-    // Members stored before there were certificates count too, unless an operator's list leaves them out.
+    // Stored members whose certificates are missing count too, unless an operator's list leaves them out.
     const { byOperator, revoked } = register;
     const known = byOperator === null ? this.#list : Array.from(presence.known(), ({ id }) => id);
     // seam: dismiss-members

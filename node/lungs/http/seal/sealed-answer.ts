@@ -1,9 +1,20 @@
 /** Seals an answer to a member once its status, headers and body are known. */
 import type { Response } from 'express';
-import { bytesOf, stateHeaders, type SignerModules } from '../signed-answer.ts';
-import { SYNC_PATH } from '../member.ts';
+import type { Clock } from '../../../ports.ts';
+import type { Holders } from '../holders.ts';
+import { HEALING_SUFFIX, RECORDS_HEADER, SYNC_PATH, WALL_HEADER } from '../member.ts';
 import type { Guest } from './guests.ts';
 import { seal } from './message.ts';
+
+export interface AnswerModules {
+  readonly clock: Clock;
+  /** the number of records behind the root, sent with every state; absent: members use `state_size` */
+  readonly records?: () => number;
+  /** whether the store lost records; sent with their number */
+  readonly isHealing?: () => boolean;
+  /** detects other processes with this node's identity; absent: no detection */
+  readonly holders?: Holders;
+}
 
 export interface Question {
   readonly guest: Guest;
@@ -23,7 +34,7 @@ const OWN_HEADER = /^aethel-/;
 const NO_BODY = new Uint8Array(0);
 
 /** Wraps `response.end`. An answer that a route sends in pieces never leaves the node. */
-export function sealAnswer(response: Response, modules: SignerModules, question: Question): void {
+export function sealAnswer(response: Response, modules: AnswerModules, question: Question): void {
   const { guest, number, isOfState } = question;
   const { req: request } = response;
   const end = response.end.bind(response) as (body: Uint8Array) => Response;
@@ -58,4 +69,26 @@ export function sealAnswer(response: Response, modules: SignerModules, question:
 function ownHeadersOf(response: Response): Readonly<Record<string, string>> {
   const own = response.getHeaderNames().filter((name) => OWN_HEADER.test(name));
   return Object.fromEntries(own.map((name) => [name, String(response.getHeader(name))]));
+}
+
+/** What members learn with every state: the number of records behind the root, and the time. */
+function stateHeaders({ clock, records, isHealing }: AnswerModules): Readonly<Record<string, string>> {
+  return {
+    ...(records !== undefined && {
+      [RECORDS_HEADER]: `${records()}${isHealing?.() === true ? HEALING_SUFFIX : ''}`,
+    }),
+    [WALL_HEADER]: String(Math.round(clock.wallMs())),
+  };
+}
+
+/** What a route gave to `response.end`. */
+function bytesOf(chunk: unknown, encoding: unknown): Uint8Array {
+  if (typeof chunk === 'string') {
+    return Buffer.from(
+      chunk,
+      typeof encoding === 'string' && Buffer.isEncoding(encoding) ? encoding : 'utf8',
+    );
+  }
+  if (ArrayBuffer.isView(chunk)) return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
+  return NO_BODY;
 }

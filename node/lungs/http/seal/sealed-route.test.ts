@@ -19,7 +19,7 @@ import { SessionStart, type SealedRequest, type Session } from './session.ts';
 const MEMBER = testIdentity(1);
 const CREDENTIALS = newCredentials(MEMBER);
 const SERVER = nodeId(2);
-const HEARD = { type: 'heard', peer: MEMBER.id, rttMs: null, beacon: null, isProven: true };
+const HEARD = { type: 'heard', peer: MEMBER.id, rttMs: null, beacon: null };
 const READ = { method: 'GET', target: STATE_PATH, headers: {} };
 
 let world: World;

@@ -3,31 +3,43 @@
  * it see the request that is inside: a GET of the state, of the identity or of the status, or an exchange.
  */
 import type { Request, RequestHandler, Response } from 'express';
-import { EXCHANGE_BYTES_MAX, type TrafficKind } from '../../../ports.ts';
+import { EXCHANGE_BYTES_MAX, type CountBytes, type TrafficKind } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { setAsker } from '../askers.ts';
-import { claimsMembership, headerOf, isSync, portIn } from '../claims.ts';
 import { HOLDER_HEADER, TWINS_HEADER } from '../holders.ts';
-import type { MemberModules } from '../member-check.ts';
 import {
   acceptedOf,
   IDENTITY_PATH,
+  isSync,
   numberIn,
   PORT_HEADER,
   STATE_PATH,
   STATUS_PATH,
   SYNC_PATH,
   WALL_HEADER,
+  type MemberKeys,
 } from '../member.ts';
-import { outsiderCheck } from '../outsiders.ts';
+import { outsiderCheck, type OutsiderModules } from '../outsiders.ts';
 import { refuse, type Refusal } from '../refusals.ts';
 import { SocketBytes } from '../socket-bytes.ts';
 import { BodyReader } from './body-reader.ts';
 import { Guests, type Guest } from './guests.ts';
 import { HELLO_BYTES, newCredentials, THANKS_BYTES } from './introduction.ts';
 import { Opening, PART_BYTES, sealedBytesMax } from './message.ts';
-import { sealAnswer } from './sealed-answer.ts';
+import { sealAnswer, type AnswerModules } from './sealed-answer.ts';
 import { ID_BYTES, KIND, NUMBER_BYTES } from './session.ts';
+
+export interface MemberModules extends AnswerModules, OutsiderModules {
+  readonly self: NodeId;
+  /** Ed25519 of this node, which proves its identity */
+  readonly sign: (bytes: Uint8Array) => Uint8Array;
+  /** read for each request */
+  readonly keys: () => MemberKeys;
+  /** called when a member asks and names the port at which it answers; `host` is the address from which it connects */
+  readonly onAsker?: (member: NodeId, host: string, port: number) => void;
+  /** counts requests of members, headers included */
+  readonly onBytes?: CountBytes;
+}
 
 /** The request inside a sealed one. */
 interface Inner {
@@ -50,13 +62,14 @@ const REQUEST_BYTES_MAX = sealedBytesMax(EXCHANGE_BYTES_MAX);
 /** Mount it before every route that members read. Other requests pass unchanged. */
 export function sealedRoute(modules: MemberModules): RequestHandler {
   const { self, sign, keys, clock, sink, holders } = modules;
+  // seam: member-keys
   const psks = (): readonly Uint8Array[] => acceptedOf(keys()).map(({ psk }) => psk);
   const guests = new Guests(newCredentials({ id: self, sign }), psks, () => clock.monotonicMs());
   const bytes = modules.onBytes === undefined ? null : new SocketBytes(modules.onBytes);
   const refusesOutsider = outsiderCheck(modules);
 
   return async (request, response, next) => {
-    if (!isSync(request) || claimsMembership(request)) return next();
+    if (!isSync(request)) return next();
     const { socket } = request;
     const reader = new BodyReader(request);
     const [kind = 0] = await reader.take(1);
@@ -77,20 +90,14 @@ export function sealedRoute(modules: MemberModules): RequestHandler {
     // The unread body of a refused exchange would block the next request on this connection.
     response.once('finish', () => void reader.skip(REQUEST_BYTES_MAX));
     if (refusesOutsider(member, response)) return;
-    setAsker(response, { member, isProven: true, readBody: (limitMs) => bodyOf(reader, opening, limitMs) });
-    holders?.hear(member, headerOf(request, HOLDER_HEADER), headerOf(request, TWINS_HEADER));
+    setAsker(response, { member, readBody: (limitMs) => bodyOf(reader, opening, limitMs) });
+    const header = (name: string): string => inner.headers[name] ?? '';
+    holders?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER));
     if (member !== self) {
-      const wallMs = numberIn(headerOf(request, WALL_HEADER));
-      sink({
-        type: 'heard',
-        peer: member,
-        rttMs: null,
-        beacon: null,
-        isProven: true,
-        ...(wallMs !== null && { wallMs }),
-      });
-      const port = portIn(request);
-      if (port !== null) modules.onAsker?.(member, socket.remoteAddress ?? '', port);
+      const wallMs = numberIn(header(WALL_HEADER));
+      sink({ type: 'heard', peer: member, rttMs: null, beacon: null, ...(wallMs !== null && { wallMs }) });
+      const port = numberIn(header(PORT_HEADER)) ?? 0;
+      if (port > 0 && port < 65_536) modules.onAsker?.(member, socket.remoteAddress ?? '', port);
     }
     return next();
   };
