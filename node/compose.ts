@@ -132,6 +132,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       committed: (seconds) => metrics.observeCommit(seconds),
       kept: (group) => changes.kept(group),
       isWatched: (): boolean => changes.isWatched,
+      seeds: (): number => (core.initialSync === 'done' ? 0 : seeds()),
     },
     DRIVER_DEFAULTS,
   );
@@ -150,7 +151,13 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     loss === null ? null : { loss, faults },
   );
 
-  const { met, wanted, introductions, discovery } = makeMeetings(config, core, identity.id, lungs, logger);
+  const { met, wanted, introductions, discovery, seeds } = makeMeetings(
+    config,
+    core,
+    identity.id,
+    lungs,
+    logger,
+  );
   const verifier = new VerifyingThreads({ logger }, { ...VERIFYING_DEFAULTS, threads: verifyingThreads() });
   const turns = new Turns(clock, TURNS_DEFAULTS);
   const intake = new Intake({ driver, core, verifier, emit, met, turns, logger }, VERIFICATION_DEFAULTS);
@@ -182,16 +189,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       urlOf: (peer) => http.urlOf(peer),
       conditions: () => conditions.current(),
       subscribe: (listener) => events.subscribe(listener),
-      expectsOthers: () => {
-        const own = p2p?.current.listenMultiaddrs() ?? [];
-        const isOwn = (address: string): boolean =>
-          address.endsWith(identity.id) || own.includes(`${address}/p2p/${identity.id}`);
-        return (
-          http.hasOthers ||
-          discovery?.hasResolved === false ||
-          (p2p !== null && !config.p2p.bootstrap.every(isOwn))
-        );
-      },
+      expectsOthers: () => seeds() > 0,
       operator: config.operator,
       storeFailure: () => stateWatch.failure,
     },
@@ -292,6 +290,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
         isOutsider: (member) => core.isOutsider(member),
         records: () => core.state.recordCount(),
         isHealing: () => core.isHealing,
+        isCatchingUp: () => core.initialSync !== 'done',
         onAsker: (member, host, port) => http.askedBy(member, host, port),
         onBytes: metrics.bytesOf('http'),
         holders,

@@ -195,6 +195,14 @@ export class NodeHealingError extends Error {
   readonly code = 'healing';
 }
 
+/** The node has not caught up since its start, and the answer depends on records that it may lack. */
+export class NodeCatchingUpError extends Error {
+  override readonly name = 'NodeCatchingUpError';
+  readonly code = 'catching-up';
+  override readonly message =
+    'This node has not caught up with the members since its start (see `aethel doctor`)';
+}
+
 export type P2pStartCode =
   /** `start` took longer than `startTimeoutMs` */
   | 'p2p_start_timeout'
@@ -254,6 +262,7 @@ const PROBLEMS = {
   'identity-in-use': [503, 'The identity is in use'],
   'not-admitted': [503, 'The node is not admitted'],
   starting: [503, 'The node is starting'],
+  'catching-up': [503, 'The node is catching up'],
   healing: [503, 'The node is healing'],
   stopping: [503, 'The node is stopping'],
   'storage-failed': [503, 'Storage failed'],

@@ -406,6 +406,12 @@ export type ProofDocument = object;
 /** The outcome of a write, with the root of the durable state at that time, which includes the write. */
 export type WriteAnswer = WriteOutcome & { readonly root: Digest };
 
+/**
+ * What an answer claims: that keys are absent, or that the node has all records. A member that hears nobody claims the
+ * first, as it would in any partition.
+ */
+export type Need = 'absence' | 'all';
+
 export interface StateSummary {
   readonly root: Digest;
   /** keys that have a value */
@@ -487,6 +493,13 @@ export interface LatticeApi {
    * call `return`, as a loop over it does.
    */
   backup(held: Held): AsyncGenerator<Uint8Array, void, undefined>;
+  /**
+   * Waits briefly until the node has caught up since its start. `read` and `write` do that themselves; call it before
+   * a listing, proof, watch or backup.
+   *
+   * @throws NodeCatchingUpError
+   */
+  caughtUp(need: Need): Promise<void>;
   conditions(): readonly Condition[];
   subscribe(listener: (event: DatedEvent) => void): () => void;
   sign(bytes: Uint8Array): Uint8Array;

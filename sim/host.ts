@@ -327,11 +327,12 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   step(input: Input): void {
-    const { world, watch } = this.#modules;
+    const { world, watch, topology } = this.#modules;
     if (!this.#isUp) return;
     world.trace.step(world.now, this.number, INPUT_CODES[input.type]);
     if (input.type === 'asked') this.liar?.asked(input);
-    const now = { wallMs: this.wallMs(), monotonicMs: world.now * this.#rate };
+    const seeds = topology.http[this.number]?.length ?? 0;
+    const now = { wallMs: this.wallMs(), monotonicMs: world.now * this.#rate, seeds };
     for (const effect of this.#core.step(input, now)) this.#take(effect);
     watch?.stepped(this, input);
   }
@@ -441,6 +442,7 @@ export class Host implements ExchangeMachine, HttpMachine {
       wallMs: this.wallMs(),
       isWatching: false,
       isResting: false,
+      isCatchingUp: this.#core.initialSync !== 'done',
       vector: null,
     };
     return this.liar?.beacon(truth, null) ?? truth;

@@ -78,6 +78,11 @@ function reasonsOf({ config, core, driver, healing, leaving, stateWatch }: Check
       find: () => !isAlone(config) && core.mode().mode === 'NONE' && 'no lung reaches a member',
       remedy: 'Check AETHEL_LATTICE_NODES, AETHEL_P2P_BOOTSTRAP or AETHEL_DISCOVERY_DNS, and the firewall.',
     },
+    {
+      name: 'catching_up',
+      find: () => core.initialSync !== 'done' && 'catching up: members may have records that this node lacks',
+      remedy: 'Wait, or start the other members. If they are gone for good: aethel member forget ID.',
+    },
   ];
 }
 

@@ -23,6 +23,8 @@ export interface Meetings {
   readonly introductions: readonly { readonly stop: () => void }[];
   /** null: no DNS name is configured */
   readonly discovery: Discovery | null;
+  /** how many other nodes the known addresses may lead to */
+  readonly seeds: () => number;
 }
 
 export function makeMeetings(
@@ -73,6 +75,7 @@ export function makeMeetings(
     },
     ACQUAINTANCES_DEFAULTS,
   );
+  const discovery = newDiscovery(config, lungs, logger);
   return {
     met: (peer, lung) => {
       if (p2p !== null) (lung === 'http' ? toP2p : toHttp).met(peer);
@@ -82,7 +85,14 @@ export function makeMeetings(
       if (http.urlOf(peer) !== null) toP2p.met(peer);
     },
     introductions: [toP2p, toHttp, acquaintances],
-    discovery: newDiscovery(config, lungs, logger),
+    discovery,
+    seeds: () => {
+      const own = p2p?.current.listenMultiaddrs() ?? [];
+      const isOther = (address: string): boolean =>
+        !address.endsWith(self) && !own.includes(`${address}/p2p/${self}`);
+      const bootstrap = p2p === null ? 0 : config.p2p.bootstrap.filter(isOther).length;
+      return Math.max(http.others, bootstrap, Number(discovery?.hasResolved === false));
+    },
   };
 }
 

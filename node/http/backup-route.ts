@@ -29,6 +29,8 @@ export function backupRoutes(
     .get(async (request, response) => {
       const by = assertOperator(request);
       const held = heldIn(parseQuery(request, BackupQuery).held);
+      await api.caughtUp('all');
+      if (response.destroyed) return;
       if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
       if (isTaken) {
         throw new HttpProblem('unavailable', 'Another backup of this node is under way.', {

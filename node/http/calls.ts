@@ -43,6 +43,7 @@ const WRITING: readonly ProblemSlug[] = [
   'internal',
   'stopping',
   'healing',
+  'catching-up',
   'storage-failed',
   'storage-full',
   'bad-clock',
@@ -53,7 +54,13 @@ const WRITING: readonly ProblemSlug[] = [
   'too-few-acks',
 ];
 /** Reads also fail when the store fails. */
-const READING: readonly ProblemSlug[] = ['internal', 'healing', 'storage-failed', 'storage-full'];
+const READING: readonly ProblemSlug[] = [
+  'internal',
+  'healing',
+  'catching-up',
+  'storage-failed',
+  'storage-full',
+];
 const WITH_BODY: readonly ProblemSlug[] = ['malformed-json', 'unsupported-media-type', 'too-large'];
 const WITH_KEY: readonly ProblemSlug[] = ['invalid-key', 'invalid-encoding', 'precondition-failed'];
 
@@ -249,7 +256,7 @@ export const CALLS: readonly Call[] = [
       'too slowly. So no change is left out unnoticed.',
     query: schemas.WatchQuery,
     answers: { 200: 'A `text/event-stream` that does not end by itself.' },
-    problems: ['stopping', 'healing', 'internal'],
+    problems: ['stopping', 'healing', 'catching-up', 'internal'],
   },
   {
     method: 'get',
@@ -264,7 +271,7 @@ export const CALLS: readonly Call[] = [
       'a time.',
     query: schemas.BackupQuery,
     answers: { 200: 'The file, as `application/vnd.aethel.backup`.' },
-    problems: [...GUARDED, 'internal', 'healing', 'stopping'],
+    problems: [...GUARDED, 'internal', 'healing', 'catching-up', 'stopping'],
   },
   {
     method: 'post',

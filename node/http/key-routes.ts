@@ -105,6 +105,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
     key: string,
     show: (entry: ReadEntry | null, proof: ProofDocument) => void,
   ): Promise<void> {
+    await api.caughtUp('absence');
     if (!(await proofs.acquire(1))) {
       throw new HttpProblem('unavailable', 'Too many proofs are under way.', {
         headers: { 'Retry-After': '1' },

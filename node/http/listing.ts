@@ -44,6 +44,7 @@ export async function sendPage(
     throw refused('count=1 cannot be combined with keys=1 or limit.');
   const listed = listedBy(query);
   const limit = Number(query.limit ?? PAGE_ENTRIES_DEFAULT);
+  await api.caughtUp('absence');
   const weighs = await pages.turn(response);
   if (response.destroyed) return;
   const [page, state] = await Promise.all([pageOf(), api.state()]);

@@ -116,6 +116,10 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'The node is still loading its state. Try again after `Retry-After`.',
     'O nó ainda está carregando o seu estado. Tente de novo após `Retry-After`.',
   ],
+  'catching-up': [
+    'The node may lack records that the members had when it started. Nothing was done. Use another node, or wait.',
+    'O nó pode não ter registros que os membros tinham quando ele iniciou. Nada foi feito. Use outro nó, ou espere.',
+  ],
   healing: [
     'The store of the node lost records, and the members are returning them. Use another node until then.',
     'O armazenamento do nó perdeu registros, e os membros os estão devolvendo. Até lá, use outro nó.',

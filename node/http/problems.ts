@@ -5,7 +5,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ErrorRequestHandler } from 'express';
 import type { z } from 'zod';
-import { HttpProblem, NodeHealingError, NodeStoppingError, StorageFailedError } from '../errors.ts';
+import {
+  HttpProblem,
+  NodeCatchingUpError,
+  NodeHealingError,
+  NodeStoppingError,
+  StorageFailedError,
+} from '../errors.ts';
 import type { Logger } from '../ports.ts';
 import { sendText } from './answer.ts';
 
@@ -84,8 +90,8 @@ function problemOf(error: unknown): HttpProblem {
     return new HttpProblem('invalid-encoding', 'The path is not valid percent-encoded UTF-8.');
   }
   if (error instanceof NodeStoppingError) return stoppingProblem(error);
-  if (error instanceof NodeHealingError) {
-    return new HttpProblem('healing', `${error.message}. Use another node.`, {
+  if (error instanceof NodeHealingError || error instanceof NodeCatchingUpError) {
+    return new HttpProblem(error.code, `${error.message}. Use another node.`, {
       headers: { 'Retry-After': '1' },
     });
   }

@@ -26,8 +26,10 @@ export function watchRoutes(router: Router, context: RouteContext): void {
 
   router
     .route('/api/lattice/watch')
-    .get((request, response, next) => {
+    .get(async (request, response, next) => {
       const { prefix = '', from = null } = parseQuery(request, WatchQuery);
+      await api.caughtUp('all');
+      if (response.destroyed) return;
       streams.admit(request, response);
       stream(request, response, next, prefix, lastEventId(request) ?? from);
     })

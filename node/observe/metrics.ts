@@ -427,6 +427,7 @@ export function meteredApi(
     certify: (...given) => api.certify(...given),
     judge: (...given) => api.judge(...given),
     leave: (...given) => api.leave(...given),
+    caughtUp: (need) => api.caughtUp(need),
     backup: (...given) => api.backup(...given),
     conditions: (...given) => api.conditions(...given),
     subscribe: (...given) => api.subscribe(...given),

@@ -36,6 +36,8 @@ export interface Now {
   readonly lagMs?: number;
   /** the store refuses commits, so all changes stay in memory; absent: it accepts them */
   readonly isStoreFailing?: boolean;
+  /** how many other nodes the settings and DNS point to; matters only until the node has caught up. Absent: 0 */
+  readonly seeds?: number;
 }
 
 /** What a node reports about itself with every heartbeat and in every poll. */
@@ -51,6 +53,8 @@ export interface Beacon {
   readonly isResting: boolean;
   /** the sender's store lost records and has not recovered them, so it cannot vouch for any state. Default false */
   readonly isHealing?: boolean;
+  /** the sender has not caught up since its start. Default false */
+  readonly isCatchingUp?: boolean;
   /** it gets gossip from others, so we need not forward any to it. Default false */
   readonly isLazy?: boolean;
   /** the sender's version vector; null if the lung does not carry it, the roots are equal, or it is too long */

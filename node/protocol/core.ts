@@ -43,6 +43,7 @@ export class Core implements ReadView {
   readonly #exchanges: Rooms['exchanges'];
   readonly #questions: Rooms['questions'];
   readonly #reconciler: Rooms['reconciler'];
+  readonly #initialSync: Rooms['initialSync'];
   readonly #gossip: Rooms['gossip'];
   readonly #answerTo: Rooms['answerTo'];
   #announced: { root: Digest | null; cause: Cause } = { root: null, cause: 'write' };
@@ -65,6 +66,7 @@ export class Core implements ReadView {
     this.#exchanges = rooms.exchanges;
     this.#questions = rooms.questions;
     this.#reconciler = rooms.reconciler;
+    this.#initialSync = rooms.initialSync;
     this.#gossip = rooms.gossip;
     this.#answerTo = rooms.answerTo;
   }
@@ -160,6 +162,7 @@ export class Core implements ReadView {
 
   #start({ loss }: Of<'start'>): void {
     this.#reconciler.setLoss(loss);
+    this.#initialSync.start();
     this.#mode.start();
     this.#announced.root = this.#replica.root();
     this.#contact.cadence.start();
@@ -203,6 +206,7 @@ export class Core implements ReadView {
     this.#spread([...own, ...this.#expiries.end()], 'write', null);
     if (this.#admission.mayTakeMore()) this.#reconciler.retryAll();
     this.#tombstones.collect();
+    this.#initialSync.update();
     this.#repair.tick();
     this.#gossip.tellHedged();
     this.#announceRoot();
@@ -232,6 +236,7 @@ export class Core implements ReadView {
     if (toldMs !== undefined) this.#clock.hear(id, toldMs);
     this.#spread(this.#roster.meet(id, lung), 'write', null);
     if (beacon === null) return;
+    this.#initialSync.hear(id, beacon);
     this.#contact.hearPace(id, lung, beacon);
     this.#reconciler.consider(id);
     if (lung === 'http') return;
@@ -303,12 +308,14 @@ export class Core implements ReadView {
     // seam: merge-answer
     const { fresh, refused } = this.#admission.admit(records, peer, lung);
     if (fresh.length > 0) this.#announced.cause = 'sync';
+    this.#initialSync.learn(fresh);
     session.learn(fresh, this.#step.now);
     if (refused > 0) session.noteGap();
   }
 
   #merge(records: readonly VerifiedRecord[], cause: Cause, from: NodeId, lung: LungName): Offered {
     const { fresh, ...offered } = this.#admission.admit(records, from, lung);
+    this.#initialSync.learn(fresh);
     this.#spread(fresh, cause, from);
     return offered;
   }
@@ -404,6 +411,10 @@ export class Core implements ReadView {
 
   get retirement(): string | null {
     return this.#twin.retirement;
+  }
+
+  get initialSync(): ReadView['initialSync'] {
+    return this.#initialSync.state;
   }
 
   get isHealing(): boolean {

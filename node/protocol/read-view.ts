@@ -11,6 +11,7 @@ import type { CurrentKnowledge } from './state/knowledge.ts';
 import type { Replica } from './state/replica.ts';
 import type { Use } from './state/write.ts';
 import type { VersionVector } from './state/version-vector.ts';
+import type { InitialSyncState } from './sync/initial-sync.ts';
 
 export interface ReadView {
   readonly state: StateView;
@@ -35,6 +36,7 @@ export interface ReadView {
   readonly retirement: string | null;
   /** The store lost records that have not come back. */
   readonly isHealing: boolean;
+  readonly initialSync: InitialSyncState;
   /** What the store keeps beside the records: to be read when a commit begins, before the next step. */
   knowledge(): CurrentKnowledge;
 }

@@ -16,6 +16,7 @@ import type { VersionVector } from './state/version-vector.ts';
 import { Step } from './step.ts';
 import { answer } from './sync/answer.ts';
 import { Exchanges } from './sync/exchanges.ts';
+import { InitialSync } from './sync/initial-sync.ts';
 import { ANSWER_DEFAULTS } from './sync/knobs.ts';
 import type { Offered, SyncReply, SyncRequest } from './sync/messages.ts';
 import { Questions } from './sync/questions.ts';
@@ -54,6 +55,7 @@ export interface Rooms {
   readonly exchanges: Exchanges;
   readonly questions: Questions;
   readonly reconciler: Reconciler;
+  readonly initialSync: InitialSync;
   readonly gossip: Gossip;
   readonly answerTo: AnswerTo;
 }
@@ -100,7 +102,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       isOutsider: (id) => roster.isOutsider(id),
       isSuspected: (id) => suspicions.isSuspected(id),
       isFed: () => gossip.isFed,
-      tell: (id) => reconciler.tell(id),
+      tell: (id) => ({ ...reconciler.tell(id), isCatchingUp: initialSync.state !== 'done' }),
       followers: followersIn(() => ({ contact, exchanges, questions, reconciler, gossip, clock })),
     },
     policy,
@@ -172,6 +174,8 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     },
     policy,
   );
+  const counterparts = (): Reconciler['counterparts'] => reconciler.counterparts;
+  const initialSync = new InitialSync({ step, replica, members, isHeard, counterparts });
   const acknowledge = acknowledgerOf(self, modules.sign);
   const gossip: Gossip = new Gossip(
     {
@@ -235,6 +239,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     exchanges,
     questions,
     reconciler,
+    initialSync,
     gossip,
     answerTo: (message, offered, onTheirWay, recordsMax = ANSWER_DEFAULTS.recordsMax) =>
       answer(message, { ...offered, acknowledge }, onTheirWay, replica, { ...ANSWER_DEFAULTS, recordsMax }),

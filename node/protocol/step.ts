@@ -51,6 +51,10 @@ export class Step {
     return this.#now.lagMs ?? 0;
   }
 
+  get seeds(): number {
+    return this.#now.seeds ?? 0;
+  }
+
   get isStoreFailing(): boolean {
     return this.#now.isStoreFailing ?? false;
   }

@@ -1,9 +1,10 @@
 /**
  * Answers the HTTP API from the driver and the core. A read is taken at once but returned only when what it shows is
  * durable, so that no reader sees what a crash could undo. While the store refuses commits, reads show what the disk
- * has. A healing node answers neither reads nor writes.
+ * has. A healing node answers neither reads nor writes. A node that is catching up answers nothing that depends on
+ * having all records.
  */
-import { NodeStoppingError } from '../errors.ts';
+import { NodeCatchingUpError, NodeStoppingError } from '../errors.ts';
 import type { ChangeLog } from './change-log.ts';
 import { writeBackup } from './backup.ts';
 import type { DiskReserve } from './disk-reserve.ts';
@@ -22,6 +23,7 @@ import type {
   LatticeApi,
   LinkStatus,
   Listed,
+  Need,
   NodeStatus,
   PeerStatus,
   ReadEntry,
@@ -68,6 +70,9 @@ export interface ApiModules {
   readonly clock: Pick<Clock, 'after'>;
 }
 
+/** A request waits this long for a catch-up, which usually takes a fraction of it. */
+const CATCH_UP_WAIT = { looks: 80, everyMs: 25 };
+
 export class Api implements LatticeApi {
   readonly #modules: ApiModules;
   readonly #listing: Listing;
@@ -85,7 +90,7 @@ export class Api implements LatticeApi {
     acks: AckDemand | null,
     deadlineMs?: number,
   ): Promise<WriteAnswer> {
-    const { healing, driver, surroundings, leaving, reserve } = this.#modules;
+    const { core, healing, driver, surroundings, leaving, reserve } = this.#modules;
     const refusal =
       healing.refusal() ??
       surroundings.storeFailure() ??
@@ -99,7 +104,29 @@ export class Api implements LatticeApi {
         need: 2,
         root: driver.durableState.root,
       });
+    const need = precondition === null ? 'absence' : 'all';
+    // "All members" and a delete's 404 depend on records too.
+    const isPlain = (): boolean =>
+      precondition === null &&
+      typeof acks?.need !== 'string' &&
+      entries.every(({ key, value }) => value !== null || core.state.hasValue(key));
+    if (!this.#knows(need) && !isPlain())
+      return this.caughtUp(need).then(() => this.write(entries, precondition, acks, deadlineMs));
     return reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
+  }
+
+  async caughtUp(need: Need): Promise<void> {
+    const { healing, clock } = this.#modules;
+    healing.assertOver();
+    for (let left = CATCH_UP_WAIT.looks; !this.#knows(need); left -= 1) {
+      if (left === 0) throw new NodeCatchingUpError();
+      await new Promise<void>((resolve) => clock.after(CATCH_UP_WAIT.everyMs, resolve));
+    }
+  }
+
+  #knows(need: Need): boolean {
+    const { initialSync } = this.#modules.core;
+    return initialSync === 'done' || (initialSync === 'alone' && need === 'absence');
   }
 
   /** The node has addresses of others, but has never met one. It would take itself for the whole cluster. */
@@ -117,6 +144,8 @@ export class Api implements LatticeApi {
     options?: { readonly isForProof: boolean },
   ): ReadEntry | null | Promise<ReadEntry | null> {
     this.#modules.healing.assertOver();
+    const isKnown = this.#knows('absence') || this.#modules.core.state.hasValue(key);
+    if (!isKnown) return this.caughtUp('absence').then(() => this.read(key, options));
     return this.#reads.read(key, options?.isForProof);
   }
 

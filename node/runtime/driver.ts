@@ -51,6 +51,8 @@ export interface DriverModules {
   readonly kept?: CommitterModules['kept'] & {};
   /** whether somebody follows the commits through `kept`, so that none may be deferred */
   readonly isWatched?: () => boolean;
+  /** see `Now` */
+  readonly seeds?: () => number;
 }
 
 export interface DriverOptions {
@@ -127,6 +129,7 @@ export class Driver {
       monotonicMs: clock.monotonicMs(),
       lagMs: clock.lagMs?.() ?? 0,
       isStoreFailing: this.failure !== null,
+      seeds: this.#modules.seeds?.() ?? 0,
     };
   }
 

@@ -259,6 +259,8 @@ export class FakeLattice implements LatticeApi {
     return this.stays;
   }
 
+  async caughtUp(): Promise<void> {}
+
   /** Not a real one. */
   backup(): ReturnType<LatticeApi['backup']> {
     this.#assertWhole();

@@ -111,9 +111,9 @@ export class Directory {
       .map(({ url }) => url);
   }
 
-  /** Whether any URL was never found to be this node's own. */
-  get hasOthers(): boolean {
-    return [...this.#sites.keys()].some((url) => !this.#own.has(url));
+  /** How many of `urls` were never found to be this node's own. */
+  get others(): number {
+    return this.urls().filter((url) => !this.#own.has(url)).length;
   }
 
   /** Proxies through which members are asked, without credentials. */

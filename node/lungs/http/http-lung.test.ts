@@ -315,6 +315,7 @@ describe('HttpLung', () => {
           isWatching: false,
           isResting: false,
           isHealing: false,
+          isCatchingUp: false,
           vector: null,
         },
       });

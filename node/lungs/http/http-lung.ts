@@ -166,9 +166,9 @@ export class HttpLung implements Lung {
     return this.#directory.urls();
   }
 
-  /** See `Directory.hasOthers`. */
-  get hasOthers(): boolean {
-    return this.#directory.hasOthers;
+  /** See `Directory.others`. */
+  get others(): number {
+    return this.#directory.others;
   }
 
   /**

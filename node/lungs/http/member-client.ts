@@ -12,6 +12,7 @@ import type { NodeId } from '../../protocol/ids.ts';
 import { afterPatience, type Strain } from '../pace.ts';
 import { HOLDER_HEADER, TWINS_HEADER, type Holders } from './holders.ts';
 import {
+  CATCHING_UP_SUFFIX,
   HEALING_SUFFIX,
   numberIn,
   PORT_HEADER,
@@ -75,6 +76,7 @@ export type Answer =
       readonly status: number;
       readonly records: number | null;
       readonly isHealing: boolean;
+      readonly isCatchingUp: boolean;
       readonly wallMs: number | null;
       readonly body: Uint8Array;
       /** the sender has our own identity but is another process */
@@ -237,8 +239,9 @@ export class MemberClient {
       kind: 'believed',
       member,
       status,
-      records: numberIn(records.replace(HEALING_SUFFIX, '')),
-      isHealing: records.endsWith(HEALING_SUFFIX),
+      records: numberIn(records.replace(/;.*/, '')),
+      isHealing: records.includes(HEALING_SUFFIX),
+      isCatchingUp: records.includes(CATCHING_UP_SUFFIX),
       wallMs: numberIn(header(WALL_HEADER)),
       body,
       isTwin: holders?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER)) ?? false,

@@ -11,6 +11,8 @@ export const STATUS_PATH = '/api/lattice/p2p/status';
 export const RECORDS_HEADER = 'aethel-records';
 /** appended to that number when the member's store lost records */
 export const HEALING_SUFFIX = ';healing';
+/** appended while the member has not caught up since its start */
+export const CATCHING_UP_SUFFIX = ';catching-up';
 /** wall clock of the sender, ms, unsmoothed: receivers compare clocks and must notice when this one is set */
 export const WALL_HEADER = 'aethel-wall';
 

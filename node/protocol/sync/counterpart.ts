@@ -42,6 +42,8 @@ export interface Counterpart {
   askedAt: number | null;
   /** that request showed that it has many records that we lack */
   isAhead: boolean;
+  /** our last session with it has failed, or still runs */
+  isUnfinished: boolean;
   notBefore: number;
   backoffMs: number;
 }
@@ -65,6 +67,7 @@ export function newCounterpart(id: NodeId, step: Step, knobs: SyncKnobs): Counte
     stuck: null,
     askedAt: null,
     isAhead: false,
+    isUnfinished: false,
     notBefore: step.now,
     backoffMs: knobs.sessionBackoffMinMs,
   };

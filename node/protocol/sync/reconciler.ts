@@ -83,6 +83,10 @@ export class Reconciler {
     this.#shares = new Shares({ ...modules, sessions: () => this.#sessions.values() }, knobs);
   }
 
+  get counterparts(): Iterable<Counterpart> {
+    return this.#counterparts.values();
+  }
+
   meet(id: NodeId): void {
     this.#counterparts.set(id, newCounterpart(id, this.#modules.step, this.#knobs));
   }
@@ -296,6 +300,7 @@ export class Reconciler {
     peer.dueSince = null;
     peer.isUrgent = false;
     peer.isAhead = false;
+    peer.isUnfinished = true;
     const { settled, stuck, root: remote } = peer;
     const local = replica.root();
     const isStuck = stuck !== null && stuck.local === local && stuck.remote === remote;
@@ -439,6 +444,7 @@ export class Reconciler {
     const peer = this.#counterparts.get(id);
     if (peer !== undefined) {
       if (failure === null && ['sketch', 'descent'].includes(session.rung)) this.#compared(peer, session);
+      peer.isUnfinished = failure !== null;
       peer.stability.noteSession(step.now);
       // What this session has pushed is no sign of another donor.
       if (!session.isLeftToPeer) peer.catchUp = null;

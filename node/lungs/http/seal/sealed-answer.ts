@@ -2,7 +2,7 @@
 import type { Response } from 'express';
 import type { Clock } from '../../../ports.ts';
 import type { Holders } from '../holders.ts';
-import { HEALING_SUFFIX, RECORDS_HEADER, SYNC_PATH, WALL_HEADER } from '../member.ts';
+import { CATCHING_UP_SUFFIX, HEALING_SUFFIX, RECORDS_HEADER, SYNC_PATH, WALL_HEADER } from '../member.ts';
 import type { Guest } from './guests.ts';
 import { seal } from './message.ts';
 
@@ -12,6 +12,7 @@ export interface AnswerModules {
   readonly records?: () => number;
   /** whether the store lost records; sent with their number */
   readonly isHealing?: () => boolean;
+  readonly isCatchingUp?: () => boolean;
   /** detects other processes with this node's identity; absent: no detection */
   readonly holders?: Holders;
 }
@@ -72,10 +73,15 @@ function ownHeadersOf(response: Response): Readonly<Record<string, string>> {
 }
 
 /** What members learn with every state: the number of records behind the root, and the time. */
-function stateHeaders({ clock, records, isHealing }: AnswerModules): Readonly<Record<string, string>> {
+function stateHeaders({
+  clock,
+  records,
+  isHealing,
+  isCatchingUp,
+}: AnswerModules): Readonly<Record<string, string>> {
   return {
     ...(records !== undefined && {
-      [RECORDS_HEADER]: `${records()}${isHealing?.() === true ? HEALING_SUFFIX : ''}`,
+      [RECORDS_HEADER]: `${records()}${isHealing?.() ? HEALING_SUFFIX : ''}${isCatchingUp?.() ? CATCHING_UP_SUFFIX : ''}`,
     }),
     [WALL_HEADER]: String(Math.round(clock.wallMs())),
   };

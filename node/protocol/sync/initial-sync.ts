@@ -1,0 +1,149 @@
+/**
+ * Decides when a node has caught up after its start. Until then it cannot say that a key is absent, or that its state
+ * is complete. The decision is final, so no member can take a serving node out of service.
+ *
+ * Usually the node fetches all records of one member that has caught up itself. When a whole cluster starts, there is
+ * no such member. Then the node needs the records of all that it hears, and waits a while for the others.
+ */
+import type { Beacon } from '../border.ts';
+import type { NodeId } from '../ids.ts';
+import type { SignedRecord } from '../state/record.ts';
+import type { Replica } from '../state/replica.ts';
+import { isReserved } from '../state/reserved.ts';
+import type { VersionVector } from '../state/version-vector.ts';
+import type { Step } from '../step.ts';
+import type { Counterpart } from './counterpart.ts';
+
+/** `alone`: the node was a member before, and hears nobody. It has not caught up, but nothing better is coming. */
+export type InitialSyncState = 'running' | 'alone' | 'done';
+
+export interface InitialSyncModules {
+  readonly step: Step;
+  readonly replica: Replica;
+  readonly members: { readonly counting: number; readonly size: number; counts(id: NodeId): boolean };
+  readonly isHeard: (id: NodeId) => boolean;
+  readonly counterparts: () => Iterable<Counterpart>;
+}
+
+/** How long no missing record must have arrived, in ms, if no member has caught up. All are guesses. */
+const QUIET_MS = {
+  /** everybody is heard, but one of them may be fetching records from a node that we do not know */
+  complete: 1_000,
+  /** some are silent, and this node has been a member before */
+  returning: 1_500,
+  /** some are silent and may have all the data; or a member's state stays different, for example for lack of room */
+  doubtful: 10_000,
+} as const;
+
+/** What a member said, and how far we are with its records. */
+interface Source {
+  readonly hasCaughtUp: boolean;
+  /** its live records when it first said so */
+  readonly records: number;
+  /** its first version vector: under steady writes, the latest one is never reached */
+  target: VersionVector | null;
+  /** the fewest values that we have had since we reached the target */
+  ownValues: number;
+  isFetched: boolean;
+}
+
+export class InitialSync {
+  readonly #modules: InitialSyncModules;
+  readonly #sources = new Map<NodeId, Source>();
+  #state: InitialSyncState = 'running';
+  #start = { at: 0, wallMs: 0, isReturning: false };
+  /** when a record from before the start last arrived, and when nobody was last heard; ms, monotonic */
+  #fetchedAt = -Infinity;
+  #aloneAt = 0;
+
+  constructor(modules: InitialSyncModules) {
+    this.#modules = modules;
+  }
+
+  get state(): InitialSyncState {
+    return this.#state;
+  }
+
+  start(): void {
+    const { step, members } = this.#modules;
+    this.#start = { at: step.now, wallMs: step.wallMs, isReturning: members.size > 0 };
+    this.update();
+  }
+
+  hear(id: NodeId, { records, isCatchingUp = false, isHealing = false }: Beacon): void {
+    if (this.#state === 'done') return;
+    const hasCaughtUp = !isCatchingUp && !isHealing;
+    if (this.#sources.get(id)?.hasCaughtUp !== hasCaughtUp)
+      this.#sources.set(id, { hasCaughtUp, records, target: null, ownValues: Infinity, isFetched: false });
+    this.update();
+  }
+
+  /** @param fresh records of others that have just been merged */
+  learn(fresh: readonly SignedRecord[]): void {
+    if (this.#state === 'done') return;
+    if (fresh.some(({ key, stamp }) => stamp.wallMs < this.#start.wallMs && !isReserved(key)))
+      this.#fetchedAt = this.#modules.step.now;
+  }
+
+  update(): void {
+    if (this.#state === 'done') return;
+    const { counterparts, isHeard, members } = this.#modules;
+    const heard = [...counterparts()].filter(({ id }) => isHeard(id));
+    for (const id of this.#sources.keys()) if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
+    this.#state = heard.length === 0 ? this.#withoutMembers() : this.#hasCaughtUp(heard) ? 'done' : 'running';
+    if (this.#state === 'done') this.#sources.clear();
+  }
+
+  #withoutMembers(): InitialSyncState {
+    const { step, members } = this.#modules;
+    const { at, isReturning } = this.#start;
+    this.#aloneAt = step.now;
+    if (members.counting === 0 && step.seeds === 0) return 'done';
+    if (!isReturning || step.now - Math.max(at, this.#fetchedAt) < QUIET_MS.returning) return 'running';
+    // All others have left, or an operator has had them forgotten.
+    return members.counting === 0 ? 'done' : 'alone';
+  }
+
+  #hasCaughtUp(heard: readonly Counterpart[]): boolean {
+    const { step, members } = this.#modules;
+    const fetched = heard.filter((peer) => this.#isFetched(peer));
+    if (fetched.some(({ id }) => this.#sources.get(id)?.hasCaughtUp)) return true;
+    const hasAll = fetched.length === heard.length;
+    if (!this.#start.isReturning && this.#missesSource()) return false;
+    if (hasAll && heard.length >= Math.max(step.seeds, members.counting))
+      return step.now - this.#fetchedAt >= QUIET_MS.complete;
+    // Nothing arrives, but only because the sessions fail or are slow.
+    if (fetched.length === 0 && heard.every(({ isUnfinished }) => isUnfinished)) return false;
+    const quietMs = hasAll && this.#start.isReturning ? QUIET_MS.returning : QUIET_MS.doubtful;
+    return step.now - Math.max(this.#fetchedAt, this.#aloneAt) >= quietMs + step.recentSlownessMs;
+  }
+
+  /** Whether we have, or once had, all that this member had at some moment since our start. */
+  #isFetched({ id, root, settled }: Counterpart): boolean {
+    const { replica } = this.#modules;
+    const source = this.#sources.get(id);
+    if (source === undefined) return root === replica.root();
+    if (settled.isCurrent(root)) source.target ??= settled.seen?.clone() ?? null;
+    source.isFetched ||= root === replica.root() || this.#hasReachedTarget(source, settled.pulled);
+    return source.isFetched;
+  }
+
+  #hasReachedTarget(source: Source, pulled: VersionVector): boolean {
+    const { replica } = this.#modules;
+    if (source.target === null) return false;
+    const unseen = source.target.without(replica.vector);
+    if (unseen.size === 0) return true;
+    if (!unseen.isWithin(pulled)) return false;
+    // Dots that never came were overwritten, or were collected tombstones. In that case we have too many values.
+    source.ownValues = Math.min(source.ownValues, replica.recordCount() - replica.tombstoneCount);
+    return source.ownValues <= source.records + replica.vector.without(source.target).count;
+  }
+
+  /** Whether a member with more records has fallen silent before we had them. */
+  #missesSource(): boolean {
+    const { replica, isHeard } = this.#modules;
+    return [...this.#sources].some(
+      ([id, { isFetched, records }]) => !isFetched && records > replica.recordCount() && !isHeard(id),
+    );
+  }
+}
