@@ -29,10 +29,11 @@ async function runNode(): Promise<void> {
   const { disk } = await import('./config/exposure.ts');
   const { marking } = await import('./config/file-marks.ts');
   const fileMarks = new Map<string, string | null>();
-  const readConfig = (): Config => loadConfig(process.env, disk);
+  const files = marking(disk, fileMarks);
+  const readConfig = (): Config => loadConfig(process.env, files.atReload);
   let config: Config;
   try {
-    config = loadConfig(process.env, marking(disk, fileMarks));
+    config = loadConfig(process.env, files.atStart);
   } catch (error) {
     if (error instanceof ConfigError) return fail(error.exitCode, error.message);
     throw error;
@@ -133,6 +134,8 @@ async function runNode(): Promise<void> {
       const newFile = next.log.file === config.log.file ? null : next.log.file;
       const problem = newFile === null ? null : prepareLogFile(newFile);
       if (problem !== null) throw new ConfigError([{ name: 'AETHEL_LOG_FILE', problem }]);
+      // The last step that can fail, and the first that changes anything.
+      server.renew(next.tls);
       config = next;
       reloadFailure = null;
       logger.reload(config.log);
@@ -140,7 +143,6 @@ async function runNode(): Promise<void> {
       if (changed.length > 0)
         node.audit({ action: 'reload', by: 'the settings', from: null, detail: { changed } });
       if (changesKeys(changed)) node.changeKeys(config);
-      void server.secure(config.tls);
       warn();
       if (needRestart.length > 0)
         logger.warn('Settings that were changed need a restart', { tag: 'STARTUP', settings: needRestart });

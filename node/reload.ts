@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Config } from './config.ts';
+import { LOOKS_CUT_OFF } from './config/key-file.ts';
 import { ConfigError } from './errors.ts';
 
 export interface ReloadPlan {
@@ -20,7 +21,7 @@ export interface ReloadPlan {
  * @param read what the environment says now
  */
 export function planReload(running: Config, read: Config): ReloadPlan {
-  const config: Config = { ...withSecretsOf(running, read), log: read.log, warnings: read.warnings };
+  const config: Config = { ...withSecretsOf(running, read), log: read.log };
   return {
     config,
     changed: differences(running, config),
@@ -28,9 +29,10 @@ export function planReload(running: Config, read: Config): ReloadPlan {
   };
 }
 
-/** The running configuration with the newly read secrets. */
+/** The running configuration with the newly read secrets. @throws ConfigError for a half-written one */
 export function withSecretsOf(running: Config, read: Config): Config {
-  const { clusterKey, acceptedKey, clusterKeyFile } = read;
+  assertWhole(running, read);
+  const { clusterKey, acceptedKey, clusterKeyFile, warnings } = read;
   // Turning TLS on or off takes a restart. So does dropping client certificates, which would open up the node.
   const isOpening = running.tls.clientCa !== null && read.tls.clientCa === null;
   const { tls, certificates } =
@@ -42,8 +44,19 @@ export function withSecretsOf(running: Config, read: Config): Config {
     clusterKeyFile,
     tls,
     certificates,
+    warnings,
     api: withTokensOf(running.api, read.api),
   };
+}
+
+/** A part of a key or token is a valid secret too, but it would lock out the members or the clients. */
+function assertWhole(running: Config, read: Config): void {
+  const cut = read.warnings.filter(({ problem }) => problem === LOOKS_CUT_OFF);
+  if (cut.length > 0 && changesKeys(differences(running, read))) throw new ConfigError(cut);
+  const { token, tokenFile } = read.api;
+  if (token === null || token === running.api.token || running.api.token?.startsWith(token) !== true) return;
+  const name = tokenFile === null ? SETTINGS.api.token : SETTINGS.api.tokenFile;
+  throw new ConfigError([{ name, problem: 'looks cut off: it is the beginning of the token in use' }]);
 }
 
 /**

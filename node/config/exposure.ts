@@ -27,8 +27,14 @@ export interface Exposure {
 
 export const CLOSED: Exposure = { is: 'closed', mode: '600' };
 
+/** Above the largest list of tokens. A wrong file must not use up the memory of a running node. */
+const FILE_BYTES_MAX = 16 * 1_048_576;
+
 export const disk: Files = {
-  read: (path) => readFileSync(path),
+  read: (path) => {
+    if (statSync(path).size > FILE_BYTES_MAX) throw Object.assign(new Error('too large'), { code: 'EFBIG' });
+    return readFileSync(path);
+  },
   exposure: (path) =>
     process.platform === 'win32' ? CLOSED : exposureOf(statSync(path), statfsSync(path).type),
 };

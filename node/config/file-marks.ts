@@ -1,16 +1,29 @@
 /** Remembers which version of each file the settings came from, so that a node notices a change during its start. */
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { Files } from './exposure.ts';
 
-/** @param marks gets the mark of each file, by path, just before the file is read */
-export function marking(files: Files, marks: Map<string, string | null>): Files {
-  return {
-    ...files,
-    read: (path) => {
-      marks.set(path, markOf(path));
-      return files.read(path);
-    },
+/**
+ * Reading a pipe or a device may block for ever. So only the start does it, and a reload gets what the start read.
+ *
+ * @param marks gets the mark of each file, by path, just before the start reads the file
+ */
+export function marking(
+  files: Files,
+  marks: Map<string, string | null>,
+): Record<'atStart' | 'atReload', Files> {
+  const piped = new Map<string, Uint8Array>();
+  const read = (path: string): Uint8Array => {
+    marks.set(path, markOf(path));
+    const bytes = files.read(path);
+    if (marks.get(path) === null) piped.set(path, bytes);
+    return bytes;
   };
+  const readAgain = (path: string): Uint8Array => {
+    const bytes = markOf(path) === null && existsSync(path) ? piped.get(path) : files.read(path);
+    if (bytes === undefined) throw Object.assign(new Error('not read'), { code: 'not a regular file' });
+    return bytes;
+  };
+  return { atStart: { ...files, read }, atReload: { ...files, read: readAgain } };
 }
 
 /** Changes whenever the file is written or replaced; null: there is no regular file, or `stat` failed. */

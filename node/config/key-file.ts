@@ -19,6 +19,9 @@ export function keysIn(bytes: Uint8Array): ClusterKeys {
   return { own: Buffer.from(own), accepted: Buffer.from(accepted) };
 }
 
+/** A warning, because such a file is a valid secret. A running node does not change to it. */
+export const LOOKS_CUT_OFF = 'looks cut off: it has fewer than 64 hex digits, and no line break after them';
+
 const LIKE_TWO_KEYS = [
   /\b(use|accept)\W*[0-9a-f]{12}/i,
   /^\s*(use|accept)[ \t]+\S{16,}\s*$/im,

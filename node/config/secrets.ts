@@ -10,7 +10,7 @@ import { hash } from 'node:crypto';
 import { isUtf16 } from './env-file.ts';
 import type { Exposure, Files } from './exposure.ts';
 import { isGuessable } from './guessable.ts';
-import { isLikeTwoKeys, keysIn } from './key-file.ts';
+import { isLikeTwoKeys, keysIn, LOOKS_CUT_OFF } from './key-file.ts';
 import { clip, unreadable, type Complain, type Env } from './values.ts';
 
 export const SECRETS = ['AETHEL_CLUSTER_KEY', 'AETHEL_CLUSTER_KEY_ACCEPTED', 'AETHEL_API_TOKEN'] as const;
@@ -76,6 +76,8 @@ function fromFile(source: string, path: string, context: SecretContext): Secret 
     complain(source, `${clip(path)} is UTF-16; save it as UTF-8`);
     return null;
   }
+  if (source.startsWith('AETHEL_CLUSTER_KEY') && /^[0-9a-f]{16,63}$/i.test(Buffer.from(bytes).toString()))
+    context.warn(source, LOOKS_CUT_OFF);
   const secret = isUtf8(bytes) ? ofText(new TextDecoder().decode(bytes)) : bytes;
   if (source !== 'AETHEL_CLUSTER_KEY_FILE') return judge(source, secret, context);
   const { own, accepted } = keysIn(secret);

@@ -1,7 +1,7 @@
 /** The certificate of the HTTP API and its key, and the authority whose certificates clients need. All PEM. */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
 import { isClosedEnough, type SecretContext } from './secrets.ts';
-import { clip, unreadable } from './values.ts';
+import { clip, codeOf, unreadable } from './values.ts';
 
 export interface TlsFiles {
   /** with its intermediate certificates; null: the API speaks plain HTTP */
@@ -27,6 +27,10 @@ const DAY_MS = 86_400_000;
 /** A guess: enough time to renew a certificate by hand. */
 const SOON_DAYS = 14;
 const PEM_BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g;
+/** What a half-written block leaves outside the whole ones. Other text may be a comment. */
+const PEM_FRAGMENT = /-----(BEGIN|END)|(^|\n)-+[A-Z]*$/;
+/** With any other key the server starts, but every handshake fails (RFC 8446, 4.2.3; RFC 8734). */
+const SIGNING_KEYS = /^(rsa|ed25519|ed448|prime256v1|secp(384|521)r1|brainpoolP(256|384|512)r1)/;
 
 /** @returns the valid files; the others are reported as problems */
 export function readTls(context: SecretContext): TlsFiles & { readonly certificates: readonly Validity[] } {
@@ -48,6 +52,10 @@ export function readTls(context: SecretContext): TlsFiles & { readonly certifica
     complain('AETHEL_TLS_CLIENT_CA_FILE', 'needs AETHEL_TLS_CERT_FILE and AETHEL_TLS_KEY_FILE');
   if (key !== null && cert?.parsed[0]?.checkPrivateKey(key.parsed) === false)
     complain('AETHEL_TLS_KEY_FILE', 'is not the key of the certificate');
+  else if (cert !== null && key !== null) {
+    const problem = whyUnusable(cert.bytes, key.bytes, key.parsed);
+    if (problem !== null) complain('AETHEL_TLS_CERT_FILE', `cannot be used for TLS 1.3: ${problem}`);
+  }
   const certificates = [cert, clientCa].flatMap((file) => {
     if (file === null) return [];
     const all = file.parsed.map((one) => validityOf(file.name, one));
@@ -83,6 +91,20 @@ export function notValid(certificates: readonly Validity[], now = Date.now()): s
   return `the TLS certificate ${one.subject} ${what} ${new Date(ms).toISOString()}`;
 }
 
+function whyUnusable(cert: Uint8Array, key: Uint8Array, parsed: KeyObject): string | null {
+  const kind = parsed.asymmetricKeyDetails?.namedCurve ?? parsed.asymmetricKeyType ?? 'unknown';
+  if (!SIGNING_KEYS.test(kind)) return `its key is of the type ${kind}`;
+  try {
+    // Loaded only here: most nodes have no certificate.
+    process
+      .getBuiltinModule('node:tls')
+      .createSecureContext({ cert: Buffer.from(cert), key: Buffer.from(key) });
+    return null;
+  } catch (error) {
+    return codeOf(error);
+  }
+}
+
 function validityOf(
   setting: string,
   { subject, serialNumber, validFrom, validTo }: X509Certificate,
@@ -95,7 +117,7 @@ function validityOf(
 function certificatesIn(bytes: Buffer): readonly X509Certificate[] {
   const text = bytes.toString('latin1');
   const blocks = (text.match(PEM_BLOCK) ?? []).filter((block) => block.endsWith('CERTIFICATE-----'));
-  if (blocks.length === 0) throw new Error('not PEM');
+  if (blocks.length === 0 || PEM_FRAGMENT.test(text.replace(PEM_BLOCK, ''))) throw new Error('not PEM');
   return blocks.map((block) => new X509Certificate(block));
 }
 
@@ -119,7 +141,10 @@ function read<T>(
   try {
     return { name, bytes, parsed: parse(Buffer.from(bytes)) };
   } catch {
-    complain(name, `${clip(path)} is not a ${name.includes('KEY') ? 'private key' : 'certificate'} in PEM`);
+    complain(
+      name,
+      `${clip(path)} is not a ${name.includes('KEY') ? 'private key' : 'certificate'} in PEM, or is cut off`,
+    );
     return null;
   }
 }

@@ -185,10 +185,14 @@ export class HttpServer {
   async secure({ cert, key, clientCa }: Partially<TlsOptions>): Promise<void> {
     if (cert === null || key === null) return;
     const options = { cert, key, clientCa };
-    if (this.#door !== null) return this.#door.renew(options);
     // Loaded only here: most nodes have no certificate.
     const { TlsDoor } = await import('./tls-door.ts');
     this.#door = new TlsDoor(this.#server, options, (raw, socket) => this.#connections.secured(raw, socket));
+  }
+
+  /** Replaces the certificates, if TLS is on. @throws as `secure` does; the old ones then stay */
+  renew({ cert, key, clientCa }: Partially<TlsOptions>): void {
+    if (cert !== null && key !== null) this.#door?.renew({ cert, key, clientCa });
   }
 
   /** Hands over to the app from the next request on. Call it once. */

@@ -32,7 +32,7 @@ const STATUS = '/api/lattice/p2p/status';
   it('takes another certificate for new connections', async () => {
     const { port, server } = await start();
     const other = throwAwayCa(['IP:127.0.0.1']);
-    await server.secure(optionsOf(other));
+    server.renew(optionsOf(other));
     expect((await ask(port, { ca: other.pem })).status).toBe(200);
     await expect(ask(port, { ca: ca.pem })).rejects.toThrow(/certificate/);
     other.end();
@@ -40,9 +40,9 @@ const STATUS = '/api/lattice/p2p/status';
 
   it('keeps to TLS 1.3 after a renewal, and wants certificates if that names an authority', async () => {
     const { port, server } = await start();
-    await server.secure(optionsOf(ca));
+    server.renew(optionsOf(ca));
     await expect(ask(port, { ca: ca.pem, maxVersion: 'TLSv1.2' })).rejects.toThrow(/protocol version/);
-    await server.secure({ ...optionsOf(ca), clientCa: Buffer.from(ca.pem) });
+    server.renew({ ...optionsOf(ca), clientCa: Buffer.from(ca.pem) });
     await expect(ask(port, { ca: ca.pem })).rejects.toThrow(/certificate|ECONNRESET|hang up/);
   });
 
@@ -60,9 +60,9 @@ const STATUS = '/api/lattice/p2p/status';
     const client = { ca: ca.pem, ...ca.server, agent: new Agent({ keepAlive: true, maxSockets: 1 }) };
     await ask(port, client);
     // The client does not trust this certificate, so only its open connection can work.
-    await server.secure({ ...optionsOf(other), clientCa: Buffer.from(clientCa) });
+    server.renew({ ...optionsOf(other), clientCa: Buffer.from(clientCa) });
     expect((await ask(port, client)).status).toBe(200);
-    await server.secure({ ...optionsOf(ca), clientCa: Buffer.from(other.pem) });
+    server.renew({ ...optionsOf(ca), clientCa: Buffer.from(other.pem) });
     other.end();
     await expect(ask(port, client)).rejects.toThrow(/certificate|ECONNRESET|EPIPE|hang up/);
   });
