@@ -13,6 +13,7 @@ import { systemClock as clock, verifyingThreads } from './compose/machine.ts';
 import { makeMeetings, membersToTell } from './compose/meetings.ts';
 import { openState, type OpenState } from './compose/open-state.ts';
 import { SecretWatch } from './compose/secret-watch.ts';
+import { crash } from './crash.ts';
 import { createApp } from './http/app.ts';
 import type { HttpServer, ServedApp } from './http/server.ts';
 import { askerOf } from './lungs/http/askers.ts';
@@ -124,6 +125,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       clock,
       logger,
       emit,
+      crash: (error) => crash(logger, error),
       lungs: p2p === null ? { http } : { http, p2p },
       stepped: (seconds, records) => {
         metrics.observeStep(seconds);

@@ -11,6 +11,7 @@ import { exitOnStop, handleSignals } from './signals.ts';
 import './quick-ticks.ts';
 import { enableCompileCache } from 'node:module';
 import { afterAwakeMs } from './awake-timer.ts';
+import { crash } from './crash.ts';
 import { connectionsFor, shortOfDescriptors } from './descriptors.ts';
 import { endProcess } from './end-process.ts';
 import type { Config } from './config.ts';
@@ -55,6 +56,8 @@ async function runNode(): Promise<void> {
   const { guardOutput } = await import('./observe/guard-output.ts');
   const logger = createLogger({ ...config.log, node: config.nodeName });
   process.on('exit', () => logger.flush());
+  process.on('uncaughtException', (error) => crash(logger, error));
+  process.on('unhandledRejection', (error) => crash(logger, error));
   guardOutput(logger);
   server.onRefused = (error, connections) =>
     logger.warn('Connections cannot be accepted', { tag: 'STARTUP', error: error.message, connections });
@@ -123,11 +126,6 @@ async function runNode(): Promise<void> {
     await logger.close();
     end(code);
   };
-  const crash = (error: unknown): void => {
-    logger.error('crashed', { tag: 'STARTUP', error: error instanceof Error ? error.stack : String(error) });
-    // The state in memory is suspect, and everything acknowledged is on disk: exit without a drain, as after SIGKILL.
-    setTimeout(() => end(EXIT.crash), FLUSH_MS);
-  };
   const reload = (read: () => Config): void => {
     try {
       const { config: next, changed, needRestart } = planReload(config, read());
@@ -159,8 +157,6 @@ async function runNode(): Promise<void> {
     ignored: (signal) => logger.info(`${signal} is ignored`, { tag: 'STARTUP' }),
   });
   process.on('disconnect', () => void stop(EXIT.ok, 'the parent is gone'));
-  process.on('uncaughtException', crash);
-  process.on('unhandledRejection', crash);
 
   await node.start();
 

@@ -49,6 +49,7 @@ export const PATIENT = [
   'test/node/command-line.test.ts',
   'test/node/command-mishaps.test.ts',
   'test/node/conflict.test.ts',
+  'test/node/crash.test.ts',
   'test/node/damage.test.ts',
   'test/node/dear-questions.test.ts',
   'test/node/degraded.test.ts',

@@ -177,8 +177,8 @@ export class HttpServer {
   }
 
   /**
-   * Enables TLS. Plain HTTP stays available for clients that need no TLS (tls-door.ts). A later call replaces the
-   * certificate. A call without a certificate does nothing.
+   * Enables TLS. Plain HTTP stays available for clients that need no TLS (tls-door.ts). Call it once.
+   * A call without a certificate does nothing.
    *
    * @throws the system's error when certificate and key are not valid
    */

@@ -126,12 +126,17 @@ export class LineSink {
     if (!this.#isWriting) this.#modules.target.close();
   }
 
-  /** Writes synchronously, once, for a process that is about to exit. */
+  /** Hands the waiting lines to the system without the event loop, for a process that is about to exit. */
   flush(): void {
-    if (this.#isWriting || this.#isClosed || !this.#isBusy()) return;
-    this.#fill();
+    if (this.#isClosed || !this.#isBusy()) return;
+    const { target } = this.#modules;
+    if (!this.#isWriting) this.#fill();
+    const lines = Buffer.from(this.#lines.splice(0).join(''));
     try {
-      this.#modules.target.writeSync(this.#chunk.subarray(this.#offset));
+      // A running write may be blocked, and a synchronous one would then block the exit.
+      if (this.#isWriting) return target.write(lines, () => undefined);
+      target.writeSync(Buffer.concat([this.#chunk.subarray(this.#offset), lines]));
+      this.#offset = this.#chunk.length;
     } catch {
       // The process exits, so the failure cannot be reported.
     }

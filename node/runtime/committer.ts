@@ -155,16 +155,8 @@ export class Committer {
       for (const { request } of writes) this.#modules.refuse(request, this.#failure);
       return;
     }
-    try {
-      this.#modules.step(writes);
-      for (const { request, acks } of writes) if (acks !== null) this.#gathering?.requests.add(request);
-    } catch (error) {
-      // A core that throws is broken and ends the process. The failure belongs to the group, not to the write that
-      // triggered it.
-      setImmediate(() => {
-        throw error;
-      });
-    }
+    this.#modules.step(writes);
+    for (const { request, acks } of writes) if (acks !== null) this.#gathering?.requests.add(request);
   }
 
   /**

@@ -43,6 +43,8 @@ export interface DriverModules {
   readonly lungs: Readonly<Partial<Record<LungName, Lung>>>;
   /** every event of the core, in order */
   readonly emit: (event: LatticeEvent) => void;
+  /** ends the process when a step throws, before any caller can catch the error. Absent: the caller gets it */
+  readonly crash?: (error: unknown) => never;
   /** duration of a step, and how many records it stores, or sends to single members; large ones count per KiB */
   readonly stepped?: (seconds: number, records: number) => void;
   /** duration of a commit */
@@ -134,6 +136,15 @@ export class Driver {
   }
 
   dispatch(input: Input): void {
+    try {
+      this.#step(input);
+    } catch (error) {
+      this.#modules.crash?.(error);
+      throw error;
+    }
+  }
+
+  #step(input: Input): void {
     const startedAt = performance.now();
     if (input.type === 'asked' && recordsOf(input.message).length > 0) this.#offers.add(input.exchange);
     const effects = this.#modules.core.step(input, this.now());

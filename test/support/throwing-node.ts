@@ -1,0 +1,27 @@
+/**
+ * A node with a planted bug. A step throws halfway when it writes the key `poison`, or forces a mode; SIGUSR2 throws
+ * outside the core. If any more code runs after that, it prints SURVIVED.
+ */
+import { writeSync } from 'node:fs';
+import { editOnLoad } from '../../chaos/canaries/seams.ts';
+
+function plantedBug(): never {
+  setImmediate(() => writeSync(2, 'SURVIVED\n'));
+  console.warn('the line before');
+  throw new Error('planted');
+}
+
+Object.assign(globalThis, { plantedBug });
+process.on('SIGUSR2', plantedBug);
+editOnLoad([
+  { seam: 'write-record', code: (statement) => `${statement} if (record.key === 'poison') plantedBug();` },
+  {
+    seam: 'new-core',
+    code: (statement) => `const { step } = Core.prototype;
+      Core.prototype.step = function (input, now) {
+        return input.type === 'force' ? plantedBug() : step.call(this, input, now);
+      };
+      ${statement}`,
+  },
+]);
+await import('../../node/main.ts');
