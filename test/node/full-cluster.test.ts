@@ -1,4 +1,5 @@
 /** Three nodes that were filled at the same time, so that each lacks records of the others. */
+import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
 import { useClosables } from '../support/closables.ts';
 import { expectDegraded } from '../support/degraded.ts';
 import { startedNode, until, NodeProcess, type StartedNode } from '../support/node-process.ts';
@@ -51,7 +52,8 @@ it(
     await gone.node.halt();
     await until(async () => (await metricOf(first.url, 'aethel_members{state="silent"}')) || null, nodes);
     await remove(first.url, keys);
-    const put = (): ReturnType<typeof talk> => talk(keyUrl(first.url, 'more'), 'PUT', { value: 1 });
+    const entries = Array.from({ length: 50 }, (_, n) => ({ key: `more-${n}`, value: 1 }));
+    const put = (): ReturnType<typeof talk> => talk(`${first.url}/api/lattice/state`, 'POST', { entries });
     const words = new RegExp(`tombstones \\(now ${keys.length}\\).*aethel member forget ${id}`);
     expect(await put()).toMatchObject({ status: 507, body: { detail: expect.stringMatching(words) } });
     await expectDegraded(first, 'memory_quota', words);
@@ -60,15 +62,17 @@ it(
     nodes.push(command);
     command.start(first.env, ['member', 'forget', id]);
     expect(await command.ended(BUDGET_MS)).toBe(0);
-    await untilAll([first], async () => (await put()).status === 201);
+    await untilAll([first], async () => (await put()).status === 200);
   },
   3 * BUDGET_MS,
 );
 
 async function clusterOf(settings: Readonly<Record<string, string>>) {
-  const a = await startedNode(nodes, settings);
-  const b = await startedNode(nodes, { ...settings, AETHEL_LATTICE_NODES: a.url });
-  const c = await startedNode(nodes, { ...settings, AETHEL_LATTICE_NODES: `${a.url},${b.url}` });
+  const ports = await freePorts(3);
+  const urls = ports.map((port) => `http://127.0.0.1:${port}`);
+  const start = (n: number): Promise<StartedNode> =>
+    startedNode(nodes, { ...settings, AETHEL_LATTICE_NODES: urls.toSpliced(n, 1).join() }, ports[n]);
+  const [a, b, c] = await Promise.all([start(0), start(1), start(2)]);
   await untilAll([a, b, c], async (url) => (await metricOf(url, 'aethel_members{state="counted"}')) === 3);
   return [a, b, c] as const;
 }
@@ -98,5 +102,8 @@ async function fill(url: string, value: string): Promise<readonly string[]> {
 }
 
 async function remove(url: string, keys: readonly string[]): Promise<void> {
-  for (const key of keys) expect((await talk(keyUrl(url, key), 'DELETE')).status).toBe(200);
+  for (let n = 0; n < keys.length; n += 20) {
+    const answers = await Promise.all(keys.slice(n, n + 20).map((key) => talk(keyUrl(url, key), 'DELETE')));
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+  }
 }

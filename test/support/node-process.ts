@@ -144,8 +144,9 @@ export interface StartedNode {
 export async function startedNode(
   nodes: NodeProcess[],
   more: Readonly<Record<string, string>> = {},
+  at?: number,
 ): Promise<StartedNode> {
-  const port = await freePort();
+  const port = at ?? (await freePort());
   const node = new NodeProcess();
   nodes.push(node);
   const stateDir = join(node.directory, 'state');
