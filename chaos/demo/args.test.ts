@@ -9,11 +9,13 @@ describe('the command line of the demo', () => {
       nodes: 5,
       zones: [],
       port: null,
+      allowedHosts: [],
       language: 'en',
     };
     expect(parseDemoArgs([], {})).toEqual(usual);
     expect(parseDemoArgs(['--terminal'], {})).toEqual({ ...usual, show: 'terminal' });
     expect(parseDemoArgs(['--port', '7100'], {})).toEqual({ ...usual, port: 7100 });
+    expect(parseDemoArgs(['--allow-host', 'Box:80'], {})).toEqual({ ...usual, allowedHosts: ['box'] });
     expect(parseDemoArgs(['--cluster', 'compose'], {})).toEqual({ ...usual, cluster: 'compose' });
     expect(parseDemoArgs(['--once', '--nodes', '3', '--lang', 'pt'], {})).toEqual({
       ...usual,
@@ -53,6 +55,7 @@ describe('the command line of the demo', () => {
     [['--cluster', 'cloud']],
     [['--port', '65536']],
     [['--port', 'http']],
+    [['--allow-host', 'http://box']],
     [['--port', '-1']],
     [['--twice']],
     [['five']],

@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { errorMessage } from '../kernel/error-message.ts';
 import { languageOf } from '../../dashboard/language.ts';
 import type { Language } from '../../dashboard/language.ts';
+import { hostNameOf } from './room/guard.ts';
 
 const CLUSTERS = ['processes', 'containers', 'compose'] as const;
 type DemoCluster = (typeof CLUSTERS)[number];
@@ -21,6 +22,7 @@ export type DemoArgs =
       readonly zones: readonly string[];
       /** of the page; null: the usual one, or the next one that is free */
       readonly port: number | null;
+      readonly allowedHosts: readonly string[];
       readonly language: Language;
     }
   | { readonly kind: 'help'; readonly language: Language }
@@ -50,6 +52,7 @@ export function parseDemoArgs(
     nodes?: string;
     zones?: string;
     port?: string;
+    'allow-host'?: string[];
     cluster?: string;
     lang?: string;
   };
@@ -76,7 +79,11 @@ export function parseDemoArgs(
   if (zones === null) return mistake(`--zones ${values.zones}: 2–${count}`, language);
   if (zones.length > 0 && cluster === 'compose')
     return mistake('--zones: --cluster processes | containers', language);
-  return { kind: 'run', show, cluster, nodes: count, zones, port, language };
+  const hosts = values['allow-host'] ?? [];
+  const allowedHosts = hosts.flatMap((host) => hostNameOf(host) ?? []);
+  if (allowedHosts.length < hosts.length)
+    return mistake(`--allow-host ${hosts.join(' ')}: demo.example.org`, language);
+  return { kind: 'run', show, cluster, nodes: count, zones, port, allowedHosts, language };
 }
 
 /** Spreads the nodes evenly over zones. @returns null unless `text` is a number from 2 to `nodes` */
@@ -93,6 +100,7 @@ const OPTIONS = {
   nodes: { type: 'string' },
   zones: { type: 'string' },
   port: { type: 'string' },
+  'allow-host': { type: 'string', multiple: true },
   cluster: { type: 'string' },
   lang: { type: 'string' },
 } as const;

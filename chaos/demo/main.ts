@@ -112,7 +112,10 @@ async function stayOpen(
   // With compose, the demo runs in a container itself, and its port is published on the host's 127.0.0.1.
   const host = args.cluster === 'compose' ? '0.0.0.0' : '127.0.0.1';
   const tell = (line: string): void => show.tell(line);
-  await openRoom({ cluster, page, port: args.port, host, words: show.words, tell }, interrupt);
+  await openRoom(
+    { cluster, page, port: args.port, host, allowedHosts: args.allowedHosts, words: show.words, tell },
+    interrupt,
+  );
   return EXIT.pass;
 }
 

@@ -11,7 +11,6 @@ import { buildPage } from '../../dashboard/build.ts';
 import type { RoomEvent } from '../../dashboard/room/model.ts';
 import { emptyRoom, reduceRoom } from '../../dashboard/room/reduce.ts';
 import { Feed } from '../../chaos/demo/room/feed.ts';
-import { loopbackHosts } from '../../chaos/demo/room/guard.ts';
 import { listenOn, roomApp } from '../../chaos/demo/room/server.ts';
 import type { RoomServer } from '../../chaos/demo/room/server.ts';
 import type { Browser } from 'playwright-core';
@@ -37,15 +36,9 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
   let timer: NodeJS.Timeout;
 
   before(async () => {
-    let hosts: readonly string[] = [];
     const desk = { execute: async () => undefined, evidence: async () => null };
     const page = await buildPage();
-    server = await listenOn(
-      roomApp({ page, feed, desk }, () => ({ token: 'token', hosts })),
-      '127.0.0.1',
-      [0],
-    );
-    hosts = loopbackHosts(server.port);
+    server = await listenOn(roomApp({ page, feed, desk }, { token: 'token', hosts: [] }), '127.0.0.1', [0]);
     for (const event of names.flatMap(introduction)) apply(event);
     browser = await launchChromium();
     // As many as are due, however late the timer is.

@@ -1,7 +1,7 @@
 import { TOKEN_HEADER } from '../../../dashboard/room/commands.ts';
-import { loopbackHosts, refusalOf } from './guard.ts';
+import { refusalOf } from './guard.ts';
 
-const DOOR = { token: 'the-token-of-this-start', hosts: loopbackHosts(7000) };
+const DOOR = { token: 'the-token-of-this-start', hosts: ['room.example'] };
 const OWN = { host: '127.0.0.1:7000', origin: 'http://127.0.0.1:7000', [TOKEN_HEADER]: DOOR.token };
 
 describe('the door of the control room', () => {
@@ -12,6 +12,12 @@ describe('the door of the control room', () => {
     expect(refusalOf({ method: 'POST', headers: sameOrigin }, DOOR)).toBeNull();
   });
 
+  it('lets an allowed name steer through a proxy that replaces Host', () => {
+    expect(
+      refusalOf({ method: 'POST', headers: { ...OWN, origin: 'https://room.example' } }, DOOR),
+    ).toBeNull();
+  });
+
   it('lets somebody follow a link to it', () => {
     const followed = { host: OWN.host, 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate' };
     expect(refusalOf({ method: 'GET', headers: followed }, DOOR)).toBeNull();
@@ -20,7 +26,8 @@ describe('the door of the control room', () => {
   it.each([
     ['a foreign name that was made to point here', 'GET', { host: 'evil.example:7000' }],
     ['no host', 'GET', {}],
-    ['another port', 'GET', { host: '127.0.0.1:8000' }],
+    ['a name that begins like loopback', 'GET', { host: '127.0.0.1.evil.example' }],
+    ['a name that ends like an allowed one', 'GET', { host: 'evil.room.example' }],
     ['a script of another site that reads', 'GET', { host: OWN.host, origin: 'http://evil.example' }],
     [
       'an image of another site',

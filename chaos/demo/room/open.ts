@@ -4,7 +4,6 @@ import type { PageFiles } from '../../../dashboard/build.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import type { DemoWords } from '../demo-words.ts';
 import { Feed } from './feed.ts';
-import { loopbackHosts } from './guard.ts';
 import { Room } from './room.ts';
 import { listenOn, roomApp } from './server.ts';
 import type { TourPace } from './tour.ts';
@@ -16,6 +15,8 @@ export interface RoomSite {
   readonly port: number | null;
   /** the interface to listen on: 127.0.0.1, except in a container, whose port is published on the host's 127.0.0.1 */
   readonly host: string;
+  /** names under which a browser may reach it, besides those of loopback */
+  readonly allowedHosts: readonly string[];
   readonly words: DemoWords;
   readonly tell: (line: string) => void;
   readonly pace?: TourPace;
@@ -28,17 +29,15 @@ const PORTS_TRIED = 20;
 export async function openRoom(site: RoomSite, signal: AbortSignal): Promise<void> {
   const { cluster, page, words, tell } = site;
   const token = randomBytes(24).toString('base64url');
-  let hosts: readonly string[] = [];
   const feed: Feed = new Feed(() => room.view);
   const room = new Room(
     cluster,
     (event) => feed.append(event),
     site.pace === undefined ? {} : { pace: site.pace },
   );
-  const app = roomApp({ page, feed, desk: room }, () => ({ token, hosts }));
+  const app = roomApp({ page, feed, desk: room }, { token, hosts: site.allowedHosts });
   const ports = site.port === null ? Array.from({ length: PORTS_TRIED }, (_, i) => PORT + i) : [site.port];
   const server = await listenOn(app, site.host, ports);
-  hosts = loopbackHosts(server.port);
   try {
     if (site.port === null && server.port !== PORT) tell(words.portTaken(PORT, server.port));
     tell(words.open(`http://127.0.0.1:${server.port}`));

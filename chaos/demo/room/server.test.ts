@@ -4,7 +4,6 @@ import { TOKEN_HEADER } from '../../../dashboard/room/commands.ts';
 import { emptyRoom } from '../../../dashboard/room/reduce.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { Feed } from './feed.ts';
-import { loopbackHosts } from './guard.ts';
 import { listenOn, roomApp, RoomRefusal } from './server.ts';
 import type { RoomServer } from './server.ts';
 
@@ -20,7 +19,6 @@ describe('the control room over HTTP', () => {
   const feed = new Feed(() => emptyRoom(0, 'processes'));
 
   beforeAll(async () => {
-    let hosts: readonly string[] = [];
     const desk = {
       execute: async (command: Command) => {
         if (command.do === 'stop-tour') throw new RoomRefusal('no tour');
@@ -31,11 +29,10 @@ describe('the control room over HTTP', () => {
       evidence: async () => ({ schema: 'test' }),
     };
     server = await listenOn(
-      roomApp({ page: PAGE, feed, desk }, () => ({ token: TOKEN, hosts })),
+      roomApp({ page: PAGE, feed, desk }, { token: TOKEN, hosts: ['room.example'] }),
       '127.0.0.1',
       [0],
     );
-    hosts = loopbackHosts(server.port);
   });
   beforeEach(() => {
     done = [];
@@ -117,6 +114,21 @@ describe('the control room over HTTP', () => {
     }
   });
 
+  it.each([
+    'http://localhost:7777',
+    'http://localhost',
+    'http://[::1]:1',
+    'http://127.0.0.2:80',
+    'https://room.example',
+  ])('can be steered through a forward at %s', async (origin) => {
+    const headers = { ...own(), origin, host: origin.replace(/.*\//, '') };
+    expect((await ask('POST', '/room/command', headers, '{"do":"heal-all"}')).status).toBe(200);
+  });
+
+  it('names the option that allows another name', async () => {
+    expect((await ask('GET', '/', { host: 'other.example' })).body).toContain('--allow-host');
+  });
+
   it('hands the evidence out as a file', async () => {
     const answer = await ask('GET', '/room/evidence');
     expect(answer.headers['content-disposition']).toMatch(/aethel-evidence-.*\.json/);
@@ -130,7 +142,7 @@ describe('the control room over HTTP', () => {
 
   it('takes the next port where one is taken', async () => {
     const second = await listenOn(
-      roomApp({ page: PAGE, feed, desk: never }, () => ({ token: '', hosts: [] })),
+      roomApp({ page: PAGE, feed, desk: never }, { token: '', hosts: [] }),
       '127.0.0.1',
       [server.port, 0],
     );

@@ -50,7 +50,7 @@ const POLICY = [
 
 export function roomApp(
   modules: { readonly page: PageFiles; readonly feed: Feed; readonly desk: RoomDesk },
-  door: () => Door,
+  door: Door,
 ): express.Express {
   const { page, feed, desk } = modules;
   const app = express();
@@ -63,7 +63,7 @@ export function roomApp(
       'Cross-Origin-Resource-Policy': 'same-origin',
       'Cache-Control': 'no-store',
     });
-    const refusal = refusalOf(request, door());
+    const refusal = refusalOf(request, door);
     if (refusal === null) next();
     else problem(response, 403, 'Refused', refusal);
   });
@@ -107,7 +107,7 @@ export function roomApp(
     // Names of assets carry a hash of their content.
     if (name.startsWith('/assets/')) response.set('Cache-Control', 'public, max-age=31536000, immutable');
     const body =
-      name === '/index.html' ? file.body.toString('utf8').replace(TOKEN_PLACE, door().token) : file.body;
+      name === '/index.html' ? file.body.toString('utf8').replace(TOKEN_PLACE, door.token) : file.body;
     response.type(file.type).send(body);
   });
 
