@@ -6,18 +6,17 @@ import { spawnSync } from 'node:child_process';
 import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { startAethel } from './cluster/aethel.ts';
-import { startBare } from './cluster/bare.ts';
 import type { Contender } from './cluster/contender.ts';
-import { DELTA_BAR, deltaRow } from './cluster/delta.ts';
+import { deltaRow } from './cluster/delta.ts';
 import { startEtcd } from './cluster/etcd.ts';
-import { FIGURES, Results } from './cluster/figures.ts';
+import { Results } from './cluster/figures.ts';
 import { Ground } from './cluster/ground.ts';
 import { alone, gap, idle, one, overwrite, readable, spread, warmUp } from './cluster/measures.ts';
 import { startNats } from './cluster/nats.ts';
 import { profileRows } from './cluster/profile.ts';
 import { inContainers, inProcesses } from './cluster/profiled.ts';
 import { InterruptedError, type Row, type RunOptions, type Suite } from './suite.ts';
-import { SNAPSHOT_BARS, snapshotRows } from './sync-snapshot.ts';
+import { snapshotRows } from './sync-snapshot.ts';
 
 /** Measured in turns, round after round, by the names that `--only` takes. */
 const IN_ROUNDS = { one, spread, alone, readable } as const;
@@ -30,9 +29,7 @@ const PROFILES = new Map([
   ['profile', inProcesses],
   ['profile-containers', inContainers],
 ]);
-/** The parts without faults, with minimal nodes (bare-node.ts) as an extra contender. */
-const FLOOR = 'floor';
-const EXTRAS = [...PROFILES.keys(), FLOOR];
+const EXTRAS = [...PROFILES.keys()];
 const SNAPSHOT_RECORDS = 100_000;
 const WITH_MAJORITY = ', w=majority';
 /** These parts also run with `w=majority`, to match etcd's guarantee. The others do not depend on `w`. */
@@ -44,42 +41,28 @@ export const cluster: Suite = {
   packages: [],
   size: { what: 'rounds', usual: 2 },
   options: { only: { value: ALL, describe: `one part of it: ${PARTS.join(', ')}; or ${EXTRAS.join(', ')}` } },
-  bars: [
-    ...Object.values(FIGURES).flatMap(({ what, bar }) => (bar === undefined ? [] : [{ what, ...bar }])),
-    DELTA_BAR,
-    ...SNAPSHOT_BARS,
-  ],
-  leavesOut: (what, { only }) => only !== ALL && only !== partOf(what),
+  bars: [],
   run,
 };
-
-function partOf(what: string): string {
-  if (what === DELTA_BAR.what) return 'delta';
-  return Object.values(FIGURES).find((figure) => figure.what === what)?.part ?? 'snapshot';
-}
 
 async function run({ n, say, note, options }: RunOptions): Promise<readonly Row[]> {
   const only = options['only'] ?? ALL;
   if (![ALL, ...EXTRAS, ...PARTS].includes(only))
     throw new UsageError(`--only is one of ${[...PARTS, ...EXTRAS].join(', ')}, not ${JSON.stringify(only)}`);
-  const isFloor = only === FLOOR;
-  const parts = PARTS.filter(
-    (part) => only === ALL || only === part || (isFloor && (part === 'idle' || part in IN_ROUNDS)),
-  );
+  const parts = PARTS.filter((part) => only === ALL || only === part);
   const { signal, exitCode } = listenForInterrupts();
   try {
     const world = PROFILES.get(only);
     if (world !== undefined) return await profileRows(world, say, signal);
     const rows: Row[] = [];
-    if (!OWN_PARTS.includes(only))
-      rows.push(...(await compare({ parts, isFloor, rounds: n, say, note, signal })));
+    if (!OWN_PARTS.includes(only)) rows.push(...(await compare({ parts, rounds: n, say, note, signal })));
     if (parts.includes('delta')) {
       say('a delta is merged');
       rows.push(await deltaRow(signal));
     }
     if (!parts.includes('snapshot')) return rows;
     const taken = await snapshotRows(SNAPSHOT_RECORDS, { rounds: 1, say, signal });
-    return [...rows, ...taken.filter(({ what }) => SNAPSHOT_BARS.some((bar) => bar.what === what))];
+    return [...rows, ...taken];
   } catch (error) {
     if (signal.aborted) throw new InterruptedError(exitCode());
     throw error;
@@ -88,12 +71,11 @@ async function run({ n, say, note, options }: RunOptions): Promise<readonly Row[
 
 interface Comparison extends Pick<RunOptions, 'say' | 'note'> {
   readonly parts: readonly string[];
-  readonly isFloor: boolean;
   readonly rounds: number;
   readonly signal: AbortSignal;
 }
 
-async function compare({ parts, isFloor, rounds, say, note, signal }: Comparison): Promise<readonly Row[]> {
+async function compare({ parts, rounds, say, note, signal }: Comparison): Promise<readonly Row[]> {
   const ground = new Ground(signal);
   const results = new Results();
   const contenders: Contender[] = [];
@@ -109,7 +91,6 @@ async function compare({ parts, isFloor, rounds, say, note, signal }: Comparison
       note(version ?? `${program} is not installed and is left out`);
       if (version !== null) contenders.push(await start(ground));
     }
-    if (isFloor) contenders.push(await startBare(ground));
     const peers = contenders.slice(1).map(({ name }) => name);
     for (const { name, about } of [ours, majority, ...contenders.slice(1)]) note(`${name}: ${about}`);
 

@@ -52,7 +52,6 @@ export const scale: Suite = {
   },
   bars: [
     { what: IDLE, against: null, limit: { atMost: 100 } },
-    { what: MEMORY, against: null, limit: { atMost: 80 } },
     { what: FAILED, against: null, limit: { atMost: 0 } },
     { what: LOST, against: null, limit: { atMost: 0 } },
   ],

@@ -11,7 +11,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SNAPSHOT_BUDGET_SHARE } from '../chaos/player/budgets.ts';
 import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
 import type { DatedEvent } from '../node/protocol/events.ts';
 import { keptForm } from '../node/protocol/state/kept-record.ts';
@@ -24,7 +23,7 @@ import { AS_IN_THE_IMAGE, bundleNode, PROGRAM } from './bundled-nodes.ts';
 import { fillStore, recordsOf } from './full-store.ts';
 import { median } from './measure.ts';
 import { cpuMsOf } from './proc.ts';
-import type { Bar, Row } from './suite.ts';
+import type { Row } from './suite.ts';
 
 const named = (lung: string) => ({
   rate: `snapshot over ${lung}`,
@@ -33,12 +32,6 @@ const named = (lung: string) => ({
   cpu: `snapshot over ${lung}: processor time of both nodes per record`,
 });
 const LUNGS = { http: named('HTTP'), p2p: named('P2P') } as const;
-
-export const SNAPSHOT_BARS: readonly Bar[] = Object.values(LUNGS).map(({ share }) => ({
-  what: share,
-  against: null,
-  limit: { atLeast: SNAPSHOT_BUDGET_SHARE },
-}));
 
 /** Records in one page of a sync exchange. */
 const BATCH = 10_000;

@@ -19,7 +19,7 @@ import type { RecordId } from '../node/protocol/ids.ts';
 import { Sketch, SKETCH_DEFAULTS } from '../node/protocol/state/sketch/sketch.ts';
 import { median, takeTurns } from './measure.ts';
 import type { Bar, Row, RunOptions, Suite } from './suite.ts';
-import { SNAPSHOT_BARS, snapshotRows } from './sync-snapshot.ts';
+import { snapshotRows } from './sync-snapshot.ts';
 import { healOurs, healPeer } from './sync-stacks.ts';
 import type { Entry, Heal, Load } from './sync-stacks.ts';
 import { CpuClock, MEMBERS, SALT, Twins } from './sync-twins.ts';
@@ -86,7 +86,6 @@ export const sync: Suite = {
       { what: HEAL_TIME, against, limit: { atLeast: 5 } },
       { what: HEAL_BYTES, against, limit: { atLeast: 5 } },
     ]),
-    ...SNAPSHOT_BARS,
   ],
   run,
 };

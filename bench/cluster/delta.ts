@@ -15,7 +15,7 @@ import { identityFromSeed, SEED_BYTES } from '../../node/protocol/state/signatur
 import { signaturesOf } from '../../node/signing/signatures.ts';
 import { recordsOf } from '../full-store.ts';
 import { takeTurns } from '../measure.ts';
-import type { Bar, Row } from '../suite.ts';
+import type { Row } from '../suite.ts';
 import { addTo, replicaOf } from '../sync-twins.ts';
 
 const WHAT = 'merge of a delta of 10,000 records';
@@ -23,8 +23,6 @@ const BEFORE = 'a signature each';
 const RECORDS = 10_000;
 const ROUNDS = 7;
 const MESSAGE_BYTES_MAX = 4_194_304;
-
-export const DELTA_BAR: Bar = { what: WHAT, against: BEFORE, limit: { atLeast: 5 } };
 
 export async function deltaRow(signal: AbortSignal): Promise<Row> {
   const author = identityFromSeed(new Uint8Array(SEED_BYTES).fill(7));

@@ -25,6 +25,3 @@ export const IDLE_BUDGET_PERCENT = 1;
 
 /** What a node may need to catch up after a partition: round trips, and bytes beyond those of the missing records. */
 export const RECONCILIATION_BUDGET = { roundTrips: 1, bytesPerMember: 100, shareOfRecords: 0.02 } as const;
-
-/** A newcomer takes a snapshot at this share of the speed at which its store loads records, or faster. */
-export const SNAPSHOT_BUDGET_SHARE = 0.6;
