@@ -4,7 +4,6 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import { extract } from 'tar';
 import { newDirectory } from '../test/support/directory.ts';
 import { sampleResults } from '../test/support/lab/sample-results.ts';
 import { hasOpenssl } from '../test/support/throw-away-ca.ts';
@@ -97,21 +96,6 @@ describe('npm run chaos', () => {
       });
     },
     2 * LIMIT_MS,
-  );
-
-  it(
-    'replays and packs a run of an older lab',
-    async () => {
-      const cwd = newDirectory();
-      await extract({
-        file: fileURLToPath(new URL('../test/support/lab/before-messages.tar.gz', import.meta.url)),
-        cwd,
-      });
-      expect(await chaos('replay', cwd, '--plan')).toMatchObject({ code: 0, errors: '' });
-      expect(await chaos('pack', cwd, '--out', 'old')).toMatchObject({ code: 0, errors: '' });
-      expect((await chaos('verify', 'old')).output).toContain('INTACT');
-    },
-    LIMIT_MS,
   );
 
   it(
@@ -282,6 +266,7 @@ function start(...args: readonly string[]): ChildProcessByStdio<null, Readable, 
     env: {
       ...process.env,
       NODE_OPTIONS: '',
+      CI: 'true',
       DOCKER_HOST: `unix://${place}/no-engine`,
       GITHUB_STEP_SUMMARY: path.join(place, 'summary.md'),
     },

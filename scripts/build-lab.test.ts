@@ -5,6 +5,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { extract } from 'tar';
 import { newDirectory } from '../test/support/directory.ts';
+import { simulatedPack } from '../test/support/lab/simulated-pack.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
@@ -26,6 +27,6 @@ it('runs without the node, verifies packs, and says what needs a checkout', asyn
   const lab = (...args: readonly string[]) =>
     spawnSync(process.execPath, ['package/main.mjs', ...args], { cwd: place, encoding: 'utf8' });
   expect(JSON.parse(lab('target', 'schema').stdout)).toMatchObject({ properties: { services: {} } });
-  expect(lab('verify', path.join(ROOT, 'test/support/lab/before-messages.tar.gz')).status).toBe(2);
+  expect(lab('verify', simulatedPack()).status).toBe(2);
   expect(lab('run', 'p2p-cut')).toMatchObject({ status: 3, stderr: expect.stringContaining('checkout') });
 }, 120_000);

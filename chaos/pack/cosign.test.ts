@@ -1,4 +1,4 @@
-/** Sigstore's cosign verifies our envelopes, with a key and without a network. `.ci/run` installs it where it can. */
+/** Sigstore's cosign verifies our envelopes, with a key and without a network. `.ci/run --full` installs it. */
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -6,16 +6,22 @@ import { attest, envelopeFileOf } from './attestation.ts';
 import { loadKey } from './key.ts';
 import { verifyPack } from './verify.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import { simulatedPack } from '../../test/support/lab/simulated-pack.ts';
 
 const hasCosign = spawnSync('cosign', ['version']).status === 0;
 if (!hasCosign) process.stderr.write('no cosign here: no foreign verifier checks the in-toto statement\n');
 
 (hasCosign ? describe : describe.skip)('cosign', () => {
+  let original = '';
   let pack = '';
+
+  beforeAll(() => {
+    original = simulatedPack();
+  }, 120_000);
 
   beforeEach(async () => {
     pack = path.join(newDirectory(), 'pack.tar.gz');
-    copyFileSync(new URL('../../test/support/lab/before-messages.tar.gz', import.meta.url), pack);
+    copyFileSync(original, pack);
     for (const name of ['packer', 'tester']) {
       const verified = await verifyPack(pack, null);
       attest(pack, verified, verified.attestation, keyOf(name));

@@ -2,8 +2,7 @@
  * Judges a finished run again from its files alone: every checker reads the history once more, and the verdict is
  * worked out anew. Every difference from the recorded results is reported.
  *
- * It compares message codes, numbers and verdicts, but not wording, which may change between versions of the lab. Runs
- * of older versions have texts without codes, so their messages are not compared.
+ * It compares message codes, numbers and verdicts, but not wording, which may change between versions of the lab.
  */
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -69,9 +68,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     strikes,
     interrupted,
   });
-  const isWorded = results.messages !== undefined;
   const written = results.reasons.map((text) => book.read(text));
-  const areSameReasons = isWorded ? isSame(written, reasons) : written.length === reasons.length;
   return {
     results,
     checks,
@@ -88,10 +85,9 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
       ...differencesOfChecks(
         results.checks.map((check) => readCheck(check, book)),
         checks,
-        isWorded,
       ),
       ...(verdict === results.verdict ? [] : [`the verdict is ${verdict}, not ${results.verdict}`]),
-      ...(areSameReasons ? [] : ['the reasons of the verdict differ']),
+      ...(isSame(written, reasons) ? [] : ['the reasons of the verdict differ']),
     ],
   };
 }
@@ -177,7 +173,6 @@ function differencesOfName({ scenario, target }: Results): readonly string[] {
 function differencesOfChecks(
   written: readonly CheckResult[],
   found: readonly CheckResult[],
-  isWorded: boolean,
 ): readonly string[] {
   const names = [...new Set([...written, ...found].map(({ checker }) => checker))];
   return names.flatMap((name) => {
@@ -188,13 +183,8 @@ function differencesOfChecks(
     if (now === undefined) return [`${name}: does not judge this scenario`];
     if (before.verdict !== now.verdict)
       return [`${name}: ${now.verdict}, not ${before.verdict}: ${english(now.detail)}`];
-    const isEqual = isWorded ? isSame(before, now) : isSame(withoutWords(before), withoutWords(now));
-    return isEqual ? [] : [`${name}: ${english(now.detail)}, not: ${english(before.detail)}`];
+    return isSame(before, now) ? [] : [`${name}: ${english(now.detail)}, not: ${english(before.detail)}`];
   });
-}
-
-function withoutWords({ checker, verdict, violations, numbers }: CheckResult): object {
-  return { checker, verdict, violations: violations.map(({ at, node }) => ({ at, node })), numbers };
 }
 
 /** Compares values as JSON keeps them: without undefined. */

@@ -1,6 +1,6 @@
 /**
  * A pack's result in a standard format: an in-toto Statement with the predicate `test-result`. It depends only on the
- * pack, so a verifier rebuilds it and compares. If its content changed, the envelopes of old packs would be refused.
+ * pack, so a verifier rebuilds it and compares.
  *
  * @see https://github.com/in-toto/attestation/blob/main/spec/predicates/test-result.md
  */

@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process';
 import { hash, sign } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { dsse } from '@sigstore/core';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import type { GateResults, Results } from '../reports/results.ts';
@@ -163,7 +162,7 @@ describe('a pack that is judged again', () => {
   });
 
   it('with fewer proofs than faults is refused', async () => {
-    const none = { ...files, 'evidence.json': '{"version":1,"proofs":[]}\n' };
+    const none = { ...files, 'evidence.json': '{"version":1,"proofs":[],"messages":[]}\n' };
     await expect(verifyPack(await packed(none), null)).rejects.toThrow('has another result');
   });
 
@@ -184,7 +183,7 @@ describe('a pack that is judged again', () => {
     const relabelled = (history: readonly string[], writes = { ok: 0, fail: 0, info: 0 }) =>
       packed({
         'history.jsonl': [begun, ...history].join('\n'),
-        'evidence.json': '{"version":1,"proofs":[]}',
+        'evidence.json': '{"version":1,"proofs":[],"messages":[]}',
         'results.json': JSON.stringify({
           ...results,
           writes,
@@ -268,19 +267,6 @@ describe('a pack that is judged again', () => {
   });
 });
 
-describe('the pack of an older lab, whose results have texts only', () => {
-  const old = fileURLToPath(new URL('../../test/support/lab/before-messages.tar.gz', import.meta.url));
-
-  it('still comes out as it was packed, and as the first form of the statement says', async () => {
-    const { manifest, runs, attestation } = await verifyPack(old, null);
-    expect(attestation?.signers).toHaveLength(1);
-    expect(manifest.verdict).toBe('pass');
-    expect(runs.map(({ results, differences }) => [results.scenario, differences])).toEqual([
-      ['p2p-cut', []],
-    ]);
-  });
-});
-
 describe('the pack of a gate', () => {
   const below = (directory: string): Record<string, string> =>
     Object.fromEntries(Object.entries(files).map(([name, text]) => [`${directory}/${name}`, text]));
@@ -305,6 +291,7 @@ describe('the pack of a gate', () => {
       verdict,
       runs: [{ ...one, ...change }, ...more],
       environment,
+      messages: [],
     };
     return { 'results.json': JSON.stringify(gate), ...below('one') };
   }
@@ -407,7 +394,7 @@ function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupt
   });
   return {
     'history.jsonl': `${files['history.jsonl']?.split('\n')[0]}\n`,
-    'evidence.json': '{"version":1,"proofs":[]}',
+    'evidence.json': '{"version":1,"proofs":[],"messages":[]}',
     'results.json': JSON.stringify({
       ...(JSON.parse(files['results.json'] ?? '') as Results),
       writes: { ok: 0, fail: 0, info: 0 },
@@ -436,7 +423,7 @@ async function honestRun(): Promise<Record<string, string>> {
   const directory = path.join(place, 'made');
   mkdirSync(directory);
   const history = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
-  const evidence = `${JSON.stringify({ version: 1, proofs: PROOFS })}\n`;
+  const evidence = `${JSON.stringify({ version: 1, proofs: PROOFS, messages: [] })}\n`;
   const write = (results: object): string => {
     const text = `${JSON.stringify(results, null, 2)}\n`;
     writeFileSync(path.join(directory, 'results.json'), text);

@@ -1,6 +1,6 @@
 /**
  * The schemas of results.json, evidence.json and schedule.json, used to write and to read them. A file of another
- * `VERSION` is refused. Fields that older versions of the lab did not write are optional.
+ * `VERSION` is refused.
  */
 import { z } from 'zod';
 import { Verdict } from '../kernel/verdict.ts';
@@ -104,8 +104,8 @@ export const Results = z.strictObject({
   interrupted: z.boolean(),
   cleanUp: z.strictObject({ leftovers: Texts, removed: Count }),
   environment: Environment,
-  /** the message code and parameters of each text above; missing in older runs */
-  messages: Phrases.optional(),
+  /** the message code and parameters of each text above */
+  messages: Phrases,
 });
 export type Results = z.infer<typeof Results>;
 
@@ -117,7 +117,7 @@ export function isOfTarget({ target }: Pick<Results, 'target'>): boolean {
 export const EvidenceFile = z.strictObject({
   version: z.literal(VERSION),
   proofs: z.array(Proof).max(100_000).readonly(),
-  messages: Phrases.optional(),
+  messages: Phrases,
 });
 export type EvidenceFile = z.infer<typeof EvidenceFile>;
 
@@ -171,6 +171,7 @@ export const GateResults = z.strictObject({
     .max(1_000)
     .readonly(),
   environment: Environment,
+  /** missing in the gate of a target */
   messages: Phrases.optional(),
 });
 export type GateResults = z.infer<typeof GateResults>;

@@ -1,6 +1,7 @@
 import { Schedule } from '../player/schedule.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import { SCENARIOS } from './index.ts';
+import { rollingUpgrade } from './rolling-upgrade.ts';
 import { ScenarioUnsupportedError } from '../player/stage.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
@@ -16,7 +17,7 @@ function scheduleOf(
     readonly rounds?: number;
   } = {},
 ): Schedule {
-  const scenario = SCENARIOS.get(name);
+  const scenario = name === 'rolling-upgrade' ? rollingUpgrade('old:1') : SCENARIOS.get(name);
   const { supports = ALL_SUPPORTED, durationMs = null, nodes = NODES, rounds = 1 } = options;
   const schedule = scenario?.schedule({ nodes, seed, rounds, durationMs, supports });
   if (schedule === undefined) throw new Error(`there is no ${name}`);

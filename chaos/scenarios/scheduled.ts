@@ -22,10 +22,7 @@ export interface Scheduled {
   readonly clients?: Partial<Workloads>;
   /** in addition to the standard checkers */
   readonly checkers?: readonly Checker[];
-  /**
-   * The standard checkers; default ALWAYS. An old pack is verified against the current scenario, so changing the
-   * checkers of an existing scenario makes its old packs fail verification.
-   */
+  /** the standard checkers; default ALWAYS */
   readonly always?: readonly Checker[];
   /** from the last heal to P2P everywhere and equal roots; DESIGN section 8 gives the budget after a cut */
   readonly recoveryBudgetMs?: number | undefined;

@@ -129,7 +129,8 @@ export const ENGLISH = {
   'scenario.loss': 'drops a fifth of all packets of two nodes: every write still arrives',
   'scenario.majorities-ring': 'lets every node reach a majority, each a different one: writes still reach all nodes',
   'scenario.rolling-restart': 'restarts node by node while clients write: the others serve, and nothing is lost',
-  'scenario.rolling-upgrade': 'starts another image (--from) and upgrades node by node while clients write: nothing is lost',
+  'scenario.rolling-upgrade':
+    'starts another image (--from) and upgrades node by node while clients write: nothing is lost',
   'scenario.new-key': 'changes the cluster key while clients write: no write fails, and nothing is lost',
   'scenario.node-kill': 'kills one node (SIGKILL) while it writes: the others continue, and it restarts and catches up',
   'scenario.one-way': 'cuts incoming P2P traffic of one node: HTTP takes over in both directions',

@@ -19,7 +19,7 @@ export interface Message {
 }
 
 /**
- * A message, or a text that is the same in every language: an error of the machine, a name, what an older run wrote.
+ * A message, or a text that is the same in every language: an error of the machine or a name.
  */
 export type Spoken = Message | string;
 

@@ -17,7 +17,7 @@ describe('report.html', () => {
   it('lets its own script run', () => {
     const text = renderReport({
       results: sampleResults(),
-      evidence: { version: 1, proofs: [] },
+      evidence: { version: 1, messages: [], proofs: [] },
       timeline: sampleTimeline(),
     });
     const script = /<script>([^]*?)<\/script>/.exec(text)?.[1] ?? '';
@@ -70,16 +70,16 @@ describe('report.html', () => {
   it('is empty, not broken, where nothing happened', () => {
     const results = { ...sampleResults(), nodes: [], measurements: [], checks: [] };
     const timeline = { from: 0, to: 1, lanes: [], bands: [], marks: [], writes: [] };
-    expect(renderReport({ results, evidence: { version: 1, proofs: [] }, timeline })).not.toMatch(
-      /NaN|undefined|Infinity/,
-    );
+    expect(
+      renderReport({ results, evidence: { version: 1, messages: [], proofs: [] }, timeline }),
+    ).not.toMatch(/NaN|undefined|Infinity/);
   });
 });
 
 function report(): string {
   const text = renderReport({
     results: sampleResults(),
-    evidence: { version: 1, proofs: sampleProofs() },
+    evidence: { version: 1, messages: [], proofs: sampleProofs() },
     timeline: sampleTimeline(),
   });
   // White space between elements is layout of the source.

@@ -4,6 +4,3 @@ steps:
   - { intrude: each, every: 100ms, for: 0ms }
 claims:
   members-only: true
-  # This scenario is older than these two checkers. Its old packs must still verify.
-  monotonic-reads: false
-  availability: false

@@ -6,6 +6,3 @@ steps:
   - { kill: first, for: 3s }
 claims:
   budgets: true
-  # This scenario is older than these two checkers. Its old packs must still verify.
-  monotonic-reads: false
-  availability: false

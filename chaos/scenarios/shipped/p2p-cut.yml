@@ -6,6 +6,3 @@ claims:
   mode-honesty: true
   carried: true
   recovery: budget
-  # This scenario is older than these two checkers. Its old packs must still verify.
-  monotonic-reads: false
-  availability: false
