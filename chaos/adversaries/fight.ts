@@ -38,7 +38,8 @@ export async function fight(adversary: Adversary, options: FightOptions): Promis
       main: WEAKENED,
       mainEnv: { [WEAKNESS_VARIABLE]: adversary.name },
     };
-    const site = await openSite(options.world, { ...options, nodes: HONEST, env, ...weakened });
+    const prepare = { clocks: false, smallDisks: false, guests: true };
+    const site = await openSite(options.world, { ...options, nodes: HONEST, env, prepare, ...weakened });
     let found: Fight;
     let leftovers: readonly string[];
     try {

@@ -23,6 +23,8 @@ export interface Breaking<Spec> {
   readonly effect: Effect;
   /** special equipment that the fault needs; absent: none */
   readonly needs?: Need;
+  /** it adds a guest to the cluster */
+  readonly hasGuest?: true;
   /** The image that the cluster must start with. Default: the image under test. */
   firstImage?(spec: Spec): string | undefined;
   /** what proves that it took effect, as sentences for the docs */

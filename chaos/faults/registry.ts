@@ -90,6 +90,7 @@ export function preparationFor(specs: readonly FaultSpec[]): Preparation {
   return {
     clocks: needs.has('clocks'),
     smallDisks: needs.has('smallDisks') || needs.has('powerCuts'),
+    guests: specs.some((spec) => kindOf(spec).hasGuest === true),
     firstImage: specs.flatMap((spec) => kindOf(spec).firstImage?.(spec) ?? [])[0],
   };
 }

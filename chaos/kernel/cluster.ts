@@ -91,6 +91,8 @@ export interface Preparation {
   readonly clocks: boolean;
   /** every node's state lies on a small file system of its own; do not measure the cost of a flush there */
   readonly smallDisks: boolean;
+  /** guests will join, and containers need an image for them; default false */
+  readonly guests?: boolean;
   /** the image that containers start with; default: the image under test */
   readonly firstImage?: string | undefined;
 }

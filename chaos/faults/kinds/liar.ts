@@ -26,6 +26,7 @@ const LAST_LIE = { everyMs: 500, budgetMs: 20_000 };
 export const liar: FaultKind<typeof schema> = {
   schema,
   effect: 'none',
+  hasGuest: true,
   proof: 'The new node sends false messages, such as wrong roots. Its log lists each kind that it has sent.',
   trials: () => [{ name: 'liar', spec: { kind: 'liar', lies: ['covers'], eachMs: 1_000 } }],
   strikes: () => [],

@@ -5,6 +5,7 @@
  */
 import { say } from '../../kernel/messages/message.ts';
 import type { Spoken } from '../../kernel/messages/message.ts';
+import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { NetworkRules } from './network-rules.ts';
@@ -13,7 +14,14 @@ import { lendClocks } from './lend-clocks.ts';
 import { watchContainers } from './events.ts';
 import { connectEngine, labelsOf, removeRun } from './engine.ts';
 import { Guardian } from '../guardian.ts';
-import { NODE_IMAGE, ensureFaultsImage, ensureNodeImage, requireOtherImage } from './image.ts';
+import {
+  GUEST_IMAGE,
+  NODE_IMAGE,
+  ensureFaultsImage,
+  ensureGuestImage,
+  ensureNodeImage,
+  requireOtherImage,
+} from './image.ts';
 import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
 import { startAll } from '../start-all.ts';
 import { DISCOVERY_NAME } from '../ports.ts';
@@ -41,6 +49,7 @@ export async function startContainerCluster(options: ClusterOptions): Promise<Co
   const ours = await ensureNodeImage(engine, progress, options.signal);
   if (options.prepare?.firstImage !== undefined)
     await requireOtherImage(engine, options.prepare.firstImage, ours);
+  if (options.prepare?.guests === true) await ensureGuestImage(engine, progress, options.signal);
 
   options.signal?.throwIfAborted();
   const cluster = new DockerCluster(engine, options);
@@ -142,6 +151,7 @@ class DockerCluster implements ContainerSite {
   }
 
   async grow(guest?: Guest): Promise<ContainerNode> {
+    assert(guest === undefined || this.#options.prepare?.guests, 'the cluster was not prepared for guests');
     const node = this.#make(this.#nodes.length, guest);
     this.#nodes.push(node);
     await node.start();
@@ -164,7 +174,7 @@ class DockerCluster implements ContainerSite {
       name: `node${index + 1}`,
       network: this.#network,
       runId: this.runId,
-      image: this.#options.prepare?.firstImage ?? NODE_IMAGE,
+      image: guest === undefined ? (this.#options.prepare?.firstImage ?? NODE_IMAGE) : GUEST_IMAGE,
       env: { ...this.#env, ...(zone !== undefined && { AETHEL_ZONE: zone }), ...guest?.env },
       program: guest?.program ?? null,
       adopted: null,

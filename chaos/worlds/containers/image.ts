@@ -11,6 +11,7 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { WorldUnavailableError } from '../../kernel/cluster.ts';
 
 export const NODE_IMAGE = `aethel/node:${process.env['AETHEL_TAG'] ?? 'dev'}`;
+export const GUEST_IMAGE = `${NODE_IMAGE}-guest`;
 /** The side container's image: chaos/worlds/containers/faults.Dockerfile. */
 export const FAULTS_IMAGE = process.env['AETHEL_FAULTS_IMAGE'] ?? 'aethel/faults:1';
 export const SOURCE_LABEL = 'aethel.source';
@@ -39,25 +40,46 @@ export async function ensureNodeImage(
   progress: (line: string) => void,
   signal: AbortSignal | undefined,
 ): Promise<string> {
+  return ensureImage(engine, { name: NODE_IMAGE, ingredients: INGREDIENTS, args: [] }, progress, signal);
+}
+
+/** Builds `GUEST_IMAGE`. Call `ensureNodeImage` first. */
+export async function ensureGuestImage(
+  engine: ContainerRuntimeClient,
+  progress: (line: string) => void,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const file = fileURLToPath(new URL('guest.Dockerfile', import.meta.url));
+  const args = ['--file', file, '--build-arg', `NODE_IMAGE=${NODE_IMAGE}`];
+  const ingredients = [...INGREDIENTS, 'sim', 'chaos'];
+  await ensureImage(engine, { name: GUEST_IMAGE, ingredients, args }, progress, signal);
+}
+
+interface Recipe {
+  readonly name: string;
+  readonly ingredients: readonly string[];
+  /** for `docker build` */
+  readonly args: readonly string[];
+}
+
+async function ensureImage(
+  engine: ContainerRuntimeClient,
+  { name, ingredients, args }: Recipe,
+  progress: (line: string) => void,
+  signal: AbortSignal | undefined,
+): Promise<string> {
   const base = await baseImage(engine);
-  const source = hashOf(base);
-  const present = await inspectImage(engine, NODE_IMAGE);
+  const source = hashOf(base, ingredients);
+  const present = await inspectImage(engine, name);
   if (present !== null && present.labels[SOURCE_LABEL] === source) return present.id;
-  progress(`building ${NODE_IMAGE} on ${base.name}`);
+  progress(`building ${name} on ${base.name}`);
   const ca = process.env['NODE_EXTRA_CA_CERTS'];
   const secrets = ca !== undefined && existsSync(ca) ? ['--secret', `id=ca,src=${ca}`] : [];
-  const args = [
-    '--build-arg',
-    `BASE_IMAGE=${base.name}`,
-    '--label',
-    `${SOURCE_LABEL}=${source}`,
-    '--tag',
-    NODE_IMAGE,
-  ];
-  await dockerBuild([...args, ...secrets, ROOT], signal);
-  const built = await inspectImage(engine, NODE_IMAGE);
+  const names = ['--label', `${SOURCE_LABEL}=${source}`, '--tag', name];
+  await dockerBuild(['--build-arg', `BASE_IMAGE=${base.name}`, ...names, ...args, ...secrets, ROOT], signal);
+  const built = await inspectImage(engine, name);
   if (built === null)
-    throw new WorldUnavailableError(`${NODE_IMAGE} is not there after its build`, 'see docker images');
+    throw new WorldUnavailableError(`${name} is not there after its build`, 'see docker images');
   return built.id;
 }
 
@@ -134,9 +156,9 @@ export async function inspectImage(engine: ContainerRuntimeClient, name: string)
 }
 
 /** Hashes the base image and every file, by name and content, in a fixed order. */
-function hashOf(base: BaseImage): string {
+function hashOf(base: BaseImage, ingredients: readonly string[]): string {
   const hash = createHash('sha256').update(`${base.name} ${base.id}\n`);
-  for (const file of INGREDIENTS.flatMap(filesOf).toSorted()) {
+  for (const file of ingredients.flatMap(filesOf).toSorted()) {
     const content = createHash('sha256')
       .update(readFileSync(path.join(ROOT, file)))
       .digest('hex');
@@ -171,7 +193,7 @@ async function dockerBuild(args: readonly string[], signal: AbortSignal | undefi
   signal?.throwIfAborted();
   if (code === 0) return;
   throw new WorldUnavailableError(
-    `docker build failed\n${lines.join('\n')}\n${NODE_IMAGE} cannot be built`,
+    `docker build failed\n${lines.join('\n')}\nthe image cannot be built`,
     'where no registry can be reached, run scripts/base-image.sh first',
   );
 }

@@ -1,6 +1,5 @@
 /** The container of a node, with the restrictions that docker-compose.yml has. */
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { GenericContainer, StartupCheckStrategy } from 'testcontainers';
 import type { StartupStatus } from 'testcontainers';
 import { HTTP_PORT } from '../ports.ts';
@@ -37,18 +36,8 @@ export class NodeContainer extends GenericContainer {
   }
 }
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+/** See guest.Dockerfile. */
 const SOURCE = '/source';
-
-/** Read-only mounts of the sources that a program of this project needs and the image lacks. */
-export const SOURCE_MOUNTS: readonly object[] = ['package.json', 'node_modules', 'node', 'sim', 'chaos'].map(
-  (name) => ({
-    Type: 'bind',
-    Source: path.join(ROOT, name),
-    Target: path.posix.join(SOURCE, name),
-    ReadOnly: true,
-  }),
-);
 
 /** @param program a module, from the project's root */
 export function entryTo(program: string): string[] {

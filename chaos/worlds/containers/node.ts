@@ -19,7 +19,7 @@ import { KEY_DIRECTORY } from './key-volume.ts';
 import { CLOCK_LIBRARY, CLOCKS_DIRECTORY } from './lend-clocks.ts';
 import { endOfLog, NodeStartError } from '../../kernel/cluster.ts';
 import type { Death, FreezeHow, NodeState, StartReport, StopReport } from '../../kernel/cluster.ts';
-import { entryTo, NoWait, NodeContainer, SOURCE_MOUNTS } from './node-container.ts';
+import { entryTo, NoWait, NodeContainer } from './node-container.ts';
 import { NodeVolume } from './node-volume.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
 
@@ -438,7 +438,6 @@ export class ContainerNode implements LabNode {
       state,
       ...(clocks === null ? [] : [{ Type: 'volume', Source: clocks, Target: CLOCKS_DIRECTORY }]),
       ...(key === null ? [] : [{ Type: 'volume', Source: key, Target: KEY_DIRECTORY, ReadOnly: true }]),
-      ...(this.#options.program === null ? [] : SOURCE_MOUNTS),
     ];
   }
 
