@@ -42,7 +42,7 @@ const OPTIONS = {
   help: { type: 'boolean', short: 'h', says: 'show this help' },
   cluster: {
     type: 'string',
-    says: 'containers|processes|simulated: where the nodes run (default containers, with Docker)',
+    says: 'containers|processes|simulated: where the nodes run (default containers; processes without Docker)',
   },
   target: {
     type: 'string',
@@ -351,6 +351,10 @@ export function parseCommand(
       if (rest.length > 0 && !isCommand(first)) throw new UsageError(`unknown command ${first}`);
       return { command, topic: isCommand(first) ? first : null };
   }
+}
+
+export function namesCluster(args: readonly string[]): boolean {
+  return parsed(args).values.cluster !== undefined;
 }
 
 function aboutTarget([verb, what]: readonly string[]): Command {

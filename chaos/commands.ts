@@ -101,7 +101,7 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       print(list());
       return 0;
     case 'doctor':
-      return diagnose(print);
+      return diagnose(print, signal);
     case 'clean':
     case 'heal':
       if (command.command === 'heal') print('`heal` is called `clean` now');

@@ -2,15 +2,16 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { connectEngine, listLabelled, removeLabelled } from './worlds/containers/engine.ts';
-import { FAULTS_IMAGE, NODE_IMAGE, inspectImage } from './worlds/containers/image.ts';
+import { FAULTS_IMAGE, NODE_IMAGE, ensureFaultsImage, inspectImage } from './worlds/containers/image.ts';
 import { WorldUnavailableError } from './kernel/cluster.ts';
 import { diagnoseContainers, diagnoseProcesses, whyFails } from './faults/diagnosis.ts';
 import type { FaultDiagnosis } from './faults/diagnosis.ts';
+import { isEngineRequired } from './without-engine.ts';
 
 const TRY_NETEM = 'tc qdisc add dev lo root netem delay 1ms';
 
 /** @returns exit code: 0 when `npm run chaos` can run, 3 when it cannot */
-export async function diagnose(say: (line: string) => void): Promise<number> {
+export async function diagnose(say: (line: string) => void, signal: AbortSignal): Promise<number> {
   const report = (what: string, ok: boolean, detail: string): boolean => {
     say(`${ok ? 'yes' : 'no '}  ${what.padEnd(27)} ${detail}`);
     return ok;
@@ -26,7 +27,11 @@ export async function diagnose(say: (line: string) => void): Promise<number> {
     report('engine', false, error.message);
     return null;
   });
-  if (engine === null) return 3;
+  if (engine === null) {
+    const runs = !isEngineRequired();
+    report('gate', runs, runs ? 'runs on processes, not containers' : 'needs an engine, because CI is set');
+    return runs ? 0 : 3;
+  }
   const { dockerode } = engine.container;
   const version = await dockerode.version();
   report('engine', true, `Docker ${version.Version}, kernel ${version.KernelVersion ?? 'unknown'}`);
@@ -39,13 +44,8 @@ export async function diagnose(say: (line: string) => void): Promise<number> {
   const node = await inspectImage(engine, NODE_IMAGE);
   report('node image', true, node === null ? `${NODE_IMAGE} is not there yet: a run builds it` : NODE_IMAGE);
 
-  const hasFaults = (await inspectImage(engine, FAULTS_IMAGE)) !== null;
-  report(
-    'faults image',
-    hasFaults,
-    hasFaults ? FAULTS_IMAGE : `${FAULTS_IMAGE} is missing: run scripts/base-image.sh`,
-  );
-  if (!hasFaults) return 3;
+  await ensureFaultsImage(engine, say, signal);
+  report('faults image', true, FAULTS_IMAGE);
   const runId = `doctor-${process.pid}`;
   try {
     const netem = await whyFails(engine, runId, TRY_NETEM, ['NET_ADMIN']);

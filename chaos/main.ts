@@ -3,9 +3,9 @@
 import { randomInt } from 'node:crypto';
 import { inspect } from 'node:util';
 import { UsageError } from '../sim/usage-error.ts';
-import { parseCommand } from './cli.ts';
+import { namesCluster, parseCommand } from './cli.ts';
 import { WorldUnavailableError } from './kernel/cluster.ts';
-import { PROGRAM } from './kernel/program.ts';
+import { IS_PACKAGED, PROGRAM } from './kernel/program.ts';
 import { perform } from './commands.ts';
 import { endProcess } from './end-process.ts';
 import { KeyUnusableError } from './pack/key.ts';
@@ -15,6 +15,7 @@ import { EXIT_CODES } from './kernel/verdict.ts';
 import { ScenarioUnsupportedError } from './player/stage.ts';
 import { SCENARIOS } from './scenarios/index.ts';
 import { BadFileError } from './kernel/files.ts';
+import { withFallback } from './without-engine.ts';
 
 /**
  * `npm run` forwards Ctrl-C although the terminal has sent it to us as well. Two signals within this time count as one.
@@ -57,8 +58,11 @@ process.on('uncaughtException', (error) => {
 });
 
 try {
-  const command = parseCommand(process.argv.slice(2), [...SCENARIOS.keys()], () => randomInt(0x1_0000_0000));
-  const exitCode = await perform(command, interruption.signal);
+  const args = process.argv.slice(2);
+  const command = parseCommand(args, [...SCENARIOS.keys()], () => randomInt(0x1_0000_0000));
+  const exitCode = await (namesCluster(args) || IS_PACKAGED
+    ? perform(command, interruption.signal)
+    : withFallback(command, (chosen) => perform(chosen, interruption.signal)));
   // An exit drops the output that a full pipe has not taken yet.
   await new Promise((resolve) => {
     process.stdout.write('', resolve);

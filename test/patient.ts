@@ -4,6 +4,7 @@
  * always run: `npm test -- test/node/proxied`.
  */
 export const PATIENT = [
+  'chaos/without-engine.test.ts',
   'chaos/clean.test.ts',
   'chaos/demo/room/room.test.ts',
   'chaos/main.test.ts',
