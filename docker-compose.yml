@@ -1,5 +1,7 @@
-# A lattice on one machine:  docker compose up --build --scale node=5 The replicas find each other by the service's DNS
-# name. Each keeps its state in its own slot of one shared volume. Ports 8000-8019 are published on 127.0.0.1 only.
+# A lattice on one machine:  docker compose up --scale node=5      (add --build after the sources have changed)
+#
+# The replicas find each other by the service's DNS name. Each keeps its state in its own slot of one shared volume.
+# Ports 8000-8019 are published on 127.0.0.1 only.
 # `down`, `up`, scaling and new images keep the state; `down -v` deletes it (docs/OPERATIONS.md, "What keeps your
 # data"). Compose names the project after this directory. Two checkouts whose directories have the same name need -p or
 # COMPOSE_PROJECT_NAME.
@@ -11,10 +13,8 @@
 #                       docker compose exec node aethel token show
 x-image: &image
   image: aethel/node:${AETHEL_TAG:-dev}
-  build:
-    context: .
-    args:
-      BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+  # On Docker Hub, this name is not ours.
+  pull_policy: never
 
 x-hardened: &hardened
   user: '1000:1000'
@@ -44,6 +44,11 @@ services:
 
   node:
     <<: [*image, *hardened]
+    # Only one service may build the image: two builds of one tag collide in the containerd image store.
+    build:
+      context: .
+      args:
+        BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
     depends_on:
       init:
         condition: service_completed_successfully

@@ -4,9 +4,7 @@
 #
 # The same services on the local base image; nothing is pulled.
 services:
-  init: &local
-    pull_policy: never
+  node:
     build:
       args:
         BASE_IMAGE: ${AETHEL_BASE_IMAGE:-aethel/base:24}
-  node: *local

@@ -50,6 +50,7 @@ services:
       dockerfile: faults.Dockerfile
       args:
         BASE: ${AETHEL_BASE_IMAGE:-debian:bookworm-slim}
+    pull_policy: never
     command: ['true']
     network_mode: none
     restart: 'no'

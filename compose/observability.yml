@@ -9,11 +9,7 @@
 # Grafana shows compose/observability/dashboard.json (docs/OPERATIONS.md, "Alerts").
 x-watcher: &watcher
   image: aethel/watch:${AETHEL_TAG:-dev}
-  build:
-    context: compose/observability
-    args:
-      BASE: ${AETHEL_BASE_IMAGE:-debian:bookworm-slim}
-  pull_policy: build
+  pull_policy: never
   read_only: true
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
@@ -23,6 +19,12 @@ x-watcher: &watcher
 services:
   prometheus:
     <<: *watcher
+    # Only one service may build the image, as in docker-compose.yml.
+    build:
+      context: compose/observability
+      args:
+        BASE: ${AETHEL_BASE_IMAGE:-debian:bookworm-slim}
+    pull_policy: build
     command:
       - prometheus
       - --config.file=/etc/aethel/prometheus.yml

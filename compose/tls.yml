@@ -4,7 +4,6 @@
 #   docker compose exec node cat /run/aethel/ca.pem > ca.pem
 #
 # Each `up` gives the nodes a new certificate for a year. The authority stays, in a volume that no node mounts.
-# With compose/airgapped.yml, also set AETHEL_BASE_IMAGE=aethel/base:24: that file does not cover the service `tls`.
 services:
   tls:
     extends: { file: docker-compose.yml, service: init }

@@ -13,7 +13,7 @@ set -euo pipefail
 readonly EXIT_FAILED=1 EXIT_USAGE=2 EXIT_UNSUITABLE=3
 
 # The release that supplies the packages, and the minimum versions. Docker 23 made BuildKit the default.
-readonly DONOR=trixie ENGINE_MIN=23 COMPOSE_MIN=2 LIBC_MIN=2.34
+readonly DONOR=trixie ENGINE_MIN=23 COMPOSE_MIN=2.26 LIBC_MIN=2.34
 readonly APT_SOURCE=/etc/apt/sources.list.d/aethel-docker.sources
 readonly APT_PIN=/etc/apt/preferences.d/aethel-docker
 
@@ -113,7 +113,7 @@ install_missing() {
 
   if ! { compose_works && buildx_works; }; then link_plugins; fi
   local way_out='put /usr/bin first in PATH'
-  compose_works || die "$EXIT_FAILED" "$(command -v docker) does not find Compose 2; $way_out"
+  compose_works || die "$EXIT_FAILED" "$(command -v docker) does not find Compose $COMPOSE_MIN; $way_out"
   buildx_works || die "$EXIT_FAILED" "$(command -v docker) does not find buildx; $way_out"
 }
 

@@ -34,16 +34,11 @@ export class Checkout {
     this.#options = options;
     this.project = path.basename(options.directory);
     this.tag = options.tag;
-    this.use(options.composeFile ?? path.join(options.repository, 'docker-compose.yml'));
+    const composeFile = options.composeFile ?? path.join(options.repository, 'docker-compose.yml');
+    cpSync(composeFile, path.join(options.directory, 'docker-compose.yml'));
     const overlay = path.join('compose', 'airgapped.yml');
     mkdirSync(path.join(options.directory, 'compose'), { recursive: true });
     cpSync(path.join(options.repository, overlay), path.join(options.directory, overlay));
-  }
-
-  /** Takes this compose file from now on. */
-  use(composeFile: string): void {
-    mkdirSync(this.#options.directory, { recursive: true });
-    cpSync(composeFile, path.join(this.#options.directory, 'docker-compose.yml'));
   }
 
   get urls(): readonly string[] {
