@@ -48,9 +48,6 @@ jobs:
           cache: npm
       - &install
         run: npm ci
-      - name: images
-        if: matrix.cluster == 'containers'
-        run: docker build --tag aethel/faults:1 --file chaos/worlds/containers/faults.Dockerfile chaos/worlds/containers
       - name: what this machine can do
         if: matrix.cluster == 'containers'
         run: npm run --silent chaos -- doctor
@@ -102,9 +99,6 @@ jobs:
       - *checkout
       - *node
       - *install
-      - name: images
-        if: matrix.cluster == 'containers'
-        run: docker build --tag aethel/faults:1 --file chaos/worlds/containers/faults.Dockerfile chaos/worlds/containers
       - name: random schedule, a seed of its own
         env:
           CLUSTER: ${{ matrix.cluster }}
