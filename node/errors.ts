@@ -152,7 +152,12 @@ export class StorageFormatError extends StartError {
   readonly exitCode = EXIT.store;
 
   constructor(facts: { readonly dir: string; readonly found: string; readonly known: string }) {
-    super(`${facts.dir} holds a store of format "${facts.found}"; this program reads "${facts.known}"`);
+    super(
+      `${facts.dir} holds a store of format "${facts.found}"; this program reads "${facts.known}". ` +
+        'To carry keys and values over, start the version that wrote it and run "aethel list --json > FILE". ' +
+        'Then start this version on an empty directory or volume and run "aethel import FILE". ' +
+        'See "Upgrades" in docs/OPERATIONS.md',
+    );
   }
 }
 

@@ -76,6 +76,7 @@ export const PATIENT = [
   'test/node/members.test.ts',
   'test/node/notes.test.ts',
   'test/node/operator.test.ts',
+  'test/node/other-format.test.ts',
   'test/node/power-loss.test.ts',
   'test/node/proxied.test.ts',
   'test/node/scaled.test.ts',

@@ -94,14 +94,15 @@ async function* recordsIn(file: BackupFile): AsyncGenerator<SignedRecord, void, 
   for await (const part of partsOf(file)) if (part.type === 'records') yield* part.records;
 }
 
-class Batch {
-  readonly #cluster: Cluster;
+/** Collects entries, and writes them in requests of a bounded size. */
+export class Batch {
+  readonly #cluster: Pick<Cluster, 'write'>;
   #entries: Entry[] = [];
   #bytes = 0;
   count = 0;
   readonly refused: string[] = [];
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Pick<Cluster, 'write'>) {
     this.#cluster = cluster;
   }
 

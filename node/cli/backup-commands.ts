@@ -1,17 +1,19 @@
-/** `backup`, `verify`, `restore`: the whole state of a cluster as one file (ADR 46). */
+/** `backup`, `verify`, `restore`, `import`: the whole state of a cluster as one file (ADR 46). */
 import { createReadStream, existsSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { restoreCluster, type Cluster } from '../backup/into-cluster.ts';
+import { Batch, restoreCluster, type Cluster } from '../backup/into-cluster.ts';
 import { restoreInto } from '../backup/into-directory.ts';
 import { verifyBackup, type BackupFile } from '../backup/file.ts';
 import { CommandError, EXIT } from '../errors.ts';
+import { BackupFormatError } from '../protocol/backup/format.ts';
 import { CodecError } from '../protocol/codec.ts';
 import { RESTORE_DRAFT, RESTORED_SLOT } from '../storage/past.ts';
 import type { Call, Command } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
 import { shown } from './entries.ts';
+import { entriesIn } from './listing-file.ts';
 import { entriesOf, writeEntries } from './whole-state.ts';
 import { dateOf } from './node-commands.ts';
 import { checkSettings, settingOf } from './settings.ts';
@@ -61,6 +63,17 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     ],
     run: restore,
   },
+  {
+    name: 'import',
+    summary: 'write the keys and values that "list --json" printed, also those of another version',
+    args: '<file>',
+    asksNode: true,
+    help:
+      '"-" reads standard input. Every line is checked first. Values keep their expiry times, and replace those ' +
+      'that the cluster has. Of a conflict, only the winner is written. After an interruption, run it again.',
+    examples: ['aethel import entries.jsonl'],
+    run: importEntries,
+  },
 ];
 
 async function backup(call: Call): Promise<undefined> {
@@ -100,9 +113,7 @@ async function restore(call: Call): Promise<undefined> {
       const { written, deleted, unchanged, others, refused } = done;
       const left = others === 0 ? '' : `; ${others} keys that the backup does not have were left alone`;
       say(`${written} keys written, ${deleted} deleted, ${unchanged} unchanged${left}`, done);
-      if (refused.length === 0) return;
-      const some = refused.slice(0, REFUSED_SHOWN_MAX).map(shown).join(', ');
-      throw new CommandError(`the node refused ${refused.length} keys, for example ${some}`, EXIT.refused);
+      return assertNoneRefused(refused);
     }
     const dir = stateDirectory();
     const records = await restoreInto(dir, file);
@@ -110,8 +121,32 @@ async function restore(call: Call): Promise<undefined> {
   };
   await withFile(args[0] ?? '', run).catch((error: unknown): never => {
     if (!(error instanceof CodecError)) throw error;
+    if (error instanceof BackupFormatError) throw new CommandError(error.reason, EXIT.store);
     throw new CommandError(`the backup is damaged: ${error.reason}`, EXIT.store);
   });
+}
+
+async function importEntries(call: Call): Promise<undefined> {
+  const batch = new Batch(clusterOf(call));
+  let expired = 0;
+  await withFile(call.args[0] ?? '', async (file) => {
+    const read = typeof file === 'string' ? () => bytesOf(file) : file;
+    // The first pass finds a bad line before anything is written.
+    for await (const entry of entriesIn(read())) void entry;
+    for await (const entry of entriesIn(read()))
+      if ((entry.expiresAt ?? Infinity) <= Date.now()) expired += 1;
+      else await batch.add(entry);
+  });
+  await batch.flush();
+  const { count: written, refused } = batch;
+  call.say(`${written} keys written, ${expired} expired`, { written, expired, refused });
+  assertNoneRefused(refused);
+}
+
+function assertNoneRefused(refused: readonly string[]): void {
+  if (refused.length === 0) return;
+  const some = refused.slice(0, REFUSED_SHOWN_MAX).map(shown).join(', ');
+  throw new CommandError(`the node refused ${refused.length} keys, for example ${some}`, EXIT.refused);
 }
 
 function clusterOf({ node, has }: Call): Cluster {
@@ -138,7 +173,7 @@ function stateDirectory(): string {
   );
 }
 
-/** A restore reads the backup twice, so one from a pipe is kept in a file meanwhile. */
+/** A restore or an import reads its input twice, so one from a pipe is kept in a file meanwhile. */
 async function withFile<T>(file: string, run: (file: BackupFile) => Promise<T>): Promise<T> {
   if (file !== '-' && existsSync(file) && statSync(file).isFile()) return run(file);
   // A container has little disk space outside its volume.

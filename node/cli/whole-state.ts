@@ -37,13 +37,15 @@ export async function* pagesOf(
 }
 
 export async function* entriesOf(node: NodeClient): AsyncGenerator<Entry, void, undefined> {
-  for await (const page of pagesOf(node))
-    for (const text of page) {
-      const entry = membersOf(text);
-      const key = JSON.parse(entry.get('key') ?? '""') as string;
-      const [value = 'null', expiresAt] = [entry.get('value'), entry.get('expires_at')];
-      yield { key, value, expiresAt: expiresAt === undefined ? undefined : Number(expiresAt) };
-    }
+  for await (const page of pagesOf(node)) yield* page.map(entryOf);
+}
+
+/** @param text an entry as nodes list it */
+export function entryOf(text: string): Entry {
+  const entry = membersOf(text);
+  const key = JSON.parse(entry.get('key') ?? '""') as string;
+  const [value = 'null', expiresAt] = [entry.get('value'), entry.get('expires_at')];
+  return { key, value, expiresAt: expiresAt === undefined ? undefined : Number(expiresAt) };
 }
 
 /**

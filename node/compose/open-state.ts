@@ -27,6 +27,7 @@ import {
 } from '../storage/past.ts';
 import { logSlot } from '../storage/slot-report.ts';
 import { StateWatch } from '../storage/state-watch.ts';
+import { assertFormat } from '../storage/store-format.ts';
 import { letAnswer } from '../turns.ts';
 import { coreOptionsOf } from './core-options.ts';
 import { namesOf, ownAddresses, systemClock } from './machine.ts';
@@ -60,6 +61,7 @@ export async function openState(
   assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
   const { config, slot } = await takeDirectory(given, logger);
   const { stateDir } = config;
+  assertFormat(stateDir);
   const { hadStore, hadIdentity, acceptsLoss } = readPast(stateDir);
   // The members may return the lost records, or the operator has given them up.
   const maySalvage = !isAlone(config) || acceptsLoss;

@@ -91,6 +91,19 @@ export async function examine(
   return { repairs: [...faults, done], hasLogEnded };
 }
 
+/** Reads one entry as text, and changes no file. @returns null when it is absent or cannot be reached */
+export function peek(dir: string, wanted: number): string | null {
+  const file = LmdbFile.open(join(dir, FILE_NAME));
+  if (file === null || typeof file === 'string') return null;
+  try {
+    for (const { key, value } of file.entries(() => undefined, isKey))
+      if (bufferToKeyValue(key) === wanted) return value().toString();
+    return null;
+  } finally {
+    file.close();
+  }
+}
+
 const WHOLE: Examined = { repairs: [], hasLogEnded: false };
 
 /** What a damaged file may have lost. */

@@ -36,14 +36,13 @@ import { spaceOf } from './lmdb-space.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
 import { takeOwnership, type OwnerCell } from './ownership.ts';
 import { contentOf, sealOf, unseal } from './seal.ts';
+import { FORMAT } from './store-format.ts';
 import { StoredLog } from './stored-log.ts';
 import { difference, faultOfTally, missingBy, RunningTally, TALLY_LOST, TALLY_ZERO } from './tally.ts';
 import { isKept } from './writing-message.ts';
 import { WritingInPlace } from './writing-in-place.ts';
 import { WritingThread, type WritingThreadModules } from './writing-thread.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
-
-const FORMAT = 'aethel-store/10';
 
 /**
  * The first entries of a store that has lost everything. Sequence and clock are those of a new node, which must not

@@ -17,6 +17,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { StorageFailedError } from '../errors.ts';
 import { SlotLocks } from './slot-lock.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
+import { assertFormat } from './store-format.ts';
 
 export interface Slot {
   readonly number: number;
@@ -45,9 +46,11 @@ export interface SlotOptions {
 const SLOTS_MAX = 4096;
 const { slotPatienceMs: PATIENCE_MS, slotLookMs: LOOK_EVERY_MS, slotTurnMsMax: TURN_MAX_MS } = STORAGE_KNOBS;
 
-/** @throws StorageFailedError */
+/** @throws StorageFailedError, StorageFormatError */
 export async function takeSlot({ dir, place, patienceMs = PATIENCE_MS }: SlotOptions): Promise<Slot> {
   makeDirectory(dir);
+  // All slots, or this replica could start an empty cluster beside the data of another version.
+  for (const slot of slotsWithState(dir)) assertFormat(slotDirectory(dir, slot));
   const locks = SlotLocks.open(dir);
   try {
     const patientUntil = performance.now() + patienceMs;

@@ -16,7 +16,8 @@ import { readRecords, writeRecords } from '../record-list.ts';
 import { readStateNote, type StateNote } from '../state/state-note.ts';
 import type { SignedRecord } from '../state/record.ts';
 
-const BACKUP_MAGIC = Buffer.from('aethel/backup/v2\n', 'latin1');
+const FORMAT = 'aethel/backup/v2';
+const BACKUP_MAGIC = Buffer.from(`${FORMAT}\n`, 'latin1');
 const KIND = { anew: 1, records: 2, end: 3, held: 4 } as const;
 const HEAD_BYTES = 1 + 4;
 const DIGEST_BYTES = 32;
@@ -87,7 +88,12 @@ export class BackupReader {
     this.#waiting = this.#waiting.length === 0 ? Buffer.from(piece) : Buffer.concat([this.#waiting, piece]);
     if (!this.#isBegun) {
       const start = this.#waiting.subarray(0, BACKUP_MAGIC.length);
-      if (!start.equals(BACKUP_MAGIC.subarray(0, start.length))) throw new CodecError('not a backup file');
+      if (!start.equals(BACKUP_MAGIC.subarray(0, start.length))) {
+        const [found] = /^aethel\/backup\/v\d+/.exec(start.toString('latin1')) ?? [];
+        throw found === undefined || found === FORMAT
+          ? new CodecError('not a backup file')
+          : new BackupFormatError(found);
+      }
       if (start.length < BACKUP_MAGIC.length) return;
       this.#take(BACKUP_MAGIC.length);
       this.#isBegun = true;
@@ -145,4 +151,15 @@ function digestsIn(body: Buffer): string[] {
   for (let at = 0; at < body.length; at += DIGEST_BYTES)
     digests.push(body.toString('hex', at, at + DIGEST_BYTES));
   return digests;
+}
+
+/** Another version wrote the backup. */
+export class BackupFormatError extends CodecError {
+  constructor(found: string) {
+    super(
+      `the backup has the format "${found}"; this program reads "${FORMAT}". To carry keys and values over, ` +
+        'restore it with the version that wrote it and run "aethel list --json > FILE". ' +
+        'Then run "aethel import FILE" with this version. See "Upgrades" in docs/OPERATIONS.md',
+    );
+  }
 }
