@@ -26,13 +26,14 @@ const constant = {
     root: ROOT,
     acks: 1,
   }),
+  isCutOff: () => false,
   read: () => ENTRY,
 };
 const ignore = (): void => undefined;
 
 const app = createApp(
   {
-    // The benchmark calls only `write` and `read`.
+    // The benchmark calls nothing else.
     api: constant as unknown as LatticeApi,
     metricsText: async () => '',
     logger: { error: ignore, warn: ignore, info: ignore, debug: ignore },

@@ -261,6 +261,8 @@ const PROBLEMS = {
   'headers-too-large': [431, 'Headers too large'],
   internal: [500, 'Internal error'],
   unavailable: [503, 'Unavailable'],
+  'cut-off': [503, 'The node is cut off'],
+  'behind-session': [503, 'The node is behind the session'],
   'too-few-members': [503, 'Too few members'],
   'too-few-zones': [503, 'Too few zones'],
   'bad-clock': [503, 'Bad clock'],

@@ -12,7 +12,7 @@ import type { LogEnd } from './protocol/state/author-log.ts';
 import type { CommitLog } from './protocol/state/commit-log.ts';
 import type { KeyRange, Walk } from './protocol/state/key-range.ts';
 import type { LogEntry } from './protocol/state/log-page.ts';
-import type { SignedRecord, VerifiedRecord } from './protocol/state/record.ts';
+import type { Dot, SignedRecord, VerifiedRecord } from './protocol/state/record.ts';
 import type { Use } from './protocol/state/write.ts';
 import type { SizeDoubt } from './protocol/sync/loads.ts';
 
@@ -412,6 +412,15 @@ export type WriteAnswer = WriteOutcome & { readonly root: Digest };
  */
 export type Need = 'absence' | 'all';
 
+/** The writes of one author from one sequence to another, both included. */
+export interface Span {
+  readonly author: NodeId;
+  /** no sequence is unused from this one up to `to`, so spans of the same run can be joined */
+  readonly run: number;
+  readonly from: number;
+  readonly to: number;
+}
+
 export interface StateSummary {
   readonly root: Digest;
   /** keys that have a value */
@@ -446,6 +455,12 @@ export interface LatticeApi {
    * older, durable entry instead. With `isForProof` it always waits, to show the same state as `proof`.
    */
   read(key: string, options?: { readonly isForProof: boolean }): ReadEntry | null | Promise<ReadEntry | null>;
+  /** Spans that contain these writes. A key without a dot stands for its live records. */
+  spansOf(writes: readonly { readonly key: string; readonly dot?: Dot }[]): readonly Span[];
+  /** Whether reads show these writes, or what has replaced them. */
+  hasSpan(span: Span): boolean;
+  /** The node is part of a cluster, but reaches no other member. */
+  isCutOff(): boolean;
   /** A proof of inclusion or non-inclusion in the state at the time of the call. */
   proof(key: string): Promise<ProofDocument>;
   /** The node's own commits that a checkpoint may cover, valid in the turn in which it resolves; null: none. */

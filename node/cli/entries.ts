@@ -14,11 +14,10 @@ import { codeOf } from '../config/values.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import type { Call, Command } from './command.ts';
 import { membersOf } from './raw-json.ts';
-import { pagesOf } from './whole-state.ts';
+import { ENTRY, pagesOf } from './whole-state.ts';
 
 const FORMS = ['text', 'json', 'base64'] as const;
 type Form = (typeof FORMS)[number];
-const STATE = '/api/lattice/state';
 const STATUS_NOT_FOUND = 404;
 const UNITS_MS = new Map(Object.entries({ ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }));
 
@@ -59,12 +58,12 @@ export const ENTRY_COMMANDS: readonly Command[] = [
   },
   {
     name: 'del',
-    summary: 'delete a key',
-    args: '<key>',
+    summary: 'delete a key, or all keys with a prefix',
+    args: '[key]',
     asksNode: true,
-    options: [W],
-    help: 'Exits with 7 if the key has no value.',
-    examples: ['aethel del hello'],
+    options: [['--prefix <text>', 'delete all keys that begin with this'], W],
+    help: 'Exits with 7 if the key has no value. A prefix without keys is no error.',
+    examples: ['aethel del hello', 'aethel del --prefix session/'],
     run: del,
   },
   {
@@ -88,7 +87,7 @@ export const ENTRY_COMMANDS: readonly Command[] = [
 
 async function get({ args, value, isJson, node, write, warn }: Call): Promise<number> {
   const form = formOf(value('as'));
-  const answer = await node().ask(pathOf(args[0]), { expected: [STATUS_NOT_FOUND] });
+  const answer = await node().ask(`${ENTRY}?key=${encoded(args[0] ?? '')}`, { expected: [STATUS_NOT_FOUND] });
   if (isJson) await write(`${answer.text}\n`);
   if (answer.status === STATUS_NOT_FOUND) {
     if (!isJson) warn(`${shown(args[0])} has no value`);
@@ -109,14 +108,20 @@ async function put({ args, value, node, say }: Call): Promise<undefined> {
   const file = value('file');
   if ((given === undefined) === (file === undefined)) throw new CommandError('put needs a value or --file');
   const bytes = given === undefined ? await readInput(file ?? '-') : Buffer.from(unbroken(given));
-  const body = `{"value":${jsonOf(bytes, formOf(value('as')))}${ttlOf(value('ttl'))}}`;
-  const { text } = await node().ask(`${pathOf(key)}${demand(value('w'))}`, { method: 'PUT', body });
+  const body = `{${keyField(key)},"value":${jsonOf(bytes, formOf(value('as')))}${ttlOf(value('ttl'))}}`;
+  const { text } = await node().ask(ENTRY + demand(value('w')), { method: 'POST', body });
   tellWrite(say, text);
 }
 
-async function del({ args, value, node, say, warn }: Call): Promise<number> {
-  const { status, text } = await node().ask(`${pathOf(args[0])}${demand(value('w'))}`, {
-    method: 'DELETE',
+async function del(call: Call): Promise<number> {
+  const { args, value, node, say, warn } = call;
+  const prefix = value('prefix');
+  if ((args[0] === undefined) === (prefix === undefined))
+    throw new CommandError('del needs a key or --prefix');
+  if (prefix !== undefined) return delPrefix(call, unbroken(prefix));
+  const { status, text } = await node().ask(ENTRY + demand(value('w')), {
+    method: 'POST',
+    body: `{${keyField(args[0])},"delete":true}`,
     expected: [STATUS_NOT_FOUND],
   });
   if (status === STATUS_NOT_FOUND) {
@@ -124,6 +129,21 @@ async function del({ args, value, node, say, warn }: Call): Promise<number> {
     return EXIT.no;
   }
   tellWrite(say, text);
+  return EXIT.ok;
+}
+
+async function delPrefix({ value, node, say }: Call, prefix: string): Promise<number> {
+  const path = `/api/lattice/delete-prefix${demand(value('w'))}`;
+  const client = node();
+  let deleted = 0;
+  let after: string | null = null;
+  do {
+    const { text } = await client.ask(path, { method: 'POST', body: JSON.stringify({ prefix, after }) });
+    const page = JSON.parse(text) as { readonly count: number; readonly next_after: string | null };
+    deleted += page.count;
+    after = page.next_after;
+  } while (after !== null);
+  say(`deleted ${deleted === 1 ? '1 key' : `${deleted} keys`}`, { deleted });
   return EXIT.ok;
 }
 
@@ -186,17 +206,18 @@ function jsonOf(bytes: Buffer, form: Form): string {
 function inForm(json: string, form: Form): string | Uint8Array {
   if (form === 'json' || (form === 'text' && !json.startsWith('"'))) return json;
   const value = JSON.parse(json) as unknown;
-  if (form === 'text') return String(value);
+  if (form === 'text' && String(value).isWellFormed()) return String(value);
+  if (form === 'text') throw new CommandError('the value has a lone surrogate; --as json prints it');
   const bytes = typeof value === 'string' ? Buffer.from(value, 'base64') : null;
   if (bytes !== null && bytes.toString('base64') === value) return bytes;
   throw new CommandError('the value is not in base64');
 }
 
-function pathOf(key = ''): string {
-  return `${STATE}/${encoded(key)}`;
+function keyField(key = ''): string {
+  return `"key":${JSON.stringify(unbroken(key))}`;
 }
 
-function encoded(key: string): string {
+export function encoded(key: string): string {
   return encodeURIComponent(unbroken(key));
 }
 

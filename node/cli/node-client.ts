@@ -13,7 +13,7 @@ export interface Answer {
 }
 
 export interface Question {
-  readonly method?: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
+  readonly method?: 'GET' | 'HEAD' | 'POST';
   /** JSON text */
   readonly body?: string;
   /** how long the node may be silent */
@@ -27,10 +27,16 @@ const SILENCE_MAX_MS = 65_000;
 const STATUS_NOT_FOUND = 404;
 const NO_VALUE = 'urn:aethel:problem:not-found';
 
+/** A proxy sends these when it gets no answer. */
+const GATEWAY_STATUSES: ReadonlySet<number> = new Set([502, 503, 504]);
+
+export const CUT_OFF = 'the node reaches no other member, so its data may be old';
+
 export class NodeClient {
   /** without a slash at the end */
   readonly url: string;
   readonly #token: string | null;
+  #hasWarned = false;
 
   constructor(url: string, token: string | null) {
     this.url = url;
@@ -47,6 +53,12 @@ export class NodeClient {
     const response = await this.open(path, { ...question, expected: null });
     const status = response.statusCode ?? 0;
     const text = await this.#textOf(response);
+    if (response.headers['aethel-cut-off'] !== undefined && !this.#hasWarned) {
+      this.#hasWarned = true;
+      console.error(`aethel: ${CUT_OFF}`);
+    }
+    if (question.method === 'POST' && GATEWAY_STATUSES.has(status) && !text.includes('urn:aethel:'))
+      throw this.#unreachable(`a proxy says ${status}, and the request may have been applied`);
     // A wrong path or a proxy also gives 404, which says nothing about a key.
     const isMisrouted = status === STATUS_NOT_FOUND && !text.includes(NO_VALUE);
     if (isSuccess(status) || (question.expected?.includes(status) === true && !isMisrouted))

@@ -2,9 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventsOf, type ServerSentEvent } from '../../client/server-sent-events.ts';
 import type { Call, Command } from './command.ts';
-import { shown, visible } from './entries.ts';
+import { encoded, shown, visible } from './entries.ts';
+import { CUT_OFF } from './node-client.ts';
 import { membersOf } from './raw-json.ts';
-import { CommandError, RefusedError } from '../errors.ts';
+import { CommandError, messageOf, RefusedError } from '../errors.ts';
 
 export const WATCH_COMMAND: Command = {
   name: 'watch',
@@ -33,23 +34,29 @@ const DENIED: ReadonlySet<number> = new Set([401, 403]);
 async function watch(call: Call): Promise<undefined> {
   const { value, has, warn, node } = call;
   const prefix = value('prefix');
-  const under = prefix === undefined ? '' : `&prefix=${encodeURIComponent(prefix)}`;
+  const under = prefix === undefined ? '' : `&prefix=${encoded(prefix)}`;
   let cursor = has('all') ? '' : 'now';
+  let isCutOff = false;
   for (let isFirst = true; ; isFirst = false) {
     const from = cursor === '' ? '' : `&from=${encodeURIComponent(cursor)}`;
+    let reason = 'the stream ended';
     try {
       const question = { silenceMaxMs: SILENCE_MAX_MS };
       const response = await node().open(`/api/lattice/watch?${(under + from).slice(1)}`, question);
       // The connection has its own idle timeout.
       for await (const event of eventsOf(ReadableStream.from(response), (arrival) => arrival)) {
         cursor = event.id;
-        await tell(event, call);
+        if (event.event === 'cut-off' && !isCutOff) warn(CUT_OFF);
+        if (event.event === 'contact') warn('the node reaches another member again');
+        if (event.event === 'cut-off' || event.event === 'contact') isCutOff = event.event === 'cut-off';
+        else await tell(event, call);
       }
     } catch (error) {
       if (isFirst && error instanceof CommandError) throw error;
       if (error instanceof RefusedError && DENIED.has(error.status)) throw error;
+      reason = messageOf(error);
     }
-    warn('the connection was lost; trying again');
+    warn(`the connection was lost; trying again (${reason})`);
     await sleep(PAUSE_MS);
   }
 }

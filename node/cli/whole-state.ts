@@ -1,9 +1,10 @@
 /** Reads and writes all entries of a lattice through one of its nodes. */
 import type { Entry } from '../backup/into-cluster.ts';
-import type { NodeClient, Question } from './node-client.ts';
+import type { NodeClient } from './node-client.ts';
 import { itemsOf, membersOf } from './raw-json.ts';
 
 const STATE = '/api/lattice/state';
+export const ENTRY = '/api/lattice/entry';
 const PAGE_ENTRIES = 1000;
 const STATUS_NOT_FOUND = 404;
 /** Refusals that a single entry can cause: bad request, not found, too large. */
@@ -54,10 +55,9 @@ export function entryOf(text: string): Entry {
  * @returns the keys that the node refuses even then. A key that is to be deleted may already be gone
  */
 export async function writeEntries(node: NodeClient, entries: readonly Entry[]): Promise<readonly string[]> {
-  const items = entries.map((entry) => `{"key":${JSON.stringify(entry.key)},${fieldsOf(entry)}}`);
   const { status } = await node.ask(STATE, {
     method: 'POST',
-    body: `{"entries":[${items.join(',')}]}`,
+    body: `{"entries":[${entries.map(entryText).join(',')}]}`,
     expected: ABOUT_AN_ENTRY,
   });
   if (!ABOUT_AN_ENTRY.includes(status)) return [];
@@ -68,16 +68,16 @@ export async function writeEntries(node: NodeClient, entries: readonly Entry[]):
 
 /** A value may be nested two levels deeper here than in a batch. @returns false if the node refuses it */
 async function writeEntry(node: NodeClient, entry: Entry): Promise<boolean> {
-  const { key, value } = entry;
-  // A URL cannot name these keys.
-  if (key === '.' || key === '..') return false;
-  const question: Question =
-    value === null ? { method: 'DELETE' } : { method: 'PUT', body: `{${fieldsOf(entry)}}` };
-  const { status } = await node.ask(`${STATE}/${encodeURIComponent(key)}`, {
-    ...question,
+  const { status } = await node.ask(ENTRY, {
+    method: 'POST',
+    body: entryText(entry),
     expected: ABOUT_AN_ENTRY,
   });
-  return !ABOUT_AN_ENTRY.includes(status) || (status === STATUS_NOT_FOUND && value === null);
+  return !ABOUT_AN_ENTRY.includes(status) || (status === STATUS_NOT_FOUND && entry.value === null);
+}
+
+function entryText(entry: Entry): string {
+  return `{"key":${JSON.stringify(entry.key)},${fieldsOf(entry)}}`;
 }
 
 /** The JSON members that write this value, or delete it. */

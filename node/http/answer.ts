@@ -17,6 +17,9 @@ const SECURITY: Headers = {
   'Cache-Control': 'no-store',
 };
 const NO_HEADERS: Headers = {};
+/** How long a refused upload may pause, and go on. Guesses; nginx allows 5 s and 30 s. */
+const LINGER_IDLE_MS = 1_000;
+const LINGER_MS_MAX = 10_000;
 const JSON_TYPE = 'application/json; charset=utf-8';
 
 /** For requests that go through Express. Call it before any route runs. */
@@ -59,7 +62,29 @@ export function sendPrepared(
     response.statusCode = status;
     setAll(response, headers);
   } else response.writeHead(status, headers);
-  response.end(text, encoding);
+  if (status >= 400 && closesEarly(response, headers)) {
+    response.write(text, encoding);
+    endAfterUpload(response);
+  } else response.end(text, encoding);
+}
+
+function closesEarly({ req, shouldKeepAlive }: ServerResponse, headers: Headers): boolean {
+  return !req.complete && !req.readableEnded && (!shouldKeepAlive || headers['Connection'] === 'close');
+}
+
+/**
+ * A lingering close (RFC 9112, 9.6): drops the rest of the body first. A close with unread data resets the connection,
+ * and the client would get EPIPE instead of the answer.
+ */
+function endAfterUpload(response: ServerResponse): void {
+  const end = (): void => void response.end();
+  const idle = setTimeout(end, LINGER_IDLE_MS);
+  const limit = setTimeout(end, LINGER_MS_MAX);
+  response.once('close', () => [idle, limit].forEach(clearTimeout));
+  response.req
+    .on('data', () => idle.refresh())
+    .once('end', end)
+    .resume();
 }
 
 /** @param text JSON */

@@ -168,9 +168,12 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
   docRoutes(router);
   backupRoutes(router, context, modules.logger);
   app.use(router);
-  app.use((request, _response, next) => {
+  app.use(({ path }, _response, next) => {
+    const hint = path.startsWith('/api/lattice/state/')
+      ? ' A slash in a key is %2F. If a proxy decodes that, use /api/lattice/entry.'
+      : '';
     next(
-      new HttpProblem('unknown-route', `There is no route ${request.path.slice(0, 200)}; see /openapi.json.`),
+      new HttpProblem('unknown-route', `There is no route ${path.slice(0, 200)}; see /openapi.json.${hint}`),
     );
   });
   app.use(problemHandler(modules.logger));

@@ -91,6 +91,8 @@ function unknownHost(host: string): HttpProblem {
 export interface WriterCheck {
   /** @returns the keys that the client may write. @throws HttpProblem when there are none */
   readonly assertWriter: (request: IncomingMessage) => Prefixes;
+  /** Tells writers apart. It may be a token, so it must not be logged. */
+  readonly credentialOf: (request: IncomingMessage) => string;
   /** @returns the operator's name, for the audit log. @throws HttpProblem for a client that may not operate the node */
   readonly assertOperator: (request: IncomingMessage) => string;
 }
@@ -109,6 +111,10 @@ export function writerCheck(tokens: Tokens, options: WriterOptions): WriterCheck
       if (write.length === 0) throw notAllowed('write');
       return write;
     },
+    credentialOf: (request) =>
+      hasTokens(tokens)
+        ? (bearerOf(request) ?? subjectOf(commonNameOf(request.socket as TLSSocket) ?? ''))
+        : '',
     assertOperator: (request) => {
       const { operate, holder = 'unnamed' } = rightsFor(request);
       if (!operate) throw notAllowed('operate the node');

@@ -82,9 +82,9 @@ export class Backpressure {
     }
   }
 
-  /** The same for a write of one entry that has no body. */
-  withoutBody(write: () => Promise<void>): Promise<void> {
-    return this.#writing(ENTRY_BYTES, write);
+  /** The same for deletes that no body lists. */
+  withoutBody(entries: number, write: () => Promise<void>): Promise<void> {
+    return this.#writing(ENTRY_BYTES * entries, write);
   }
 
   async #writing(contentBytes: number, write: () => Promise<void>): Promise<void> {

@@ -85,7 +85,7 @@ function readBytes(request: IncomingMessage, bytesMax: number, makeRoom?: MakeRo
     length += chunk.length;
     chunks?.push(chunk);
     if (length > bytesMax) {
-      request.pause();
+      request.off('data', onData);
       fail(tooLarge(bytesMax));
     } else if (length > UNASKED_BYTES && room === null && makeRoom !== undefined) {
       request.pause();
@@ -114,7 +114,7 @@ function cutShort(): HttpProblem {
   return new HttpProblem('bad-request', 'The connection closed before the whole body had arrived.');
 }
 
-/** The rest of the body is not read: the connection closes after the answer. */
+/** The connection closes after the answer, because the body may never end. */
 function tooLarge(bytesMax: number): HttpProblem {
   return new HttpProblem(
     'too-large',

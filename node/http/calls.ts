@@ -36,7 +36,9 @@ export interface Call {
  * Writes and operator calls need a bearer token. Without tokens they are open to clients on the same machine only.
  */
 const GUARDED: readonly ProblemSlug[] = ['unauthorized', 'forbidden'];
+const CONSISTENT: readonly ProblemSlug[] = ['cut-off', 'behind-session'];
 const WRITING: readonly ProblemSlug[] = [
+  ...CONSISTENT,
   ...GUARDED,
   'idempotency-key-reused',
   'too-late',
@@ -55,6 +57,7 @@ const WRITING: readonly ProblemSlug[] = [
 ];
 /** Reads also fail when the store fails. */
 const READING: readonly ProblemSlug[] = [
+  ...CONSISTENT,
   'internal',
   'healing',
   'catching-up',
@@ -66,6 +69,7 @@ const WITH_KEY: readonly ProblemSlug[] = ['invalid-key', 'invalid-encoding', 'pr
 
 const { NoQuery, WriteQuery } = schemas;
 const STATE_PATH = '/api/lattice/state';
+const ENTRY_PATH = '/api/lattice/entry';
 const KEY_PATH = '/api/lattice/state/{key}';
 
 export const CALLS: readonly Call[] = [
@@ -152,7 +156,8 @@ export const CALLS: readonly Call[] = [
     tag: 'Keys',
     summary: 'Write and delete several keys at once',
     description:
-      'The node accepts all entries or none. Deleting a key that has no value fails the whole batch with 404.',
+      'The node accepts all entries or none. Deleting a key that has no value fails the whole batch with 404. ' +
+      'A batch is no transaction: other nodes may show a part of it until the rest arrives.',
     query: WriteQuery,
     body: schemas.BatchRequest,
     answers: { 200: schemas.BatchResponse },
@@ -198,6 +203,47 @@ export const CALLS: readonly Call[] = [
     answers: { 200: schemas.WriteResponse },
     problems: [...WRITING, ...WITH_KEY, 'not-found'],
     conditions: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'get',
+    path: ENTRY_PATH,
+    id: 'getEntry',
+    tag: 'Keys',
+    summary: 'Read a key, safely behind a proxy',
+    description: `As \`GET ${KEY_PATH}\`. The key is in the query, because proxies may rewrite paths.`,
+    query: schemas.KeyQuery,
+    answers: { 200: schemas.EntryResponse, 304: 'The version is still the one in `If-None-Match`.' },
+    problems: [...READING, ...WITH_KEY, 'not-found'],
+    conditions: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'post',
+    path: ENTRY_PATH,
+    id: 'writeEntry',
+    tag: 'Keys',
+    summary: 'Write or delete a key, safely behind a proxy',
+    description:
+      `As \`PUT\` and \`DELETE ${KEY_PATH}\`. A proxy may change the key of those calls. It may also repeat ` +
+      'them at another node, and report 412 or 404 for a write that was applied.',
+    query: WriteQuery,
+    body: schemas.EntryRequest,
+    answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
+    problems: [...WRITING, ...WITH_BODY, ...WITH_KEY, 'not-found'],
+    conditions: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'post',
+    path: '/api/lattice/delete-prefix',
+    id: 'deletePrefix',
+    tag: 'Keys',
+    summary: 'Delete the keys with a prefix',
+    description:
+      'Deletes up to 1000 keys as one batch; repeat the call until `next_after` is null. Keys that are gone ' +
+      'meanwhile are skipped. Keys that have not reached this node stay.',
+    query: WriteQuery,
+    body: schemas.DeletePrefixRequest,
+    answers: { 200: schemas.DeletePrefixResponse },
+    problems: [...WRITING, ...WITH_BODY],
   },
   {
     method: 'post',
@@ -246,17 +292,18 @@ export const CALLS: readonly Call[] = [
     tag: 'Keys',
     summary: 'Follow the changes of keys as server-sent events',
     description:
-      'Every change of a value, in the order in which this node stored them. The stream has four kinds of events. ' +
+      'Every change of a value, in the order in which this node stored them. Four events describe the keys. ' +
       '`put` has `key`, `value`, `version`, `author`, `timestamp`, `conflict` and, if the value expires, ' +
       '`expires_at`. `delete` has `key`, and `"expired":true` if the value’s time has come. `snapshot` ' +
       'means: forget all that you have, because every key with a value follows as a `put`. `live` ends the ' +
       'snapshot.\n\nThe stream begins with a snapshot. To go on after a lost connection, send the `id` of the last ' +
       'event as `from`, or as `Last-Event-ID`, as browsers do. If this node no longer knows what has changed since ' +
       'then, or the `id` comes from another node, there is a snapshot again. The same happens to a client that reads ' +
-      'too slowly. So no change is left out unnoticed.',
+      'too slowly. So no change is left out unnoticed.\n\nWhile the node reaches no other member, it sends ' +
+      '`cut-off` every second: watch at another node then. `contact` says that it reaches one again.',
     query: schemas.WatchQuery,
     answers: { 200: 'A `text/event-stream` that does not end by itself.' },
-    problems: ['stopping', 'healing', 'catching-up', 'internal'],
+    problems: ['cut-off', 'stopping', 'healing', 'catching-up', 'internal'],
   },
   {
     method: 'get',

@@ -14,6 +14,9 @@ import type { RouteContext } from './route-context.ts';
 /** A reader that reads nothing for this many heartbeats is disconnected. */
 export const PATIENCE_BEATS = 4;
 
+/** Proxies would hold events back to buffer or to compress them. */
+const UNBUFFERED = { 'X-Accel-Buffering': 'no', 'Cache-Control': 'no-store, no-transform' };
+
 export class EventStreams {
   readonly #context: RouteContext;
   readonly #places: Places;
@@ -48,9 +51,7 @@ export class EventStreams {
   begin(request: Request, response: Response, beat: () => void, closed: () => void): boolean {
     const { assertReader, closing, limits } = this.#context;
     response.once('close', closed);
-    response
-      .status(200)
-      .set({ 'Content-Type': 'text/event-stream; charset=utf-8', 'X-Accel-Buffering': 'no' });
+    response.status(200).set({ 'Content-Type': 'text/event-stream; charset=utf-8', ...UNBUFFERED });
     const end = (): void => {
       response.end();
     };

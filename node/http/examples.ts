@@ -56,6 +56,11 @@ export const EXAMPLES: Readonly<Record<string, Example>> = {
   getKey: { answer: { success: true, ...entry } },
   putKey: { body: { value }, answer: written },
   deleteKey: { answer: written },
+  writeEntry: { body: { key: 'user/ada', value }, answer: written },
+  deletePrefix: {
+    body: { prefix: 'session/' },
+    answer: { success: true, entries: [], count: 0, merkle_root: ROOT, acks: 1, next_after: null },
+  },
   switchLung: { answer: { success: true, forced_mode: 'HTTP', sync_mode: 'P2P' } },
   certifyMembers: { answer: { success: true, admitted: 5 } },
 };

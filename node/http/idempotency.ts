@@ -2,9 +2,10 @@
  * `Idempotency-Key`: a client that lost an answer can repeat the write. The node then sends the first answer again
  * instead of writing twice, or refusing the repetition because of the first write (If-Match, a second DELETE).
  *
- * The table is in this node's memory and bounded. A restart clears it, other nodes do not have it, and the oldest keys
- * go first. Requests that wrote nothing (4xx, bad clock, too few members) are not kept, so the client may try them
- * again. Neither are requests with an unknown outcome (the store failed).
+ * The table is in this node's memory and bounded. A restart clears it, and other nodes do not have it. Each token has
+ * its own keys. When the table is full, the token that uses most of it loses its oldest key. Requests that wrote
+ * nothing (4xx, bad clock, too few members) are not kept, so the client may try them again. Neither are requests with
+ * an unknown outcome (the store failed).
  *
  * @see draft-ietf-httpapi-idempotency-key-header
  */
@@ -39,17 +40,24 @@ interface Kept {
   bytes: number;
 }
 
+/** What one token has in the table. */
+interface Share {
+  /** oldest first */
+  readonly kept: Map<string, Kept>;
+  bytes: number;
+}
+
 /** A string of RFC 8941, or the same without quotes, as many clients send it. */
 const KEY = /^(?:"([\x21\x23-\x5b\x5d-\x7e]{1,255})"|([\x21\x23-\x5b\x5d-\x7e]{1,255}))$/;
 const REPLAYED = { 'Idempotency-Replayed': 'true' };
 
 export class Replays {
   readonly #options: ReplaysOptions;
-  /** oldest first */
-  readonly #kept = new Map<string, Kept>();
-  #bytes = 0;
+  readonly #credentialOf: (request: IncomingMessage) => string;
+  readonly #shares = new Map<string, Share>();
 
-  constructor(options: ReplaysOptions) {
+  constructor(credentialOf: (request: IncomingMessage) => string, options: ReplaysOptions) {
+    this.#credentialOf = credentialOf;
     this.#options = options;
   }
 
@@ -60,11 +68,20 @@ export class Replays {
    */
   once(request: IncomingMessage, content: () => string, act: () => Promise<Reply>): Promise<Reply> {
     const key = keyOf(request);
-    return key === null ? act() : this.#once(key, fingerprintOf(request, content()), act);
+    return key === null
+      ? act()
+      : this.#once(this.#credentialOf(request), key, fingerprintOf(request, content()), act);
   }
 
-  async #once(key: string, fingerprint: string, act: () => Promise<Reply>): Promise<Reply> {
-    const before = this.#find(key);
+  async #once(
+    credential: string,
+    key: string,
+    fingerprint: string,
+    act: () => Promise<Reply>,
+  ): Promise<Reply> {
+    this.#trim();
+    const share = this.#shares.get(credential) ?? { kept: new Map<string, Kept>(), bytes: 0 };
+    const before = share.kept.get(key);
     if (before !== undefined) {
       if (before.fingerprint !== fingerprint) throw reused();
       const reply = await before.reply.catch((error: unknown) => {
@@ -72,51 +89,44 @@ export class Replays {
       });
       return { ...reply, headers: { ...reply.headers, ...REPLAYED } };
     }
-    const kept: Kept = { fingerprint, since: performance.now(), reply: act(), bytes: key.length };
-    this.#keep(key, kept);
+    const kept: Kept = { fingerprint, since: performance.now(), reply: act(), bytes: 0 };
+    this.#shares.set(credential, share);
+    share.kept.set(key, kept);
     try {
       const reply = await kept.reply;
-      this.#weigh(key, kept, reply.text.length);
+      kept.bytes = key.length + reply.text.length;
+      if (share.kept.get(key) === kept) share.bytes += kept.bytes;
+      this.#trim();
       return reply;
     } catch (error) {
-      if (!isWritten(error)) this.#forget(key, kept);
+      if (!isWritten(error) && share.kept.get(key) === kept) share.kept.delete(key);
       throw error;
     }
   }
 
-  #find(key: string): Kept | undefined {
-    this.#trim();
-    return this.#kept.get(key);
-  }
-
-  #keep(key: string, kept: Kept): void {
-    this.#kept.set(key, kept);
-    this.#bytes += kept.bytes;
-    this.#trim();
-  }
-
-  #weigh(key: string, kept: Kept, bytes: number): void {
-    if (this.#kept.get(key) !== kept) return;
-    kept.bytes += bytes;
-    this.#bytes += bytes;
-    this.#trim();
-  }
-
-  #forget(key: string, kept: Kept): void {
-    if (this.#kept.get(key) !== kept) return;
-    this.#kept.delete(key);
-    this.#bytes -= kept.bytes;
-  }
-
   #trim(): void {
     const { windowMs, keysMax, bytesMax } = this.#options;
-    const now = performance.now();
-    for (const [key, kept] of this.#kept) {
-      const isOver = this.#kept.size > keysMax || this.#bytes > bytesMax || now - kept.since > windowMs;
-      if (!isOver) return;
-      this.#forget(key, kept);
+    const expiredAt = performance.now() - windowMs;
+    for (const [credential, share] of this.#shares) {
+      while ((share.kept.values().next().value?.since ?? Infinity) < expiredAt) dropOldest(share);
+      if (share.kept.size === 0) this.#shares.delete(credential);
     }
+    this.#limit(keysMax, ({ kept }) => kept.size);
+    this.#limit(bytesMax, ({ bytes }) => bytes);
   }
+
+  #limit(max: number, useOf: (share: Share) => number): void {
+    const shares = [...this.#shares.values()];
+    while (shares.reduce((sum, share) => sum + useOf(share), 0) > max)
+      dropOldest(shares.reduce((a, b) => (useOf(b) > useOf(a) ? b : a)));
+  }
+}
+
+function dropOldest(share: Share): void {
+  const [oldest] = share.kept;
+  if (oldest === undefined) return;
+  share.kept.delete(oldest[0]);
+  share.bytes -= oldest[1].bytes;
 }
 
 function keyOf({ headers }: IncomingMessage): string | null {

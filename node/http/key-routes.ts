@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ProofDocument, ReadEntry, WriteAnswer } from '../ports.ts';
 import type { AckDemand, Precondition, WriteEntry, Written } from '../protocol/border.ts';
+import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../protocol/state/key-range.ts';
 import {
   prepareJson,
   sendJson,
@@ -15,55 +16,62 @@ import {
 } from './answer.ts';
 import { assertCovered } from './auth.ts';
 import { Backpressure } from './backpressure.ts';
-import { parseBody } from './body.ts';
+import { parseBody, readBody } from './body.ts';
+import { sessionHeader, whenConsistent } from './consistency.ts';
 import { etag, ifMatch, ifNoneMatch, includes, preconditionOf, weakTagsNote } from './etags.ts';
-import { Replays } from './idempotency.ts';
+import { Replays, type Reply } from './idempotency.ts';
 import type { ExactJson } from './json.ts';
 import { HttpProblem } from '../errors.ts';
 import { describeIssues, sendProblem } from './problems.ts';
 import { hasQuery, parseQuery } from './query.ts';
 import type { PlainHandler, RouteContext } from './route-context.ts';
-import { BATCH_ENTRIES_MAX, BatchRequest, EntryQuery, Key, PutRequest } from './schemas.ts';
+import {
+  BATCH_ENTRIES_MAX,
+  BatchRequest,
+  DeletePrefixRequest,
+  EntryQuery,
+  EntryRequest,
+  Key,
+  KeyQuery,
+  PutRequest,
+} from './schemas.ts';
 import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
 import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
-import { ackDemandOf, acksText, LOCAL, write, writtenOf } from './writes.ts';
+import { ackDemandOf, acksText, LOCAL, write } from './writes.ts';
 
 export interface KeyRoutes {
   readonly get: PlainHandler;
   readonly put: PlainHandler;
   readonly remove: PlainHandler;
+  /** as `get`, with the key in the query */
+  readonly getEntry: PlainHandler;
+  /** as `put` or `remove`, with the key in the body */
+  readonly postEntry: PlainHandler;
   readonly batch: PlainHandler;
+  readonly removePrefix: PlainHandler;
 }
 
 /** A proof waits for the commit under way. With sixteen large siblings it holds 3 MB meanwhile (ADR 77). */
 const PROOFS: SemaphoreOptions = { weightMax: 16, waitingMax: 4_096, waitMsMax: 10_000 };
 
+/** Two keys fit, even if each of their bytes is escaped. */
+const PREFIX_BODY_BYTES_MAX = 8_192;
+
 export function keyRoutes(context: RouteContext): KeyRoutes {
   const { api, assertWriter, limits } = context;
-  const replays = new Replays(limits.replays);
+  const replays = new Replays(context.credentialOf, limits.replays);
   const backpressure = new Backpressure(limits.bodyBytesMax, limits.backpressure);
   const proofs = new Semaphore(PROOFS);
 
   return {
     get(request, response, key) {
       const isProofWanted = hasQuery(request) && parseQuery(request, EntryQuery).proof === '1';
-      assertKey(key);
-      const match = ifMatch(request);
-      const noneMatch = ifNoneMatch(request);
-      const show = (entry: ReadEntry | null, proof: ProofDocument | null): void => {
-        const extraText = proof === null ? '' : proofText(proof);
-        // A miss is as common as a hit, and throwing is slow.
-        if (entry === null || entry.value === null) return sendProblem(response, absent(entry, extraText));
-        if (match !== null && !includes(match, entry.version)) throw unmatched(request, entry.version);
-        // The proof changes with the root, so the key's version cannot be the ETag of this answer.
-        if (proof !== null) return sendJson(response, 200, entryResponseText(entry, extraText));
-        if (includes(noneMatch, entry.version)) sendNotModified(response, tagged(entry));
-        else sendPrepared(response, 200, answerOf(entry));
-      };
-      if (isProofWanted) return prove(key, show);
-      const read = api.read(key);
-      if (read instanceof Promise) return read.then((entry) => show(entry, null));
-      return show(read, null);
+      return whenConsistent(api, response, () => readKey(request, response, key, isProofWanted));
+    },
+
+    getEntry(request, response) {
+      const { key, proof } = parseQuery(request, KeyQuery);
+      return whenConsistent(api, response, () => readKey(request, response, key, proof === '1'));
     },
 
     put(request, response, key) {
@@ -84,9 +92,20 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       assertKey(key);
       assertCovered(writable, key);
       const precondition = preconditionOf(request);
-      return backpressure.withoutBody(() =>
+      return backpressure.withoutBody(1, () =>
         writeOne(request, response, { key, value: null }, precondition, acks),
       );
+    },
+
+    postEntry(request, response) {
+      const writable = assertWriter(request);
+      const acks = ackDemandOf(context, request);
+      const precondition = preconditionOf(request);
+      return backpressure.withBody(request, 1, (json) => {
+        const entry = readEntry(json, parseBody(json, EntryRequest));
+        assertCovered(writable, entry.key);
+        return writeOne(request, response, entry, precondition, acks);
+      });
     },
 
     batch(request, response) {
@@ -96,10 +115,52 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
         const entries = readBatch(json);
         for (const { key } of entries) assertCovered(writable, key);
-        return writeBatch(request, response, entries, acks);
+        return answerOnce(response, entries, () => writeBatch(request, entries, acks));
       });
     },
+
+    async removePrefix(request, response) {
+      const writable = assertWriter(request);
+      const acks = ackDemandOf(context, request);
+      assertUnconditional(request);
+      const { prefix, after = null } = await readBody(request, DeletePrefixRequest, PREFIX_BODY_BYTES_MAX);
+      assertCovered(writable, prefix);
+      const range = inBoth(keysWithPrefix(prefix), after === null ? ALL_KEYS : keysBehind(after));
+      await backpressure.withoutBody(BATCH_ENTRIES_MAX, () =>
+        answerOnce(response, [prefix, after], async () => {
+          await api.caughtUp('all');
+          const { keys, next } = await api.keys(range, BATCH_ENTRIES_MAX);
+          const entries = keys.map((key): WriteEntry => ({ key, value: null, skipsAbsent: true }));
+          return writeBatch(request, entries, acks, `,"next_after":${JSON.stringify(next)}`);
+        }),
+      );
+    },
   };
+
+  function readKey(
+    request: IncomingMessage,
+    response: ServerResponse,
+    key: string,
+    isProofWanted: boolean,
+  ): Promise<void> | void {
+    assertKey(key);
+    const match = ifMatch(request);
+    const noneMatch = ifNoneMatch(request);
+    const show = (entry: ReadEntry | null, proof: ProofDocument | null): void => {
+      const extraText = proof === null ? '' : proofText(proof);
+      // A miss is as common as a hit, and throwing is slow.
+      if (entry === null || entry.value === null) return sendProblem(response, absent(entry, extraText));
+      if (match !== null && !includes(match, entry.version)) throw unmatched(request, entry.version);
+      // The proof changes with the root, so the key's version cannot be the ETag of this answer.
+      if (proof !== null) return sendJson(response, 200, entryResponseText(entry, extraText));
+      if (includes(noneMatch, entry.version)) sendNotModified(response, tagged(entry));
+      else sendPrepared(response, 200, answerOf(entry));
+    };
+    if (isProofWanted) return prove(key, show);
+    const read = api.read(key);
+    if (read instanceof Promise) return read.then((entry) => show(entry, null));
+    return show(read, null);
+  }
 
   async function prove(
     key: string,
@@ -120,47 +181,50 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
     }
   }
 
-  async function writeBatch(
-    request: IncomingMessage,
+  /** @param content what the request writes, to recognise a repetition */
+  async function answerOnce(
     response: ServerResponse,
-    entries: readonly WriteEntry[],
-    acks: AckDemand | null,
+    content: unknown,
+    act: () => Promise<Reply>,
   ): Promise<void> {
     const reply = await replays.once(
-      request,
-      () => JSON.stringify(entries),
-      async () => {
-        const outcome = writtenOf(request, await write(context, request, entries, null, acks));
-        const { written, root } = outcome;
-        const text =
-          `{"success":true,"entries":[${written.map(writtenText).join(',')}],"count":${written.length},` +
-          `"merkle_root":"${root}",${acksText(outcome)}}`;
-        return { status: 200, text, headers: NO_HEADERS };
-      },
+      response.req,
+      () => JSON.stringify(content),
+      () => Promise.resolve(whenConsistent(api, response, act)),
     );
     sendJson(response, reply.status, reply.text, reply.headers);
   }
 
-  async function writeOne(
+  async function writeBatch(
+    request: IncomingMessage,
+    entries: readonly WriteEntry[],
+    acks: AckDemand | null,
+    extraText = '',
+  ): Promise<Reply> {
+    const outcome = await write(context, request, entries, null, acks);
+    const { written, root } = outcome;
+    const text =
+      `{"success":true,"entries":[${written.map(writtenText).join(',')}],"count":${written.length},` +
+      `"merkle_root":"${root}",${acksText(outcome)}${extraText}}`;
+    return { status: 200, text, headers: sessionHeader(api, request, written) };
+  }
+
+  function writeOne(
     request: IncomingMessage,
     response: ServerResponse,
     entry: WriteEntry,
     precondition: Precondition | null,
     acks: AckDemand | null,
   ): Promise<void> {
-    const reply = await replays.once(
-      request,
-      () => JSON.stringify(entry),
-      async () => {
-        const outcome = writtenOf(request, await write(context, request, [entry], precondition, acks));
-        const [one] = outcome.written;
-        if (one === undefined) throw new Error('a write of one entry returned no result');
-        const text = writeText(one, outcome, precondition !== null);
-        if (entry.value === null) return { status: 200, text, headers: NO_HEADERS };
-        return { status: one.created ? 201 : 200, text, headers: { ETag: etag(one.version) } };
-      },
-    );
-    sendJson(response, reply.status, reply.text, reply.headers);
+    return answerOnce(response, entry, async () => {
+      const outcome = await write(context, request, [entry], precondition, acks);
+      const [one] = outcome.written;
+      if (one === undefined) throw new Error('a write of one entry returned no result');
+      const text = writeText(one, outcome, precondition !== null);
+      const headers = sessionHeader(api, request, outcome.written);
+      if (entry.value === null) return { status: 200, text, headers };
+      return { status: one.created ? 201 : 200, text, headers: { ETag: etag(one.version), ...headers } };
+    });
   }
 
   function assertKey(key: string): void {
@@ -192,14 +256,19 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
     const keys = new Set<string>();
     return batch.entries.map((entry) => {
       const { key } = entry;
-      assertKey(key);
       if (keys.has(key))
         throw new HttpProblem('bad-request', `Body: the key ${key.slice(0, 80)} appears twice.`);
       keys.add(key);
-      if ('delete' in entry) return { key, value: null };
-      assertNoDots(key);
-      return entryOf(key, json, entry);
+      return readEntry(json, entry);
     });
+  }
+
+  function readEntry(json: ExactJson, entry: EntryRequest): WriteEntry {
+    const { key } = entry;
+    assertKey(key);
+    if ('delete' in entry) return { key, value: null };
+    assertNoDots(key);
+    return entryOf(key, json, entry);
   }
 }
 
@@ -258,8 +327,6 @@ function unmatched(request: IncomingMessage, version: string): HttpProblem {
   const detail = `The key is at version ${version}.${weakTagsNote(request)}`;
   return new HttpProblem('precondition-failed', detail, { extra: { version } });
 }
-
-const NO_HEADERS: Headers = {};
 
 function writeText(
   { key, version, replaced }: Written,

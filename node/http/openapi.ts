@@ -81,8 +81,9 @@ function operation(call: Call): Readonly<Record<string, unknown>> {
       ...pathParameters(call.path),
       ...queryParameters(call.query),
       ...(call.conditions ?? []).map((name) => header(name, conditionOf(call, name))),
-      ...(call.problems.includes('idempotency-key-reused') ? [header('Idempotency-Key', IDEMPOTENCY)] : []),
-      ...(call.problems.includes('too-late') ? [header('Aethel-Deadline', DEADLINE)] : []),
+      ...REQUEST_HEADERS.flatMap(([slug, name, text]) =>
+        call.problems.includes(slug) ? header(name, text) : [],
+      ),
     ],
     ...(call.body === undefined
       ? {}
@@ -93,32 +94,45 @@ function operation(call: Call): Readonly<Record<string, unknown>> {
   };
 }
 
-function conditionOf({ method, path }: Call, name: 'If-Match' | 'If-None-Match'): string {
-  if (!path.includes('{key}'))
+function conditionOf({ method, id }: Call, name: 'If-Match' | 'If-None-Match'): string {
+  if (id === 'getState')
     return 'The `ETag` of the root that you have. While it is the root, the answer is 304.';
   const isRead = method === 'get';
   const act = { get: 'Read', put: 'Write', post: 'Write', delete: 'Delete' }[method];
-  const local = isRead ? '' : ' The node checks only its own data and says so with `"condition": "local"`.';
+  const local = isRead ? '' : LOCAL;
   return name === 'If-Match'
     ? `A list of \`ETag\`s, or \`*\`. ${act} only if the key has one of these versions, or any value (\`*\`). ` +
         `Otherwise the answer is 412.${local} A weak tag (\`W/"…"\`) never matches.`
     : `A list of \`ETag\`s, or \`*\`. ${act} only if the key has none of these versions, or no value at all (\`*\`). ` +
-        `Otherwise the answer is ${isRead ? 304 : 412}.${local}${isRead ? '' : BOTH_MAY_WRITE}`;
+        `Otherwise the answer is ${isRead ? 304 : 412}.${local}`;
 }
 
-const BOTH_MAY_WRITE =
-  ' So two nodes can accept `*` for one key at the same moment, whatever `w` is. Both writes are then kept as a ' +
-  'conflict.';
+const LOCAL =
+  ' A condition is local, and is no lock: the node checks only its own data (`"condition": "local"`). Two nodes can ' +
+  'accept the same condition, whatever `w` is. Both writes are then a conflict, which the next write replaces.';
 const IDEMPOTENCY =
   'Makes a write safe to repeat: 1–255 visible ASCII characters, with or without quotes. If the node gets the ' +
   'same request with the same `Idempotency-Key` again, it does not write again. It repeats its first answer and ' +
   'adds `Idempotency-Replayed: true`. A different request with the same `Idempotency-Key` gets 422. Only this ' +
-  'node remembers it, for ten minutes and not over a restart, and at most 10,000 of them. It does not remember ' +
-  'requests that wrote nothing.';
+  'node remembers it, for each token apart, and not over a restart. It keeps the last 10,000 (8 MiB of answers) for ' +
+  'at most ten minutes: at 3,000 such writes a second, that is 3 s. It does not remember requests that wrote nothing.';
 const DEADLINE =
   'Milliseconds since the Unix epoch. If the node has not begun the write by then, it answers 408 and writes ' +
   'nothing. Send the time at which you stop waiting. Otherwise a frozen node may apply the write much later, over ' +
   'newer values.';
+const SESSION =
+  'To read your own writes at any node. With `new`, a write is answered with a token in the same header. Send up to ' +
+  '64 tokens, with commas between. The node waits 0.5 s for those writes, and otherwise answers 503.';
+const REQUIRE =
+  'With `contact`, a node that reaches no other member answers 503 to calls about keys. Otherwise it serves them, ' +
+  'with `Aethel-Cut-Off: true`.';
+/** A call takes the header if it can have the problem. */
+const REQUEST_HEADERS = [
+  ['idempotency-key-reused', 'Idempotency-Key', IDEMPOTENCY],
+  ['too-late', 'Aethel-Deadline', DEADLINE],
+  ['behind-session', 'Aethel-Session', SESSION],
+  ['cut-off', 'Aethel-Require', REQUIRE],
+] as const;
 
 function header(name: string, description: string): Readonly<Record<string, unknown>> {
   return { name, in: 'header', required: false, description, schema: { type: 'string' } };
@@ -161,7 +175,7 @@ function headersOf({ id, problems }: Call, status: number): Readonly<Record<stri
 }
 
 /** Calls whose answers have an ETag. */
-const TAGGED: ReadonlySet<string> = new Set(['getState', 'getKey', 'putKey']);
+const TAGGED: ReadonlySet<string> = new Set(['getState', 'getKey', 'putKey', 'getEntry', 'writeEntry']);
 
 /** The problem of RFC 9457, with the members that this status adds. */
 function problemSchema(call: Call, status: number): z.ZodType {

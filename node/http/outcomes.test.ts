@@ -15,6 +15,7 @@ import {
   WriteResponse,
 } from './schemas.ts';
 import { HttpServer } from './server.ts';
+import { EVERYTHING, saltedHash } from './tokens.ts';
 
 const KEY = '/api/lattice/state/k';
 const BATCH = '/api/lattice/state';
@@ -120,6 +121,19 @@ describe('an Idempotency-Key', () => {
       headers: { 'idempotency-replayed': 'true' },
     });
     expect(lattice.demands).toHaveLength(2);
+  });
+
+  it('belongs to one token, and a busier token does not push it out', async () => {
+    const busy = `aethel_00000001_${'s'.repeat(43)}`;
+    const apiTokens = new Map([['00000001', { salt: '', hash: saltedHash('', busy), rights: EVERYTHING }]]);
+    const { send } = await start({ apiToken: 'quiet', apiTokens, replays: { keysMax: 3 } });
+    const replayed = async (token: string, key: string): Promise<unknown> => {
+      const headers = { Authorization: `Bearer ${token}`, 'Idempotency-Key': key };
+      return (await send('PUT', KEY, put(1, headers))).headers['idempotency-replayed'];
+    };
+    await replayed('quiet', '1');
+    for (const key of ['1', '2', '3', '4', '5']) expect(await replayed(busy, key)).toBeUndefined();
+    expect(await replayed('quiet', '1')).toBe('true');
   });
 
   it('is forgotten by age, by count and by bytes, the oldest first', async () => {
@@ -239,7 +253,8 @@ describe('a condition', () => {
     );
     expect((await send('PUT', KEY, put(1))).text).not.toContain('condition');
     const document = JSON.stringify(await json(send('GET', '/openapi.json'), 200));
-    expect(document.includes('two nodes can accept `*` for one key')).toBe(true);
+    expect(document.includes('A condition is local, and is no lock')).toBe(true);
+    expect(document.includes('other nodes may show a part of it')).toBe(true);
   });
 
   it('with a weak tag never holds, and the problem says why', async () => {

@@ -92,6 +92,14 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'The node is busy: too many connections, writes, listings or streams. Wait for `Retry-After`, or use another node.',
     'O nó está ocupado: conexões, escritas, listagens ou fluxos demais. Aguarde `Retry-After`, ou use outro nó.',
   ],
+  'cut-off': [
+    'The node reaches no other member, so its data may be old. Use another node, or leave out `Aethel-Require`.',
+    'O nó não alcança outro membro, então os dados podem estar velhos. Use outro nó, ou omita `Aethel-Require`.',
+  ],
+  'behind-session': [
+    'A write in `Aethel-Session` has not reached this node. Retry, or check the node that took the write.',
+    'Uma escrita de `Aethel-Session` não chegou a este nó. Tente de novo, ou verifique o nó que a aceitou.',
+  ],
   'too-few-members': [
     'Too few members can be reached. Nothing was written. Check the other nodes, or use a smaller `w`.',
     'Há poucos membros ao alcance. Nada foi escrito. Verifique os outros nós, ou use um `w` menor.',

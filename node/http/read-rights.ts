@@ -8,6 +8,7 @@ import { covers, type Rights } from './tokens.ts';
 
 const STATE = '/api/lattice/state';
 const KEYS = `${STATE}/`;
+const ENTRY = '/api/lattice/entry';
 const WATCH = '/api/lattice/watch';
 /** These paths reveal no keys. */
 const ABOUT_THE_NODE: ReadonlySet<string> = new Set([
@@ -27,6 +28,7 @@ export function mayRead({ read, operate }: Rights, request: IncomingMessage, pat
     const prefix = parametersOf(request).get('prefix');
     return prefix !== undefined && covers(read, prefix);
   }
+  if (path === ENTRY) return covers(read, parametersOf(request).get('key') ?? '');
   return path.startsWith(KEYS) && covers(read, decodeURIComponent(path.slice(KEYS.length)));
 }
 

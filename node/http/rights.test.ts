@@ -10,6 +10,8 @@ import { saltedHash, type Rights } from './tokens.ts';
 
 const SECRET = 's'.repeat(43);
 const STATE = '/api/lattice/state';
+const ENTRY = '/api/lattice/entry';
+const DELETE_PREFIX = '/api/lattice/delete-prefix';
 const value = { value: 1 };
 const ignore = (): void => undefined;
 const servers: HttpServer[] = [];
@@ -27,6 +29,12 @@ describe.each([[false], [true]])('with extensions: %s', (hasExtensions) => {
   it.each<[string, Rights, string, string, unknown, number]>([
     ['writes its keys', LIMITED, 'PUT', `${STATE}/own%2Fa`, value, 201],
     ['writes no other key', LIMITED, 'PUT', `${STATE}/shared%2Fa`, value, 403],
+    ['posts its keys', LIMITED, 'POST', ENTRY, { key: 'own/a', value: 1 }, 201],
+    ['posts no other key', LIMITED, 'POST', ENTRY, { key: 'shared/a', delete: true }, 403],
+    ['queries its keys', LIMITED, 'GET', `${ENTRY}?key=own/none`, undefined, 404],
+    ['queries no other key', LIMITED, 'GET', `${ENTRY}?key=other/a`, undefined, 403],
+    ['deletes its prefix', LIMITED, 'POST', DELETE_PREFIX, { prefix: 'own/' }, 200],
+    ['deletes no wider prefix', LIMITED, 'POST', DELETE_PREFIX, { prefix: 'own' }, 403],
     ['gets no signatures', LIMITED, 'PUT', `${STATE}/own%2Fa?signatures=1`, value, 403],
     [
       'gets signatures if it may read all keys',

@@ -138,6 +138,8 @@ export class HttpServer {
   /** Complete requests before the broken one are answered first, so that an applied write never gets a 400. */
   #refuseBroken(error: NodeJS.ErrnoException, socket: Duplex): void {
     const answer = this.#lastAnswers.get(socket);
+    // The upload was refused, and its client has stopped sending.
+    if (answer?.headersSent === true && !answer.req.complete) return void socket.end(() => socket.destroy());
     const isUnderWay = answer !== undefined && answer.req.complete && !answer.writableFinished;
     if (isUnderWay && socket.writable) answer.once('finish', () => refuseBrokenRequest(error, socket));
     else refuseBrokenRequest(error, socket);

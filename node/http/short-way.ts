@@ -28,6 +28,7 @@ export interface ShortWayModules {
 
 const STATE = '/api/lattice/state';
 const KEYS = `${STATE}/`;
+const ENTRY = '/api/lattice/entry';
 const STATUS = '/api/lattice/p2p/status';
 
 export function shortWay({ routes, guard, logger, isExtensions }: ShortWayModules): ShortWay {
@@ -57,6 +58,7 @@ function handlerOf(routes: HotRoutes, method: string, path: string, key: string)
   switch (method) {
     case 'GET':
       if (isKey) return routes.get;
+      if (path === ENTRY) return routes.getEntry;
       if (path === '/ready') return routes.ready;
       return path === '/health' ? routes.health : path === STATUS ? routes.status : null;
     case 'PUT':
@@ -64,6 +66,7 @@ function handlerOf(routes: HotRoutes, method: string, path: string, key: string)
     case 'DELETE':
       return isKey ? routes.remove : null;
     case 'POST':
+      if (path === ENTRY) return routes.postEntry;
       return path === STATE ? routes.batch : null;
     default:
       return null;

@@ -3,6 +3,7 @@
  * single keys.
  */
 import type { Request, Response, Router } from 'express';
+import { whenConsistent } from './consistency.ts';
 import { etag, ifNoneMatch, includes } from './etags.ts';
 import type { KeyRoutes } from './key-routes.ts';
 import { assertNoListing, sendPage } from './listing.ts';
@@ -26,7 +27,7 @@ export function stateRoutes(router: Router, context: RouteContext, hot: KeyRoute
     .get(async (request, response) => {
       const query = parseQuery(request, StateQuery);
       if (query.entries === '1') {
-        await sendPage(api, pages, response, query);
+        await whenConsistent(api, response, () => sendPage(api, pages, response, query));
         return;
       }
       assertNoListing(query);
@@ -41,6 +42,13 @@ export function stateRoutes(router: Router, context: RouteContext, hot: KeyRoute
     .put(mounted(hot.put))
     .delete(mounted(hot.remove))
     .all(onlyMethods('GET, HEAD, PUT, DELETE'));
+
+  router
+    .route('/api/lattice/entry')
+    .get(mounted(hot.getEntry))
+    .post(mounted(hot.postEntry))
+    .all(onlyMethods('GET, HEAD, POST'));
+  router.route('/api/lattice/delete-prefix').post(mounted(hot.removePrefix)).all(onlyMethods('POST'));
 
   /**
    * Sends the signed root. With `waitMs`, the answer is held while the root equals one of the client's tags (without

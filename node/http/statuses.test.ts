@@ -31,6 +31,8 @@ const put = { value: 1 };
 const certificates = { certificates: ['AAAA'] };
 const restore = { merkle_root: ROOT, peer_id: '12D3KooWFakeNode', timestamp: 1, delete_others: false };
 const gap = { gap: '0'.repeat(32), reason: 'new disk' };
+const entry = { key: 'k', value: 1 };
+const prefix = { prefix: 'k' };
 const batch = { entries: [{ key: 'a', value: 1 }] };
 
 /** A token that allows nothing. */
@@ -116,6 +118,27 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     ...withBody(WRITES, put),
   },
   'delete /api/lattice/state/{key}': { 200: { given: present }, 404: {}, 412: MISMATCH, ...WRITES },
+  'get /api/lattice/entry': Object.fromEntries(
+    Object.entries({
+      200: { given: present },
+      304: { given: present, more: { headers: { 'If-None-Match': '*' } } },
+      404: {},
+      412: MISMATCH,
+      ...DOORS,
+      ...READS,
+    }).map(([status, way]) => [status, { ...way, query: '?key=k' }]),
+  ),
+  'post /api/lattice/entry': {
+    404: { more: { body: { key: 'none', delete: true } } },
+    413: { more: { body: BIG } },
+    415: { more: { body: entry, headers: { 'Content-Type': 'text/plain' } } },
+    ...withBody({ 200: { given: present }, 201: {}, 412: MISMATCH, ...WRITES }, entry),
+  },
+  'post /api/lattice/delete-prefix': {
+    413: { more: { body: BIG } },
+    415: { more: { body: prefix, headers: { 'Content-Type': 'text/plain' } } },
+    ...withBody({ 200: { given: present }, ...WRITES }, prefix),
+  },
   'post /api/lattice/sync/switch': {
     200: { query: '?mode=auto' },
     401: { query: '?mode=auto', options: { apiToken: 'secret' } },

@@ -4,6 +4,7 @@
  */
 import type { NextFunction, Request, Response, Router } from 'express';
 import type { Watch, Watched } from '../ports.ts';
+import { checkContact } from './consistency.ts';
 import { EventStreams, PATIENCE_BEATS } from './event-streams.ts';
 import { parseQuery } from './query.ts';
 import { onlyMethods } from './route-context.ts';
@@ -16,6 +17,8 @@ const PIECE_BYTES = 16_384;
 const PIECES_PER_TURN = 16;
 /** A turn ends earlier after this many ms. Under batch writes, one chunk of a snapshot takes about as long. */
 const TURN_MS_MAX = 8;
+/** How often a stream says that the node is cut off. The failure detector needs about as long. */
+const CONTACT_MS = 1_000;
 
 export function watchRoutes(router: Router, context: RouteContext): void {
   const { api, limits } = context;
@@ -28,6 +31,7 @@ export function watchRoutes(router: Router, context: RouteContext): void {
     .route('/api/lattice/watch')
     .get(async (request, response, next) => {
       const { prefix = '', from = null } = parseQuery(request, WatchQuery);
+      checkContact(api, response);
       await api.caughtUp('all');
       if (response.destroyed) return;
       streams.admit(request, response);
@@ -66,6 +70,9 @@ export function watchRoutes(router: Router, context: RouteContext): void {
     });
     const mayWrite = streams.begin(request, response, beat, () => watch.close());
     if (!mayWrite) return;
+    let wasCutOff = api.isCutOff();
+    const contact = setInterval(tellContact, CONTACT_MS);
+    response.once('close', () => clearInterval(contact));
     // Runs before the headers are flushed, so that a failure can still be answered with a problem.
     send();
     // Without a cursor, a reader that began with `now` would begin with `now` again after a break, and miss changes.
@@ -89,6 +96,13 @@ export function watchRoutes(router: Router, context: RouteContext): void {
     function taken(error: Error | null | undefined): void {
       beatsUnread = 0;
       if (!error) soon(send);
+    }
+
+    function tellContact(): void {
+      if (response.writableEnded || response.destroyed || response.writableNeedDrain) return;
+      const isCutOff = api.isCutOff();
+      if (isCutOff || wasCutOff) response.write(`event: ${isCutOff ? 'cut-off' : 'contact'}\ndata: {}\n\n`);
+      wasCutOff = isCutOff;
     }
 
     /** The heartbeat carries the cursor, so that a reader whose keys rarely change can still resume. */

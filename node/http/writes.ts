@@ -5,6 +5,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { WriteAnswer } from '../ports.ts';
 import type { AckDemand, Precondition, WriteEntry } from '../protocol/border.ts';
+import { sessionHeader } from './consistency.ts';
 import { weakTagsNote } from './etags.ts';
 import { HttpProblem } from '../errors.ts';
 import { stoppingProblem } from './problems.ts';
@@ -57,16 +58,20 @@ export function acksText({ acks, acknowledgements }: Written): string {
   return `"acks":${acks},"acknowledgements":${JSON.stringify(shown)}`;
 }
 
-/** @throws HttpProblem when the node is stopping, or for a bad deadline. Pass the resolved value to `writtenOf` */
-export function write(
+/** Rejects with HttpProblem when nothing was written, or when fewer members acknowledged it than the client asked. */
+export async function write(
   { api, closing }: Pick<RouteContext, 'api' | 'closing'>,
   request: IncomingMessage,
   entries: readonly WriteEntry[],
   precondition: Precondition | null,
   acks: AckDemand | null,
-): Promise<WriteAnswer> {
+): Promise<Written> {
   if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
-  return api.write(entries, precondition, acks, deadlineOf(request));
+  const outcome = await api.write(entries, precondition, acks, deadlineOf(request));
+  if (outcome.ok) return outcome;
+  // An earlier try of the same client may have deleted the key, so that delete belongs to its session too.
+  const isInEffect = outcome.reason === 'acks' || (outcome.reason === 'not-found' && entries.length === 1);
+  throw problemOf(request, outcome).withHeaders(sessionHeader(api, request, isInEffect ? entries : []));
 }
 
 function deadlineOf({ headers }: IncomingMessage): number | undefined {
@@ -74,12 +79,6 @@ function deadlineOf({ headers }: IncomingMessage): number | undefined {
   if (deadline === undefined) return undefined;
   if (/^[0-9]{1,15}$/.test(String(deadline))) return Number(deadline);
   throw new HttpProblem('bad-request', 'Aethel-Deadline: must be milliseconds since the Unix epoch.');
-}
-
-/** @throws HttpProblem when nothing was written, or when fewer members acknowledged it than the client asked for */
-export function writtenOf(request: IncomingMessage, outcome: WriteAnswer): Written {
-  if (outcome.ok) return outcome;
-  throw problemOf(request, outcome);
 }
 
 /**
@@ -158,7 +157,7 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
     case 'not-found': {
       const { key, index, winner } = outcome;
       const what = `Nothing to delete: the key ${JSON.stringify(key.slice(0, 80))} has no value here.`;
-      const isBatch = request.method === 'POST';
+      const isBatch = request.method === 'POST' && request.url?.includes('/lattice/state') === true;
       return new HttpProblem('not-found', isBatch ? `${what} Nothing of the batch was written.` : what, {
         extra: { key, ...(isBatch ? { index } : {}), current: standingView(winner) },
       });

@@ -431,6 +431,9 @@ export function meteredApi(
     backup: (...given) => api.backup(...given),
     conditions: (...given) => api.conditions(...given),
     subscribe: (...given) => api.subscribe(...given),
+    spansOf: (writes) => api.spansOf(writes),
+    hasSpan: (span) => api.hasSpan(span),
+    isCutOff: () => api.isCutOff(),
     sign: (...given) => api.sign(...given),
   };
 }

@@ -454,6 +454,10 @@ export class Core implements ReadView {
     return Array.from(this.#contact.report(), (one) => ({ ...one, ...this.#reconciler.toldBy(one.id) }));
   }
 
+  hasWrites(author: NodeId, from: number, to: number): boolean {
+    return this.#reconciler.hasWrites(author, from, to);
+  }
+
   members(): MembersReport {
     return this.#roster.report();
   }

@@ -24,6 +24,8 @@ export interface ReadView {
   zoneOf(id: NodeId): string | null;
   /** The operator revoked this node, or admitted others only. All members ignore it. */
   isOutsider(id: NodeId): boolean;
+  /** Whether the state has the author's writes with these sequences, or what has replaced them. */
+  hasWrites(author: NodeId, from: number, to: number): boolean;
   /** In order of first acquaintance. */
   peers(): readonly PeerReport[];
   /** What the records take, in memory and in the store. `isShort`: members have records for which there was no room. */

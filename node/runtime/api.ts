@@ -27,6 +27,7 @@ import type {
   NodeStatus,
   PeerStatus,
   ReadEntry,
+  Span,
   StateSummary,
   WriteAnswer,
 } from '../ports.ts';
@@ -147,6 +148,30 @@ export class Api implements LatticeApi {
     const isKnown = this.#knows('absence') || this.#modules.core.state.hasValue(key);
     if (!isKnown) return this.caughtUp('absence').then(() => this.read(key, options));
     return this.#reads.read(key, options?.isForProof);
+  }
+
+  spansOf(writes: Parameters<LatticeApi['spansOf']>[0]): readonly Span[] {
+    const { state } = this.#modules.core;
+    const spans = new Map<string, Span>();
+    for (const dot of writes.flatMap((one) => one.dot ?? state.live(one.key).map((record) => record.dot))) {
+      const { author, sequence } = dot;
+      const run = state.vector.startOfRange(dot);
+      const { from = sequence, to = sequence } = spans.get(author + run) ?? {};
+      spans.set(author + run, { author, run, from: Math.min(from, sequence), to: Math.max(to, sequence) });
+    }
+    return [...spans.values()];
+  }
+
+  hasSpan({ author, from, to }: Span): boolean {
+    const { core, driver, identity } = this.#modules;
+    // While the store fails, reads show what the disk has. That may lack records of others.
+    if (driver.failure !== null && author !== identity.id) return false;
+    return core.hasWrites(author, from, to);
+  }
+
+  isCutOff(): boolean {
+    const { core, surroundings } = this.#modules;
+    return core.mode().mode === 'NONE' && (core.members().counted > 1 || surroundings.expectsOthers());
   }
 
   async proof(key: string): Promise<ProofDocument> {

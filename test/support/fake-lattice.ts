@@ -91,7 +91,8 @@ export class FakeLattice implements LatticeApi {
         this.values.delete(key);
         this.#deleted.set(key, { version, author: PEER_ID, timestamp: 1, value });
       } else this.values.set(key, { key, value, version, author: PEER_ID, timestamp: 1, siblings: [] });
-      return { key, version, created, replaced: standings.length > 1 ? standings : [] };
+      const dot = { author: PEER_ID, sequence: this.#sequence };
+      return { key, version, dot, created, replaced: standings.length > 1 ? standings : [] };
     });
     for (const wake of this.#wakers) wake();
     return { ok: true, written, root: this.root(), acks: 1 };
@@ -100,6 +101,18 @@ export class FakeLattice implements LatticeApi {
   async read(key: string): Promise<ReadEntry | null> {
     this.#assertWhole();
     return this.values.get(key) ?? null;
+  }
+
+  spansOf(): ReturnType<LatticeApi['spansOf']> {
+    return [{ author: PEER_ID, run: 1, from: this.#sequence, to: this.#sequence }];
+  }
+
+  hasSpan({ to }: { readonly to: number }): boolean {
+    return to <= this.#sequence;
+  }
+
+  isCutOff(): boolean {
+    return false;
   }
 
   /** Has the shape of a proof, but proves nothing. */

@@ -45,7 +45,7 @@ export const Key = z
   .refine((key) => key.isWellFormed(), 'is not well-formed text (lone surrogate)')
   .refine((key) => utf8.encode(key).length <= KEY_BYTES_MAX, `is longer than ${KEY_BYTES_MAX} bytes of UTF-8`)
   .describe(
-    `1–${KEY_BYTES_MAX} bytes of UTF-8. In a path, percent-encode the key, with slashes as \`%2F\`. ` +
+    `1–${KEY_BYTES_MAX} bytes of UTF-8. In a URL, percent-encode the key, with slashes as \`%2F\`. ` +
       'You cannot write the keys `.` and `..`, because HTTP clients remove them from URLs, nor keys that begin with ' +
       '`\\0aethel/`, which belong to the cluster.',
   );

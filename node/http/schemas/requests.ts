@@ -41,19 +41,25 @@ const valueFields = {
 export const PutRequest = z.strictObject(valueFields);
 export type PutRequest = z.infer<typeof PutRequest>;
 
-const BatchEntry = z.union([
+export const EntryRequest = z.union([
   z.strictObject({ key: Key, ...valueFields }),
   z.strictObject({ key: Key, delete: z.literal(true) }),
 ]);
+export type EntryRequest = z.infer<typeof EntryRequest>;
 
 export const BatchRequest = z.strictObject({
   entries: z
-    .array(BatchEntry)
+    .array(EntryRequest)
     .min(1)
     .max(BATCH_ENTRIES_MAX)
     .describe('Writes and deletes. Either all of them are accepted or none.'),
 });
 export type BatchRequest = z.infer<typeof BatchRequest>;
+
+export const DeletePrefixRequest = z.strictObject({
+  prefix: Key.describe('Keys that begin with this text are deleted. It may not be empty.'),
+  after: Key.nullish().describe('`next_after` of the previous answer.'),
+});
 
 /** The number of members that a node's store can remember. */
 const CERTIFICATES_MAX = 4096;
@@ -135,6 +141,8 @@ export const EntryQuery = z.strictObject({
     .describe('`1` adds a proof that the key has this value, or none, together with the signed root.')
     .optional(),
 });
+
+export const KeyQuery = EntryQuery.extend({ key: Key });
 
 /** Either the root (`wait`), or a page of entries (`entries=1` and what follows it). */
 export const StateQuery = z.strictObject({

@@ -201,6 +201,14 @@ export const BatchResponse = z.object({
 });
 export type BatchResponse = z.infer<typeof BatchResponse>;
 
+export const DeletePrefixResponse = BatchResponse.extend({
+  entries: BatchResponse.shape.entries.describe('One result for each deleted key.'),
+  next_after: z
+    .string()
+    .nullable()
+    .describe('Send this as `after` to delete the next keys. Null: none are left.'),
+});
+
 /** RFC 9457; `application/problem+json`. */
 export const Problem = z.looseObject({
   success: z.literal(false),

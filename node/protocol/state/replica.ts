@@ -139,7 +139,8 @@ export class Replica {
    * @param precondition applies to the only entry
    * @throws CodecError when a key or value exceeds the limits; nothing is changed
    */
-  write(entries: readonly WriteEntry[], precondition: Precondition | null, wallMs: number): WriteResult {
+  write(given: readonly WriteEntry[], precondition: Precondition | null, wallMs: number): WriteResult {
+    const entries = given.filter(({ key, skipsAbsent }) => skipsAbsent !== true || this.hasValue(key));
     if (entries.length === 0) return { ok: true, records: [], written: [] };
     if (precondition !== null && entries.length > 1) throw new RangeError('a precondition is on one entry');
     const mismatch = mismatchOf(entries, precondition, this.#liveOf);
@@ -158,7 +159,13 @@ export class Replica {
       const context = this.#author.contextOf(replaced);
       const record = this.#author.write({ key, value, expiresAt, stamp: clock }, context, sequence);
       records.push(record);
-      written.push({ key, version: record.id, created: !hasValue(live), replaced: conflicts.of(live) });
+      written.push({
+        key,
+        version: record.id,
+        dot: record.dot,
+        created: !hasValue(live),
+        replaced: conflicts.of(live),
+      });
     }
     const full = this.quotas.refusal(records, this.#liveOf);
     if (full !== null) return { ok: false, reason: 'full', ...full };

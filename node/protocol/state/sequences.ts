@@ -3,7 +3,7 @@
  * Every commit clones the vector, and compares it with the clone before. So a long list is split: its copies share the
  * old ranges, and only the recent ones are copied and compared.
  */
-import { cutOut, holds, NONE, type Ranges } from './ranges.ts';
+import { cutOut, firstTouching, holds, NONE, type Ranges } from './ranges.ts';
 
 export type Sequences = Ranges | Split;
 
@@ -44,6 +44,12 @@ export function touchesOld(sequences: Sequences, from: number): boolean {
 export function covers(sequences: Sequences, from: number, to: number): boolean {
   if (Array.isArray(sequences)) return holds(sequences, from, to);
   return holds(touchesOld(sequences, from) ? sequences.old : sequences.recent, from, to);
+}
+
+/** Where the range with this sequence begins; the sequence itself if there is none. */
+export function startOf(sequences: Sequences, sequence: number): number {
+  const ranges = touchesOld(sequences, sequence) ? oldOf(sequences) : recentOf(sequences);
+  return Math.min(ranges[firstTouching(ranges, sequence + 1)] ?? sequence, sequence);
 }
 
 /** Number of ranges. */

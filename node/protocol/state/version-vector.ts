@@ -22,6 +22,7 @@ import {
   differenceOf,
   recentOf,
   sizeOf,
+  startOf,
   touchesOld,
   type Sequences,
 } from './sequences.ts';
@@ -59,6 +60,17 @@ export class VersionVector {
 
   add({ author, sequence }: Dot): void {
     this.#include(author, sequence, sequence);
+  }
+
+  static ofRange(author: NodeId, from: number, to: number): VersionVector {
+    const vector = new VersionVector();
+    if (from <= to) vector.#include(author, from, to);
+    return vector;
+  }
+
+  /** The first sequence after the last hole before this dot. */
+  startOfRange({ author, sequence }: Dot): number {
+    return startOf(this.#of(author), sequence);
   }
 
   /** Adds all dots of the other vector. */

@@ -2,7 +2,7 @@
  * What a write asks for, what the writer is told, and what a store keeps: types that the state shares with the border.
  */
 import type { NodeId } from '../ids.ts';
-import type { DraftRecord, SignedRecord } from './record.ts';
+import type { Dot, DraftRecord, SignedRecord } from './record.ts';
 
 export interface WriteEntry {
   readonly key: string;
@@ -12,6 +12,8 @@ export interface WriteEntry {
   readonly expiresAt?: number | undefined;
   /** the core turns this into `expiresAt`, see `Expiries.dated` */
   readonly ttlMs?: number;
+  /** the entry is left out if the key has no value */
+  readonly skipsAbsent?: true;
 }
 
 /** HTTP's conditional requests (RFC 9110 section 13) on one key: `*` or a list of versions. */
@@ -35,6 +37,7 @@ export interface Written {
   readonly key: string;
   /** id of the new record, tombstones included */
   readonly version: string;
+  readonly dot: Dot;
   /** the key had no value before */
   readonly created: boolean;
   /** if the key was in conflict: its previous live records, greatest first; else empty */

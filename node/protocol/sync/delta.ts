@@ -63,6 +63,11 @@ export class Settled {
     this.pulled = this.#seen.clone();
   }
 
+  /** Whether the peer has certainly sent us the live records of these dots. */
+  hasPulled(dots: VersionVector): boolean {
+    return dots.isWithin(this.pulled) && dots.intersection(this.#assumed).size === 0;
+  }
+
   /** Keeps in `pulled` only what is certain. @returns whether anything was assumed */
   forgetAssumed(): boolean {
     if (this.#assumed.size === 0) return false;

@@ -143,6 +143,15 @@ export class Reconciler {
     };
   }
 
+  /** See `ReadView.hasWrites`. Only the author may say that a record was replaced before it was sent. */
+  hasWrites(author: NodeId, from: number, to: number): boolean {
+    const { replica, refusals } = this.#modules;
+    const unseen = VersionVector.ofRange(author, from, to).without(replica.vector);
+    if (unseen.size === 0) return true;
+    // Refused records count as pulled.
+    return refusals.dots.size === 0 && this.#counterparts.get(author)?.settled.hasPulled(unseen) === true;
+  }
+
   /** The slot up to which this member has everything stored here. */
   stableSlotOf(id: NodeId): number {
     return this.#counterparts.get(id)?.stability.slot ?? 0;
