@@ -1,8 +1,13 @@
 /** The client and real nodes, one of which is killed. */
+import { once } from 'node:events';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { Readable } from 'node:stream';
+import { hasOpenssl, throwAwayCa } from '../test/support/throw-away-ca.ts';
 import { volume } from '../test/support/volume.ts';
 import { environment, freePort, NodeProcess, until } from '../test/support/node-process.ts';
 import { talk } from '../test/support/talk.ts';
-import { LatticeClient, LatticeError, type Change } from './index.ts';
+import { LatticeClient, LatticeError, type Change, type Json } from './index.ts';
 
 const BUDGET_MS = 60_000;
 const TOKEN = '8c1f0b7e5d2a49638fb4c6e07a915d3c';
@@ -74,6 +79,91 @@ describe('the client', () => {
     BUDGET_MS,
   );
 
+  it('returns every value as it was written, or refuses to write it', async () => {
+    const values = [
+      -0,
+      2 ** 70,
+      5e-324,
+      '\ud800',
+      JSON.parse('{"__proto__":[-0]}') as Json,
+      { '\\': 1 },
+      { '\n': 1 },
+    ];
+    for (const value of values) {
+      await lattice.put('exact', value);
+      expect((await lattice.get('exact'))?.value).toEqual(value);
+    }
+    await expect(lattice.put('exact', { total: Number.NaN })).rejects.toThrow('entry.value.total is NaN');
+    await expect(lattice.batch([{ key: 'exact', value: [Infinity] }])).rejects.toThrow('is Infinity');
+    await expect(lattice.put('\ud800', 1)).rejects.toThrow('lone surrogate');
+    await expect(lattice.get('\ud800')).rejects.toThrow('lone surrogate');
+  });
+
+  it(
+    'deletes each key of a prefix once while another call deletes them too',
+    async () => {
+      const client = new LatticeClient({ endpoints: endpoints[0] ?? '', token: TOKEN });
+      for (const part of ['a', 'b', 'c'])
+        await client.batch(Array.from({ length: 700 }, (_, n) => ({ key: `gone/${part}${n}`, value: n })));
+      await client.put('gone', 'stays');
+      const [one, other] = await Promise.all([client.deletePrefix('gone/'), client.deletePrefix('gone/')]);
+      expect(one + other).toBe(2_100);
+      expect(await client.count({ prefix: 'gone' })).toBe(1);
+      expect(await client.deletePrefix('gone/', { w: 2 })).toBe(0);
+      await expect(client.deletePrefix('')).rejects.toMatchObject({ status: 400 });
+    },
+    BUDGET_MS,
+  );
+
+  it(
+    'reads the refusal of a huge upload',
+    async () => {
+      const init = {
+        method: 'PUT',
+        headers: { 'Content-Type': 'application/json', Authorization: `Bearer ${TOKEN}` },
+        body: Buffer.alloc(20_000_000, ' '),
+      };
+      for (let round = 0; round < 20; round += 1) {
+        const response = await fetch(`${endpoints[0]}/api/lattice/state/huge`, init);
+        expect(await response.json()).toMatchObject({ status: 413 });
+      }
+    },
+    BUDGET_MS,
+  );
+
+  (hasOpenssl() ? it : it.skip)(
+    'names a certificate that it does not trust, and knows that nothing was written',
+    async () => {
+      const server = createServer(throwAwayCa(['IP:127.0.0.1']).server).listen(0, '127.0.0.1');
+      await once(server, 'listening');
+      const untrusted = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+      const error = { name: 'LatticeError', message: expect.stringContaining('certificate') };
+      try {
+        const alone = new LatticeClient({ endpoints: untrusted, callMs: 5_000 });
+        await expect(alone.get('tls')).rejects.toMatchObject(error);
+        await expect(alone.put('tls', 1)).rejects.toMatchObject(error);
+        expect((await alone.watch().next()).value).toMatchObject({ type: 'stale', error });
+        const withoutTls = endpoints[0]?.replace('http', 'https') ?? '';
+        const client = new LatticeClient({ endpoints: [untrusted, withoutTls, ...endpoints], token: TOKEN });
+        expect(await client.put('tls', 1, { ifNoneMatch: '*' })).toMatchObject({ key: 'tls' });
+      } finally {
+        server.close();
+      }
+    },
+    BUDGET_MS,
+  );
+
+  it(
+    'ends a watch that never connects, with the cause',
+    async () => {
+      const client = new LatticeClient({ endpoints: `http://127.0.0.1:${await freePort()}`, callMs: 1_000 });
+      await expect(
+        Readable.from(client.watch({ signal: AbortSignal.timeout(10_000) })).toArray(),
+      ).rejects.toThrow('ECONNREFUSED');
+    },
+    BUDGET_MS,
+  );
+
   it('lists and counts ranges of any size', async () => {
     const keys = Array.from({ length: 250 }, (_, n) => `list/${String(n).padStart(3, '0')}`);
     await lattice.batch(keys.map((key) => ({ key, value: key })));
@@ -127,7 +217,7 @@ describe('the client', () => {
         await reader?.cancel();
         await lattice.put('gap/1', 1);
         const text = new TextDecoder().decode(first?.value as Uint8Array);
-        return new Response(text.includes('still here') ? '' : text);
+        return new Response(text.includes('still here') ? '' : text, { headers: response.headers });
       };
       const client = new LatticeClient({ endpoints, token: TOKEN, fetch: breaking });
       const watch = client.watch({ prefix: 'gap/', from: 'now', signal: AbortSignal.timeout(BUDGET_MS / 2) });

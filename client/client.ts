@@ -1,28 +1,38 @@
 /** The calls of the HTTP API, as methods. */
 import { LatticeError, UnknownOutcomeError } from './errors.ts';
-import { Nodes } from './nodes.ts';
+import { PROBLEM } from './failures.ts';
+import { parse, stringify } from './json.ts';
+import { Nodes, type Request } from './nodes.ts';
 import type { ClientOptions, PutOptions, Range, WriteOptions } from './options.ts';
 import { queryOf } from './query.ts';
+import { Session } from './session.ts';
 import type { BatchEntry, Change, Entry, Json, Sibling, Written, WrittenBatch } from './types.ts';
 import { watch } from './watch.ts';
 
 const STATE = '/api/lattice/state';
-const NO_VALUE = 'urn:aethel:problem:not-found';
+/** Keys travel in queries and bodies, because proxies decode and normalise paths. */
+const ENTRY = '/api/lattice/entry';
+const DELETE_PREFIX = '/api/lattice/delete-prefix';
+
+type BatchOptions = Pick<WriteOptions, 'signatures' | 'timeoutMs' | 'w'>;
 
 interface Page {
   readonly entries?: readonly Entry[];
   readonly keys?: readonly string[];
   readonly count: number;
+  readonly stale?: true;
   readonly next_cursor: string | null;
 }
 
 export class LatticeClient {
   readonly #options: ClientOptions;
   readonly #nodes: Nodes;
+  readonly #session: Session;
 
   constructor(options: ClientOptions) {
     this.#options = options;
     this.#nodes = new Nodes(options);
+    this.#session = new Session(options.sessionMs);
   }
 
   /** @returns null when the key has no value */
@@ -30,35 +40,73 @@ export class LatticeClient {
     key: string,
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<(Entry<T> & { readonly siblings: readonly Sibling<T>[] }) | null> {
-    const { body } = await orNull(this.#nodes.call({ method: 'GET', path: pathOf(key), ...options }));
-    return body as (Entry<T> & { readonly siblings: readonly Sibling<T>[] }) | null;
+    try {
+      return await this.#read(ENTRY + queryOf({ key }), this.#session.ofKeys([key]), options.signal);
+    } catch (error) {
+      if (isAbsent(error)) return null;
+      throw error;
+    }
   }
 
-  /** Resolves when the write is durable. */
+  /** Resolves when the write is durable. Rejects with a TypeError if JSON cannot hold the value as it is. */
   async put(key: string, value: Json, options: PutOptions = {}): Promise<Written> {
-    const text = JSON.stringify({ value, ttl_ms: options.ttlMs });
-    const { body } = await this.#write('PUT', pathOf(key), text, options);
-    return body as unknown as Written;
+    const body = entryText({ key, value, ttl_ms: options.ttlMs }, 'entry');
+    return this.#writeKeys([key], { kind: 'put', path: ENTRY, body }, options);
   }
 
-  /** @returns null when there was nothing to delete */
+  /** @returns null when the key was gone already, perhaps through a lost try of this call */
   async delete(key: string, options: WriteOptions = {}): Promise<Written | null> {
-    const { body } = await orNull(this.#write('DELETE', pathOf(key), undefined, options), options);
-    return body as Written | null;
+    const body = entryText({ key, delete: true }, 'entry');
+    try {
+      return await this.#writeKeys([key], { kind: 'delete', path: ENTRY, body }, options);
+    } catch (error) {
+      // After a lost try, nobody knows whether its condition held, or how many members have it.
+      const isPlain = !isConditional(options) && (options.w ?? 1) === 1;
+      if (isAbsent(error instanceof UnknownOutcomeError && isPlain ? error.cause : error)) return null;
+      throw error;
+    }
   }
 
-  /** All entries are written or none. Deleting a key without a value fails with 404. */
-  async batch(
-    entries: readonly BatchEntry[],
-    options: Pick<WriteOptions, 'signatures' | 'timeoutMs' | 'w'> = {},
-  ): Promise<WrittenBatch> {
-    const { body } = await this.#write('POST', STATE, JSON.stringify({ entries }), options);
-    return body as unknown as WrittenBatch;
+  /**
+   * One node writes all entries or none; other nodes may show a part of them for a while. Deleting a key without a
+   * value fails with 404.
+   */
+  async batch(entries: readonly BatchEntry[], options: BatchOptions = {}): Promise<WrittenBatch> {
+    const body = `{"entries":[${entries.map((entry, at) => entryText(entry, `entries[${at}]`)).join()}]}`;
+    const kind = entries.some((entry) => 'delete' in entry) ? 'delete' : 'put';
+    const keys = entries.map(({ key }) => key);
+    return this.#writeKeys(keys, { kind, path: STATE, body }, options);
+  }
+
+  /**
+   * Deletes the keys with a prefix, 1,000 at a time. After an error some may be deleted; call it again.
+   *
+   * @returns how many it deleted, not counting those of tries whose answer was lost
+   */
+  async deletePrefix(prefix: string, options: Omit<BatchOptions, 'signatures'> = {}): Promise<number> {
+    const sentAt = performance.now();
+    const session = this.#session.ofRange({ prefix });
+    let deleted = 0;
+    let after: string | null = null;
+    do {
+      const tokens: string[] = [];
+      const body = JSON.stringify({ prefix, after });
+      const page: WrittenBatch & { readonly next_after: string | null } = await this.#write(
+        { kind: 'delete', path: DELETE_PREFIX, body, session, onSession: (token) => tokens.push(token) },
+        options,
+      );
+      const keys = page.entries.map(({ key }) => key);
+      for (const token of tokens) this.#session.note(keys, token, sentAt);
+      deleted += keys.length;
+      after = page.next_after;
+    } while (after !== null);
+    return deleted;
   }
 
   /** Reads page by page. A key that exists throughout the listing appears exactly once. */
   async *list<T = Json>(range: Range = {}): AsyncGenerator<Entry<T>, void, undefined> {
-    for await (const { entries = [] } of this.#pages(range, {})) yield* entries as readonly Entry<T>[];
+    for await (const { entries = [], stale } of this.#pages(range, {}))
+      for (const entry of entries) yield { ...(entry as Entry<T>), ...(stale && { stale }) };
   }
 
   /** As `list`, without reading values. */
@@ -81,55 +129,67 @@ export class LatticeClient {
   watch<T = Json>(
     options: { readonly prefix?: string; readonly from?: string; readonly signal?: AbortSignal } = {},
   ): AsyncGenerator<Change<T>, void, undefined> {
-    return watch<T>(this.#nodes, options, this.#options.silenceMs);
+    return watch<T>(this.#nodes, options, this.#options);
+  }
+
+  async #read<T>(path: string, session: string, signal?: AbortSignal): Promise<T> {
+    const { text, isCutOff } = await this.#nodes.call({ kind: 'read', path, session, signal });
+    return { ...(parse(text) as T), ...(isCutOff && { stale: true }) };
+  }
+
+  #writeKeys<T>(
+    keys: readonly string[],
+    request: Omit<Request, 'session'>,
+    options: WriteOptions,
+  ): Promise<T> {
+    const sentAt = performance.now();
+    const onSession = (token: string): void => this.#session.note(keys, token, sentAt);
+    return this.#write({ ...request, session: this.#session.ofKeys(keys), onSession }, options);
   }
 
   /** Retries of a write carry the same Idempotency-Key, so a node does not apply it twice. */
-  #write(
-    method: 'PUT' | 'POST' | 'DELETE',
-    path: string,
-    body: string | undefined,
-    { w, timeoutMs, signatures, ifMatch, ifNoneMatch }: WriteOptions,
-  ): ReturnType<Nodes['call']> {
+  async #write<T>(request: Request, options: WriteOptions): Promise<T> {
+    const { w, timeoutMs, signatures, ifMatch, ifNoneMatch } = options;
     const query = queryOf({
       w: w?.toString(),
       timeout_ms: timeoutMs?.toString(),
       signatures: signatures === true ? '1' : undefined,
     });
-    return this.#nodes.call({
-      method,
-      path: path + query,
+    const { text } = await this.#nodes.call({
+      ...request,
+      kind: isConditional(options) ? 'conditional' : request.kind,
+      path: request.path + query,
       headers: {
         'Idempotency-Key': newName(),
         ...(ifMatch !== undefined && { 'If-Match': tagOf(ifMatch) }),
         ...(ifNoneMatch !== undefined && { 'If-None-Match': tagOf(ifNoneMatch) }),
       },
-      ...(body !== undefined && { body }),
       waitMs: timeoutMs ?? 0,
-      isMovable: ifMatch === undefined && ifNoneMatch === undefined,
     });
+    return JSON.parse(text) as T;
   }
 
-  async *#pages(
-    { prefix, start, end, reverse }: Range,
-    more: Readonly<Record<string, string>>,
-  ): AsyncGenerator<Page, void, undefined> {
+  async *#pages(range: Range, more: Readonly<Record<string, string>>): AsyncGenerator<Page, void, undefined> {
+    const { prefix, start, end, reverse } = range;
+    const session = this.#session.ofRange(range);
     let cursor: string | undefined;
     do {
       const asked = { entries: '1', prefix, start, end, reverse: reverse === true ? '1' : undefined, cursor };
-      const { body } = await this.#nodes.call({
-        method: 'GET',
-        path: STATE + queryOf({ ...asked, ...more }),
-      });
-      const page = body as unknown as Page;
+      const page: Page = await this.#read(STATE + queryOf({ ...asked, ...more }), session);
       yield page;
       cursor = page.next_cursor ?? undefined;
     } while (cursor !== undefined);
   }
 }
 
-function pathOf(key: string): string {
-  return `${STATE}/${encodeURIComponent(key)}`;
+/** Beside the value, a field that is undefined is left out. */
+function entryText(entry: object, place: string): string {
+  const fields = Object.entries(entry).filter(([name, field]) => field !== undefined || name === 'value');
+  return stringify(Object.fromEntries(fields), place);
+}
+
+function isConditional({ ifMatch, ifNoneMatch }: WriteOptions): boolean {
+  return ifMatch !== undefined || ifNoneMatch !== undefined;
 }
 
 function tagOf(version: string): string {
@@ -142,17 +202,7 @@ function newName(): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** A key without a value gives a null body. Any other 404 comes from a wrong endpoint or a proxy. */
-async function orNull(
-  call: ReturnType<Nodes['call']>,
-  { w = 1 }: WriteOptions = {},
-): Promise<{ readonly body: unknown }> {
-  try {
-    return await call;
-  } catch (error) {
-    // A lost try may have deleted the key, and nobody knows how many members have that delete.
-    if (error instanceof UnknownOutcomeError && w !== 1) throw error;
-    if (error instanceof LatticeError && error.type === NO_VALUE) return { body: null };
-    throw error;
-  }
+/** Any other 404 comes from a wrong endpoint or a proxy. */
+function isAbsent(error: unknown): boolean {
+  return error instanceof LatticeError && error.type === `${PROBLEM}not-found`;
 }

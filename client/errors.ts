@@ -26,6 +26,7 @@ export class LatticeError extends Error {
 /**
  * The outcome of the write is unknown: the node became unreachable before it answered. A conditional write is not
  * retried at another node, which may not have seen the first attempt. Read the key and decide.
+ * `status` is 0; `cause` is the failure of the last tries.
  */
 export class UnknownOutcomeError extends LatticeError {
   override readonly name = 'UnknownOutcomeError';

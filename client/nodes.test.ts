@@ -3,7 +3,7 @@ import { LatticeClient, LatticeError, UnknownOutcomeError, type ClientOptions } 
 
 type Answering = (init: RequestInit) => Promise<Response>;
 
-const written: Answering = async () => Response.json({ key: 'k', version: 'v', acks: 1 });
+const written: Answering = async () => Response.json({ success: true, key: 'k', version: 'v', acks: 1 });
 const problem =
   (status: number, slug: string, more: object = {}): Answering =>
   async () =>
@@ -38,6 +38,34 @@ it('does not call a delete with w done when only a lost try may have done it', a
   expect(await scripted({ a: lost, b: problem(404, 'not-found') }).client.delete('k')).toBeNull();
 });
 
+it('does not call a conditional delete refused that a lost try may have done', async () => {
+  const answers = [lost, problem(404, 'not-found')];
+  const { client } = scripted({ a: (init) => (answers.shift() ?? lost)(init) });
+  await expect(client.delete('k', { ifMatch: 'v' })).rejects.toThrow(UnknownOutcomeError);
+});
+
+it.each<[string, Answering]>([
+  ['a login page', async () => new Response('<h1>Sign in</h1>')],
+  ['an empty 200', async () => new Response('')],
+  [
+    'a redirect',
+    async (init) => (init.redirect === 'manual' ? Response.redirect('http://b', 301) : written(init)),
+  ],
+])('does not take %s for a write', async (_what, a) => {
+  await expect(scripted({ a }, { callMs: 50 }).client.put('k', 1)).rejects.toThrow('not from a node');
+});
+
+it('writes with a condition at a cut-off node when all others are silent, and stays there', async () => {
+  const cutOff: Answering = async (init) =>
+    new Headers(init.headers).has('Aethel-Require')
+      ? problem(503, 'cut-off', { accepted: false })(init)
+      : Response.json({ success: true }, { headers: { 'Aethel-Cut-Off': 'true' } });
+  const { client, asked } = scripted({ a: cutOff, b: silent, c: silent });
+  await client.put('k', 1, { ifMatch: '*' });
+  await client.put('k', 2, { ifMatch: '*' });
+  expect(asked).toEqual(['a', 'b', 'c', 'a', 'a']);
+});
+
 it('knows that a full node wrote nothing', async () => {
   const full = problem(507, 'storage-full', { accepted: false });
   const alone = await scripted({ a: full }, { callMs: 50 })
@@ -55,16 +83,17 @@ it('corrects its deadlines when its clock is behind that of the node', async () 
     const isLate = Number(new Headers(init.headers).get('Aethel-Deadline')) < now;
     return (isLate ? problem(408, 'too-late', { accepted: false, now }) : written)(init);
   };
-  const { client, asked } = scripted({ a: ahead });
+  const { client, asked } = scripted({ a: ahead, b: written });
   await client.put('k', 1);
   await client.put('k', 2);
-  expect(asked).toHaveLength(3);
+  expect(asked).toEqual(['a', 'a', 'a']);
 });
 
 it('watches at the next node when a proxy answers with a page', async () => {
   const { client } = scripted({
     a: async () => new Response('<h1>Bad gateway</h1>', { status: 502 }),
-    b: async () => new Response('id: 1\nevent: live\ndata: {}\n\n'),
+    b: async () =>
+      new Response('id: 1\nevent: live\ndata: {}\n\n', { headers: { 'Content-Type': 'text/event-stream' } }),
   });
   const watch = client.watch();
   expect((await watch.next()).value).toEqual({ type: 'live', cursor: '1' });
@@ -109,6 +138,7 @@ it('ends a call and a watch with the error of the token function', async () => {
 function scripted(nodes: Readonly<Record<string, Answering>>, options: Partial<ClientOptions> = {}) {
   const asked: string[] = [];
   const client = new LatticeClient({
+    tryMs: 200,
     ...options,
     endpoints: Object.keys(nodes).map((name) => `http://${name}`),
     fetch: (url, init = {}) => {

@@ -10,6 +10,10 @@ export interface ClientOptions {
   readonly callMs?: number;
   /** silence after which a watch connects again, ms; default 45000, which is three heartbeats of a node */
   readonly silenceMs?: number;
+  /** how long calls about a key wait for this client's last write of it, ms since that write; default 600000; 0: off */
+  readonly sessionMs?: number;
+  /** fail if every node that answers is cut off from its cluster; default false: use such a node then */
+  readonly requireContact?: boolean;
   /** instead of the global `fetch`: for proxies or custom certificates */
   readonly fetch?: typeof globalThis.fetch;
 }
@@ -21,7 +25,7 @@ export interface WriteOptions {
   readonly timeoutMs?: number;
   /** adds the members' signed acknowledgements to the answer; default false */
   readonly signatures?: boolean;
-  /** write only if the key has this version; `*`: any value */
+  /** write only if the key has this version at the node that gets the write, so it is no lock; `*`: any value */
   readonly ifMatch?: string;
   /** write only if the key does not have this version; `*`: if it has no value */
   readonly ifNoneMatch?: string;

@@ -1,4 +1,6 @@
 /** The answers of nodes, with the field names of the HTTP API. Newer nodes may add fields. */
+import type { LatticeError } from './errors.ts';
+
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json };
 
 export interface Entry<T = Json> {
@@ -14,6 +16,8 @@ export interface Entry<T = Json> {
   readonly expires_at?: number;
   /** whether concurrent writes lost against this value */
   readonly conflict: boolean;
+  /** from `get` and `list`: the node reaches no other member, so there may be a newer value */
+  readonly stale?: true;
 }
 
 /** A concurrent write that lost. The next write at a node that has seen it replaces it. */
@@ -63,4 +67,8 @@ export type Change<T = Json> = { readonly cursor: string } & (
   | { readonly type: 'snapshot' }
   /** the snapshot is complete */
   | { readonly type: 'live' }
+  /** changes may not arrive for now; the watch keeps trying */
+  | { readonly type: 'stale'; readonly error: LatticeError }
+  /** ends `stale`; what was missed follows */
+  | { readonly type: 'resumed' }
 );

@@ -43,6 +43,7 @@ it('a newcomer that reaches nobody takes plain writes only, and leaves a good ba
     call(b, 'GET', `${STATE}/k?proof=1`),
     call(b, 'GET', `${STATE}?entries=1`),
     call(b, 'GET', '/api/lattice/watch'),
+    call(b, 'POST', '/api/lattice/delete-prefix', { prefix: 'k' }),
     call(b, 'DELETE', `${STATE}/k`),
     call(b, 'PUT', `${STATE}/k`, { value: 1 }, CREATE_ONLY),
   ]);
