@@ -67,7 +67,7 @@ export async function runGate(options: GateOptions): Promise<Gate> {
     verdict: options.signal.aborted ? 'interrupted' : worstOf(runs.map((one) => one.results.verdict)),
     runs: runs.map((one) => toldByGate(one.results, path.basename(one.directory))),
     environment: await describeEnvironment(options.world === 'containers'),
-    messages: runs.flatMap(({ results: { reasons, messages = [] } }) =>
+    messages: runs.flatMap(({ results: { reasons, messages } }) =>
       messages.filter(({ text }) => reasons.includes(text)),
     ),
   };
