@@ -4,7 +4,7 @@
  */
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 export const KEY_FILE = path.join('.aethel', 'evidence-key.pem');
@@ -46,6 +46,9 @@ export function fingerprintOf(publicKey: KeyObject): string {
 function make(file: string): void {
   const { privateKey } = generateKeyPairSync('ed25519');
   mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
+  // Only the key is ignored: its directory may be the user's project, with an ignore file of its own.
+  const pattern = path.basename(file).replaceAll(/[\\*?[ ]/g, '\\$&');
+  appendFileSync(path.join(path.dirname(file), '.gitignore'), `\n/${pattern}\n`);
   writeFileSync(file, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600, flag: 'wx' });
 }
 
