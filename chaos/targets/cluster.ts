@@ -9,6 +9,8 @@ import { NetworkRules } from '../worlds/containers/network-rules.ts';
 import { Guardian } from '../worlds/guardian.ts';
 import { diskOf, flushDisk, mountDisk, withDisks } from './disks.ts';
 import { BadFileError } from '../kernel/files.ts';
+import { MountCopier } from './mount-copier.ts';
+import { withCopiedMounts } from './mounts.ts';
 import { TargetNode } from './node.ts';
 import { ask, isOk } from './probe.ts';
 import type { Probe } from './probe.ts';
@@ -72,9 +74,12 @@ export class TargetCluster {
     const name = `aethel-lab-${runId}`;
     const project = await readProject(this.target.compose, name, { env: await this.#environment(), signal });
     this.#options.onProject(project);
-    const input = JSON.stringify(
-      copyOf(hasDisks ? withDisks(project, this.target) : project, this.target, labelsOf(runId)),
-    );
+    const copier = new MountCopier(this.#engine, {
+      ...this.#options,
+      limitMib: this.target['copy-limit-mib'],
+    });
+    const isolated = await withCopiedMounts(copyOf(project, this.target, labelsOf(runId)), copier);
+    const input = JSON.stringify(hasDisks ? withDisks(isolated, this.target) : isolated);
     this.#guardian = Guardian.over('containers', runId);
     progress('building and starting the project');
     // Without -p, COMPOSE_PROJECT_NAME would win over the file's name, and compose would replace the user's project.

@@ -28,7 +28,12 @@ export function withDisks(project: Project, target: Pick<Target, 'services'>): P
     const mount = volumes.find((one) => one.target === disk);
     if (mount === undefined) return { ...service, volumes: [...volumes, { type: 'volume', target: disk }] };
     const { driver = 'local', driver_opts: options } = project.volumes[mount.source ?? ''] ?? {};
-    if (mount.type !== 'volume' || driver !== 'local' || options !== undefined)
+    if (
+      mount.type !== 'volume' ||
+      driver !== 'local' ||
+      options !== undefined ||
+      mount.volume?.subpath !== undefined
+    )
       throw new FaultUnsupportedError(`${disk} of ${name} is not a plain volume of the project`);
     return service;
   });

@@ -47,7 +47,7 @@ const SYSTEM = [
 /** Below them, but ordinary files: removable drives, and prepared secrets. */
 const ORDINARY = /^\/run\/(media|secrets)\//;
 /** Every container has these anyway. */
-const COMMON_DEVICES = /^\/dev\/(null|zero|u?random)$/;
+export const COMMON_DEVICES = /^\/dev\/(null|zero|u?random)$/;
 
 /** @param service as `docker compose config` prints it. @returns its settings that give power */
 export function powersOf(service: object): readonly string[] {

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { diskOf, withDisks } from './disks.ts';
 import { Experiment } from './experiment.ts';
 import { parseText } from '../kernel/files.ts';
+import { withCopiedMounts } from './mounts.ts';
 import { copyOf, Project } from './project.ts';
 import { draftsOf } from './scaffold.ts';
 import { TargetFile } from './target.ts';
@@ -14,7 +15,6 @@ const TARGET = {
   name: 'shop',
   file: 't.yml',
   services: { web: { replicas: 2, ports: { http: 80 } } },
-  'writable-mounts': false,
 };
 const LABELS = { 'aethel.lab': 'run' };
 
@@ -75,7 +75,6 @@ describe('the copy of a project', () => {
       {},
     ],
     ['sees processes outside', { db: { pid: 'host' } }, {}],
-    ['can write to /srv/data', { db: { volumes: [{ type: 'bind', source: '/srv/data' }] } }, {}],
     [
       'can reach into this machine through',
       { db: { volumes: [{ type: 'bind', source: '/run/docker.sock', read_only: true }] } },
@@ -91,7 +90,7 @@ describe('the copy of a project', () => {
   });
 
   const copying = (db: object, more = {}) => {
-    return () => copyOf(projectOf({ db }, more), { ...TARGET, 'writable-mounts': true }, LABELS);
+    return () => copyOf(projectOf({ db }, more), TARGET, LABELS);
   };
   const bind = (source: string): object => ({ volumes: [{ type: 'bind', source, read_only: true }] });
 
@@ -170,6 +169,29 @@ describe('the copy of a project', () => {
       volumes: { v: { driver_opts: { type: 'tmpfs', device: 'tmpfs' } } },
     };
     expect(copying(db, more)).not.toThrow();
+  });
+});
+
+describe('the host mounts of the copy', () => {
+  const copier = { group: '0', copy: async () => '.' };
+  const binding = (...mounts: object[]): Project =>
+    projectOf({ web: { volumes: mounts.map((mount) => ({ type: 'bind', ...mount })) } });
+
+  it('stay if nothing can change them', async () => {
+    const project = binding({ source: os.tmpdir(), read_only: true }, { source: '/dev/null' });
+    expect(await withCopiedMounts(project, copier)).toEqual(project);
+  });
+
+  it('share a volume only if one contains the other', async () => {
+    const project = binding({ source: '/srv/db/$$a' }, { source: '/srv/db/' }, { source: '/srv/db2' });
+    expect((await withCopiedMounts(project, copier)).services['web']).toEqual({
+      group_add: ['0'],
+      volumes: [
+        { type: 'volume', source: 'copy-mount-0', volume: { nocopy: true, subpath: '$$a' } },
+        { type: 'volume', source: 'copy-mount-0', volume: { nocopy: true } },
+        { type: 'volume', source: 'copy-mount-1', volume: { nocopy: true } },
+      ],
+    });
   });
 });
 

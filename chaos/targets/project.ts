@@ -5,6 +5,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { BadFileError } from '../kernel/files.ts';
@@ -39,6 +40,7 @@ const ComposeService = z.looseObject({
   healthcheck: z.looseObject({}).optional(),
   expose: z.array(z.union([z.string(), z.number()])).optional(),
   ports: z.array(z.looseObject({ target: z.number(), protocol: z.string().optional() })).optional(),
+  group_add: z.array(z.union([z.string(), z.number()])).optional(),
   volumes_from: z.array(z.string()).optional(),
   volumes: z
     .array(
@@ -47,6 +49,7 @@ const ComposeService = z.looseObject({
         source: z.string().optional(),
         target: z.string().optional(),
         read_only: z.boolean().optional(),
+        volume: z.looseObject({ subpath: z.string().optional(), nocopy: z.boolean().optional() }).optional(),
       }),
     )
     .optional(),
@@ -108,9 +111,12 @@ const EAGER = { interval: '2s', retries: 300 };
 const OWN_BRIDGE =
   /^com\.docker\.network\.(driver\.mtu|bridge\.(enable_icc|enable_ip_masquerade|host_binding_ipv4))$/;
 
-type Copied = Pick<Target, 'name' | 'file' | 'services' | 'writable-mounts'>;
+type Copied = Pick<Target, 'name' | 'file' | 'services'>;
 
-/** @throws BadFileError listing all reasons to refuse the project */
+/**
+ * The result still has the host's mounts: pass it through `withCopiedMounts` before starting it.
+ * @throws BadFileError listing all reasons to refuse the project
+ */
 export function copyOf(project: Project, target: Copied, labels: Readonly<Record<string, string>>): Project {
   const refusals = [...refusalsOf(project, target)];
   if (refusals.length > 0) throw new BadFileError(refusals.map((why) => `${target.file}: ${why}`).join('\n'));
@@ -173,11 +179,8 @@ function* refusalsOf(project: Project, target: Copied): Generator<string> {
     if (/^(host|container:)/.test(service.ipc ?? '')) yield `${name} shares memory outside the project`;
     for (const power of powersOf(service)) yield `${name} has power over this machine: ${power}`;
     for (const from of lent) if (from.startsWith('container:')) yield `${name} uses the volumes of ${from}`;
-    for (const { type, source = '', read_only: isReadOnly } of mounts) {
+    for (const { type, source = '' } of mounts)
       if (type === 'npipe' || (type === 'bind' && leadsIntoMachine(source))) yield reaches(name, source);
-      else if (type === 'bind' && isReadOnly !== true && !target['writable-mounts'])
-        yield `${name} can write to ${source}; mount it with :ro, or allow it with writable-mounts: true`;
-    }
   }
   // Compose mounts these files.
   for (const [kind, all] of Object.entries({ secret: secrets, config: configs }))
@@ -193,17 +196,27 @@ function* refusalsOf(project: Project, target: Copied): Generator<string> {
         if (!OWN_BRIDGE.test(option))
           yield `the network ${name} configures this machine's network: ${option}`;
   }
-  for (const [name, { external = false, driver = 'local', driver_opts: options }] of Object.entries(
-    volumes,
-  )) {
+  for (const [name, volume] of Object.entries(volumes)) {
+    const { external = false, driver = 'local', driver_opts: options } = volume;
+    const remedy = 'mount a plain volume or a directory instead, in a second compose file';
     const { device = 'tmpfs', type = 'tmpfs' } = options ?? {};
     const isElsewhere = driver !== 'local' || device !== 'tmpfs' || type !== 'tmpfs';
-    if (external !== false) yield `the volume ${name} is external`;
+    if (external !== false) yield `the volume ${name} is external; ${remedy}`;
     else if (typeof device === 'string' && leadsIntoMachine(device))
       yield reaches(`the volume ${name}`, device);
-    else if (isElsewhere && !target['writable-mounts'])
-      yield `the volume ${name} stores its data outside the project`;
+    else if (isElsewhere && boundPathOf(volume) === null)
+      yield `the volume ${name} stores its data outside the project, where the lab cannot copy it; ${remedy}`;
   }
+}
+
+/** @returns the host's directory, if the volume's options make it a bind mount */
+export function boundPathOf({
+  driver = 'local',
+  driver_opts: options,
+}: Project['volumes'][string]): string | null {
+  const { device, o: flags } = options ?? {};
+  const isBind = driver === 'local' && typeof flags === 'string' && /(^|,)r?bind(,|$)/.test(flags);
+  return isBind && typeof device === 'string' && path.isAbsolute(device) ? device : null;
 }
 
 export function mapValues<A, B>(

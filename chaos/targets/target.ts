@@ -55,7 +55,7 @@ const Fields = z.strictObject({
   name: Name,
   compose: z.array(File).min(1).max(10),
   env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
-  'writable-mounts': z.boolean().default(false).describe('services may write to directories of this machine'),
+  'copy-limit-mib': z.int().min(1).default(2_048).describe('how much the lab may copy from host mounts'),
   variables: VariableValues.default({}),
   services: z.record(z.string().regex(/^[a-zA-Z0-9][\w.-]{0,62}$/), Service),
   clients: z.strictObject({
