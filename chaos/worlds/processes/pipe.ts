@@ -85,8 +85,11 @@ export class Pipe {
   }
 
   reset(): void {
-    this.#near.resetAndDestroy();
-    this.#far?.resetAndDestroy();
+    for (const socket of [this.#near, this.#far]) {
+      // Node cannot reset a socket that is sending its FIN. It would leak the handle, and spin for ever at exit.
+      if (socket?.writableEnded === socket?.writableFinished) socket?.resetAndDestroy();
+      else socket?.destroy();
+    }
     this.#end();
   }
 
