@@ -4,7 +4,6 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { jest } from '@jest/globals';
 import { isInstalled, startBalancer } from '../test/support/balancer.ts';
 import { useClosables } from '../test/support/closables.ts';
 import { startLinkedNodes, type LinkedNodes } from '../test/support/linked-nodes.ts';
@@ -28,7 +27,7 @@ const KEYS = [
   'ä😀',
 ];
 const ALL = { w: 3, timeoutMs: 30_000 };
-jest.setTimeout(BUDGET_MS);
+import.meta.jest.setTimeout(BUDGET_MS);
 
 const closables = useClosables();
 let nodes: LinkedNodes;

@@ -1,11 +1,10 @@
 /** The client, while the first of three real nodes reaches no other. */
-import { jest } from '@jest/globals';
 import { startLinkedNodes, type LinkedNodes } from '../test/support/linked-nodes.ts';
 import { until } from '../test/support/node-process.ts';
 import { LatticeClient, type Change, type ClientOptions } from './index.ts';
 
 const BUDGET_MS = 30_000;
-jest.setTimeout(3 * BUDGET_MS);
+import.meta.jest.setTimeout(3 * BUDGET_MS);
 
 describe.each(['true', 'false'])('with P2P: %s', (hasP2p) => {
   let nodes: LinkedNodes;
