@@ -20,6 +20,8 @@ export interface Counterpart {
   equalSlot: number;
   /** the same, as equal roots, version vectors or full comparisons have shown */
   readonly stability: Stability;
+  /** its last write that we had when the roots were equal; so we lack nothing that it wrote before */
+  equalSequence: number;
   /** what its version vector says, and what was settled by it */
   readonly settled: Settled;
   /** whether gossip keeps both up to date */
@@ -54,6 +56,7 @@ export function newCounterpart(id: NodeId, step: Step, knobs: SyncKnobs): Counte
     root: null,
     isHealing: null,
     equalSlot: 0,
+    equalSequence: 0,
     stability: new Stability(),
     settled: new Settled(),
     flow: new Flow(),

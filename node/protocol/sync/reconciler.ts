@@ -146,10 +146,12 @@ export class Reconciler {
   /** See `ReadView.hasWrites`. Only the author may say that a record was replaced before it was sent. */
   hasWrites(author: NodeId, from: number, to: number): boolean {
     const { replica, refusals } = this.#modules;
-    const unseen = VersionVector.ofRange(author, from, to).without(replica.vector);
+    const peer = this.#counterparts.get(author);
+    const first = Math.max(from, (peer?.equalSequence ?? 0) + 1);
+    const unseen = VersionVector.ofRange(author, first, to).without(replica.vector);
     if (unseen.size === 0) return true;
     // Refused records count as pulled.
-    return refusals.dots.size === 0 && this.#counterparts.get(author)?.settled.hasPulled(unseen) === true;
+    return refusals.dots.size === 0 && peer?.settled.hasPulled(unseen) === true;
   }
 
   /** The slot up to which this member has everything stored here. */
@@ -191,6 +193,7 @@ export class Reconciler {
     this.#endShortage();
     if (peer.equalSlot < replica.lastSlot) peer.settled.hearEqual(replica.vector, root);
     peer.equalSlot = replica.lastSlot;
+    peer.equalSequence = replica.vector.last(id);
     peer.stability.hearEqual(replica.lastSlot);
     peer.isUrgent = false;
     peer.unlikeSince = null;
