@@ -2,7 +2,7 @@
  * P8: a root means something. The checker recomputes each node's final root from the entries that the node lists, with
  * the protocol's own trie. A root that does not match is wrong even if all nodes report the same one.
  *
- * The trie also holds tombstones, which no listing shows. This works because no workload of the lab deletes anything.
+ * The trie also holds tombstones, which no listing shows. So the final reads wait until they are purged.
  */
 import type { HistoryLine } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';

@@ -18,6 +18,8 @@ import type { Stage } from './stage.ts';
 const STEADY_LIMIT_MS = 60_000;
 const CARRY_LIMIT_MS = 30_000;
 const EQUAL_LIMIT_MS = 30_000;
+/** Tombstones are purged 10 to 20 s after all members have them. */
+const PURGE_LIMIT_MS = 60_000;
 /** for writes that are still under way when a scenario ends early */
 const SETTLE_LIMIT_MS = 15_000;
 /** acknowledged writes per node that show that clients write steadily */
@@ -144,9 +146,22 @@ export async function untilEqual(stage: Play, fresh: readonly Fact[]): Promise<n
 export async function readFinals(stage: Play): Promise<void> {
   const { facts, members } = stage;
   stage.progress('final reads');
+  await untilPurged(stage);
   await untilEqual(stage, facts.facts);
   await facts.stop();
   for (const member of members) await readAll(stage, member);
+}
+
+/** A restarted node deletes its notice of the stop. Until the tombstone is purged, no listing matches the root. */
+async function untilPurged(stage: Play): Promise<void> {
+  const arePurged = async (): Promise<true | null> => {
+    const have = await Promise.all(
+      stage.members.map(({ client }) => client.hasTombstones().catch(() => true)),
+    );
+    return have.includes(true) ? null : true;
+  };
+  if ((await poll(arePurged, { everyMs: 500, budgetMs: PURGE_LIMIT_MS, signal: stage.signal })) === null)
+    throw new LimitExceededError(say('wait.purged'), PURGE_LIMIT_MS, seen(stage));
 }
 
 async function readAll({ history }: Stage, { node, client }: Member): Promise<void> {

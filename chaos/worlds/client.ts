@@ -56,6 +56,8 @@ export interface NodeClient {
   pages(after: string | null): AsyncIterable<EntriesResponse>;
   /** The entries that the cluster keeps for itself, page by page. @throws NodeUnreachableError */
   reservedPages(): AsyncIterable<EntriesResponse>;
+  /** Whether its root covers deletes that are not purged yet. @throws NodeUnreachableError */
+  hasTombstones(): Promise<boolean>;
   /** null returns to automatic. @throws NodeUnreachableError */
   force(mode: 'P2P' | 'HTTP' | null): Promise<void>;
   close(): void;
@@ -175,6 +177,11 @@ export class LatticeClient implements NodeClient {
 
   async *reservedPages(): AsyncGenerator<EntriesResponse, void, undefined> {
     yield* this.#pagesFrom(await this.#listed('&reserved=1'), '&reserved=1');
+  }
+
+  async hasTombstones(): Promise<boolean> {
+    const { data } = await this.#get('/metrics');
+    return typeof data === 'string' && /^aethel_state_tombstones(\{.*\})? [1-9]/m.test(data);
   }
 
   /** Every entry, and the root that the last page named. @throws NodeUnreachableError */

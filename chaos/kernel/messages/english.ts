@@ -165,6 +165,7 @@ export const ENGLISH = {
   'wait.writes-everywhere': 'every write on every node',
   'wait.write': 'an acknowledged write on {node}',
   'wait.fresh': 'the new writes on every node',
+  'wait.purged': 'the purge of all tombstones',
   'wait.equal-roots': 'equal roots',
   'wait.restart': '{node} to restart',
   'seen.last': 'last seen: {nodes}',

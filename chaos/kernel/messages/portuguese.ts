@@ -158,6 +158,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'wait.writes-everywhere': 'todas as escritas em todos os nós',
   'wait.write': 'uma escrita confirmada em {node}',
   'wait.fresh': 'as escritas novas em todos os nós',
+  'wait.purged': 'a remoção das marcas de exclusão',
   'wait.equal-roots': 'raízes iguais',
   'wait.restart': 'reinício de {node}',
   'seen.last': 'última observação: {nodes}',

@@ -110,6 +110,11 @@ export class SimulatedClient implements NodeClient {
     return this.#pages(after, false);
   }
 
+  /** Simulated nodes stop without notice, so they have none to delete. */
+  async hasTombstones(): Promise<boolean> {
+    return false;
+  }
+
   reservedPages(): AsyncGenerator<EntriesResponse, void, undefined> {
     return this.#pages(null, true);
   }
