@@ -101,7 +101,7 @@ describe.each(volume(DAMAGES.slice(0, 1), DAMAGES))('a store: %s', (_what, damag
     await stop(node);
     const alone = environment(Number(new URL(url).port), { AETHEL_STATE_DIR: env['AETHEL_STATE_DIR'] ?? '' });
     node.start(alone);
-    await until(async () => ((await talk(`${url}/ready`)).status === 200 ? true : null), nodes);
+    await until(async () => ((await talk(keyUrl(url, 'key-1'))).status === 200 ? true : null), nodes);
     await expectAllKeys(url);
   }, 120_000);
 });

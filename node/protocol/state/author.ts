@@ -19,7 +19,7 @@ export class Author {
     this.#knowsOwnPast = knowsOwnPast;
   }
 
-  /** The context of a write that replaces all that this node knows of its key. @param known includes all live records */
+  /** The context of a write that replaces all that this node knows of its key. @param known with all live ones */
   contextOf(known: readonly Replaced[]): readonly DotRange[] {
     const context = contextOf(known, (author, from, to) => this.#seen.hasAll(author, from, to));
     const { confirmed, unconfirmed } = OWN_RANGES_MAX;

@@ -73,16 +73,11 @@ function ownHeadersOf(response: Response): Readonly<Record<string, string>> {
 }
 
 /** What members learn with every state: the number of records behind the root, and the time. */
-function stateHeaders({
-  clock,
-  records,
-  isHealing,
-  isCatchingUp,
-}: AnswerModules): Readonly<Record<string, string>> {
+function stateHeaders(modules: AnswerModules): Readonly<Record<string, string>> {
+  const { clock, records, isHealing, isCatchingUp } = modules;
+  const suffix = (isHealing?.() ? HEALING_SUFFIX : '') + (isCatchingUp?.() ? CATCHING_UP_SUFFIX : '');
   return {
-    ...(records !== undefined && {
-      [RECORDS_HEADER]: `${records()}${isHealing?.() ? HEALING_SUFFIX : ''}${isCatchingUp?.() ? CATCHING_UP_SUFFIX : ''}`,
-    }),
+    ...(records !== undefined && { [RECORDS_HEADER]: `${records()}${suffix}` }),
     [WALL_HEADER]: String(Math.round(clock.wallMs())),
   };
 }
