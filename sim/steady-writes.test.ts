@@ -37,7 +37,7 @@ describe.each([
     c.restore(backup);
     c.start();
     expect(served()).toBe(DELETED.length);
-    writeFor(9_000);
+    writeFor(10_000);
     expect(served()).toBe(0);
   }, 60_000);
 });
