@@ -22,11 +22,11 @@ const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
  *
  * @returns the size of the backup in bytes
  */
-export async function printBackup({ node, write }: Call): Promise<number> {
+export async function printBackup({ node, write, warn }: Call): Promise<number> {
   const response = await node().open(BACKUP);
   let bytes = 0;
   try {
-    for await (const piece of checked(response)) {
+    for await (const piece of checked(response, warn)) {
       bytes += piece.length;
       await write(piece);
     }
@@ -52,7 +52,7 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
     const held = Array.from(await draft.held(), ([author, sequence]) => `${author}:${sequence}`).join();
     try {
       const response = await node().open(held === '' ? BACKUP : `${BACKUP}?held=${held}`);
-      await pipeline(checked(response), draft.next());
+      await pipeline(checked(response, warn), draft.next());
       const flaw = await draft.finish(held !== '');
       if (flaw === null) return statSync(file).size;
       if (held === '') throw new DamagedBackupError(flaw);
@@ -77,7 +77,12 @@ function isReplaceable(file: string): boolean {
 }
 
 /** Checks the form and the checksum. @throws when the backup is cut off */
-async function* checked(response: IncomingMessage): AsyncGenerator<Buffer, void, undefined> {
+async function* checked(
+  response: IncomingMessage,
+  warn: Call['warn'],
+): AsyncGenerator<Buffer, void, undefined> {
+  if ('aethel-incomplete' in response.headers)
+    warn('this node is full, so its backup lacks records that other members have; back those up too');
   const reader = new BackupReader();
   for await (const chunk of response) {
     for (const part of reader.push(chunk as Buffer)) void part;

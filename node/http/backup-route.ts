@@ -65,6 +65,8 @@ export function backupRoutes(
   async function send(response: Response, held: Held): Promise<void> {
     const pieces = api.backup(held);
     response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
+    if (api.conditions().some(({ name }) => name === 'missing_records'))
+      response.set('Aethel-Incomplete', 'full');
     if (response.req.method === 'HEAD') {
       response.end();
       return;

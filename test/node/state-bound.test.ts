@@ -86,6 +86,10 @@ it('a member with less room stops taking, says so, and takes the rest once there
   expect(String(ready.body['warnings'])).toMatch(/records take \d+ % of AETHEL_STATE_BYTES_MAX/);
   const { body } = await talk(`${small.url}/api/lattice/p2p/status`);
   expect(body['state_bytes']).toBeLessThanOrEqual(BOUND);
+  const command = new NodeProcess();
+  nodes.push(command);
+  command.start(small.env, ['backup', 'file']);
+  await command.says('its backup lacks records', BUDGET_MS);
   // a member that refused does not count as one that has it
   const demand = await talk(`${keyUrl(large.url, 'both')}?w=2&timeout_ms=500`, 'PUT', { value: VALUE });
   expect(demand.status).toBe(504);
