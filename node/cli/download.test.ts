@@ -72,7 +72,8 @@ function withChangedValue(): Buffer {
 
 /** A command whose node answers with these bytes, in two pieces. */
 function callOf(bytes: Buffer, printed: Uint8Array[] = []): Call {
-  const open = async (): Promise<Readable> => Readable.from([bytes.subarray(0, 100), bytes.subarray(100)]);
+  const open = async (): Promise<Readable> =>
+    Object.assign(Readable.from([bytes.subarray(0, 100), bytes.subarray(100)]), { headers: {} });
   return {
     node: () => ({ open }),
     write: async (piece: Uint8Array) => void printed.push(piece),

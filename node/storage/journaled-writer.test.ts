@@ -166,15 +166,19 @@ describe('a store with a journal', () => {
     await db.close();
   });
 
-  it('works without a journal where there can be none', async () => {
+  it('works without a journal where there can be none, and says why', async () => {
     await (await LmdbStorage.open(dir)).close();
     await mkdir(join(dir, 'journal'));
-    const storage = await openStore(dir, 'thread');
+    const storage = await openStore(dir, 'journaling caller');
+    storage.wake();
+    const threadFailure = await poll(async () => storage.threadFailure, { everyMs: 10, budgetMs: 40_000 });
     for (let n = 1; n <= 5; n += 1) await storage.commit(batch(n));
     await storage.close();
+    expect(threadFailure).toContain('EISDIR');
+    expect(storage.journalFailure).toContain('EISDIR');
     await rm(join(dir, 'journal'), { recursive: true });
     expect((await found()).slots).toEqual([1, 2, 3, 4, 5]);
-  });
+  }, 60_000);
 
   it('creates the journal for the owner alone, at its full size', async () => {
     const storage = await openStore(dir, 'thread');

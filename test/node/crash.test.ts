@@ -11,11 +11,11 @@ const entries = ['first', 'poison', 'last'].map((key) => ({ key, value: 1 }));
 it.each<[string, (url: string, node: NodeProcess) => unknown]>([
   [
     'in the middle of a batch',
-    (url) => expect(talk(`${url}/api/lattice/state`, 'POST', { entries })).rejects.toThrow(),
+    (url) => expect(talk(`${url}/api/lattice/state`, 'POST', { entries })).rejects.toThrow('fetch failed'),
   ],
   [
     'in a step whose caller catches errors',
-    (url) => expect(talk(`${url}/api/lattice/sync/switch?mode=http`, 'POST')).rejects.toThrow(),
+    (url) => expect(talk(`${url}/api/lattice/sync/switch?mode=http`, 'POST')).rejects.toThrow('fetch failed'),
   ],
   ['outside the core', (_url, node) => node.kill('SIGUSR2')],
 ])(

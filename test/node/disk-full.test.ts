@@ -7,7 +7,7 @@ import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, rmSync, write
 import { join } from 'node:path';
 import { EXIT } from '../../node/errors.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../support/node-process.ts';
-import { keyUrl, talk } from '../support/talk.ts';
+import { keyUrl, metricOf, talk } from '../support/talk.ts';
 
 const BUDGET_MS = 20_000;
 const DISK = '12m';
@@ -89,8 +89,15 @@ describe('a node whose disk is full', () => {
     const peerUrl = `http://127.0.0.1:${peerPort}`;
     peer.start(environment(peerPort, { AETHEL_LATTICE_NODES: url }));
     const settled = [...acknowledged].filter(([key]) => !refused.has(key));
-    await until(async () => ((await entries(peerUrl)).size >= settled.length ? true : null), nodes);
-    const given = await entries(peerUrl);
+    // It cannot catch up, so it lists nothing. It serves the keys that it has.
+    await until(async () => (await metricOf(peerUrl, 'aethel_state_keys')) >= settled.length || null, nodes);
+    const given = new Map<string, unknown>();
+    await Promise.all(
+      [...new Set([...acknowledged.keys(), ...refused.keys()])].map(async (key) => {
+        const { status, body } = await talk(keyUrl(peerUrl, key), 'GET', undefined, {}, 20_000);
+        if (status === 200) given.set(key, body['value']);
+      }),
+    );
     for (const [key, value] of settled) expect([key, given.get(key)]).toEqual([key, value]);
     // A write that came when the disk was known to be full was refused before it touched anything: there the old value
     // is given.
