@@ -24,9 +24,9 @@ jobs:
           cache: npm
       - run: npm ci
       # A version from before the last change of the stack file may refuse one of its settings.
-      - name: the version of a week ago, or that of the stack file if it is newer
+      - name: the version of a week ago, or the first with this stack file and store format
         run: |
-          stack=$(git rev-list -1 HEAD -- compose/stack.yml)
+          stack=$(git rev-list -1 HEAD -- compose/stack.yml node/storage/store-format.ts)
           old=$(git rev-list -1 --before='1 week ago' "$stack..HEAD")
           git archive "${old:-$stack}" | docker build --tag aethel/node:old -
       - name: nothing acknowledged is lost
