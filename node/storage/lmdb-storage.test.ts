@@ -339,10 +339,11 @@ describe('LmdbStorage', () => {
   it.each(WRITERS)(
     'fails the batches that found no room, and stays readable, written by %s',
     async (writtenBy) => {
-      // a limit on the size of files stands in for a full disk
+      // A limit on the size of files stands in for a full disk. The thread starts only if the journal fits.
+      const blocks = writtenBy === 'thread' ? 5_000 : 1_000;
       const child = spawn(
         'sh',
-        ['-c', 'ulimit -f 1000; exec "$0" "$@"', process.execPath, WRITER, dir, writtenBy, '3000'],
+        ['-c', `ulimit -f ${blocks}; exec "$0" "$@"`, process.execPath, WRITER, dir, writtenBy, '3000'],
         {
           stdio: ['ignore', 'pipe', 'ignore'],
         },
