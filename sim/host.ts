@@ -442,7 +442,7 @@ export class Host implements ExchangeMachine, HttpMachine {
       wallMs: this.wallMs(),
       isWatching: false,
       isResting: false,
-      isCatchingUp: this.#core.initialSync !== 'done',
+      ...this.#core.syncFlags,
       vector: null,
     };
     return this.liar?.beacon(truth, null) ?? truth;

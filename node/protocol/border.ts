@@ -55,6 +55,8 @@ export interface Beacon {
   readonly isHealing?: boolean;
   /** the sender has not caught up since its start. Default false */
   readonly isCatchingUp?: boolean;
+  /** while it catches up: it knows of a node that it does not hear. Default false */
+  readonly isWaiting?: boolean;
   /** it gets gossip from others, so we need not forward any to it. Default false */
   readonly isLazy?: boolean;
   /** the sender's version vector; null if the lung does not carry it, the roots are equal, or it is too long */

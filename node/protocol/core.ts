@@ -417,6 +417,11 @@ export class Core implements ReadView {
     return this.#initialSync.state;
   }
 
+  /** What a beacon says about the catch-up. */
+  get syncFlags(): Rooms['initialSync']['told'] {
+    return this.#initialSync.told;
+  }
+
   get isHealing(): boolean {
     return this.#reconciler.isHealing;
   }

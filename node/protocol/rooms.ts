@@ -102,7 +102,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
       isOutsider: (id) => roster.isOutsider(id),
       isSuspected: (id) => suspicions.isSuspected(id),
       isFed: () => gossip.isFed,
-      tell: (id) => ({ ...reconciler.tell(id), isCatchingUp: initialSync.state !== 'done' }),
+      tell: (id) => ({ ...reconciler.tell(id), ...initialSync.told }),
       followers: followersIn(() => ({ contact, exchanges, questions, reconciler, gossip, clock })),
     },
     policy,
@@ -175,7 +175,7 @@ export function makeRooms(modules: CoreModules, options: CoreOptions): Rooms {
     policy,
   );
   const counterparts = (): Reconciler['counterparts'] => reconciler.counterparts;
-  const initialSync = new InitialSync({ step, replica, members, isHeard, counterparts });
+  const initialSync = new InitialSync({ step, replica, members, refusals, isHeard, counterparts });
   const acknowledge = acknowledgerOf(self, modules.sign);
   const gossip: Gossip = new Gossip(
     {

@@ -59,17 +59,8 @@ export function beaconIn(answer: Believed, site: Site, asked?: Digest): Beacon |
 }
 
 /** HTTP answers do not contain the neighbours of the member, whether it rests, or its version vector. */
-function beaconOf(root: Digest, records: number, { wallMs, isHealing, isCatchingUp }: Believed): Beacon {
-  return {
-    root,
-    records,
-    wallMs,
-    isWatching: false,
-    isResting: false,
-    isHealing,
-    isCatchingUp,
-    vector: null,
-  };
+function beaconOf(root: Digest, records: number, { wallMs, flags }: Believed): Beacon {
+  return { root, records, wallMs, isWatching: false, isResting: false, ...flags, vector: null };
 }
 
 /** The P2P addresses in an answer of the identity route, which the member at this URL gave. */

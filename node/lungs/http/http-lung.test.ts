@@ -316,6 +316,7 @@ describe('HttpLung', () => {
           isResting: false,
           isHealing: false,
           isCatchingUp: false,
+          isWaiting: false,
           vector: null,
         },
       });

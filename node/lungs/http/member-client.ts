@@ -12,14 +12,14 @@ import type { NodeId } from '../../protocol/ids.ts';
 import { afterPatience, type Strain } from '../pace.ts';
 import { HOLDER_HEADER, TWINS_HEADER, type Holders } from './holders.ts';
 import {
-  CATCHING_UP_SUFFIX,
-  HEALING_SUFFIX,
+  flagsIn,
   numberIn,
   PORT_HEADER,
   RECORDS_HEADER,
   SYNC_PATH,
   WALL_HEADER,
   type MemberKeys,
+  type StateFlags,
 } from './member.ts';
 import { newCredentials, type Credentials } from './seal/introduction.ts';
 import { sealedBytesMax, type Message } from './seal/message.ts';
@@ -75,8 +75,7 @@ export type Answer =
       readonly member: NodeId;
       readonly status: number;
       readonly records: number | null;
-      readonly isHealing: boolean;
-      readonly isCatchingUp: boolean;
+      readonly flags: StateFlags;
       readonly wallMs: number | null;
       readonly body: Uint8Array;
       /** the sender has our own identity but is another process */
@@ -240,8 +239,7 @@ export class MemberClient {
       member,
       status,
       records: numberIn(records.replace(/;.*/, '')),
-      isHealing: records.includes(HEALING_SUFFIX),
-      isCatchingUp: records.includes(CATCHING_UP_SUFFIX),
+      flags: flagsIn(records),
       wallMs: numberIn(header(WALL_HEADER)),
       body,
       isTwin: holders?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER)) ?? false,

@@ -9,10 +9,13 @@ export const STATUS_PATH = '/api/lattice/p2p/status';
 
 /** number of records behind the root of an answer, see Beacon */
 export const RECORDS_HEADER = 'aethel-records';
-/** appended to that number when the member's store lost records */
-export const HEALING_SUFFIX = ';healing';
-/** appended while the member has not caught up since its start */
-export const CATCHING_UP_SUFFIX = ';catching-up';
+/** What a member appends to that number: see `Beacon`. */
+const SUFFIXES = [
+  ['isHealing', ';healing'],
+  ['isCatchingUp', ';catching-up'],
+  ['isWaiting', ';waiting'],
+] as const;
+export type StateFlags = Readonly<Partial<Record<(typeof SUFFIXES)[number][0], boolean>>>;
 /** wall clock of the sender, ms, unsmoothed: receivers compare clocks and must notice when this one is set */
 export const WALL_HEADER = 'aethel-wall';
 
@@ -55,4 +58,12 @@ export function isSync({ method, url }: IncomingMessage): boolean {
 /** @returns null for a header that is not a whole number */
 export function numberIn(header: string): number | null {
   return /^[0-9]{1,15}$/.test(header) ? Number(header) : null;
+}
+
+export function suffixOf(flags: StateFlags = {}): string {
+  return SUFFIXES.map(([flag, suffix]) => (flags[flag] ? suffix : '')).join('');
+}
+
+export function flagsIn(header: string): StateFlags {
+  return Object.fromEntries(SUFFIXES.map(([flag, suffix]) => [flag, header.includes(suffix)]));
 }

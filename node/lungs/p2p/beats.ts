@@ -28,13 +28,14 @@ export const BEAT_PROTOCOL = '/aethel/beat/3.1.0';
  *        66  u48  sender's wall clock, ms since the epoch; 0: not sent
  *        72  u8   flags: 1 the sender watches the receiver, 2 it rests, 4 its store lost records, 8 lazy,
  *                 16 the vector adds to the earlier ones, 32 more of it follows (vector-parts.ts),
- *                 64 the sender is catching up
+ *                 64 the sender is catching up, 128 and waits for a silent node
  *        73       sender's version vector, as in the messages of anti-entropy; empty: not sent
  */
 const BEAT_BYTES = 73;
 const ADDITION = 16;
 const MORE = 32;
 const CATCHING_UP = 64;
+const WAITING = 128;
 export const BEAT_BYTES_MAX = 4_096;
 const VECTOR_BYTES_MAX = BEAT_BYTES_MAX - BEAT_BYTES;
 const NO_BYTES = new Uint8Array(0);
@@ -247,7 +248,9 @@ export function encodeBeat(beat: Beat): Uint8Array {
   bytes.writeUIntBE(beat.beacon.wallMs ?? 0, 66, 6);
   const { isWatching, isResting, isHealing = false, isLazy = false } = beat.beacon;
   const flags = Number(isWatching) + 2 * Number(isResting) + 4 * Number(isHealing) + 8 * Number(isLazy);
-  const catchingUp = beat.beacon.isCatchingUp ? CATCHING_UP : 0;
+  const catchingUp = beat.beacon.isCatchingUp
+    ? CATCHING_UP + WAITING * Number(beat.beacon.isWaiting ?? false)
+    : 0;
   bytes.writeUInt8(flags + catchingUp + (part?.isAddition ? ADDITION : 0) + (part?.hasMore ? MORE : 0), 72);
   return bytes;
 }
@@ -261,7 +264,7 @@ export function decodeBeat(body: Uint8Array): Beat {
   const holdMs = bytes.readDoubleBE(20);
   if (!Number.isFinite(sentMs)) throw new FrameError('beat without a time');
   const flags = bytes.readUInt8(72);
-  if (flags >= 2 * CATCHING_UP) throw new FrameError(`beat with the flags ${flags}`);
+  if ((flags & (CATCHING_UP | WAITING)) === WAITING) throw new FrameError(`beat with the flags ${flags}`);
   const dots = body.length === BEAT_BYTES ? null : vectorOf(body.subarray(BEAT_BYTES));
   return {
     sequence: bytes.readUInt32BE(0),
@@ -273,7 +276,7 @@ export function decodeBeat(body: Uint8Array): Beat {
       // 0 is the epoch itself and means: not sent
       wallMs: bytes.readUIntBE(66, 6) || null,
       ...flagsOf(flags % ADDITION),
-      ...(flags >= CATCHING_UP && { isCatchingUp: true }),
+      ...(flags >= CATCHING_UP && { isCatchingUp: true, isWaiting: flags >= WAITING }),
     },
     part: dots && { dots, isAddition: (flags & ADDITION) !== 0, hasMore: (flags & MORE) !== 0 },
   };

@@ -45,7 +45,9 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
   /** gossip or a push has brought fresh records lately */
   readonly isFed: () => boolean;
   /** what a heartbeat says of our state */
-  readonly tell: (id: NodeId) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'isCatchingUp' | 'vector'>;
+  readonly tell: (
+    id: NodeId,
+  ) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'isCatchingUp' | 'isWaiting' | 'vector'>;
   readonly followers: Followers;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Decides when a node has caught up after its start. Until then it cannot say that a key is absent, or that its state
- * is complete. The decision is final, so no member can take a serving node out of service.
+ * is complete. Once a member was heard, the decision is final: nobody can take a serving node out of service.
  *
  * Usually the node fetches all records of one member that has caught up itself. When a whole cluster starts, there is
  * no such member. Then the node needs the records of all that it hears, and waits a while for the others.
@@ -21,6 +21,7 @@ export interface InitialSyncModules {
   readonly step: Step;
   readonly replica: Replica;
   readonly members: { readonly counting: number; readonly size: number; counts(id: NodeId): boolean };
+  readonly refusals: { readonly hasCrowdedOut: boolean };
   readonly isHeard: (id: NodeId) => boolean;
   readonly counterparts: () => Iterable<Counterpart>;
 }
@@ -35,6 +36,9 @@ const QUIET_MS = {
   doubtful: 10_000,
 } as const;
 
+/** Members that have just met differ by a few certificates and writes. More records are a past that we lack. */
+const LEAD_RECORDS_MAX = 64;
+
 /** What a member said, and how far we are with its records. */
 interface Source {
   readonly hasCaughtUp: boolean;
@@ -45,6 +49,8 @@ interface Source {
   /** the fewest values that we have had since we reached the target */
   ownValues: number;
   isFetched: boolean;
+  /** it knows of a node that it does not hear */
+  isWaiting: boolean;
 }
 
 export class InitialSync {
@@ -55,6 +61,8 @@ export class InitialSync {
   /** when a record from before the start last arrived, and when nobody was last heard; ms, monotonic */
   #fetchedAt = -Infinity;
   #aloneAt = 0;
+  #isWaiting = true;
+  #hasHeard = false;
 
   constructor(modules: InitialSyncModules) {
     this.#modules = modules;
@@ -64,17 +72,39 @@ export class InitialSync {
     return this.#state;
   }
 
+  /** What the members are told. A full node that has refused records vouches for nobody's state. */
+  get told(): Pick<Beacon, 'isCatchingUp' | 'isWaiting'> {
+    if (this.#state !== 'done') return { isCatchingUp: true, isWaiting: this.#isWaiting };
+    return { isCatchingUp: this.#modules.refusals.hasCrowdedOut, isWaiting: false };
+  }
+
   start(): void {
     const { step, members } = this.#modules;
     this.#start = { at: step.now, wallMs: step.wallMs, isReturning: members.size > 0 };
     this.update();
   }
 
-  hear(id: NodeId, { records, isCatchingUp = false, isHealing = false }: Beacon): void {
+  hear(id: NodeId, { records, isCatchingUp = false, isHealing = false, isWaiting = false }: Beacon): void {
+    const { step, replica } = this.#modules;
+    // A node without addresses took itself for a new cluster, but replaces a lost member of an old one.
+    if (!this.#hasHeard && records > replica.recordCount() + LEAD_RECORDS_MAX) {
+      this.#state = 'running';
+      this.#aloneAt = step.now;
+    }
+    this.#hasHeard = true;
     if (this.#state === 'done') return;
     const hasCaughtUp = !isCatchingUp && !isHealing;
-    if (this.#sources.get(id)?.hasCaughtUp !== hasCaughtUp)
-      this.#sources.set(id, { hasCaughtUp, records, target: null, ownValues: Infinity, isFetched: false });
+    const source = this.#sources.get(id);
+    if (source?.hasCaughtUp === hasCaughtUp) source.isWaiting = isWaiting;
+    else
+      this.#sources.set(id, {
+        hasCaughtUp,
+        isWaiting,
+        records,
+        target: null,
+        ownValues: Infinity,
+        isFetched: false,
+      });
     this.update();
   }
 
@@ -87,9 +117,10 @@ export class InitialSync {
 
   update(): void {
     if (this.#state === 'done') return;
-    const { counterparts, isHeard, members } = this.#modules;
+    const { step, counterparts, isHeard, members } = this.#modules;
     const heard = [...counterparts()].filter(({ id }) => isHeard(id));
     for (const id of this.#sources.keys()) if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
+    this.#isWaiting = heard.length < Math.max(step.seeds, members.counting);
     this.#state = heard.length === 0 ? this.#withoutMembers() : this.#hasCaughtUp(heard) ? 'done' : 'running';
     if (this.#state === 'done') this.#sources.clear();
   }
@@ -105,12 +136,12 @@ export class InitialSync {
   }
 
   #hasCaughtUp(heard: readonly Counterpart[]): boolean {
-    const { step, members } = this.#modules;
+    const { step } = this.#modules;
     const fetched = heard.filter((peer) => this.#isFetched(peer));
     if (fetched.some(({ id }) => this.#sources.get(id)?.hasCaughtUp)) return true;
     const hasAll = fetched.length === heard.length;
     if (!this.#start.isReturning && this.#missesSource()) return false;
-    if (hasAll && heard.length >= Math.max(step.seeds, members.counting))
+    if (hasAll && !this.#isWaiting && !heard.some(({ id }) => this.#sources.get(id)?.isWaiting))
       return step.now - this.#fetchedAt >= QUIET_MS.complete;
     // Nothing arrives, but only because the sessions fail or are slow.
     if (fetched.length === 0 && heard.every(({ isUnfinished }) => isUnfinished)) return false;

@@ -2,7 +2,7 @@
 import type { Response } from 'express';
 import type { Clock } from '../../../ports.ts';
 import type { Holders } from '../holders.ts';
-import { CATCHING_UP_SUFFIX, HEALING_SUFFIX, RECORDS_HEADER, SYNC_PATH, WALL_HEADER } from '../member.ts';
+import { RECORDS_HEADER, suffixOf, SYNC_PATH, WALL_HEADER, type StateFlags } from '../member.ts';
 import type { Guest } from './guests.ts';
 import { seal } from './message.ts';
 
@@ -10,9 +10,8 @@ export interface AnswerModules {
   readonly clock: Clock;
   /** the number of records behind the root, sent with every state; absent: members use `state_size` */
   readonly records?: () => number;
-  /** whether the store lost records; sent with their number */
-  readonly isHealing?: () => boolean;
-  readonly isCatchingUp?: () => boolean;
+  /** sent with the number of records */
+  readonly flags?: () => StateFlags;
   /** detects other processes with this node's identity; absent: no detection */
   readonly holders?: Holders;
 }
@@ -73,11 +72,9 @@ function ownHeadersOf(response: Response): Readonly<Record<string, string>> {
 }
 
 /** What members learn with every state: the number of records behind the root, and the time. */
-function stateHeaders(modules: AnswerModules): Readonly<Record<string, string>> {
-  const { clock, records, isHealing, isCatchingUp } = modules;
-  const suffix = (isHealing?.() ? HEALING_SUFFIX : '') + (isCatchingUp?.() ? CATCHING_UP_SUFFIX : '');
+function stateHeaders({ clock, records, flags }: AnswerModules): Readonly<Record<string, string>> {
   return {
-    ...(records !== undefined && { [RECORDS_HEADER]: `${records()}${suffix}` }),
+    ...(records !== undefined && { [RECORDS_HEADER]: `${records()}${suffixOf(flags?.())}` }),
     [WALL_HEADER]: String(Math.round(clock.wallMs())),
   };
 }
