@@ -28,12 +28,16 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     args: '<file>',
     asksNode: true,
     onClosedPipe: 'fail',
+    options: [['--incomplete', 'also from a full node that lacks records of other members']],
     help:
       'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
       'file is replaced when the new one is verified. Until then, <file>.part has what was received: the command ' +
       'resumes from it after a broken connection. After an interruption, run the same command again. ' +
       'The command exits with 7 if the file is damaged. It does not verify standard output; run "aethel verify" on it.',
-    examples: ['aethel backup monday.aethel', 'docker compose exec -T node aethel backup - > monday.aethel'],
+    examples: [
+      'aethel backup monday.aethel',
+      'docker compose exec -T node aethel backup - > new.aethel && mv new.aethel monday.aethel',
+    ],
     run: backup,
   },
   {
@@ -71,7 +75,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     help:
       '"-" reads standard input. Every line is checked first. Values keep their expiry times, and replace those ' +
       'that the cluster has. Of a conflict, only the winner is written. After an interruption, run it again.',
-    examples: ['aethel import entries.jsonl'],
+    examples: ['aethel import entries.jsonl', 'docker compose exec -T node aethel import - < entries.jsonl'],
     run: importEntries,
   },
 ];

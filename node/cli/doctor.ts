@@ -108,7 +108,10 @@ export function ofMembers({ peers: all, members, merkle_root, enabled }: StatusR
     members?.active_view?.includes(id) ?? true;
   const peers = all.filter(isActive);
   const absent = (members?.absent ?? []).flatMap((member) =>
-    isActive(member) ? [] : notReached(member.peer_id),
+    peers.some(({ peer_id }) => peer_id === member.peer_id) ||
+    (isActive(member) && member.counts_until === null)
+      ? []
+      : notReached(member.peer_id),
   );
   const unlinked = peers.flatMap(({ peer_id, url, p2p, http }): readonly Finding[] => {
     const who = `${peer_id} (${url ?? 'URL unknown'})`;

@@ -22,13 +22,13 @@ const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
  *
  * @returns the size of the backup in bytes
  */
-export async function printBackup({ node, write, warn }: Call): Promise<number> {
-  const response = await node().open(BACKUP);
+export async function printBackup(call: Call): Promise<number> {
+  const response = await openBackup(call, BACKUP);
   let bytes = 0;
   try {
-    for await (const piece of checked(response, warn)) {
+    for await (const piece of checked(response)) {
       bytes += piece.length;
-      await write(piece);
+      await call.write(piece);
     }
   } catch (error) {
     throw incomplete(error, '');
@@ -41,7 +41,8 @@ export async function printBackup({ node, write, warn }: Call): Promise<number> 
  *
  * @returns the size of the backup in bytes
  */
-export async function saveBackup({ node, warn }: Call, file: string): Promise<number> {
+export async function saveBackup(call: Call, file: string): Promise<number> {
+  const { warn } = call;
   if (!isReplaceable(file))
     throw new CommandError(
       `"${file}" is not a regular file; name one, or "-" for standard output`,
@@ -51,8 +52,8 @@ export async function saveBackup({ node, warn }: Call, file: string): Promise<nu
   for (let tries = 1; ; tries++) {
     const held = Array.from(await draft.held(), ([author, sequence]) => `${author}:${sequence}`).join();
     try {
-      const response = await node().open(held === '' ? BACKUP : `${BACKUP}?held=${held}`);
-      await pipeline(checked(response, warn), draft.next());
+      const response = await openBackup(call, held === '' ? BACKUP : `${BACKUP}?held=${held}`);
+      await pipeline(checked(response), draft.next());
       const flaw = await draft.finish(held !== '');
       if (flaw === null) return statSync(file).size;
       if (held === '') throw new DamagedBackupError(flaw);
@@ -76,13 +77,18 @@ function isReplaceable(file: string): boolean {
   return lstatSync(file, { throwIfNoEntry: false })?.isFile() ?? true;
 }
 
+async function openBackup({ node, has }: Call, path: string): Promise<IncomingMessage> {
+  const response = await node().open(path);
+  if (!('aethel-incomplete' in response.headers) || has('incomplete')) return response;
+  response.destroy();
+  throw new CommandError(
+    'this node is full, so its backup lacks records; use another node, or back up each one with --incomplete',
+    EXIT.refused,
+  );
+}
+
 /** Checks the form and the checksum. @throws when the backup is cut off */
-async function* checked(
-  response: IncomingMessage,
-  warn: Call['warn'],
-): AsyncGenerator<Buffer, void, undefined> {
-  if ('aethel-incomplete' in response.headers)
-    warn('this node is full, so its backup lacks records that other members have; back those up too');
+async function* checked(response: IncomingMessage): AsyncGenerator<Buffer, void, undefined> {
   const reader = new BackupReader();
   for await (const chunk of response) {
     for (const part of reader.push(chunk as Buffer)) void part;

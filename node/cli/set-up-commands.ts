@@ -113,7 +113,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
   },
   memberStep('admit', 'tell a node that these nodes are members'),
   memberStep('revoke', 'tell a node that these nodes are no longer members'),
-  memberStep('forget', 'like revoke, for nodes that cannot come back: drop them from the list entirely'),
+  memberStep('forget', 'drop nodes that are gone from the list; without an operator, they can join again'),
   {
     name: 'member leave',
     summary: 'make a node hand over its data, leave the cluster for good, and exit',

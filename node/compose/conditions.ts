@@ -76,7 +76,9 @@ function reasonsOf({ config, core, driver, healing, leaving, stateWatch }: Check
     {
       name: 'lungs',
       find: () => !isAlone(config) && core.mode().mode === 'NONE' && 'no lung reaches a member',
-      remedy: 'Check AETHEL_LATTICE_NODES, AETHEL_P2P_BOOTSTRAP or AETHEL_DISCOVERY_DNS, and the firewall.',
+      remedy:
+        'Start other members (compose: --scale node=5). ' +
+        'Check AETHEL_LATTICE_NODES, AETHEL_P2P_BOOTSTRAP or AETHEL_DISCOVERY_DNS, and the firewall.',
     },
     {
       name: 'catching_up',

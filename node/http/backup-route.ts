@@ -23,6 +23,7 @@ export function backupRoutes(
   logger: Pick<Logger, 'warn'>,
 ): void {
   let isTaken = false;
+  const isIncomplete = (): boolean => api.conditions().some(({ name }) => name === 'missing_records');
 
   router
     .route('/api/lattice/backup')
@@ -53,6 +54,12 @@ export function backupRoutes(
       const by = assertOperator(request);
       parseQuery(request, NoQuery);
       const body = await readBody(request, RestoreRequest, limits.bodyBytesMax);
+      await api.caughtUp('all');
+      if (isIncomplete())
+        throw new HttpProblem(
+          'unavailable',
+          'This node is full, so it cannot tell which keys differ from the backup.',
+        );
       audit(request, by, 'restore', body);
       logger.warn('an operator is restoring the cluster from a backup', {
         ...body,
@@ -65,8 +72,7 @@ export function backupRoutes(
   async function send(response: Response, held: Held): Promise<void> {
     const pieces = api.backup(held);
     response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
-    if (api.conditions().some(({ name }) => name === 'missing_records'))
-      response.set('Aethel-Incomplete', 'full');
+    if (isIncomplete()) response.set('Aethel-Incomplete', 'full');
     if (response.req.method === 'HEAD') {
       response.end();
       return;

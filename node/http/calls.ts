@@ -332,7 +332,7 @@ export const CALLS: readonly Call[] = [
     query: NoQuery,
     body: schemas.RestoreRequest,
     answers: { 200: schemas.RestoreResponse },
-    problems: [...GUARDED, ...WITH_BODY],
+    problems: [...GUARDED, ...WITH_BODY, 'healing', 'catching-up'],
   },
   {
     method: 'post',

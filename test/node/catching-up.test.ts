@@ -16,10 +16,7 @@ it.each(['true', 'false'])(
   async (AETHEL_P2P_ENABLED) => {
     const lungs = { AETHEL_P2P_ENABLED, AETHEL_P2P_LISTEN: '/ip4/127.0.0.1/tcp/0' };
     const a = await startedNode(nodes, lungs);
-    for (let first = 0; first < KEYS; first += 500) {
-      const entries = Array.from({ length: 500 }, (_, n) => ({ key: `k${first + n}`, value: n }));
-      expect(await call(a, 'POST', STATE, { entries })).toMatchObject({ status: 200 });
-    }
+    await fill(a);
     a.node.kill('SIGSTOP');
     const b = await startedNode(nodes, { ...lungs, AETHEL_LATTICE_NODES: a.url });
     const c = await startedNode(nodes, { ...lungs, AETHEL_LATTICE_NODES: `${a.url},${b.url}` });
@@ -44,6 +41,7 @@ it('a newcomer that reaches nobody takes plain writes only, and leaves a good ba
     call(b, 'GET', `${STATE}?entries=1`),
     call(b, 'GET', '/api/lattice/watch'),
     call(b, 'POST', '/api/lattice/delete-prefix', { prefix: 'k' }),
+    call(b, 'POST', '/api/lattice/delete-prefix', { prefix: 'k' }),
     call(b, 'DELETE', `${STATE}/k`),
     call(b, 'PUT', `${STATE}/k`, { value: 1 }, CREATE_ONLY),
   ]);
@@ -54,6 +52,27 @@ it('a newcomer that reaches nobody takes plain writes only, and leaves a good ba
   expect(await call(b, 'PUT', `${STATE}/k`, { value: 2 })).toMatchObject({ status: 201 });
   expect(await call(b, 'GET', `${STATE}/k`)).toMatchObject({ value: 2 });
 });
+
+it('a newcomer that knows only a waiting newcomer waits too', async () => {
+  const b = await startedNode(nodes, { AETHEL_LATTICE_NODES: `http://127.0.0.1:${await freePort()}` });
+  const c = await startedNode(nodes, { AETHEL_LATTICE_NODES: b.url });
+  await putOnAll(c, 1);
+  expect(await call(c, 'GET', `${STATE}/k`)).toMatchObject(REFUSED);
+});
+
+it('a first node that lost its directory catches up once a member finds it', async () => {
+  const [a, b] = await pair();
+  await fill(b);
+  await a.node.halt();
+  rmSync(a.stateDir, { recursive: true });
+  await restart(a);
+  await until(
+    async () => JSON.stringify(await call(a, 'GET', '/ready')).includes('catching up') || null,
+    nodes,
+  );
+  await ready(a);
+  expect(await call(a, 'GET', STATE)).toMatchObject({ state_size: KEYS + 1 });
+}, 120_000);
 
 it('the last member serves after a restart, and has caught up once the other is forgotten', async () => {
   const [a, b] = await pair();
@@ -66,6 +85,8 @@ it('the last member serves after a restart, and has caught up once the other is 
 
   const command = new NodeProcess();
   nodes.push(command);
+  command.start(a.env, ['doctor']);
+  await command.says(`${String(gone)} is not reached`, 20_000);
   command.start(a.env, ['member', 'forget', String(gone)]);
   await ready(a);
   expect(await call(a, 'PUT', `${STATE}/k`, { value: 1 }, CREATE_ONLY)).toMatchObject({ status: 201 });
@@ -89,6 +110,13 @@ it('a node whose old directory was put back shows its forgotten write as a sibli
     expect(await call(one, 'GET', `${STATE}/balance`)).toMatchObject({ value: 80, siblings: [{ value: 0 }] });
   }
 }, 60_000);
+
+async function fill(at: StartedNode): Promise<void> {
+  for (let first = 0; first < KEYS; first += 500) {
+    const entries = Array.from({ length: 500 }, (_, n) => ({ key: `k${first + n}`, value: n }));
+    expect(await call(at, 'POST', STATE, { entries })).toMatchObject({ status: 200 });
+  }
+}
 
 /** Two members that both have a balance of 100. */
 async function pair(): Promise<readonly [StartedNode, StartedNode]> {

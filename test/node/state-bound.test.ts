@@ -90,6 +90,11 @@ it('a member with less room stops taking, says so, and takes the rest once there
   nodes.push(command);
   command.start(small.env, ['backup', 'file']);
   await command.says('its backup lacks records', BUDGET_MS);
+  expect(await command.ended(BUDGET_MS)).toBe(6);
+  command.start(small.env, ['backup', 'file', '--incomplete']);
+  expect(await command.ended(BUDGET_MS)).toBe(0);
+  command.start(small.env, ['restore', 'file', '--cluster']);
+  await command.says('cannot tell which keys differ', BUDGET_MS);
   // a member that refused does not count as one that has it
   const demand = await talk(`${keyUrl(large.url, 'both')}?w=2&timeout_ms=500`, 'PUT', { value: VALUE });
   expect(demand.status).toBe(504);
