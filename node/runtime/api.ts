@@ -71,8 +71,8 @@ export interface ApiModules {
   readonly clock: Pick<Clock, 'after'>;
 }
 
-/** A request waits this long for a catch-up, which usually takes a fraction of it. */
-const CATCH_UP_WAIT = { looks: 80, everyMs: 25 };
+/** A request waits this long for a catch-up: until a restarted node knows that it is alone, but below clients' 2 s. */
+const CATCH_UP_WAIT = { looks: 34, everyMs: 50 };
 
 export class Api implements LatticeApi {
   readonly #modules: ApiModules;

@@ -43,13 +43,14 @@ describe('a stranger with another cluster key', () => {
     const seen = await stranger.status();
     expect(seen.sync_mode).toBe('NONE');
     expect(seen.peers).toEqual([]);
-    expect(await stranger.get('secret')).toBeNull();
+    // Each side has only its own key.
+    expect(seen.state_size).toBe(1);
     for (const member of [a, b]) {
       const status = await member.status();
       expect(status.sync_mode).toBe('P2P');
       expect(status.peers.map(({ peer_id }) => peer_id)).not.toContain(seen.peer_id);
       expect(status.peers).toHaveLength(1);
-      expect(await member.get('poison')).toBeNull();
+      expect(status.state_size).toBe(1);
       await until(async () => (await rootOfAll(member)) === (await member.status()).merkle_root);
     }
   }, 60_000);
