@@ -18,8 +18,8 @@ import { keyUrl, talk } from '../support/talk.ts';
 
 const FILES = fileURLToPath(new URL('../../compose/observability/', import.meta.url));
 const BUDGET = { everyMs: 250, budgetMs: 60_000 };
-/** No node has a reason for that here. */
-const EMPTY_HERE = 'Nodes that are not ready';
+/** These nodes are healthy and have no TLS. test/node/degraded.test.ts reads the metrics of the last two. */
+const EMPTY_HERE = ['Nodes that are not ready', 'Degraded', 'Time until a TLS certificate expires'];
 
 const isHere = ['prometheus', 'prometheus-alertmanager'].every(
   (name) => spawnSync(name, ['--version']).error === undefined,
@@ -77,7 +77,7 @@ const isHere = ['prometheus', 'prometheus-alertmanager'].every(
     const { panels } = JSON.parse(readFileSync(`${FILES}/dashboard.json`, 'utf8')) as Dashboard;
     expect(panels.length).toBeGreaterThan(8);
     for (const { title, targets } of panels) {
-      if (title === EMPTY_HERE) continue;
+      if (EMPTY_HERE.includes(title)) continue;
       for (const { expr } of targets) {
         const results = async (): Promise<true | null> => {
           await write(cluster);
