@@ -6,7 +6,7 @@ import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 const KEY = 'key';
 const HOUR_MS = 3_600_000;
 
-it('revives no overwritten value through a write that knows only the tombstone', () => {
+it('neither erases nor revives a value through a write that knows only the tombstone', () => {
   const [a, b, c, d] = [replicaOf(1), replicaOf(2), replicaOf(3), replicaOf(4)];
   send(put(d, '"old"', 1_000), [b], 1_000);
   const overwriting = put(b, '"new"', 2_000);
@@ -17,7 +17,7 @@ it('revives no overwritten value through a write that knows only the tombstone',
   send(last, [b, d], 5_000);
   send(overwriting, [d], 5_000);
   send(expire(c, last, 6_000), [b, d], 6_000);
-  expect([b, c, d].map(valuesOf)).toEqual([[null], [null], [null]]);
+  expect([b, c, d].map(valuesOf)).toEqual([['"new"', null], [null], ['"new"', null]]);
 });
 
 it.each([
