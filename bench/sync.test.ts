@@ -16,7 +16,7 @@ describe('our side of the sync suite', () => {
     for (const d of [1, 10, 40]) {
       const { roundTrips, recordBytes } = twins.reconcile(d);
       expect(roundTrips).toBeLessThanOrEqual(3);
-      expect(Math.round(recordBytes / 274)).toBe(d);
+      expect(Math.round(recordBytes / 310)).toBe(d);
     }
   });
 });

@@ -19,7 +19,7 @@ it('refuses w=majority and w=all until it has met a member, but not after all ot
   expect((await put('1')).status).toBe(201);
   for (const w of ['majority', 'all']) {
     expect(await put(w)).toMatchObject({ status: 503, body: { accepted: false, reachable: 1, need: 2 } });
-    expect((await talk(keyUrl(url, w))).status).toBe(404);
+    expect((await talk(`${url}/api/lattice/state`)).body['state_size']).toBe(1);
   }
 
   const other = new NodeProcess();
