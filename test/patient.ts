@@ -47,6 +47,7 @@ export const PATIENT = [
   'test/node/backup-resume.test.ts',
   'test/node/backup.test.ts',
   'test/node/bad-reload.test.ts',
+  'test/node/catching-up.test.ts',
   'test/node/client-package.test.ts',
   'test/node/cluster-key.test.ts',
   'test/node/command-line.test.ts',
