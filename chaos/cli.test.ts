@@ -18,6 +18,11 @@ describe('the command line', () => {
     });
   });
 
+  it('takes --strict-timing for the gate and for one run', () => {
+    for (const words of [[], ['run', 'p2p-cut']])
+      expect(parse(...words, '--strict-timing')).toMatchObject({ strictTiming: true });
+  });
+
   it('takes what is said', () => {
     expect(
       parse(

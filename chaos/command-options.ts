@@ -15,6 +15,7 @@ export interface RunCommand {
   readonly results: string;
   /** print what would be done, and do nothing */
   readonly plan: boolean;
+  readonly strictTiming?: boolean;
 }
 
 export interface GateCommand {
@@ -25,6 +26,7 @@ export interface GateCommand {
   readonly results: string;
   readonly plan: boolean;
   readonly quick: boolean;
+  readonly strictTiming?: boolean;
 }
 
 export interface ReplayCommand {

@@ -1,7 +1,7 @@
 /**
- * Every time budget of DESIGN section 8 is met. A budget is a p99 over many rounds on a quiet machine. A run has only a
- * few rounds, so a single miss fails it. Something that never happened is a miss; something that could not be measured,
- * or was late on an overloaded machine, leaves the verdict open.
+ * Every time stays within its limit. A budget of DESIGN section 8 is a p99 on a quiet machine, and a run has only a few
+ * samples. So the limit may be a multiple of the budget; a miss below it is counted, but fails nothing. Something that
+ * never happened fails; something that could not be measured, or was late on an overloaded machine, leaves it open.
  */
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
@@ -32,11 +32,12 @@ class Budgets implements Judge {
   verdict(): Finding {
     if (this.#measured.length === 0) return unknown(say('budgets.none'));
     const missed = this.#measured.filter(({ ms, budgetMs }) => ms === null || ms > budgetMs);
-    const lates = missed.map((one) => ({
+    const beyond = missed.filter((one) => one.ms === null || one.ms > limitOf(one));
+    const lates = beyond.map((one) => ({
       violation: violation(one),
       from: one.from,
       to: one.ms === null ? one.at : one.from + one.ms,
-      limitMs: one.budgetMs,
+      limitMs: limitOf(one),
     }));
     const finding = this.#stalls.judge(
       [],
@@ -53,6 +54,10 @@ class Budgets implements Judge {
     const detail = say('budgets.unmeasured', { detail: finding.detail, what });
     return { ...finding, verdict: 'unknown', detail };
   }
+}
+
+function limitOf({ budgetMs, tolerance = 1 }: Measured): number {
+  return (budgetMs ?? 0) * tolerance;
 }
 
 function violation({ what, ms, budgetMs, from }: Measured): Violation {

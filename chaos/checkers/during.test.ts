@@ -524,6 +524,12 @@ describe('budgets', () => {
     expect(judge(budgets, [measured(1_500)]).verdict).toBe('pass');
   });
 
+  it('count a miss within the tolerance, and fail beyond it', () => {
+    const tolerant = (ms: number | null) => judge(budgets, [{ ...measured(ms), tolerance: 3 }]);
+    expect(tolerant(4_500)).toMatchObject({ verdict: 'pass', detail: '0 of 1 budgets met' });
+    for (const ms of [4_501, 15_000, null]) expect(tolerant(ms).verdict).toBe('fail');
+  });
+
   it('fail where one is missed, or never comes to an end', () => {
     expect(judge(budgets, [measured(1_501), lag(2_000, 5)]).verdict).toBe('fail');
     expect(judge(budgets, [measured(1_000), measured(null)]).verdict).toBe('fail');

@@ -159,6 +159,8 @@ export const HistoryLine = z.discriminatedUnion('type', [
       what: Spoken,
       ms: ms.nullable(),
       budgetMs: ms.nullable(),
+      /** the run fails beyond this multiple of the budget; absent: 1 */
+      tolerance: z.number().min(1).max(10).optional(),
       round: z.int().min(0),
     })
     .readonly(),

@@ -20,6 +20,8 @@ export interface GateOptions {
   readonly world: LabWorld;
   readonly nodes: number;
   readonly seed: number;
+  /** see `RunOptions` */
+  readonly strictTiming?: boolean;
   readonly resultsIn: string;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
@@ -47,6 +49,7 @@ export async function runGate(options: GateOptions): Promise<Gate> {
       world: options.world,
       nodes: options.nodes,
       seed: options.seed,
+      strictTiming: options.strictTiming ?? false,
       rounds: 1,
       durationMs: null,
       resultsIn: directory,

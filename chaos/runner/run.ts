@@ -52,12 +52,17 @@ export interface RunOptions {
   readonly schedule?: Schedule | null;
   /** the program that nodes run instead of the real one; processes only */
   readonly program?: Program;
+  /** real nodes must meet every budget exactly, as simulated ones always do */
+  readonly strictTiming?: boolean;
 }
 
 interface Program {
   readonly main: string;
   readonly env: Readonly<Record<string, string>>;
 }
+
+/** A real node fails beyond this multiple of a budget. Sound ones took up to 1.5 times beside a busy core. */
+const TOLERANCE = 3;
 
 /** The engine may report the end of a container later than the node's first failed answer. */
 const DEATH_TOLD_MS = 2_000;
@@ -170,7 +175,8 @@ async function playAndClose(
           return;
         }
         measurements.push(measurement);
-        history.add({ type: 'measured', ...measurement, ms: Number.isFinite(ms) ? ms : null });
+        const tolerance = options.strictTiming || world === 'simulated' ? 1 : TOLERANCE;
+        history.add({ type: 'measured', ...measurement, tolerance, ms: Number.isFinite(ms) ? ms : null });
       },
       proof: (what, evidence) => proofs.push({ what, at: history.now(), evidence }),
     });

@@ -3,7 +3,7 @@
 export const ENGLISH = {
   // claims of the checkers
   'claim.availability': 'every running node accepts reads and writes',
-  'claim.budgets': 'every time budget is met',
+  'claim.budgets': 'no time is far beyond its budget',
   'claim.carried': 'when one lung is cut, writes still cross on the other',
   'claim.conflicts-surfaced': 'concurrent writes to a key are both kept, with the same winner everywhere, and reported',
   'claim.conservation': 'the accounts add up to the same sum in every read on every node',

@@ -4,7 +4,7 @@ import type { ENGLISH } from './english.ts';
 // oxfmt-ignore
 export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'claim.availability': 'todo nó ativo aceita leituras e escritas',
-  'claim.budgets': 'todas as metas de tempo são cumpridas',
+  'claim.budgets': 'nenhum tempo excede muito a sua meta',
   'claim.carried': 'quando um pulmão é cortado, as escritas ainda passam pelo outro',
   'claim.conflicts-surfaced': 'escritas simultâneas são preservadas e informadas, com a mesma vencedora em todo nó',
   'claim.conservation': 'as contas têm a mesma soma em toda leitura em todos os nós',

@@ -14,10 +14,11 @@ const ROWS_MAX = 400;
 
 const ABOUT_BUDGETS = html`<p class="note">
   ${both(
-    `Budgets are 99th percentiles on a quiet machine. A scenario with the claim to meet them fails when it
-        misses one, unless the machine was too busy to judge.`,
-    `As metas são percentis 99 em uma máquina sem outra carga. Um cenário que afirma cumpri-las é reprovado
-        ao exceder uma, salvo se a máquina estava ocupada demais para julgar.`,
+    `Budgets are 99th percentiles on a quiet machine. A scenario that checks them fails beyond three times a budget,
+        unless the machine was too busy to judge. In the simulator and with --strict-timing, any miss fails.`,
+    `As metas são percentis 99 em uma máquina sem outra carga. Um cenário que as verifica é reprovado acima do triplo
+        de uma meta, salvo se a máquina estava ocupada demais para julgar. No simulador e com --strict-timing,
+        qualquer excesso reprova.`,
   )}
 </p>`;
 
