@@ -24,7 +24,7 @@ itInFull(
   'starts with three values under each key, and restores their winners',
   async () => {
     const { node, start } = await stored(3);
-    const { url, peakMib } = await start();
+    const { url, peakMib } = await start({ isAlone: true });
     expect(peakMib).toBeLessThan(PEAK_MIB_MAX);
     expect((await talk(keyUrl(url, 'k7'))).body['siblings']).toHaveLength(2);
 
@@ -90,10 +90,10 @@ async function stored(authors: number) {
       meta,
     });
   await storage.close();
-  const start = async () => {
+  const start = async ({ isAlone = false } = {}) => {
     const port = await freePort();
     // Only a node that could heal from a member starts with damage.
-    const member = `http://127.0.0.1:${await freePort()}`;
+    const member = isAlone ? '' : `http://127.0.0.1:${await freePort()}`;
     node.start(
       environment(port, { ...AS_IN_THE_CONTAINER, AETHEL_STATE_DIR: stateDir, AETHEL_LATTICE_NODES: member }),
     );
