@@ -2,9 +2,19 @@
 const TESTS = '\\.test\\.ts$';
 const room = (name) => `^node/${name}/`;
 /** The layers of the lab, from the ground up: each imports only what stands before it. */
-const LAB = ['kernel', 'worlds', 'faults', 'history', 'player', 'checkers', 'scenarios', 'reports', 'runner'];
+const LAB = [
+  'kernel',
+  'backends',
+  'faults',
+  'history',
+  'nemesis',
+  'checkers',
+  'scenarios',
+  'reports',
+  'runner',
+];
 /** What a command does with these layers. The same holds for them, but they may use the files of the command line. */
-const USES = ['canaries', 'targets', 'pack', 'liars', 'adversaries', 'trials', 'demo'];
+const USES = ['mutants', 'targets', 'pack', 'byzantine', 'adversaries', 'self-test', 'demo'];
 const layers = [...LAB, ...USES].slice(0, -1).map((layer, i) => ({
   name: `chaos-${layer}-stands-below`,
   severity: 'error',
@@ -88,7 +98,7 @@ module.exports = {
     ...layers,
     {
       name: 'chaos-kernel-knows-no-node',
-      comment: 'what runs on the machines is for the worlds to know: their routes, ports and words',
+      comment: 'what runs on the machines is for the backends to know: their routes, ports and words',
       severity: 'error',
       from: { path: '^chaos/kernel/' },
       to: { path: '^(node|sim|dashboard)/' },
@@ -98,7 +108,7 @@ module.exports = {
       comment: 'for them, our node is one compose project among others',
       severity: 'error',
       from: { path: '^(chaos/)?targets/' },
-      to: { path: '^(node|dashboard)/|^chaos/(scenarios/|worlds/(client|ports|ask-node)\\.ts$)' },
+      to: { path: '^(node|dashboard)/|^chaos/(scenarios/|backends/(client|ports|ask-node)\\.ts$)' },
     },
     {
       name: 'dashboard-imports-types-and-schemas',

@@ -8,9 +8,9 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../chaos/kernel/poll.ts';
-import { LatticeClient } from '../chaos/worlds/client.ts';
-import { isLinkedWithAll } from '../chaos/worlds/linked.ts';
-import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
+import { LatticeClient } from '../chaos/backends/client.ts';
+import { isLinkedWithAll } from '../chaos/backends/linked.ts';
+import { freePorts } from '../chaos/backends/processes/free-ports.ts';
 import { CLUSTER_KEY } from '../test/support/cluster-keys.ts';
 
 /** Where a node listens on loopback. */

@@ -1,6 +1,6 @@
 /** Keeps cores busy for a while. Each busy process exits when its time is up, or when its parent exits. */
 import { once } from 'node:events';
-import { spawnBusy } from '../chaos/worlds/processes/busy.ts';
+import { spawnBusy } from '../chaos/backends/processes/busy.ts';
 
 /** Resolves when all have ended. */
 export async function saturate(processes: number, ms: number, signal: AbortSignal): Promise<void> {

@@ -8,8 +8,8 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../chaos/kernel/poll.ts';
-import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
-import { Forwarder } from '../chaos/worlds/processes/forwarder.ts';
+import { freePorts } from '../chaos/backends/processes/free-ports.ts';
+import { TcpProxy } from '../chaos/backends/processes/proxy.ts';
 
 export interface DefaultsTimes {
   /** cut → both ends of each of the victim's links have reported a disconnection */
@@ -19,7 +19,7 @@ export interface DefaultsTimes {
 }
 
 const PROGRAM = fileURLToPath(new URL('peers/libp2p-defaults.mjs', import.meta.url));
-const REDIRECT = new URL('../chaos/worlds/processes/redirect.ts', import.meta.url).href;
+const REDIRECT = new URL('../chaos/backends/processes/redirect.ts', import.meta.url).href;
 const SILENCE = { silence: 'both' } as const;
 const NODES = 5;
 const START_LIMIT_MS = 30_000;
@@ -104,11 +104,11 @@ interface Link {
   readonly from: number;
   readonly to: number;
   readonly port: number;
-  readonly forwarder: Forwarder;
+  readonly forwarder: TcpProxy;
 }
 
 async function openLink(from: number, to: number): Promise<Link> {
-  const forwarder = new Forwarder(() => ({ host: '127.0.0.1', port: to }));
+  const forwarder = new TcpProxy(() => ({ host: '127.0.0.1', port: to }));
   return { from, to, port: await forwarder.listen(), forwarder };
 }
 

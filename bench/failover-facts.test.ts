@@ -21,18 +21,18 @@ afterEach(() => {
 
 describe('a write that becomes readable just after a missed read', () => {
   it('is seen 100 ms late by the fallback poll', async () => {
-    const { measuredMs } = await world();
+    const { measuredMs } = await backend();
     expect(await measuredMs()).toBe(100);
   });
 
   it('is seen 2 ms late while reading closely', async () => {
-    const { facts, measuredMs } = await world();
+    const { facts, measuredMs } = await backend();
     facts.readClosely();
     expect(await measuredMs()).toBe(2);
   });
 
   it('is left to the fallback poll again after close reading has stopped', async () => {
-    const { facts, measuredMs } = await world();
+    const { facts, measuredMs } = await backend();
     const stop = facts.readClosely();
     stop();
     expect(await measuredMs()).toBe(100);
@@ -40,7 +40,7 @@ describe('a write that becomes readable just after a missed read', () => {
 });
 
 /** Two nodes that report no roots. The reader misses the first read, and has the write from then on. */
-async function world() {
+async function backend() {
   const statuses = [201, 404];
   const server = createServer((_request, response) => response.writeHead(statuses.shift() ?? 200).end());
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -9,7 +9,7 @@ import type { ClusterNode } from '../chaos/kernel/cluster.ts';
 import type { Cluster } from '../chaos/faults/cluster.ts';
 import type { Evidence, Injected } from '../chaos/kernel/fault.ts';
 import { english } from '../chaos/kernel/messages/message.ts';
-import { strike } from '../chaos/player/strike.ts';
+import { strike } from '../chaos/nemesis/strike.ts';
 import type { SyncMode } from '../node/protocol/events.ts';
 import type { Fact, Facts } from './failover-facts.ts';
 import { unseenMs } from './failover-facts.ts';
@@ -85,7 +85,7 @@ export async function playRound(
   const beganAt = Date.now();
   const refusedBefore = facts.refused;
 
-  const fault = cluster.fault(specOf(kind, cluster.world, stage.names, victim.name));
+  const fault = cluster.fault(specOf(kind, cluster.backend, stage.names, victim.name));
   const late: string[] = [];
   const inTime = async (what: string, claim: () => boolean, limitMs: number): Promise<void> => {
     if (!(await watches.until(claim, limitMs))) late.push(what);

@@ -2,14 +2,19 @@
  * What the failover suite does to a node, by name. `black-hole`: its libp2p port is silently dropped, both ways.
  * `one-way`: the same, but inbound only. `both-cut`: both lungs. `kill`: SIGKILL. `freeze`: the process is paused.
  */
-import type { World } from '../chaos/kernel/cluster.ts';
+import type { Backend } from '../chaos/kernel/cluster.ts';
 import { deafen, isolate } from '../chaos/faults/grudges.ts';
 import type { FaultSpec } from '../chaos/faults/registry.ts';
 
 export const STRIKES = ['black-hole', 'one-way', 'kill', 'freeze', 'both-cut'] as const;
 export type Strike = (typeof STRIKES)[number];
 
-export function specOf(strike: Strike, world: World, names: readonly string[], victim: string): FaultSpec {
+export function specOf(
+  strike: Strike,
+  backend: Backend,
+  names: readonly string[],
+  victim: string,
+): FaultSpec {
   switch (strike) {
     case 'black-hole':
       return { kind: 'partition', grudges: isolate(names, victim), scope: 'p2p', how: 'drop' };
@@ -20,6 +25,6 @@ export function specOf(strike: Strike, world: World, names: readonly string[], v
     case 'kill':
       return { kind: 'kill', nodes: [victim] };
     case 'freeze':
-      return { kind: 'freeze', nodes: [victim], how: world === 'containers' ? 'cgroup' : 'sigstop' };
+      return { kind: 'freeze', nodes: [victim], how: backend === 'containers' ? 'cgroup' : 'sigstop' };
   }
 }

@@ -78,14 +78,14 @@ describe('the plot', () => {
 });
 
 describe('a round', () => {
-  let world: FakeWorld;
+  let backend: FakeBackend;
   beforeEach(async () => {
-    world = await FakeWorld.open();
+    backend = await FakeBackend.open();
   });
-  afterEach(() => world.close());
+  afterEach(() => backend.close());
 
   it('times what the nodes say, and finds nothing wrong', async () => {
-    const round = await world.play();
+    const round = await backend.play();
     expect(round).toMatchObject({
       kind: 'black-hole',
       victim: 'n0',
@@ -105,29 +105,29 @@ describe('a round', () => {
   });
 
   it('tells of a bystander that changed its mode', async () => {
-    world.flickers = true;
-    const round = await world.play();
+    backend.flickers = true;
+    const round = await backend.play();
     expect(round.falseSwitches).toEqual([expect.stringMatching(/^n1 P2P → HTTP after \d+ ms \(planted\)$/)]);
   });
 
   it('tells of a fault that did not bite', async () => {
-    world.bites = false;
-    expect((await world.play()).unproven).toEqual(['it bites']);
+    backend.bites = false;
+    expect((await backend.play()).unproven).toEqual(['it bites']);
   });
 });
 
 /** Three nodes that say what they are told to, and show each other's writes at once; `n0` is struck. */
-class FakeWorld {
+class FakeBackend {
   readonly nodes: readonly FakeNode[] = [0, 1, 2].map((i) => new FakeNode(i, (key) => this.#written(key)));
   flickers = false;
   bites = true;
   readonly #ending = new AbortController();
   #count = 0;
 
-  static async open(): Promise<FakeWorld> {
-    const world = new FakeWorld();
-    await Promise.all(world.nodes.map((node) => node.listen()));
-    return world;
+  static async open(): Promise<FakeBackend> {
+    const backend = new FakeBackend();
+    await Promise.all(backend.nodes.map((node) => node.listen()));
+    return backend;
   }
 
   async play(): Promise<Round> {

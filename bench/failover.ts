@@ -7,10 +7,10 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { World } from '../chaos/kernel/cluster.ts';
+import type { Backend } from '../chaos/kernel/cluster.ts';
 import { openCluster } from '../chaos/faults/cluster.ts';
 import type { Cluster } from '../chaos/faults/cluster.ts';
-import { BUDGETS_MS, IDLE_BUDGET_PERCENT } from '../chaos/player/budgets.ts';
+import { BUDGETS_MS, IDLE_BUDGET_PERCENT } from '../chaos/nemesis/budgets.ts';
 import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { saturate } from './failover-busy.ts';
 import { blackHoleOfDefaults } from './failover-defaults.ts';
@@ -92,11 +92,11 @@ function atMost(what: string, limit: number): Bar {
 }
 
 async function run({ n, say, options }: RunOptions): Promise<readonly Row[]> {
-  const world = worldOf(options['cluster'] ?? '');
+  const backend = worldOf(options['cluster'] ?? '');
   const saturatedMs = secondsOf(options['saturated-seconds'] ?? '') * 1000;
   const interrupt = listenForInterrupts();
   try {
-    const ours = await measureOurs(world, n, saturatedMs, say, interrupt.signal);
+    const ours = await measureOurs(backend, n, saturatedMs, say, interrupt.signal);
     say('the same black hole with libp2p and gossipsub at their defaults');
     const defaults = await measureDefaults(
       Math.max(1, Math.floor(n / ROUNDS_PER_PEER_ROUND)),
@@ -104,7 +104,7 @@ async function run({ n, say, options }: RunOptions): Promise<readonly Row[]> {
     );
     console.log(`\n${renderRounds(ours.rounds)}`);
     tellTroubles(ours);
-    keep(options['out'] ?? '', world, { ...ours, defaults });
+    keep(options['out'] ?? '', backend, { ...ours, defaults });
     return rowsOf(ours, defaults);
   } catch (error) {
     if (interrupt.signal.aborted) throw new InterruptedError(interrupt.exitCode());
@@ -112,7 +112,7 @@ async function run({ n, say, options }: RunOptions): Promise<readonly Row[]> {
   }
 }
 
-function worldOf(text: string): World {
+function worldOf(text: string): Backend {
   if (text === 'containers' || text === 'processes') return text;
   throw new UsageError(`--cluster is containers or processes, not ${JSON.stringify(text)}`);
 }
@@ -138,13 +138,13 @@ interface Ours {
 }
 
 async function measureOurs(
-  world: World,
+  backend: Backend,
   rounds: number,
   saturatedMs: number,
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<Ours> {
-  const cluster = await openCluster(world, {
+  const cluster = await openCluster(backend, {
     nodes: NODES,
     runId: `failover-${randomBytes(4).toString('hex')}`,
     progress: say,
@@ -327,12 +327,12 @@ function tellTroubles({ rounds, saturatedSwitches }: Ours): void {
   }
 }
 
-function keep(directory: string, world: World, measured: Ours & { readonly defaults: Defaults }): void {
+function keep(directory: string, backend: Backend, measured: Ours & { readonly defaults: Defaults }): void {
   mkdirSync(directory, { recursive: true });
-  const file = path.join(directory, `failover-${world}`);
-  writeFileSync(`${file}.json`, `${JSON.stringify({ world, nodes: NODES, ...measured }, null, 2)}\n`);
+  const file = path.join(directory, `failover-${backend}`);
+  writeFileSync(`${file}.json`, `${JSON.stringify({ backend, nodes: NODES, ...measured }, null, 2)}\n`);
   const { rounds } = measured;
-  const chart = renderCurves(`Failover and failback of five nodes (${world})`, [
+  const chart = renderCurves(`Failover and failback of five nodes (${backend})`, [
     { name: 'dropped → HTTP', times: timesOf(rounds, 'black-hole', 'flip'), budgetMs: BUDGETS_MS.failover },
     {
       name: 'longest unseen write',

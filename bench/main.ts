@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import os from 'node:os';
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../chaos/kernel/error-message.ts';
-import { WorldUnavailableError } from '../chaos/kernel/cluster.ts';
+import { BackendUnavailableError } from '../chaos/kernel/cluster.ts';
 import { endProcess } from '../chaos/end-process.ts';
 import { readBaseline, saveBaseline } from './baseline.ts';
 import { describeMachine, missing } from './machine.ts';
@@ -62,7 +62,7 @@ async function main(argv: readonly string[]): Promise<number> {
     return EXIT_OK;
   } catch (error) {
     if (error instanceof InterruptedError) return error.exitCode;
-    if (!(error instanceof UsageError || error instanceof WorldUnavailableError)) throw error;
+    if (!(error instanceof UsageError || error instanceof BackendUnavailableError)) throw error;
     console.error(error.message);
     return EXIT_USAGE;
   }

@@ -16,7 +16,7 @@ import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
+import { freePorts } from '../chaos/backends/processes/free-ports.ts';
 import { pathOf } from '../node/protocol/state/merkle.ts';
 import { MerkleTrie } from '../node/protocol/state/memory/merkle-trie.ts';
 import { RecordStore } from '../node/protocol/state/memory/record-store.ts';

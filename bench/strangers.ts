@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { quantile } from '../chaos/checkers/quantile.ts';
-import { LatticeClient } from '../chaos/worlds/client.ts';
+import { LatticeClient } from '../chaos/backends/client.ts';
 import { bundleNode, endNodes, findPlaces, startBundledNode, untilUnited } from './bundled-nodes.ts';
 import { cpuMsOf, residentBytesOf, socketBytes, starvedMsOf } from './proc.ts';
 import type { Row, RunOptions, Suite } from './suite.ts';

@@ -11,7 +11,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
+import { freePorts } from '../chaos/backends/processes/free-ports.ts';
 import type { DatedEvent } from '../node/protocol/events.ts';
 import { keptForm } from '../node/protocol/state/kept-record.ts';
 import { signedOf, verifySigned, type SignedRecord } from '../node/protocol/state/record.ts';
@@ -38,7 +38,7 @@ const BATCH = 10_000;
 const BUDGET_MS = 120_000;
 /** A port on which nothing listens. */
 const NOWHERE = 1;
-const REDIRECT = new URL('../chaos/worlds/processes/redirect.ts', import.meta.url).href;
+const REDIRECT = new URL('../chaos/backends/processes/redirect.ts', import.meta.url).href;
 
 interface SnapshotOptions {
   readonly rounds: number;

@@ -12,10 +12,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LatticeClient } from '../chaos/worlds/client.ts';
+import { LatticeClient } from '../chaos/backends/client.ts';
 import type { StatusResponse } from '../node/http/schemas.ts';
 import { poll } from '../chaos/kernel/poll.ts';
-import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
+import { freePorts } from '../chaos/backends/processes/free-ports.ts';
 import { signRecord } from '../node/protocol/state/record.ts';
 import { identityFromSeed, SEED_BYTES } from '../node/protocol/state/signature.ts';
 import { CLUSTER_KEY } from '../test/support/cluster-keys.ts';
@@ -59,7 +59,7 @@ interface Pair {
 const START_BUDGET_MS = 20_000;
 const HEAL_BUDGET_MS = 60_000;
 const NODE = fileURLToPath(new URL('../node/main.ts', import.meta.url));
-const REDIRECT = new URL('../chaos/worlds/processes/redirect.ts', import.meta.url).href;
+const REDIRECT = new URL('../chaos/backends/processes/redirect.ts', import.meta.url).href;
 
 export async function healOurs(load: Load): Promise<Heal> {
   return heal(await startNodes(), load);

@@ -21,7 +21,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../chaos/worlds/processes/free-ports.ts';
+import { freePorts } from '../chaos/backends/processes/free-ports.ts';
 import { makeGenerator, wrkVersion, type GeneratorName, type Load } from './load.ts';
 import { takeTurns } from './measure.ts';
 import { cpuMsOf } from './proc.ts';

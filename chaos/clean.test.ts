@@ -14,9 +14,9 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { labelsOf } from './worlds/containers/engine.ts';
-import { makeScratchDirectory, writeRunFile } from './worlds/processes/run-file.ts';
-import { tryLabDeath } from './trials/lab-death.ts';
+import { labelsOf } from './backends/containers/engine.ts';
+import { makeScratchDirectory, writeRunFile } from './backends/processes/run-file.ts';
+import { tryLabDeath } from './self-test/lab-death.ts';
 import { clean, cleanEngine } from './clean.ts';
 
 const FAKE = fileURLToPath(new URL('../test/support/lab/fake-node.ts', import.meta.url));

@@ -7,17 +7,17 @@ import { readdirSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { connectEngine, listLabelled, removeLabelled } from './worlds/containers/engine.ts';
-import { PID_SPACE, type Owner } from './worlds/pid-space.ts';
-import { unmountDisks } from './worlds/small-disk.ts';
-import { WorldUnavailableError } from './kernel/cluster.ts';
+import { connectEngine, listLabelled, removeLabelled } from './backends/containers/engine.ts';
+import { PID_SPACE, type Owner } from './backends/pid-space.ts';
+import { unmountDisks } from './backends/small-disk.ts';
+import { BackendUnavailableError } from './kernel/cluster.ts';
 import { poll } from './kernel/poll.ts';
 import {
   DIRECTORY_PREFIX,
   readRunFile,
   removeLabDirectory,
   signalNode,
-} from './worlds/processes/run-file.ts';
+} from './backends/processes/run-file.ts';
 
 /** @returns exit code: 0 when nothing of a dead run is left, 3 otherwise */
 export async function clean(
@@ -41,7 +41,7 @@ interface Tally {
 
 async function cleanContainers(force: boolean, say: (line: string) => void): Promise<Tally> {
   const engine = await connectEngine().catch((error: unknown) => {
-    if (error instanceof WorldUnavailableError) return null;
+    if (error instanceof BackendUnavailableError) return null;
     throw error;
   });
   if (engine === null) {

@@ -9,7 +9,7 @@ describe('the command line', () => {
   it('runs the gate on five containers when nothing is said', () => {
     expect(parse()).toEqual({
       command: 'gate',
-      world: 'containers',
+      backend: 'containers',
       nodes: 5,
       seed: 42,
       results: 'chaos-results',
@@ -42,7 +42,7 @@ describe('the command line', () => {
     ).toMatchObject({
       command: 'run',
       scenario: 'node-kill',
-      world: 'processes',
+      backend: 'processes',
       nodes: 3,
       rounds: 4,
       seed: 7,
@@ -129,7 +129,7 @@ describe('the command line', () => {
   it('reads back every command that it could write', () => {
     const asked = fc.record({
       scenario: fc.constantFrom('p2p-cut', 'node-kill'),
-      world: fc.constantFrom('containers', 'processes', 'simulated'),
+      backend: fc.constantFrom('containers', 'processes', 'simulated'),
       nodes: fc.integer({ min: 3, max: 20 }),
       rounds: fc.integer({ min: 1, max: 100 }),
       seed: fc.integer({ min: 0, max: 0xffff_ffff }),
@@ -137,10 +137,10 @@ describe('the command line', () => {
       plan: fc.boolean(),
     });
     fc.assert(
-      fc.property(asked, ({ scenario, world, nodes, rounds, seed, seconds, plan }) => {
+      fc.property(asked, ({ scenario, backend, nodes, rounds, seed, seconds, plan }) => {
         const args = [
           '--cluster',
-          world,
+          backend,
           '--nodes',
           `${nodes}`,
           '--rounds',
@@ -153,7 +153,7 @@ describe('the command line', () => {
         expect(parse('run', scenario, ...args, ...(plan ? ['--plan'] : []))).toEqual({
           command: 'run',
           scenario,
-          world,
+          backend,
           nodes,
           rounds,
           seed,

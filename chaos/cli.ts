@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 import { errorMessage } from './kernel/error-message.ts';
 import type { AdversariesOptions } from './adversaries/command.ts';
 import type {
-  CanariesCommand,
+  MutantsCommand,
   CountersignCommand,
   GateCommand,
   PackCommand,
@@ -13,7 +13,7 @@ import type {
   TargetCommand,
   VerifyCommand,
 } from './command-options.ts';
-import type { LabWorld } from './kernel/cluster.ts';
+import type { LabBackend } from './kernel/cluster.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { PROGRAM } from './kernel/program.ts';
 import { KEY_FILE } from './pack/key.ts';
@@ -23,7 +23,7 @@ export type Command =
   | GateCommand
   | ReplayCommand
   | ShrinkCommand
-  | CanariesCommand
+  | MutantsCommand
   | ({ readonly command: 'adversaries' } & AdversariesOptions)
   | { readonly command: 'compare'; readonly runs: readonly string[]; readonly results: string }
   | PackCommand
@@ -130,7 +130,7 @@ const COMMANDS = {
   },
   list: { says: 'list all scenarios', takes: '', argumentsMin: 0, argumentsMax: 0, options: [] },
   replay: {
-    says: 'repeat a run: same scenario, world, nodes and seed; an experiment needs --target',
+    says: 'repeat a run: same scenario, backend, nodes and seed; an experiment needs --target',
     takes: '<run>',
     argumentsMin: 1,
     argumentsMax: 1,
@@ -150,7 +150,7 @@ const COMMANDS = {
     argumentsMax: 8,
     options: ['results'],
   },
-  canaries: {
+  mutants: {
     says: 'run sabotaged nodes, or plant defects in a --target; the lab must catch each',
     takes: '',
     argumentsMin: 0,
@@ -234,7 +234,7 @@ export type CommandName = keyof typeof COMMANDS;
 
 const NAMES = Object.keys(COMMANDS).filter(isCommand);
 const DEFAULT_COMMAND = 'gate';
-/** What changes for `gate`, `run` and `canaries` with `--target`. */
+/** What changes for `gate`, `run` and `mutants` with `--target`. */
 const WITH_TARGET = { argumentsMin: 0, options: ['target', 'nodes', 'seed', 'results'] } as const;
 
 const EXITS = `exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen),
@@ -270,7 +270,7 @@ export function parseCommand(
   if (values.help === true) return { command: 'help', topic: positionals.length === 0 ? null : command };
   const results = values.results ?? 'chaos-results';
   const seed = (): number => integer('--seed', values.seed, 0, 0xffff_ffff) ?? randomSeed();
-  if (values.target !== undefined && (command === 'gate' || command === 'run' || command === 'canaries')) {
+  if (values.target !== undefined && (command === 'gate' || command === 'run' || command === 'mutants')) {
     checkArguments(
       `${command} --target`,
       { ...COMMANDS[command], ...WITH_TARGET },
@@ -290,7 +290,7 @@ export function parseCommand(
     case 'gate':
       return {
         command,
-        world: worldOf(values.cluster),
+        backend: backendOf(values.cluster),
         nodes: integer('--nodes', values.nodes, 3, 20) ?? 5,
         seed: seed(),
         quick: values.quick === true,
@@ -304,7 +304,7 @@ export function parseCommand(
       return {
         command,
         scenario: first,
-        world: worldOf(values.cluster),
+        backend: backendOf(values.cluster),
         nodes: integer('--nodes', values.nodes, 3, 20) ?? 5,
         rounds: integer('--rounds', values.rounds, 1, 100) ?? 1,
         durationMs: values.duration === undefined ? null : durationOf(values.duration),
@@ -324,7 +324,7 @@ export function parseCommand(
       return { command, run: first, target, results, plan };
     case 'shrink':
       return { command, run: first, target, results, runs: integer('--runs', values.runs, 1, 200) ?? 20 };
-    case 'canaries':
+    case 'mutants':
       return {
         command,
         only: values.only ?? null,
@@ -334,11 +334,11 @@ export function parseCommand(
       };
     case 'adversaries': {
       const isWeakened = values.weakened === true;
-      const world = worldOf(values.cluster ?? (isWeakened ? 'processes' : undefined));
-      if (world === 'simulated')
+      const backend = backendOf(values.cluster ?? (isWeakened ? 'processes' : undefined));
+      if (backend === 'simulated')
         throw new UsageError('adversaries attack real nodes; see `npm run sim -- liars`');
-      if (isWeakened && world !== 'processes') throw new UsageError('weakened nodes run as processes only');
-      return { command, only: values.only ?? null, world, isWeakened, results };
+      if (isWeakened && backend !== 'processes') throw new UsageError('weakened nodes run as processes only');
+      return { command, only: values.only ?? null, backend, isWeakened, results };
     }
     case 'compare':
       return { command, runs: rest, results };
@@ -431,7 +431,7 @@ function tsaOf(url: string | undefined, certificate: string | undefined): PackCo
   return { url, certificate };
 }
 
-function worldOf(text: string | undefined): LabWorld {
+function backendOf(text: string | undefined): LabBackend {
   if (text === undefined || text === 'containers') return 'containers';
   if (text === 'processes' || text === 'simulated') return text;
   throw new UsageError(`--cluster must be containers, processes or simulated, not ${text}`);

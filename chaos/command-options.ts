@@ -1,10 +1,10 @@
 /** What the larger commands of the lab are given, once cli.ts has checked the command line. */
-import type { LabWorld } from './kernel/cluster.ts';
+import type { LabBackend } from './kernel/cluster.ts';
 
 export interface RunCommand {
   readonly command: 'run';
   readonly scenario: string;
-  readonly world: LabWorld;
+  readonly backend: LabBackend;
   readonly nodes: number;
   readonly rounds: number;
   /** null: as long as the scenario needs */
@@ -20,7 +20,7 @@ export interface RunCommand {
 
 export interface GateCommand {
   readonly command: 'gate';
-  readonly world: LabWorld;
+  readonly backend: LabBackend;
   readonly nodes: number;
   readonly seed: number;
   readonly results: string;
@@ -48,9 +48,9 @@ export interface ShrinkCommand {
   readonly runs: number;
 }
 
-export interface CanariesCommand {
-  readonly command: 'canaries';
-  /** part of a canary's name; null: all */
+export interface MutantsCommand {
+  readonly command: 'mutants';
+  /** part of a mutant's name; null: all */
   readonly only: string | null;
   readonly nodes: number;
   readonly seed: number;
@@ -84,9 +84,9 @@ export interface CountersignCommand {
   readonly key: string;
 }
 
-/** `gate`, `run` or `canaries` with `--target`. */
+/** `gate`, `run` or `mutants` with `--target`. */
 export interface TargetCommand {
-  readonly command: 'target-gate' | 'target-run' | 'target-canaries';
+  readonly command: 'target-gate' | 'target-run' | 'target-mutants';
   readonly target: string;
   /** its name in the target's gate, or its file; null: none was named */
   readonly experiment: string | null;

@@ -2,13 +2,13 @@
 import { appendFileSync } from 'node:fs';
 import path from 'node:path';
 import { performAdversaries } from './adversaries/command.ts';
-import { CANARIES } from './canaries/canaries.ts';
-import { hunt } from './canaries/hunt.ts';
+import { MUTANTS } from './mutants/mutants.ts';
+import { hunt } from './mutants/hunt.ts';
 import { UsageError } from '../sim/usage-error.ts';
-import { renderHunt, renderOutcome } from './canaries/text.ts';
+import { renderHunt, renderOutcome } from './mutants/text.ts';
 import { usageOf, type Command } from './cli.ts';
 import type {
-  CanariesCommand,
+  MutantsCommand,
   GateCommand,
   ReplayCommand,
   RunCommand,
@@ -43,7 +43,7 @@ const OF_THE_LATTICE: readonly Command['command'][] = [
   'gate',
   'run',
   'list',
-  'canaries',
+  'mutants',
   'adversaries',
   'peers',
   'doctor',
@@ -66,8 +66,8 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       const options = { ...command, ...optionsOf(command.results, signal) };
       return targets.performExperiment(command.target, command.experiment, options);
     }
-    case 'target-canaries':
-      return targets.performCanaries(command.target, { ...command, ...optionsOf(command.results, signal) });
+    case 'target-mutants':
+      return targets.performMutants(command.target, { ...command, ...optionsOf(command.results, signal) });
     case 'target-check':
       return targets.checkTarget(command.target);
     case 'target-schema':
@@ -84,8 +84,8 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       return performReplay(command, signal);
     case 'shrink':
       return performShrink(command, signal);
-    case 'canaries':
-      return performCanaries(command, signal);
+    case 'mutants':
+      return performMutants(command, signal);
     case 'adversaries':
       return performAdversaries(command, signal);
     case 'compare':
@@ -201,13 +201,13 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   return exitCode;
 }
 
-async function performCanaries(command: CanariesCommand, signal: AbortSignal): Promise<number> {
-  const canaries = CANARIES.filter(({ name }) => name.includes(command.only ?? ''));
-  if (canaries.length === 0) throw new UsageError(`no canary has ${command.only} in its name`);
+async function performMutants(command: MutantsCommand, signal: AbortSignal): Promise<number> {
+  const mutants = MUTANTS.filter(({ name }) => name.includes(command.only ?? ''));
+  if (mutants.length === 0) throw new UsageError(`no mutant has ${command.only} in its name`);
   const progress = new Progress(process.stdout, process.env);
   const found = await hunt({
     ...command,
-    canaries,
+    mutants,
     resultsIn: path.resolve(command.results),
     signal,
     progress: (line) => progress.step(line),
@@ -216,7 +216,7 @@ async function performCanaries(command: CanariesCommand, signal: AbortSignal): P
   progress.release();
   process.stdout.write(renderHunt(found));
   if (signal.aborted) return EXIT_CODES.interrupted;
-  // A canary that cannot be planted, or does not start, tests nothing.
+  // A mutant that cannot be planted, or does not start, tests nothing.
   if (found.outcomes.some(({ verdict }) => verdict === 'error')) return EXIT_CODES.error;
   return found.outcomes.every(({ isRight }) => isRight) ? EXIT_CODES.pass : EXIT_CODES.fail;
 }
@@ -250,8 +250,8 @@ function targetFileOf({ command, target }: ReplayCommand | ShrinkCommand, result
 
 /** The options of an earlier run. */
 function orderOf(directory: string) {
-  const { scenario, world, ...rest } = readOrder(directory);
-  return { ...rest, world, scenario: scenarioOfRun(directory, scenario) };
+  const { scenario, backend, ...rest } = readOrder(directory);
+  return { ...rest, backend, scenario: scenarioOfRun(directory, scenario) };
 }
 
 function optionsOf(

@@ -1,9 +1,9 @@
 /** `chaos doctor`: tries what this machine supports, and says what to do about the rest. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { connectEngine, listLabelled, removeLabelled } from './worlds/containers/engine.ts';
-import { FAULTS_IMAGE, NODE_IMAGE, ensureFaultsImage, inspectImage } from './worlds/containers/image.ts';
-import { WorldUnavailableError } from './kernel/cluster.ts';
+import { connectEngine, listLabelled, removeLabelled } from './backends/containers/engine.ts';
+import { FAULTS_IMAGE, NODE_IMAGE, ensureFaultsImage, inspectImage } from './backends/containers/image.ts';
+import { BackendUnavailableError } from './kernel/cluster.ts';
 import { diagnoseContainers, diagnoseProcesses, whyFails } from './faults/diagnosis.ts';
 import type { FaultDiagnosis } from './faults/diagnosis.ts';
 import { isEngineRequired } from './without-engine.ts';
@@ -16,14 +16,18 @@ export async function diagnose(say: (line: string) => void, signal: AbortSignal)
     say(`${ok ? 'yes' : 'no '}  ${what.padEnd(27)} ${detail}`);
     return ok;
   };
-  const tellFaults = (world: string, faults: readonly FaultDiagnosis[]): void => {
+  const tellFaults = (backend: string, faults: readonly FaultDiagnosis[]): void => {
     for (const { kind, reason } of faults)
-      report(`${kind}, ${world}`, reason === null, reason === null ? 'supported' : `unsupported: ${reason}`);
+      report(
+        `${kind}, ${backend}`,
+        reason === null,
+        reason === null ? 'supported' : `unsupported: ${reason}`,
+      );
   };
   report('processes', true, `Node ${process.version}; run with --cluster processes`);
   tellFaults('processes', diagnoseProcesses());
   const engine = await connectEngine().catch((error: unknown) => {
-    if (!(error instanceof WorldUnavailableError)) throw error;
+    if (!(error instanceof BackendUnavailableError)) throw error;
     report('engine', false, error.message);
     return null;
   });

@@ -184,7 +184,7 @@ describe('npm run chaos', () => {
     LIMIT_MS,
   );
 
-  it.each([[['replay', 'nowhere']], [['shrink', 'latest']], [['canaries', '--only', 'nobody']]])(
+  it.each([[['replay', 'nowhere']], [['shrink', 'latest']], [['mutants', '--only', 'nobody']]])(
     'ends with 3 and one line when it is called with %j',
     async (args) => {
       const { code, output, errors } = await chaos(...args);
@@ -218,7 +218,7 @@ describe("the text in a stranger's run", () => {
       const schedule = { ...ran, workloads, statusEveryMs: 500 };
       const order = {
         version: 1,
-        world: 'simulated',
+        backend: 'simulated',
         nodes: 3,
         rounds: 1,
         durationMs: null,

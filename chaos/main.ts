@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { inspect } from 'node:util';
 import { UsageError } from '../sim/usage-error.ts';
 import { namesCluster, parseCommand } from './cli.ts';
-import { WorldUnavailableError } from './kernel/cluster.ts';
+import { BackendUnavailableError } from './kernel/cluster.ts';
 import { IS_PACKAGED, PROGRAM } from './kernel/program.ts';
 import { perform } from './commands.ts';
 import { endProcess } from './end-process.ts';
@@ -12,7 +12,7 @@ import { KeyUnusableError } from './pack/key.ts';
 import { prefixed } from './reports/text.ts';
 import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
-import { ScenarioUnsupportedError } from './player/stage.ts';
+import { ScenarioUnsupportedError } from './nemesis/stage.ts';
 import { SCENARIOS } from './scenarios/index.ts';
 import { BadFileError } from './kernel/files.ts';
 import { withFallback } from './without-engine.ts';
@@ -25,7 +25,7 @@ const SAME_SIGNAL_MS = 1_000;
 /** These errors are explained by their message. Any other is a bug of the lab and is printed with its stack. */
 const KNOWN = [
   UsageError,
-  WorldUnavailableError,
+  BackendUnavailableError,
   RunUnreadableError,
   ResultsUnwritableError,
   KeyUnusableError,

@@ -1,28 +1,34 @@
 /** Without a Docker engine, the lab runs on processes. It says so first and last, since processes prove less. */
 import type { Command } from './cli.ts';
-import { WorldUnavailableError } from './kernel/cluster.ts';
+import { BackendUnavailableError } from './kernel/cluster.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
-import { connectEngine } from './worlds/containers/engine.ts';
+import { connectEngine } from './backends/containers/engine.ts';
 
-/** @param command one whose world the user did not choose. @returns the exit code */
+/** @param command one whose backend the user did not choose. @returns the exit code */
 export async function withFallback(
   command: Command,
   perform: (command: Command) => Promise<number>,
 ): Promise<number> {
   const isPlan = 'plan' in command && command.plan;
   const needsImage = command.command === 'run' && command.from !== undefined;
-  if (!('world' in command) || command.world !== 'containers' || isPlan || needsImage || isEngineRequired())
+  if (
+    !('backend' in command) ||
+    command.backend !== 'containers' ||
+    isPlan ||
+    needsImage ||
+    isEngineRequired()
+  )
     return perform(command);
   const trouble = await connectEngine().then(
     () => null,
     (error: unknown) => {
-      if (error instanceof WorldUnavailableError) return error.message;
+      if (error instanceof BackendUnavailableError) return error.message;
       throw error;
     },
   );
   if (trouble === null) return perform(command);
   console.log(`Running on processes, not containers: ${trouble}`);
-  const exitCode = await perform({ ...command, world: 'processes' });
+  const exitCode = await perform({ ...command, backend: 'processes' });
   const outcome = exitCode === EXIT_CODES.pass ? 'PASSED' : 'NOT PASSED';
   console.log(`${outcome} on processes, not containers: no Docker engine answered.`);
   return exitCode;

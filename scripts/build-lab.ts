@@ -14,9 +14,9 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const OUT = path.resolve(process.argv[2] ?? path.join(ROOT, 'release'));
 /** Files that the lab reads at run time, by their name in the package. */
 const FILES = {
-  'probe.pl': 'chaos/worlds/containers/probe.pl',
-  'delay-proxy.pl': 'chaos/worlds/containers/delay-proxy.pl',
-  'faults.Dockerfile': 'chaos/worlds/containers/faults.Dockerfile',
+  'probe.pl': 'chaos/backends/containers/probe.pl',
+  'delay-proxy.pl': 'chaos/backends/containers/delay-proxy.pl',
+  'faults.Dockerfile': 'chaos/backends/containers/faults.Dockerfile',
   shipped: 'chaos/scenarios/shipped',
   'adapter.d.ts': 'chaos/targets/adapter-types.ts',
   'README.md': 'docs/TARGETS.md',
@@ -33,7 +33,7 @@ const directory = mkdtempSync(path.join(tmpdir(), 'aethel-chaos-'));
 try {
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: { main: 'chaos/main.ts', 'last-will': 'chaos/worlds/last-will.ts' },
+    entryPoints: { main: 'chaos/main.ts', 'last-will': 'chaos/backends/last-will.ts' },
     outdir: directory,
     outExtension: { '.js': '.mjs' },
     bundle: true,

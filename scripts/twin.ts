@@ -8,7 +8,7 @@ import path from 'node:path';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { LatticeClient } from '../chaos/worlds/client.ts';
+import { LatticeClient } from '../chaos/backends/client.ts';
 import { poll } from '../chaos/kernel/poll.ts';
 import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { renderLine } from '../dashboard/table.ts';

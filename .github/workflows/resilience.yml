@@ -112,8 +112,8 @@ jobs:
           path: chaos-results/
           if-no-files-found: error
 
-  canaries:
-    name: canaries
+  mutants:
+    name: mutants
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -122,14 +122,14 @@ jobs:
       - *node
       - *install
       - name: every sabotaged node is caught
-        run: npm run --silent chaos -- canaries
+        run: npm run --silent chaos -- mutants
       - name: every adversary harms nodes that lack their defence
         run: npm run --silent chaos -- adversaries --weakened
       - name: report
         if: ${{ !cancelled() }}
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: canaries
+          name: mutants
           path: chaos-results/
           if-no-files-found: error
 

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
+import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import { AS_IN_THE_IMAGE } from '../bundled-nodes.ts';
 import { VALUE, type Contender } from './contender.ts';
 import type { Ground } from './ground.ts';

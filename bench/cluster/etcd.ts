@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { poll } from '../../chaos/kernel/poll.ts';
-import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
+import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import { memberOf, SERVERS, VALUE, type Contender } from './contender.ts';
 import type { Ground } from './ground.ts';
 import { bodyOf, HTTP } from './http.ts';

@@ -10,7 +10,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { poll } from '../../chaos/kernel/poll.ts';
-import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
+import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import { memberOf, SERVERS, VALUE, type Contender } from './contender.ts';
 import type { Ground } from './ground.ts';
 import { Pool, type Protocol } from './pool.ts';

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { startContainerCluster } from '../../chaos/worlds/containers/cluster.ts';
+import { startContainerCluster } from '../../chaos/backends/containers/cluster.ts';
 import { bundleNode, endNodes, imageSettings, untilUnited } from '../bundled-nodes.ts';
 import { threadCpuMsIn, threadCpuMsOf } from '../proc.ts';
 import { contenderAt, START_LIMIT_MS, startAethel } from './aethel.ts';

@@ -2,10 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { breakable } from '../../chaos/faults/cluster.ts';
 import { split } from '../../chaos/faults/grudges.ts';
-import { hold } from '../../chaos/player/hold.ts';
-import { LatticeClient } from '../../chaos/worlds/client.ts';
-import { startContainerCluster } from '../../chaos/worlds/containers/cluster.ts';
-import type { ContainerNode } from '../../chaos/worlds/containers/node.ts';
+import { hold } from '../../chaos/nemesis/hold.ts';
+import { LatticeClient } from '../../chaos/backends/client.ts';
+import { startContainerCluster } from '../../chaos/backends/containers/cluster.ts';
+import type { ContainerNode } from '../../chaos/backends/containers/node.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 
 /** Probes between all pairs would cost more than the nodes. The suite checks the effect of the cut itself. */

@@ -1,5 +1,5 @@
 /** Many real nodes on this machine, as the scale suite needs them: processes or containers. */
-import type { LatticeClient } from '../../chaos/worlds/client.ts';
+import type { LatticeClient } from '../../chaos/backends/client.ts';
 
 export interface FleetNode {
   readonly client: LatticeClient;

@@ -8,9 +8,9 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { WorldUnavailableError } from '../../chaos/kernel/cluster.ts';
+import { BackendUnavailableError } from '../../chaos/kernel/cluster.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
-import { LatticeClient } from '../../chaos/worlds/client.ts';
+import { LatticeClient } from '../../chaos/backends/client.ts';
 import { bundleNode, endNodes, findPlaces, startBundledNode, warmUp, type Place } from '../bundled-nodes.ts';
 import { cpuMsOf } from '../proc.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
@@ -21,7 +21,7 @@ const TABLE = `inet aethel_scale_${process.pid}`;
 
 export async function startProcesses({ nodes: count, minority, env, signal }: FleetOptions): Promise<Fleet> {
   if (spawnSync('nft', ['list', 'tables']).status !== 0)
-    throw new WorldUnavailableError(
+    throw new BackendUnavailableError(
       'processes cannot be cut apart here',
       'install nftables and run this as root, or use --cluster containers',
     );

@@ -1,6 +1,6 @@
 /** Adversaries that lie about signed commits and acknowledgements (ADR 30, 33). */
 import type { ProofDocument } from '../../node/protocol/state/proof-document.ts';
-import type { LabNode } from '../worlds/lab-node.ts';
+import type { LabNode } from '../backends/lab-node.ts';
 import type { Adversary } from './adversary.ts';
 import { Harm, HONEST, LIARS, STATE, Unproven, type Arena } from './arena.ts';
 

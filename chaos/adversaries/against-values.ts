@@ -1,6 +1,6 @@
 /** Adversaries that want values to vanish, or deleted ones to come back. */
-import type { Edit } from '../canaries/seams.ts';
-import type { LabNode } from '../worlds/lab-node.ts';
+import type { Edit } from '../mutants/seams.ts';
+import type { LabNode } from '../backends/lab-node.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, Harm, replaceState, restart, STATE, type Arena } from './arena.ts';
 
@@ -54,7 +54,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
     ],
     async attack(arena) {
       const [writer, ...silent] = arena.honest;
-      await arena.join({ program: 'chaos/liars/node.ts', env: { AETHEL_LIES: 'acknowledges' } });
+      await arena.join({ program: 'chaos/byzantine/node.ts', env: { AETHEL_LIES: 'acknowledges' } });
       // A node that has noticed the silence refuses the write before it asks anybody.
       await arena.until('a write waits for the frozen members', async () => {
         await arena.untilCounted(arena.honest.length + 1);

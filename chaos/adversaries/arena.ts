@@ -1,13 +1,13 @@
-/** Three honest nodes with a hundred keys, in either world, and what an adversary needs to attack and judge them. */
+/** Three honest nodes with a hundred keys, in either backend, and what an adversary needs to attack and judge them. */
 import axios from 'axios';
 import type { LieName } from '../../sim/lies/table.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { poll } from '../kernel/poll.ts';
-import type { ContainerSite } from '../worlds/containers/cluster.ts';
-import type { LabNode } from '../worlds/lab-node.ts';
-import type { ProcessSite } from '../worlds/processes/cluster.ts';
-import type { Guest } from '../worlds/site.ts';
-import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
+import type { ContainerSite } from '../backends/containers/cluster.ts';
+import type { LabNode } from '../backends/lab-node.ts';
+import type { ProcessSite } from '../backends/processes/cluster.ts';
+import type { Guest } from '../backends/site.ts';
+import { TRIAL_KEYS } from '../backends/trial-keys.ts';
 import type { Operator } from './operator.ts';
 
 export const HONEST = 3;
@@ -78,7 +78,7 @@ export class Arena {
    */
   async joinLiar(lie: LieName, links = 1): Promise<LabNode> {
     const env = { AETHEL_LIES: lie, AETHEL_LIE_LINKS: String(links) };
-    const liar = await this.join({ program: 'chaos/liars/node.ts', env });
+    const liar = await this.join({ program: 'chaos/byzantine/node.ts', env });
     await this.untilLogged(liar, ` the lie ${lie}`);
     return liar;
   }

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../sim/usage-error.ts';
-import type { World } from '../kernel/cluster.ts';
+import type { Backend } from '../kernel/cluster.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
 import { Progress } from '../reports/progress.ts';
 import { FILES, newRunId, writeJson } from '../runner/run-directory.ts';
@@ -12,14 +12,14 @@ import { ADVERSARIES } from './table.ts';
 export interface AdversariesOptions {
   /** part of an adversary's name; null: all */
   readonly only: string | null;
-  readonly world: World;
+  readonly backend: Backend;
   readonly isWeakened: boolean;
   readonly results: string;
 }
 
 /** @returns the exit code: it passes if no adversary does harm, or with weakened nodes if each one does */
 export async function performAdversaries(options: AdversariesOptions, signal: AbortSignal): Promise<number> {
-  const { only, world, isWeakened } = options;
+  const { only, backend, isWeakened } = options;
   const named = ADVERSARIES.filter(({ name }) => name.includes(only ?? ''));
   if (named.length === 0) throw new UsageError(`no adversary has ${only} in its name`);
   const skipped = named.filter(({ weakness }) => isWeakened && weakness.length === 0);
@@ -36,11 +36,11 @@ export async function performAdversaries(options: AdversariesOptions, signal: Ab
   for (const adversary of adversaries) {
     const { name, tries } = adversary;
     progress.step(`${name}: ${tries}`);
-    const { logs, end, reason } = await fight(adversary, { world, isWeakened, runId: newRunId(), signal });
+    const { logs, end, reason } = await fight(adversary, { backend, isWeakened, runId: newRunId(), signal });
     for (const [node, log] of Object.entries(logs))
       writeFileSync(path.join(directory, `${name}-${node}.log`), log);
     fights.push({ name, end, reason });
-    writeJson(directory, FILES.results, { world, isWeakened, fights });
+    writeJson(directory, FILES.results, { backend, isWeakened, fights });
     progress.line(end === wanted, `${name}: ${end}${reason === '' ? '' : `, ${reason}`}`);
   }
   const wrong = fights.filter(({ end }) => end !== wanted);

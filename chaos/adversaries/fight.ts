@@ -1,14 +1,14 @@
 /** Lets one adversary attack a new cluster. */
 import { fileURLToPath } from 'node:url';
-import { NodeStartError, type World } from '../kernel/cluster.ts';
-import { openSite } from '../worlds/open.ts';
+import { NodeStartError, type Backend } from '../kernel/cluster.ts';
+import { openSite } from '../backends/open.ts';
 import type { Adversary } from './adversary.ts';
 import { Arena, Harm, HONEST, Unproven } from './arena.ts';
 import { Operator } from './operator.ts';
 import { WEAKNESS_VARIABLE } from './table.ts';
 
 export interface FightOptions {
-  readonly world: World;
+  readonly backend: Backend;
   readonly runId: string;
   /** the honest nodes lack their defence against this adversary; processes only */
   readonly isWeakened: boolean;
@@ -39,7 +39,7 @@ export async function fight(adversary: Adversary, options: FightOptions): Promis
       mainEnv: { [WEAKNESS_VARIABLE]: adversary.name },
     };
     const prepare = { clocks: false, smallDisks: false, guests: true };
-    const site = await openSite(options.world, { ...options, nodes: HONEST, env, prepare, ...weakened });
+    const site = await openSite(options.backend, { ...options, nodes: HONEST, env, prepare, ...weakened });
     let found: Fight;
     let leftovers: readonly string[];
     try {

@@ -3,7 +3,7 @@
  *
  *     AETHEL_WEAKNESS=<name> node chaos/adversaries/weakened.ts
  */
-import { runEdited } from '../canaries/run-edited.ts';
+import { runEdited } from '../mutants/run-edited.ts';
 import { ADVERSARIES, WEAKNESS_VARIABLE } from './table.ts';
 
 await runEdited(WEAKNESS_VARIABLE, (name) => ADVERSARIES.find((one) => one.name === name)?.weakness);

@@ -5,12 +5,12 @@
  */
 import type { HistoryLine } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 
 export interface Checker {
   /** kebab-case, for files and tables */
   readonly name: string;
-  readonly claim: Spoken;
+  readonly claim: Localized;
   begin(nodes: readonly string[]): Judge;
 }
 
@@ -23,7 +23,7 @@ export interface Judge {
 export interface Finding {
   readonly verdict: 'pass' | 'fail' | 'unknown';
   /** what the checker saw, in one line */
-  readonly detail: Spoken;
+  readonly detail: Localized;
   /** the first few */
   readonly violations: readonly Violation[];
   /** counts and times by name; the name ends in the unit */
@@ -32,7 +32,7 @@ export interface Finding {
 
 /** Something that contradicts the claim, with the time and the node to look at. */
 export interface Violation {
-  readonly what: Spoken;
+  readonly what: Localized;
   /** on the history's clock; null: no particular time */
   readonly at: number | null;
   readonly node: string | null;
@@ -40,14 +40,14 @@ export interface Violation {
 
 export interface CheckResult extends Finding {
   readonly checker: string;
-  readonly claim: Spoken;
+  readonly claim: Localized;
 }
 
 const VIOLATIONS_SHOWN = 10;
 
 export function judged(
   violations: readonly Violation[],
-  detail: Spoken,
+  detail: Localized,
   numbers: Readonly<Record<string, number>> = {},
 ): Finding {
   return {
@@ -58,7 +58,7 @@ export function judged(
   };
 }
 
-export function unknown(reason: Spoken): Finding {
+export function unknown(reason: Localized): Finding {
   return { verdict: 'unknown', detail: reason, violations: [] };
 }
 

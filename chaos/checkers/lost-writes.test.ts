@@ -1,4 +1,4 @@
-import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
+import { TRIAL_KEYS } from '../backends/trial-keys.ts';
 import { lostWrites } from './lost-writes.ts';
 import { judge } from '../../test/support/lab/judge.ts';
 import { NODES, Story } from '../../test/support/lab/story.ts';

@@ -13,7 +13,7 @@
  *
  * @see https://github.com/jepsen-io/jepsen, checker.clj, set-full
  */
-import { TRIAL_KEYS } from '../worlds/trial-keys.ts';
+import { TRIAL_KEYS } from '../backends/trial-keys.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
 import type { Message } from '../kernel/messages/message.ts';

@@ -5,7 +5,7 @@
  */
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 import { judged, unknown } from './checker.ts';
 import type { Finding, Violation } from './checker.ts';
 
@@ -43,7 +43,7 @@ export class Stalls {
   judge(
     firm: readonly Violation[],
     lates: readonly Late[],
-    detail: Spoken,
+    detail: Localized,
     numbers: Readonly<Record<string, number>> = {},
   ): Finding {
     const excused = lates.filter((late) => this.#excuses(late));

@@ -32,7 +32,7 @@ export type DemoArgs =
 const NODES_MIN = 3;
 /** A node takes about 120 MB and a share of two cores. */
 const NODES_MAX = 10;
-/** Processes reach each other through forwarders of the demo, four for each pair. Containers need none. */
+/** Processes reach each other through proxies of the demo, four for each pair. Containers need none. */
 const CONTAINERS_MAX = 50;
 const NODES_DEFAULT = 5;
 const PORT_MAX = 65_535;
@@ -41,10 +41,14 @@ export function parseDemoArgs(
   argv: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
 ): DemoArgs {
-  const spoken = languageOf(
+  const localized = languageOf(
     [env['LC_ALL'], env['LC_MESSAGES'], env['LANG']].find((name) => name !== undefined && name !== ''),
   );
-  const mistake = (message: string, language = spoken): DemoArgs => ({ kind: 'mistake', language, message });
+  const mistake = (message: string, language = localized): DemoArgs => ({
+    kind: 'mistake',
+    language,
+    message,
+  });
   let values: {
     once?: boolean;
     terminal?: boolean;
@@ -63,7 +67,7 @@ export function parseDemoArgs(
   }
   const { lang, nodes = String(NODES_DEFAULT) } = values;
   if (lang !== undefined && lang !== 'en' && lang !== 'pt') return mistake(`--lang ${lang}: en | pt`);
-  const language = lang ?? spoken;
+  const language = lang ?? localized;
   if (values.help === true) return { kind: 'help', language };
   const count = /^[0-9]{1,3}$/.test(nodes) ? Number(nodes) : Number.NaN;
   const show = values.once === true ? 'once' : values.terminal === true ? 'terminal' : 'page';

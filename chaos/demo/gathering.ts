@@ -3,7 +3,7 @@
  * own load would prolong that indefinitely.
  */
 import type { Cluster } from '../faults/cluster.ts';
-import { isLinkedWithAll } from '../worlds/linked.ts';
+import { isLinkedWithAll } from '../backends/linked.ts';
 import { Clients } from './clients.ts';
 import { until } from './patience.ts';
 

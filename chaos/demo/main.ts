@@ -92,7 +92,7 @@ async function start(args: Run, progress: (line: string) => void, signal: AbortS
     }
     case 'compose': {
       // Loaded only here, so that a start without Docker does not wait for it.
-      const { adoptComposeCluster } = await import('../worlds/containers/adopted.ts');
+      const { adoptComposeCluster } = await import('../backends/containers/adopted.ts');
       const { COMPOSE_PROJECT_NAME: project = '' } = process.env;
       const site = await adoptComposeCluster({ project: project === '' ? null : project, runId });
       return breakable(site);

@@ -11,7 +11,7 @@ import type { ClusterNode } from '../kernel/cluster.ts';
 import type { Cluster } from '../faults/cluster.ts';
 import type { Evidence } from '../kernel/fault.ts';
 import { isolate } from '../faults/grudges.ts';
-import { strike } from '../player/strike.ts';
+import { strike } from '../nemesis/strike.ts';
 import type { Clients } from './clients.ts';
 import { until } from './patience.ts';
 import type { ClaimName, DemoWords } from './demo-words.ts';

@@ -98,7 +98,7 @@ async function watchedNode() {
   const server = createServer((_request, response) => waiting.push(response)).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const cluster = { world: 'processes', nodes: [{ name: 'node1', url }] } as unknown as Cluster;
+  const cluster = { backend: 'processes', nodes: [{ name: 'node1', url }] } as unknown as Cluster;
   const asked: PromiseWithResolvers<StatusSnapshot>[] = [];
   const status = (): Promise<StatusSnapshot> => {
     const request = Promise.withResolvers<StatusSnapshot>();

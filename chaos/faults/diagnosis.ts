@@ -1,20 +1,20 @@
 /**
- * Tells which faults this machine supports, in each world of real nodes, by trying: it loads a rule of each sort in a
+ * Tells which faults this machine supports, in each backend of real nodes, by trying: it loads a rule of each sort in a
  * container, mounts a file system, looks for a library.
  */
 import { english } from '../kernel/messages/message.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 import { mkdtempSync } from 'node:fs';
 import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { runOnce } from '../worlds/containers/engine.ts';
-import { clocksHere } from '../worlds/processes/faketime.ts';
-import { FAULTS_IMAGE } from '../worlds/containers/image.ts';
-import { makeScratchDirectory, removeLabDirectory } from '../worlds/processes/run-file.ts';
-import { mountDisk, NO_EXT4, NO_MOUNTS, unmountDisks } from '../worlds/small-disk.ts';
-import { renderTable } from '../worlds/containers/nft.ts';
-import { FULLY_EQUIPPED } from '../worlds/site.ts';
-import type { Equipment } from '../worlds/site.ts';
+import { runOnce } from '../backends/containers/engine.ts';
+import { clocksHere } from '../backends/processes/faketime.ts';
+import { FAULTS_IMAGE } from '../backends/containers/image.ts';
+import { makeScratchDirectory, removeLabDirectory } from '../backends/processes/run-file.ts';
+import { mountDisk, NO_EXT4, NO_MOUNTS, unmountDisks } from '../backends/small-disk.ts';
+import { renderTable } from '../backends/containers/nft.ts';
+import { FULLY_EQUIPPED } from '../backends/site.ts';
+import type { Equipment } from '../backends/site.ts';
 import { whyNot } from './cluster.ts';
 import { NEXT_IMAGE } from './kinds/upgrade.ts';
 import { KINDS } from './registry.ts';
@@ -53,8 +53,8 @@ export async function diagnoseContainers(
     hasImage: (name) => name === NEXT_IMAGE,
   };
   const refused = new Map<FaultName, string | null>();
-  for (const [kind, { worlds }] of KINDS) {
-    const blocks = 'code' in worlds.containers ? [] : (worlds.containers.tries ?? []);
+  for (const [kind, { backends }] of KINDS) {
+    const blocks = 'code' in backends.containers ? [] : (backends.containers.tries ?? []);
     for (const block of blocks) {
       const script = `nft -f - <<'END'\n${renderTable('aethel_lab_doctor', block, 60)}END\n`;
       refused.set(kind, refused.get(kind) ?? (await tries(script, ['NET_ADMIN'])));
@@ -64,7 +64,7 @@ export async function diagnoseContainers(
 }
 
 /** A kind counts as supported if one of its variants is. `supports` of the cluster tells about each variant. */
-function byKind(reasonOf: (spec: FaultSpec) => Spoken | null): readonly FaultDiagnosis[] {
+function byKind(reasonOf: (spec: FaultSpec) => Localized | null): readonly FaultDiagnosis[] {
   return [...KINDS].map(([kind, { trials }]) => {
     const reasons = trials(['node1', 'node2', 'node3']).map(({ spec }) => reasonOf(spec));
     const [first = null] = reasons;

@@ -5,11 +5,11 @@
 import type { z } from 'zod';
 import type { Fault } from '../kernel/fault.ts';
 import type { Message } from '../kernel/messages/message.ts';
-import type { ContainerSite } from '../worlds/containers/cluster.ts';
-import type { Block } from '../worlds/containers/nft.ts';
-import type { ProcessSite } from '../worlds/processes/cluster.ts';
-import type { SimulatedSite } from '../worlds/simulated/cluster.ts';
-import type { Equipment, Need, Site } from '../worlds/site.ts';
+import type { ContainerSite } from '../backends/containers/cluster.ts';
+import type { Block } from '../backends/containers/nft.ts';
+import type { ProcessSite } from '../backends/processes/cluster.ts';
+import type { SimulatedSite } from '../backends/simulated/cluster.ts';
+import type { Equipment, Need, Site } from '../backends/site.ts';
 import type { Ruling } from './means/ruling.ts';
 
 export interface FaultKind<Schema extends z.ZodType<{ readonly kind: string }>> extends Breaking<
@@ -33,8 +33,8 @@ export interface Breaking<Spec> {
   readonly trials: (names: readonly string[]) => readonly Trial<Spec>[];
   /** Nodes whose own process, disk or clock it affects. Default: the nodes that the spec names. */
   strikes?(spec: Spec, names: readonly string[]): readonly string[];
-  /** A message says why this world cannot do it; null: the simulator does not model it. */
-  readonly worlds: {
+  /** A message says why this backend cannot do it; null: the simulator does not model it. */
+  readonly backends: {
     readonly containers: ContainerWay<Spec> | Message;
     readonly processes: Way<Spec, ProcessSite> | Message;
     readonly simulated: Way<Spec, SimulatedSite> | null;
@@ -58,11 +58,11 @@ export interface Trial<Spec> {
   readonly spec: Spec;
 }
 
-/** How one world implements a kind of fault. */
+/** How one backend implements a kind of fault. */
 export interface Way<Spec, S extends Site> {
   /** by what means, as sentences for the docs */
   readonly by: string;
-  /** @returns why this world supports the kind but not this spec; null: it supports the spec */
+  /** @returns why this backend supports the kind but not this spec; null: it supports the spec */
   whyNot?(spec: Spec, equipment: Equipment): Message | null;
   /** Changes nothing yet. */
   make(spec: Spec, site: S): Fault;

@@ -3,8 +3,8 @@ import { english } from '../kernel/messages/message.ts';
 import { KINDS } from './registry.ts';
 
 export function faultTable(): string {
-  const rows = [...KINDS].map(([name, { worlds, proof }]) => {
-    const { containers, processes, simulated } = worlds;
+  const rows = [...KINDS].map(([name, { backends, proof }]) => {
+    const { containers, processes, simulated } = backends;
     const by = (way: typeof containers | typeof processes): string =>
       'code' in way ? `No: ${english(way)}.` : way.by;
     return [name, by(containers), by(processes), simulated === null ? 'no' : 'yes', proof];

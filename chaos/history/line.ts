@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import { FaultSpec } from '../faults/registry.ts';
-import { Spoken } from '../kernel/messages/message.ts';
+import { Localized } from '../kernel/messages/message.ts';
 
 /** Entries of one batch, or of one page of a final read. */
 const ENTRIES_MAX = 1_000;
@@ -94,7 +94,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
       version: z.literal(1),
       runId: z.string().max(100),
       scenario: z.string().max(100),
-      world: z.string().max(100),
+      backend: z.string().max(100),
       seed: z.int().min(0),
       nodes: z.array(node).max(NODES_MAX).readonly(),
     })
@@ -143,7 +143,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
       type: z.literal('intrusion'),
       at,
       node,
-      what: Spoken,
+      what: Localized,
       status: z.int().min(100).max(599),
     })
     .readonly(),
@@ -156,7 +156,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
       type: z.literal('measured'),
       at,
       from: at,
-      what: Spoken,
+      what: Localized,
       ms: ms.nullable(),
       budgetMs: ms.nullable(),
       /** the run fails beyond this multiple of the budget; absent: 1 */
@@ -170,8 +170,8 @@ export const HistoryLine = z.discriminatedUnion('type', [
       type: z.literal('unmeasured'),
       at,
       from: at,
-      what: Spoken,
-      why: Spoken,
+      what: Localized,
+      why: Localized,
       budgetMs: ms,
       round: z.int().min(0),
     })
@@ -193,7 +193,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
   /** a serving node exited unexpectedly; `said`: the end of its log; `exitCode` null: ended by a signal */
   z.strictObject({ type: z.literal('died'), at, node, exitCode: z.int().nullable(), said: text }).readonly(),
   /** a step exceeded its hard time limit, and the scenario ended here */
-  z.strictObject({ type: z.literal('limit'), at, what: Spoken, limitMs: ms, seen: Spoken }).readonly(),
+  z.strictObject({ type: z.literal('limit'), at, what: Localized, limitMs: ms, seen: Localized }).readonly(),
   /**
    * One page of a node's final state; a `final` line follows the last page. `id`: the winning record. `version`: the
    * same as `id`, or for a conflict a hash over all its records.

@@ -1,14 +1,14 @@
 /**
- * A cluster as machines: nodes that can be started, stopped, killed and frozen. `Site` (../worlds/site.ts) adds what
+ * A cluster as machines: nodes that can be started, stopped, killed and frozen. `Site` (../backends/site.ts) adds what
  * runs on them.
  */
 import type { Time } from './time.ts';
 
-/** Worlds that run real nodes. */
-export type World = 'containers' | 'processes';
+/** Backends that run real nodes. */
+export type Backend = 'containers' | 'processes';
 
 /** Where a scenario can be played; `simulated`: the protocol's own code, in virtual time. */
-export type LabWorld = World | 'simulated';
+export type LabBackend = Backend | 'simulated';
 
 export type NodeState = 'running' | 'frozen' | 'stopped';
 
@@ -61,7 +61,7 @@ export interface Machines {
   /** names this run in labels and directories */
   readonly runId: string;
   readonly nodes: readonly ClusterNode[];
-  /** the clock of a world with its own time; absent: the machine's clock */
+  /** the clock of a backend with its own time; absent: the machine's clock */
   readonly time?: Time;
   /** Ends every node, removes everything the cluster made, and checks that it is gone. Idempotent; never throws. */
   close(): Promise<CloseReport>;
@@ -140,14 +140,14 @@ export class NodeStartError extends Error {
   }
 }
 
-/** The machine lacks something that this world needs; `wayOut` says what to do. */
-export class WorldUnavailableError extends Error {
-  readonly code = 'world_unavailable';
+/** The machine lacks something that this backend needs; `wayOut` says what to do. */
+export class BackendUnavailableError extends Error {
+  readonly code = 'backend_unavailable';
   readonly wayOut: string;
 
   constructor(what: string, wayOut: string) {
     super(`${what}: ${wayOut}`);
-    this.name = 'WorldUnavailableError';
+    this.name = 'BackendUnavailableError';
     this.wayOut = wayOut;
   }
 }

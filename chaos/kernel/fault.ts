@@ -2,7 +2,7 @@
  * A fault proves that it takes effect and that it is gone afterwards. Without that proof a scenario is inconclusive,
  * never green.
  */
-import type { Spoken } from './messages/message.ts';
+import type { Localized } from './messages/message.ts';
 
 export interface EvidenceOptions {
   /** false: skip the matrix of probes, which takes a second of processor time. Default true. */
@@ -12,7 +12,7 @@ export interface EvidenceOptions {
 export interface Fault {
   /** its kind */
   readonly name: string;
-  /** how this world does it, for the report: the mechanism, the node, the port */
+  /** how this backend does it, for the report: the mechanism, the node, the port */
   readonly means: string;
   /** The exact rules and steps of `inject` and `lift`, as things are now, one line each. Changes nothing. */
   plan(): readonly string[];
@@ -41,13 +41,13 @@ export interface Evidence {
   /** true: every check below holds */
   readonly ok: boolean;
   readonly checks: readonly Check[];
-  /** packets dropped since the fault was injected; stream chunks in worlds that cannot see packets */
+  /** packets dropped since the fault was injected; stream chunks in backends that cannot see packets */
   readonly dropped: number;
   readonly droppedBytes: number;
 }
 
 export interface Check {
-  readonly claim: Spoken;
+  readonly claim: Localized;
   readonly holds: boolean;
 }
 
@@ -68,7 +68,7 @@ export function evidenceOf(
   };
 }
 
-/** This world or this machine cannot do it. Ask `supports` of the cluster beforehand. */
+/** This backend or this machine cannot do it. Ask `supports` of the cluster beforehand. */
 export class FaultUnsupportedError extends Error {
   readonly code = 'fault_unsupported';
 }

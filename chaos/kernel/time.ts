@@ -1,6 +1,6 @@
 /**
- * The clock of a run: the machine's in the worlds of real nodes, virtual in the simulated one. All code that waits or
- * takes a time uses it, so that it runs unchanged in all three worlds.
+ * The clock of a run: the machine's in the backends of real nodes, virtual in the simulated one. All code that waits or
+ * takes a time uses it, so that it runs unchanged in all three backends.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 

@@ -3,7 +3,8 @@ import { z } from 'zod';
 
 /**
  * pass: every claim held, and every fault is proven · fail: a claim is broken · inconclusive: a fault is not proven, or
- * too little was seen · unsupported: this machine or this world cannot play the scenario · error: the lab itself failed
+ * too little was seen · unsupported: this machine or this backend cannot play the scenario · error: the lab itself
+ * failed
  */
 export const Verdict = z.enum(['pass', 'fail', 'inconclusive', 'unsupported', 'error', 'interrupted']);
 export type Verdict = z.infer<typeof Verdict>;

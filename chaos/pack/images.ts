@@ -5,9 +5,9 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { writeJson } from '../runner/run-directory.ts';
-import { connectEngine } from '../worlds/containers/engine.ts';
-import { FAULTS_IMAGE } from '../worlds/containers/image.ts';
-import { lookInside } from '../worlds/containers/look-inside.ts';
+import { connectEngine } from '../backends/containers/engine.ts';
+import { FAULTS_IMAGE } from '../backends/containers/image.ts';
+import { lookInside } from '../backends/containers/look-inside.ts';
 import { provenanceOf } from './provenance.ts';
 import { LISTS, sbomOf } from './sbom.ts';
 import { imagesOf, subjectOf } from './statement.ts';

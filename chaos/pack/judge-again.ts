@@ -15,7 +15,7 @@ import { Tally } from '../history/tally.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { Name } from '../kernel/files.ts';
 import { english } from '../kernel/messages/message.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
@@ -24,7 +24,7 @@ import { Line, linesOf } from '../targets/history.ts';
 import { brokenEarly, judgeHistory } from '../targets/judges/jury.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/run-directory.ts';
 import { scenarioOfRun } from '../runner/its-scenario.ts';
-import { contradictionsOfWorld } from '../runner/its-world.ts';
+import { contradictionsOfBackend } from '../runner/its-backend.ts';
 import { verdictOf } from '../runner/verdict.ts';
 import { readTrouble } from '../reports/trouble.ts';
 
@@ -81,7 +81,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
       ...(isUnsupported && !isOfTarget(results) && proofs.length > 0
         ? ['it says unsupported, but has proofs of faults']
         : []),
-      ...contradictionsOfWorld(results, proofs),
+      ...contradictionsOfBackend(results, proofs),
       ...differencesOfChecks(
         results.checks.map((check) => readCheck(check, book)),
         checks,
@@ -130,7 +130,7 @@ async function readAgain(file: string, results: Results): Promise<Again> {
 async function readTargetAgain(file: string): Promise<Again> {
   const lines: Line[] = [];
   for await (const line of readLines(file, Line)) lines.push(line);
-  const begun = linesOf(lines, 'experiment').map((line) => ({ ...line, world: 'containers' }));
+  const begun = linesOf(lines, 'experiment').map((line) => ({ ...line, backend: 'containers' }));
   // An experiment may reach an unsupported fault at any step. Its gate is then inconclusive.
   return { begun, ...judgeHistory(lines), mayBeUnsupported: true };
 }
@@ -155,7 +155,7 @@ function differencesOfRun(begun: Again['begun'], results: Results): readonly str
   const [first, ...more] = begun;
   if (more.length > 0) return [`the history has ${begun.length} runs`];
   if (first === undefined) return results.checks.length > 0 ? ['the history does not name its run'] : [];
-  const names = ['runId', 'scenario', 'world', 'seed', 'nodes'] as const;
+  const names = ['runId', 'scenario', 'backend', 'seed', 'nodes'] as const;
   return names.every((name) => isDeepStrictEqual(first[name], results[name]))
     ? []
     : ['the history belongs to another run'];
@@ -188,6 +188,6 @@ function differencesOfChecks(
 }
 
 /** Compares values as JSON keeps them: without undefined. */
-function isSame(one: object | readonly Spoken[], other: object | readonly Spoken[]): boolean {
+function isSame(one: object | readonly Localized[], other: object | readonly Localized[]): boolean {
   return isDeepStrictEqual(JSON.parse(JSON.stringify(one)), JSON.parse(JSON.stringify(other)));
 }

@@ -7,7 +7,7 @@
  */
 import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
-import type { Inside } from '../worlds/containers/look-inside.ts';
+import type { Inside } from '../backends/containers/look-inside.ts';
 import { STATEMENT_TYPE, subjectOf } from './statement.ts';
 import type { UsedImage } from './statement.ts';
 

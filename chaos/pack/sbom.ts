@@ -5,7 +5,7 @@
  *
  * @see https://cyclonedx.org/docs/1.5/json/
  */
-import type { Inside } from '../worlds/containers/look-inside.ts';
+import type { Inside } from '../backends/containers/look-inside.ts';
 import { subjectOf } from './statement.ts';
 import type { UsedImage } from './statement.ts';
 

@@ -49,7 +49,7 @@ export function statementOf({ manifest, sha256, runs }: Contents): object {
       failedTests: namesOf('FAILED'),
       aethel: {
         verdict: manifest.verdict,
-        worlds: [...new Set(runs.map(({ results }) => results.world))],
+        backends: [...new Set(runs.map(({ results }) => results.backend))],
         commit: manifest.commit,
         dirty: manifest.dirty,
         packedAt: manifest.packedAt,

@@ -115,7 +115,7 @@ async function experiment(
     nodes,
     scenario: { name, says: 'it stays up' },
     target: 'db',
-    order: { world: 'containers', rounds: 1, seed },
+    order: { backend: 'containers', rounds: 1, seed },
     proofs: [],
     faults: [],
     troubles: [],

@@ -40,7 +40,7 @@ export function renderVerified(
     ...table(
       ['judged again', 'verdict', 'claims', 'acknowledged', ''],
       runs.map(({ results, checks, known }) => [
-        `${results.scenario} on ${results.nodes.length} ${results.world}`,
+        `${results.scenario} on ${results.nodes.length} ${results.backend}`,
         results.verdict.toUpperCase(),
         `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
         String(results.writes.ok),

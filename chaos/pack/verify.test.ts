@@ -277,13 +277,13 @@ describe('the pack of a gate', () => {
     ...more: GateResults['runs']
   ): Record<string, string> {
     const results = JSON.parse(files['results.json'] ?? '') as Results;
-    const { scenario, verdict, reasons, tookMs, writes, world, nodes, seed, startedAt, environment } =
+    const { scenario, verdict, reasons, tookMs, writes, backend, nodes, seed, startedAt, environment } =
       results;
     const one = { scenario, directory: 'one', verdict, reasons, tookMs, acknowledged: writes.ok };
     const gate: GateResults = {
       version: 1,
       gateId: 'run-1',
-      world,
+      backend,
       nodes: nodes.length,
       seed,
       startedAt,
@@ -418,7 +418,13 @@ async function honestRun(): Promise<Record<string, string>> {
   story.seen('b', 320, 'fact/a/00000001');
   story.state.delete('fact/b/00000002');
   story.finish(9_000);
-  const about = { runId: 'run-1', scenario: 'node-kill', world: 'processes', seed: 7, nodes: NODES } as const;
+  const about = {
+    runId: 'run-1',
+    scenario: 'node-kill',
+    backend: 'processes',
+    seed: 7,
+    nodes: NODES,
+  } as const;
   const lines = [{ type: 'run', at: 0, version: 1, ...about }, ...story.lines];
   const directory = path.join(place, 'made');
   mkdirSync(directory);

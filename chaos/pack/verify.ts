@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { makeScratchDirectory, removeLabDirectory } from '../worlds/processes/run-file.ts';
+import { makeScratchDirectory, removeLabDirectory } from '../backends/processes/run-file.ts';
 import { toldByGate } from '../reports/results.ts';
 import { errorMessage } from '../kernel/error-message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
@@ -160,7 +160,7 @@ function belongsTo(
   known: Known | undefined,
   directory: string,
 ): boolean {
-  if (results.world !== gate.world || results.target !== gate.target) return false;
+  if (results.backend !== gate.backend || results.target !== gate.target) return false;
   // A user's scenario chooses its own checkers, so it cannot be part of our gate.
   if (gate.target === undefined)
     return known === undefined && results.seed === gate.seed && SCENARIOS.has(results.scenario);

@@ -7,7 +7,7 @@ describe('runs side by side', () => {
   const other = {
     ...sample,
     runId: 'other',
-    world: 'containers' as const,
+    backend: 'containers' as const,
     verdict: 'pass' as const,
     measurements: [...others, ...(first === undefined ? [] : [first, { ...first, ms: 1_200, round: 2 }])],
   };
@@ -17,9 +17,9 @@ describe('runs side by side', () => {
     expect(renderComparison([sample, hostile])).not.toContain('\u001b');
   });
 
-  it('shows each world, verdict and claim in its column', () => {
+  it('shows each backend, verdict and claim in its column', () => {
     const text = renderComparison([sample, other]);
-    expect(text).toMatch(/^world +3 processes +3 containers$/m);
+    expect(text).toMatch(/^backend +3 processes +3 containers$/m);
     expect(text).toMatch(/^verdict +FAIL +PASS$/m);
     expect(text).toMatch(/^no acknowledged write is lost +fail +fail$/m);
   });

@@ -1,4 +1,4 @@
-/** Compares runs, also of different worlds: verdicts, claims, and times in milliseconds. */
+/** Compares runs, also of different backends: verdicts, claims, and times in milliseconds. */
 import type { Results } from './results.ts';
 import { table } from './text.ts';
 
@@ -14,7 +14,7 @@ export function renderComparison(runs: readonly Results[]): string {
   const measured = distinct(runs.flatMap((run) => run.measurements.map(({ what }) => what)));
   const rows: readonly (readonly string[])[] = [
     ['scenario', ...runs.map((run) => run.scenario)],
-    ['world', ...runs.map((run) => `${run.nodes.length} ${run.world}`)],
+    ['backend', ...runs.map((run) => `${run.nodes.length} ${run.backend}`)],
     ['seed', ...runs.map((run) => String(run.seed))],
     ['verdict', ...runs.map((run) => run.verdict.toUpperCase())],
     ['acknowledged', ...runs.map((run) => String(run.writes.ok))],

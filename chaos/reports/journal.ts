@@ -20,7 +20,7 @@ const STATUS: Readonly<Record<Verdict, string>> = {
 };
 
 export function journalOf({ results, end, activities }: Course): object {
-  const { runId, scenario, says, world, seed, verdict, reasons, environment } = results;
+  const { runId, scenario, says, backend, seed, verdict, reasons, environment } = results;
   const timeOf = (at: number): string => new Date(Date.parse(results.startedAt) + at).toISOString();
   const during = (from: number, to: number) => ({
     start: timeOf(from),
@@ -49,7 +49,7 @@ export function journalOf({ results, end, activities }: Course): object {
     experiment: {
       title: scenario,
       description: says,
-      tags: [world],
+      tags: [backend],
       'steady-state-hypothesis': { title: says, probes: probes.map(({ activity }) => activity) },
       method: run.map(({ activity }) => activity),
     },

@@ -34,7 +34,7 @@ interface Suite {
 }
 
 function suiteOf({ results, proofs }: Judged): Suite {
-  const name = `${results.scenario} on ${results.world}`;
+  const name = `${results.scenario} on ${results.backend}`;
   const found = [...results.checks.map(caseOfCheck), ...proofs.flatMap(casesOfProof)];
   const cases = [...found, ...casesOfRun(results, found)];
   const seconds = results.tookMs / 1000;

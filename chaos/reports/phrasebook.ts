@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { english, Message } from '../kernel/messages/message.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 
 export const Phrases = z
   .array(z.strictObject({ text: z.string().max(20_000), message: Message }))
@@ -26,13 +26,13 @@ export class Phrasebook {
   }
 
   /** @returns the English text, from which `read` gives the message again */
-  write(spoken: Spoken): string {
-    const text = english(spoken);
-    if (typeof spoken !== 'string') this.#messages.set(text, spoken);
+  write(localized: Localized): string {
+    const text = english(localized);
+    if (typeof localized !== 'string') this.#messages.set(text, localized);
     return text;
   }
 
-  read(text: string): Spoken {
+  read(text: string): Localized {
     return this.#messages.get(text) ?? text;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { Verdict } from '../kernel/verdict.ts';
-import { Schedule } from '../player/schedule.ts';
+import { Schedule } from '../nemesis/schedule.ts';
 import { Phrases } from './phrasebook.ts';
 
 export const VERSION = 1;
@@ -14,7 +14,7 @@ const Texts = z.array(Text).max(10_000).readonly();
 const Count = z.number().int().nonnegative();
 const Milliseconds = z.number().nonnegative();
 
-const World = z.enum(['containers', 'processes', 'simulated']);
+const Backend = z.enum(['containers', 'processes', 'simulated']);
 
 const Measurement = z.strictObject({
   what: Text,
@@ -86,7 +86,7 @@ export const Results = z.strictObject({
   /** the name of the target that was broken; missing for a scenario */
   target: z.string().max(100).optional(),
   says: Text,
-  world: World,
+  backend: Backend,
   nodes: z.array(z.string().max(100)).max(10_000).readonly(),
   rounds: Count,
   seed: Count,
@@ -128,7 +128,7 @@ export type EvidenceFile = z.infer<typeof EvidenceFile>;
 export const Order = z.strictObject({
   version: z.literal(VERSION),
   scenario: z.string().max(100),
-  world: World,
+  backend: Backend,
   nodes: Count,
   rounds: Count,
   durationMs: Milliseconds.nullable(),
@@ -150,7 +150,7 @@ export const GateResults = z.strictObject({
   gateId: z.string().max(100),
   /** the name of the target; missing for the gate of our scenarios */
   target: z.string().max(100).optional(),
-  world: World,
+  backend: Backend,
   nodes: Count,
   seed: Count,
   startedAt: z.string().max(40),

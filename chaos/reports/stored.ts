@@ -1,14 +1,14 @@
 /** Converts findings between their in-memory form, with messages, and their stored form, with texts. */
 import type { CheckResult } from '../checkers/checker.ts';
 import type { Evidence } from '../kernel/fault.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
-import type { Measurement } from '../player/stage.ts';
+import type { Localized } from '../kernel/messages/message.ts';
+import type { Measurement } from '../nemesis/stage.ts';
 import type { Phrasebook } from './phrasebook.ts';
 import type { Proof, Results } from './results.ts';
 
 /** The evidence of a fault, and what it proves. */
 export interface Proven {
-  readonly what: Spoken;
+  readonly what: Localized;
   /** on the history's clock */
   readonly at: number;
   readonly evidence: Pick<Evidence, 'ok' | 'checks' | 'dropped' | 'droppedBytes'>;

@@ -5,7 +5,7 @@ describe('the summary of a CI job', () => {
   const text = renderSummary({
     version: 1,
     gateId: 'gate-1',
-    world: 'containers',
+    backend: 'containers',
     nodes: 5,
     seed: 7,
     startedAt: '2026-01-01T12:00:00.000Z',

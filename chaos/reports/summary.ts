@@ -12,9 +12,9 @@ const SIGNS: Readonly<Record<Verdict, string>> = {
 };
 
 export function renderSummary(gate: GateResults): string {
-  const { verdict, nodes, world, seed, tookMs, runs, environment } = gate;
+  const { verdict, nodes, backend, seed, tookMs, runs, environment } = gate;
   return [
-    `## ${SIGNS[verdict]} ${verdict.toUpperCase()}: ${nodes} ${world}, seed ${seed}`,
+    `## ${SIGNS[verdict]} ${verdict.toUpperCase()}: ${nodes} ${backend}, seed ${seed}`,
     '',
     '| scenario | verdict | acknowledged | took | reasons |',
     '|---|---|---:|---:|---|',
@@ -29,7 +29,7 @@ export function renderSummary(gate: GateResults): string {
     ),
     '',
     `${Math.round(tookMs / 1000)} s on ${plain(environment.cpu)}, ${plain(environment.kernel)}.`,
-    `Repeat: \`npm run chaos -- --cluster ${world} --seed ${seed}\``,
+    `Repeat: \`npm run chaos -- --cluster ${backend} --seed ${seed}\``,
     '',
   ].join('\n');
 }

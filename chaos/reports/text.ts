@@ -29,7 +29,7 @@ function renderResult({ results: result, proofs, directory }: Run): string {
   const lines = [
     '',
     [
-      `${result.scenario} on ${result.nodes.length} ${result.world}`,
+      `${result.scenario} on ${result.nodes.length} ${result.backend}`,
       result.rounds === 1 ? '1 round' : `${result.rounds} rounds`,
       `seed ${result.seed}`,
       `run ${result.runId}`,
@@ -125,7 +125,7 @@ export function renderGate({
       ]),
     ),
     [
-      `${count(results, 'pass')} of ${results.runs.length} scenarios passed on ${results.nodes} ${results.world}`,
+      `${count(results, 'pass')} of ${results.runs.length} scenarios passed on ${results.nodes} ${results.backend}`,
       `${count(results, 'unsupported')} not supported here`,
       `seed ${results.seed}`,
       `${Math.round(results.tookMs / 1000)} s`,

@@ -3,7 +3,7 @@ import { FACT_PREFIX } from '../history/keys.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say, sayKnown } from '../kernel/messages/message.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 import type { Change, Lane, LaneMode, Mark, Timeline, Write } from './timeline.ts';
 
 interface GrowingLane extends Lane {
@@ -23,7 +23,7 @@ interface GrowingBand {
   readonly id: number;
   readonly from: number;
   to: number | null;
-  readonly label: Spoken;
+  readonly label: Localized;
   readonly nodes: readonly string[];
 }
 
@@ -122,12 +122,12 @@ export class TimelineOf {
   }
 }
 
-function labelOf(spec: FaultSpec): Spoken {
+function labelOf(spec: FaultSpec): Localized {
   if (spec.kind === 'partition') return say(`fault.${spec.scope}-cut`);
   return sayKnown(`fault.${spec.kind}`) ?? spec.kind;
 }
 
-function forced(mode: LineOf<'force'>['mode']): Spoken {
+function forced(mode: LineOf<'force'>['mode']): Localized {
   return mode === null ? say('mark.automatic') : say('mark.forced', { mode });
 }
 

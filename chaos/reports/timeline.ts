@@ -2,7 +2,7 @@
  * The timeline of a run: mode and root of each node, active faults, and how long each acknowledged write took to be
  * readable on all nodes.
  */
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 
 /** `down`: the node did not answer */
 export type LaneMode = 'P2P' | 'HTTP' | 'NONE' | 'down';
@@ -25,7 +25,7 @@ export interface Band {
   readonly from: number;
   /** null: it was never lifted */
   readonly to: number | null;
-  readonly label: Spoken;
+  readonly label: Localized;
   /** the affected nodes; empty: all */
   readonly nodes: readonly string[];
 }
@@ -40,7 +40,7 @@ export interface Write {
 
 export interface Mark {
   readonly at: number;
-  readonly label: Spoken;
+  readonly label: Localized;
   readonly node: string;
 }
 

@@ -14,7 +14,7 @@ const STATUS = { unset: 0, ok: 1, error: 2 } as const;
 const SEND_TIMEOUT_MS = 10_000;
 
 export function traceOf({ results, end, activities }: Course): object {
-  const { runId, scenario, world, seed, verdict, reasons } = results;
+  const { runId, scenario, backend, seed, verdict, reasons } = results;
   const idOf = (name: string, bytes: number): string =>
     hash('sha256', `${runId} ${name}`).slice(0, 2 * bytes);
   const nanosOf = (at: number): string =>
@@ -29,7 +29,7 @@ export function traceOf({ results, end, activities }: Course): object {
   });
   const root = {
     ...spanOf('experiment', `experiment ${scenario}`, 0, end),
-    attributes: attributesOf({ kind: 'experiment', run: runId, world, seed: String(seed), verdict }),
+    attributes: attributesOf({ kind: 'experiment', run: runId, backend, seed: String(seed), verdict }),
     status: statusOf(verdict, reasons[0] ?? verdict),
   };
   const below = activities.map(({ kind, name, from, to, outcome, detail }, i) => ({

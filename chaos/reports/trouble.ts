@@ -1,5 +1,5 @@
 /** Reasons why a scenario ended early that are not the nodes' fault. */
-import { say, type Spoken } from '../kernel/messages/message.ts';
+import { say, type Localized } from '../kernel/messages/message.ts';
 import type { Phrasebook } from './phrasebook.ts';
 
 const TROUBLES = ['harness', 'unsupported', 'inconclusive'] as const;
@@ -7,10 +7,10 @@ export type TroubleKind = (typeof TROUBLES)[number];
 
 export interface Trouble {
   readonly kind: TroubleKind;
-  readonly said: Spoken;
+  readonly said: Localized;
 }
 
-export function trouble(kind: TroubleKind, what: Spoken): Trouble {
+export function trouble(kind: TroubleKind, what: Localized): Trouble {
   return { kind, said: say(`trouble.${kind}`, { what }) };
 }
 

@@ -4,8 +4,8 @@ import os from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { IS_PACKAGED } from '../kernel/program.ts';
-import { connectEngine } from '../worlds/containers/engine.ts';
-import { FAULTS_IMAGE, inspectImage, NODE_IMAGE, SOURCE_LABEL } from '../worlds/containers/image.ts';
+import { connectEngine } from '../backends/containers/engine.ts';
+import { FAULTS_IMAGE, inspectImage, NODE_IMAGE, SOURCE_LABEL } from '../backends/containers/image.ts';
 import type { Environment } from '../reports/results.ts';
 
 /** The packaged lab has no git checkout, so its reports name the commit of the project under test. */

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { LabWorld } from '../kernel/cluster.ts';
+import type { LabBackend } from '../kernel/cluster.ts';
 import { renderGateReport } from '../reports/html/gate-report.ts';
 import { renderJunit } from '../reports/junit.ts';
 import { GATE_VERSION, toldByGate, type Run } from '../reports/results.ts';
@@ -17,7 +17,7 @@ import { worstOf } from './verdict.ts';
 
 export interface GateOptions {
   readonly scenarios: readonly Scenario[];
-  readonly world: LabWorld;
+  readonly backend: LabBackend;
   readonly nodes: number;
   readonly seed: number;
   /** see `RunOptions` */
@@ -46,7 +46,7 @@ export async function runGate(options: GateOptions): Promise<Gate> {
     options.progress(`${runs.length + 1}/${options.scenarios.length} ${scenario.name}`);
     const ended = await run({
       scenario,
-      world: options.world,
+      backend: options.backend,
       nodes: options.nodes,
       seed: options.seed,
       strictTiming: options.strictTiming ?? false,
@@ -62,14 +62,14 @@ export async function runGate(options: GateOptions): Promise<Gate> {
   const results: GateResults = {
     version: GATE_VERSION,
     gateId,
-    world: options.world,
+    backend: options.backend,
     nodes: options.nodes,
     seed: options.seed,
     startedAt: startedAt.toISOString(),
     tookMs: Math.round(performance.now() - clock),
     verdict: options.signal.aborted ? 'interrupted' : worstOf(runs.map((one) => one.results.verdict)),
     runs: runs.map((one) => toldByGate(one.results, path.basename(one.directory))),
-    environment: await describeEnvironment(options.world === 'containers'),
+    environment: await describeEnvironment(options.backend === 'containers'),
     messages: runs.flatMap(({ results: { reasons, messages } }) =>
       messages.filter(({ text }) => reasons.includes(text)),
     ),

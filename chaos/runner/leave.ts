@@ -13,8 +13,8 @@ import { writeCheck, writeMeasurement, writeProof } from '../reports/stored.ts';
 import type { Proven } from '../reports/stored.ts';
 import type { Band, Timeline } from '../reports/timeline.ts';
 import { sendTrace, traceOf } from '../reports/trace.ts';
-import type { Schedule } from '../player/schedule.ts';
-import type { Measurement } from '../player/stage.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
+import type { Measurement } from '../nemesis/stage.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { FILES, writeJson } from './run-directory.ts';
 import { verdictOf } from './verdict.ts';
@@ -40,7 +40,7 @@ interface Happened extends Omit<Ending, 'schedule' | 'timeline'> {
   readonly runId: string;
   readonly scenario: Pick<Scenario, 'name' | 'says'>;
   readonly target?: string;
-  readonly order: Pick<Order, 'world' | 'rounds' | 'seed'>;
+  readonly order: Pick<Order, 'backend' | 'rounds' | 'seed'>;
   readonly startedAt: string;
   readonly tookMs: number;
   readonly environment: Environment;
@@ -84,7 +84,7 @@ function resultsOf(happened: Happened): Results {
     scenario: scenario.name,
     ...(happened.target !== undefined && { target: happened.target }),
     says: book.write(scenario.says),
-    world: order.world,
+    backend: order.backend,
     nodes,
     rounds: order.rounds,
     seed: order.seed,

@@ -4,9 +4,9 @@
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { NodeStartError, WorldUnavailableError } from '../kernel/cluster.ts';
+import { NodeStartError, BackendUnavailableError } from '../kernel/cluster.ts';
 import { poll } from '../kernel/poll.ts';
-import type { CloseReport, LabWorld, Preparation } from '../kernel/cluster.ts';
+import type { CloseReport, LabBackend, Preparation } from '../kernel/cluster.ts';
 import { openLabCluster } from '../faults/cluster.ts';
 import type { LabCluster } from '../faults/cluster.ts';
 import { FaultError } from '../kernel/fault.ts';
@@ -18,18 +18,18 @@ import { watchLag } from '../history/lag.ts';
 import { Tally } from '../history/tally.ts';
 import { Jury } from '../checkers/checker.ts';
 import { english, say } from '../kernel/messages/message.ts';
-import { onStage } from '../player/on-stage.ts';
-import { playSchedule } from '../player/play.ts';
-import { LimitExceededError, ScenarioUnsupportedError } from '../player/stage.ts';
-import type { Measurement, Stage } from '../player/stage.ts';
+import { onStage } from '../nemesis/on-stage.ts';
+import { playSchedule } from '../nemesis/play.ts';
+import { LimitExceededError, ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import type { Measurement, Stage } from '../nemesis/stage.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { renderReport } from '../reports/html/run-report.ts';
 import { VERSION, type Run } from '../reports/results.ts';
 import type { Order } from '../reports/results.ts';
 import type { Proven } from '../reports/stored.ts';
 import { TimelineOf } from '../reports/timeline-of.ts';
-import type { Schedule } from '../player/schedule.ts';
-import { NODE_IMAGE } from '../worlds/containers/image.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
+import { NODE_IMAGE } from '../backends/containers/image.ts';
 import { describeEnvironment } from './environment.ts';
 import { leaveReports } from './leave.ts';
 import type { Ending } from './leave.ts';
@@ -38,7 +38,7 @@ import { trouble, type Trouble } from '../reports/trouble.ts';
 
 export interface RunOptions {
   readonly scenario: Scenario;
-  readonly world: LabWorld;
+  readonly backend: LabBackend;
   readonly nodes: number;
   readonly rounds: number;
   /** how long faults are injected; null: as long as the scenario needs */
@@ -85,13 +85,13 @@ export async function run(options: RunOptions): Promise<Run> {
     order: orderOf(options, ending.schedule),
     startedAt: startedAt.toISOString(),
     tookMs: Math.round(performance.now() - clock),
-    environment: await describeEnvironment(options.world === 'containers', images),
+    environment: await describeEnvironment(options.backend === 'containers', images),
     faults: ending.timeline.bands,
     report: (results, evidence) => renderReport({ results, evidence, timeline: ending.timeline }),
   });
 }
 
-/** Prepares for every fault that the schedule may contain. The world reports later which ones it does not support. */
+/** Prepares for every fault that the schedule may contain. The backend reports later which ones it does not support. */
 function preparationOf({ scenario, schedule, nodes, seed, rounds, durationMs }: RunOptions): Preparation {
   const names = Array.from({ length: nodes }, (_, i) => `node${i + 1}`);
   const planned =
@@ -122,8 +122,8 @@ async function playAndClose(
   const hasDied = async (): Promise<boolean> =>
     (await poll(async () => (deaths > 0 ? true : null), { everyMs: 50, budgetMs: DEATH_TOLD_MS })) !== null;
   try {
-    const { world, nodes: count, seed, progress, signal, program } = options;
-    cluster = await openLabCluster(world, {
+    const { backend, nodes: count, seed, progress, signal, program } = options;
+    cluster = await openLabCluster(backend, {
       seed,
       nodes: count,
       progress,
@@ -151,7 +151,7 @@ async function playAndClose(
       version: 1,
       runId,
       scenario: options.scenario.name,
-      world: options.world,
+      backend: options.backend,
       seed: options.seed,
       nodes,
     });
@@ -175,7 +175,7 @@ async function playAndClose(
           return;
         }
         measurements.push(measurement);
-        const tolerance = options.strictTiming || world === 'simulated' ? 1 : TOLERANCE;
+        const tolerance = options.strictTiming || backend === 'simulated' ? 1 : TOLERANCE;
         history.add({ type: 'measured', ...measurement, tolerance, ms: Number.isFinite(ms) ? ms : null });
       },
       proof: (what, evidence) => proofs.push({ what, at: history.now(), evidence }),
@@ -188,7 +188,7 @@ async function playAndClose(
       history.add({ type: 'limit', what, limitMs, seen });
       ended = 'played';
     } else if (error instanceof ScenarioUnsupportedError) troubles.push(trouble('unsupported', error.why));
-    else if (error instanceof WorldUnavailableError) throw error;
+    else if (error instanceof BackendUnavailableError) throw error;
     else if (await hasDied()) {
       // The lab's error was caused by a node that had crashed, which is the node's failure.
       options.progress(`given up: ${messageOf(error)}`);
@@ -221,8 +221,8 @@ async function playAndClose(
 }
 
 function orderOf(options: RunOptions, schedule: Schedule | null): Order {
-  const { scenario, world, nodes, rounds, durationMs, seed } = options;
-  return { version: VERSION, scenario: scenario.name, world, nodes, rounds, durationMs, seed, schedule };
+  const { scenario, backend, nodes, rounds, durationMs, seed } = options;
+  return { version: VERSION, scenario: scenario.name, backend, nodes, rounds, durationMs, seed, schedule };
 }
 
 /** The complete schedule, before anything happens. */

@@ -2,7 +2,7 @@ import type { Checker } from '../checkers/checker.ts';
 import { judged } from '../checkers/checker.ts';
 import { isolate } from '../faults/grudges.ts';
 import { scheduled } from '../scenarios/scheduled.ts';
-import type { Schedule } from '../player/schedule.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
 import { shrinkRun } from './shrink.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 
@@ -51,7 +51,7 @@ it('a failed run becomes the one fault that fails it', async () => {
     schedule,
     failed: ['never-killed'],
     runsMax: 12,
-    world: 'simulated',
+    backend: 'simulated',
     nodes: 3,
     rounds: 1,
     durationMs: null,

@@ -1,6 +1,6 @@
 /** Finds the fewest and shortest steps of a failed run's schedule with which the same checker still fails. */
-import { shrinkSchedule } from '../player/shrink.ts';
-import type { Schedule } from '../player/schedule.ts';
+import { shrinkSchedule } from '../nemesis/shrink.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
 import { run } from './run.ts';
 import type { RunOptions } from './run.ts';
 import type { Run } from '../reports/results.ts';

@@ -4,7 +4,7 @@
  */
 import type { CheckResult } from '../checkers/checker.ts';
 import { say } from '../kernel/messages/message.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import type { Proven } from '../reports/stored.ts';
 import type { Trouble, TroubleKind } from '../reports/trouble.ts';
@@ -21,10 +21,10 @@ export interface Findings {
 
 export function verdictOf(findings: Findings): {
   readonly verdict: Verdict;
-  readonly reasons: readonly Spoken[];
+  readonly reasons: readonly Localized[];
 } {
   const { checks, troubles, leftovers, interrupted } = findings;
-  const of = (kind: TroubleKind): readonly Spoken[] =>
+  const of = (kind: TroubleKind): readonly Localized[] =>
     troubles.filter((one) => one.kind === kind).map(({ said }) => said);
   const left = leftovers.map((what) => say('reason.left-behind', { what }));
   if (interrupted) return { verdict: 'interrupted', reasons: left };
@@ -48,21 +48,21 @@ export function verdictOf(findings: Findings): {
 }
 
 /** Why the faults are not proven; empty: they are. */
-export function unprovenOf(findings: Pick<Findings, 'strikes' | 'proofs'>): readonly Spoken[] {
+export function unprovenOf(findings: Pick<Findings, 'strikes' | 'proofs'>): readonly Localized[] {
   return [...findings.proofs.flatMap(unprovenBy), ...missingProofs(findings)];
 }
 
-function reasonOf({ claim, detail }: CheckResult): Spoken {
+function reasonOf({ claim, detail }: CheckResult): Localized {
   return say('reason.check', { claim, detail });
 }
 
-function unprovenBy({ what, evidence: { checks } }: Proven): readonly Spoken[] {
+function unprovenBy({ what, evidence: { checks } }: Proven): readonly Localized[] {
   if (checks.length === 0) return [say('reason.no-evidence', { what })];
   return checks.filter(({ holds }) => !holds).map(({ claim }) => say('reason.check-failed', { what, claim }));
 }
 
 /** Each fault needs two proofs: that it was in effect, and that it is gone. */
-function missingProofs({ strikes, proofs }: Pick<Findings, 'strikes' | 'proofs'>): readonly Spoken[] {
+function missingProofs({ strikes, proofs }: Pick<Findings, 'strikes' | 'proofs'>): readonly Localized[] {
   const needed = 2 * strikes;
   return proofs.length >= needed ? [] : [say('reason.proofs', { strikes, needed, count: proofs.length })];
 }

@@ -2,17 +2,17 @@
  * Draws the faults of a random run, one after the other with pauses between them. Sometimes a second fault overlaps a
  * partition. Only one fault affects the links at a time, so that each can be proven.
  */
-import type { Spoken } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 import { bridge, deafen, halves, isolate, majoritiesRing, minorityThird } from '../faults/grudges.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import type { Grudges } from '../faults/schema.ts';
 import { shuffled } from '../kernel/seeded.ts';
-import { oneOf } from '../player/workloads/workload.ts';
+import { oneOf } from '../nemesis/workloads/workload.ts';
 
 export interface DrawCast {
   readonly nodes: readonly string[];
   readonly random: () => number;
-  readonly supports: (spec: FaultSpec) => Spoken | null;
+  readonly supports: (spec: FaultSpec) => Localized | null;
 }
 
 interface Drawn {
@@ -104,13 +104,13 @@ export function drawStrikes(cast: DrawCast, durationMs: number): readonly Drawn[
   }
 }
 
-/** Draws again if this world does not support the fault. */
+/** Draws again if this backend does not support the fault. */
 function drawOne(makes: readonly Make[], { nodes, random, supports }: DrawCast): FaultSpec {
   for (let draws = 0; draws < DRAWS_MAX; draws += 1) {
     const spec = oneOf(makes, random)(nodes, random);
     if (supports(spec) === null) return spec;
   }
-  throw new RangeError('this world supports none of the faults');
+  throw new RangeError('this backend supports none of the faults');
 }
 
 /** One or two, never all. */

@@ -8,7 +8,7 @@ import { FaultSpec } from '../faults/registry.ts';
 import type { Grudges } from '../faults/schema.ts';
 import { Duration } from '../kernel/files.ts';
 import { say } from '../kernel/messages/message.ts';
-import { ScenarioUnsupportedError } from '../player/stage.ts';
+import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
 import type { Action, Strike } from './scheduled.ts';
 
 /** Nodes by their place in the order that the seed gives them. A cluster has at least three. */

@@ -4,8 +4,8 @@ import path from 'node:path';
 import fc from 'fast-check';
 import { KINDS } from '../faults/registry.ts';
 import { BadFileError } from '../kernel/files.ts';
-import { Schedule } from '../player/schedule.ts';
-import { ScenarioUnsupportedError } from '../player/stage.ts';
+import { Schedule } from '../nemesis/schedule.ts';
+import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
 import { readOwnScenario, SCENARIOS } from './index.ts';
 import type { Scenario } from './scenario.ts';
 

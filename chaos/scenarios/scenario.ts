@@ -1,13 +1,13 @@
 /** A scenario: a schedule made from a seed, and the checkers that judge the run. */
 import type { Checker } from '../checkers/checker.ts';
 import type { FaultSpec } from '../faults/registry.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
-import type { Schedule } from '../player/schedule.ts';
+import type { Localized } from '../kernel/messages/message.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
 
 export interface Scenario {
   readonly name: string;
   /** what it does and what is expected */
-  readonly says: Spoken;
+  readonly says: Localized;
   readonly checkers: readonly Checker[];
   /** the text of its file; absent: it is written in TypeScript */
   readonly source?: string;
@@ -23,5 +23,5 @@ export interface ScheduleOptions {
   /** how long faults may strike; null: as long as the scenario needs */
   readonly durationMs: number | null;
   /** returns null if the cluster supports the fault; used only by scenarios that choose their faults */
-  readonly supports: (spec: FaultSpec) => Spoken | null;
+  readonly supports: (spec: FaultSpec) => Localized | null;
 }

@@ -1,8 +1,8 @@
-import { Schedule } from '../player/schedule.ts';
+import { Schedule } from '../nemesis/schedule.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import { SCENARIOS } from './index.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
-import { ScenarioUnsupportedError } from '../player/stage.ts';
+import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
 const ALL_SUPPORTED = (): string | null => null;
@@ -57,7 +57,7 @@ describe('the schedule of a scenario', () => {
     );
   });
 
-  it('of random lasts as long as it may, and does only what the world can do', () => {
+  it('of random lasts as long as it may, and does only what the backend can do', () => {
     const supports = ({ kind }: FaultSpec): string | null =>
       kind === 'partition' || kind === 'kill' ? null : 'no';
     const schedule = scheduleOf('random', 5, { supports, durationMs: 1_200_000 });

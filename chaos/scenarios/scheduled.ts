@@ -10,14 +10,14 @@ import { honestRoot } from '../checkers/honest-root.ts';
 import { lostWrites } from '../checkers/lost-writes.ts';
 import { monotonicReads } from '../checkers/monotonic-reads.ts';
 import type { FaultSpec } from '../faults/registry.ts';
-import type { Spoken } from '../kernel/messages/message.ts';
-import type { Step, Workloads } from '../player/schedule.ts';
+import type { Localized } from '../kernel/messages/message.ts';
+import type { Step, Workloads } from '../nemesis/schedule.ts';
 import { seeded, shuffled } from '../kernel/seeded.ts';
 import type { Scenario, ScheduleOptions } from './scenario.ts';
 
 export interface Scheduled {
   readonly name: string;
-  readonly says: Spoken;
+  readonly says: Localized;
   /** besides facts and registers, which are always there */
   readonly clients?: Partial<Workloads>;
   /** in addition to the standard checkers */

@@ -3,8 +3,8 @@ import { onEach } from '../faults/means/together.ts';
 import { evidenceOf, FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
 import type { Check, Fault } from '../kernel/fault.ts';
 import { say } from '../kernel/messages/message.ts';
-import { cutPower, writeUnflushed } from '../worlds/power-disk.ts';
-import * as disks from '../worlds/small-disk.ts';
+import { cutPower, writeUnflushed } from '../backends/power-disk.ts';
+import * as disks from '../backends/small-disk.ts';
 import type { TargetCluster } from './cluster.ts';
 import type { TargetNode } from './node.ts';
 

@@ -2,11 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import type { CloseReport } from '../kernel/cluster.ts';
-import { labelsOf, listLabelled, removeRun } from '../worlds/containers/engine.ts';
-import { watchContainers } from '../worlds/containers/events.ts';
-import { localBaseImage } from '../worlds/containers/image.ts';
-import { NetworkRules } from '../worlds/containers/network-rules.ts';
-import { Guardian } from '../worlds/guardian.ts';
+import { labelsOf, listLabelled, removeRun } from '../backends/containers/engine.ts';
+import { watchContainers } from '../backends/containers/events.ts';
+import { localBaseImage } from '../backends/containers/image.ts';
+import { NetworkRules } from '../backends/containers/network-rules.ts';
+import { Guardian } from '../backends/guardian.ts';
 import { diskOf, flushDisk, mountDisk, withDisks } from './disks.ts';
 import { BadFileError } from '../kernel/files.ts';
 import { MountCopier } from './mount-copier.ts';

@@ -10,9 +10,9 @@ import type { Run } from '../reports/results.ts';
 import { oneLine, printLabErrors, table, told, toldShrunk } from '../reports/text.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
-import { connectEngine } from '../worlds/containers/engine.ts';
-import { inspectImage } from '../worlds/containers/image.ts';
-import { canariesOf } from './canaries.ts';
+import { connectEngine } from '../backends/containers/engine.ts';
+import { inspectImage } from '../backends/containers/image.ts';
+import { mutantsOf } from './mutants.ts';
 import { Experiment } from './experiment.ts';
 import { renderTargetGate, runTargetGate, seedOf, type SeedChoice } from './gate.ts';
 import { writePeers } from './peers.ts';
@@ -53,11 +53,11 @@ export async function performExperiment(file: string, name: string | null, optio
   return told(await runExperiment({ ...options, ...chosen, target, experiment }));
 }
 
-export async function performCanaries(file: string, options: Chosen): Promise<number> {
+export async function performMutants(file: string, options: Chosen): Promise<number> {
   const target = scaled(await readTarget(file), options.nodes);
-  const resultsIn = path.join(options.resultsIn, `canaries-${target.name}-${newRunId()}`);
+  const resultsIn = path.join(options.resultsIn, `mutants-${target.name}-${newRunId()}`);
   const rows: string[][] = [];
-  for (const { name, proofIn, options: changed } of canariesOf(target)) {
+  for (const { name, proofIn, options: changed } of mutantsOf(target)) {
     const progress = (line: string): void => options.progress(`${name}: ${line}`);
     const run = await runExperiment({ ...options, ...changed, planted: name, resultsIn, progress });
     const { verdict, reasons } = run.results;

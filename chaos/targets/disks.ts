@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
-import { mountPowerDisk } from '../worlds/power-disk.ts';
+import { mountPowerDisk } from '../backends/power-disk.ts';
 import { mapValues } from './project.ts';
 import type { Project } from './project.ts';
 import type { Service, Target } from './target.ts';

@@ -83,7 +83,7 @@ export function resultsOf(
     version: GATE_VERSION,
     gateId: path.basename(directory),
     ...about,
-    world: 'containers',
+    backend: 'containers',
     nodes: Math.max(0, ...tried.map(({ run }) => run.results.nodes.length)),
     tookMs: tried.reduce((sum, { run }) => sum + run.results.tookMs, 0),
     verdict,

@@ -5,9 +5,9 @@
 import { addAbortListener } from 'node:events';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BadFileError } from '../kernel/files.ts';
-import { labelsOf } from '../worlds/containers/engine.ts';
-import type { Container } from '../worlds/containers/engine.ts';
-import { FAULTS_IMAGE } from '../worlds/containers/image.ts';
+import { labelsOf } from '../backends/containers/engine.ts';
+import type { Container } from '../backends/containers/engine.ts';
+import { FAULTS_IMAGE } from '../backends/containers/image.ts';
 import type { Copier } from './mounts.ts';
 
 interface MountCopierOptions {

@@ -4,12 +4,12 @@ import type { NodeState } from '../kernel/cluster.ts';
 import { FaultError } from '../kernel/fault.ts';
 import { poll } from '../kernel/poll.ts';
 import { Serial } from '../kernel/serial.ts';
-import { demultiplexed, executeIn, labelsOf, runOnce } from '../worlds/containers/engine.ts';
-import type { Container } from '../worlds/containers/engine.ts';
-import { FAULTS_IMAGE } from '../worlds/containers/image.ts';
-import type { RuledNode } from '../worlds/containers/network-rules.ts';
-import { Sidecar } from '../worlds/containers/sidecar.ts';
-import type { Endpoint } from '../worlds/containers/sidecar.ts';
+import { demultiplexed, executeIn, labelsOf, runOnce } from '../backends/containers/engine.ts';
+import type { Container } from '../backends/containers/engine.ts';
+import { FAULTS_IMAGE } from '../backends/containers/image.ts';
+import type { RuledNode } from '../backends/containers/network-rules.ts';
+import { Sidecar } from '../backends/containers/sidecar.ts';
+import type { Endpoint } from '../backends/containers/sidecar.ts';
 import type { Asked } from './adapter-types.ts';
 import type { Service } from './target.ts';
 

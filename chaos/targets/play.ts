@@ -8,7 +8,7 @@ import type { Evidence, Fault } from '../kernel/fault.ts';
 import { say } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
 import { seeded, shuffled } from '../kernel/seeded.ts';
-import { strike } from '../player/strike.ts';
+import { strike } from '../nemesis/strike.ts';
 import type { Proven } from '../reports/stored.ts';
 import type { Adapter } from './adapter-types.ts';
 import { Clients } from './clients.ts';
@@ -30,7 +30,7 @@ export interface PlayModules {
   readonly record: (line: Line) => void;
   readonly prove: (proof: Proven) => void;
   readonly progress: (line: string) => void;
-  /** for canaries */
+  /** for mutants */
   readonly tamper?: ((fault: Fault) => Fault) | undefined;
 }
 

@@ -23,8 +23,8 @@ const passwordsUsed: unknown[] = [];
 const { unstable_mockModule: replace } = import.meta.jest as unknown as {
   readonly unstable_mockModule: (name: string, make: () => object) => void;
 };
-replace('../worlds/containers/engine.ts', () => ({ connectEngine: async () => null }));
-replace('../worlds/containers/image.ts', () => ({ NODE_IMAGE: '', ensureFaultsImage: async () => null }));
+replace('../backends/containers/engine.ts', () => ({ connectEngine: async () => null }));
+replace('../backends/containers/image.ts', () => ({ NODE_IMAGE: '', ensureFaultsImage: async () => null }));
 replace('../runner/environment.ts', () => ({ describeEnvironment: async () => sampleResults().environment }));
 replace('./cluster.ts', () => ({ TargetCluster: blurtingCluster }));
 const { readExperimentOrder, runExperiment } = await import('./run.ts');

@@ -8,8 +8,8 @@ import type { Proven } from '../reports/stored.ts';
 import { describeEnvironment } from '../runner/environment.ts';
 import { leaveReports } from '../runner/leave.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../runner/run-directory.ts';
-import { connectEngine } from '../worlds/containers/engine.ts';
-import { ensureFaultsImage } from '../worlds/containers/image.ts';
+import { connectEngine } from '../backends/containers/engine.ts';
+import { ensureFaultsImage } from '../backends/containers/image.ts';
 import { TargetCluster } from './cluster.ts';
 import { Experiment, needsDisk } from './experiment.ts';
 import { BadFileError, parseText } from '../kernel/files.ts';
@@ -32,7 +32,7 @@ export interface ExperimentOptions extends Pick<PlayModules, 'tamper'> {
   /** replicas of the services that clients use; null: as the target says */
   readonly nodes: number | null;
   readonly seed: number;
-  /** the name of a canary */
+  /** the name of a mutant */
   readonly planted?: string | undefined;
   readonly resultsIn: string;
   readonly signal: AbortSignal;
@@ -51,7 +51,7 @@ const ExperimentOrder = z.strictObject({
 });
 type ExperimentOrder = z.infer<typeof ExperimentOrder>;
 
-/** @throws WorldUnavailableError, ResultsUnwritableError */
+/** @throws BackendUnavailableError, ResultsUnwritableError */
 export async function runExperiment(options: ExperimentOptions): Promise<Run> {
   const { experiment, nodes, seed, planted, signal } = options;
   const secrets = new Secrets();
@@ -155,7 +155,7 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     runId,
     scenario,
     target: target.name,
-    order: { world: 'containers', rounds: 1, seed },
+    order: { backend: 'containers', rounds: 1, seed },
     startedAt: new Date(epoch).toISOString(),
     tookMs: Math.round(now()),
     environment: await describeEnvironment(true, cluster.images),
@@ -169,7 +169,7 @@ export function readExperimentOrder(directory: string): ExperimentOrder {
   const file = path.join(directory, FILES.schedule);
   const order = parseText(readFileSync(file, 'utf8'), ExperimentOrder, file);
   if (order.planted !== undefined)
-    throw new BadFileError(`${file}: this run had a planted defect; repeat it with canaries --target`);
+    throw new BadFileError(`${file}: this run had a planted defect; repeat it with mutants --target`);
   return order;
 }
 

@@ -1,6 +1,6 @@
 /** Finds the fewest and shortest faults with which an experiment still breaks the same claims. */
 import path from 'node:path';
-import { shrinkSchedule } from '../player/shrink.ts';
+import { shrinkSchedule } from '../nemesis/shrink.ts';
 import type { Run } from '../reports/results.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { readExperimentOrder, runExperiment } from './run.ts';

@@ -9,7 +9,7 @@ import type { ClusterView, ViewEvent } from '../view.ts';
 
 export interface RoomView {
   readonly cluster: ClusterView;
-  readonly world: 'processes' | 'containers';
+  readonly backend: 'processes' | 'containers';
   /** one entry per second, oldest first, at most `TRAFFIC_SECONDS` */
   readonly traffic: readonly TrafficSecond[];
   /** all faults of this session, oldest first; active ones have no end */

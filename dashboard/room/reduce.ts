@@ -18,10 +18,10 @@ const SAME_SWITCH_MS = 1500;
 /** Sessions within this time after a heal are part of the recovery. */
 const HEALING_MS = 5000;
 
-export function emptyRoom(startedAt: number, world: RoomView['world']): RoomView {
+export function emptyRoom(startedAt: number, backend: RoomView['backend']): RoomView {
   return {
     cluster: emptyView(startedAt),
-    world,
+    backend,
     traffic: [],
     faults: [],
     recoveries: [],

@@ -7,8 +7,8 @@ import { existsSync, globSync, readdirSync, rmdirSync, writeFileSync } from 'nod
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../../chaos/kernel/poll.ts';
-import { connectEngine } from '../../chaos/worlds/containers/engine.ts';
-import { ensureNodeImage, NODE_IMAGE } from '../../chaos/worlds/containers/image.ts';
+import { connectEngine } from '../../chaos/backends/containers/engine.ts';
+import { ensureNodeImage, NODE_IMAGE } from '../../chaos/backends/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { CONTAINERD_STATE, IMAGES, NODE_COPY, PAUSE_IMAGE } from './machine.ts';
 import { serverProgram, TOOLS } from './tools.ts';

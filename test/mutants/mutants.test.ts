@@ -4,9 +4,9 @@ import { stripTypeScriptTypes } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { SourceTextModule } from 'node:vm';
 import { ADVERSARIES } from '../../chaos/adversaries/table.ts';
-import { CANARIES } from '../../chaos/canaries/canaries.ts';
-import { edited, seamsIn } from '../../chaos/canaries/seams.ts';
-import { untrueCore } from '../../chaos/liars/untrue-core.ts';
+import { MUTANTS as LAB_MUTANTS } from '../../chaos/mutants/mutants.ts';
+import { edited, seamsIn } from '../../chaos/mutants/seams.ts';
+import { untrueCore } from '../../chaos/byzantine/untrue-core.ts';
 import { volume } from '../support/volume.ts';
 import { hunt } from './hunting.ts';
 import { MUTANTS } from './mutants.ts';
@@ -24,7 +24,7 @@ describe('a seam', () => {
   const edits = [
     ...MUTANTS,
     { name: 'a lying member', ...untrueCore },
-    ...CANARIES.flatMap(({ name, edits: ofCanary }) => ofCanary.map((edit) => ({ ...edit, name }))),
+    ...LAB_MUTANTS.flatMap(({ name, edits: ofLab }) => ofLab.map((edit) => ({ ...edit, name }))),
     ...ADVERSARIES.flatMap(({ name, weakness }) => weakness.map((edit) => ({ ...edit, name }))),
   ];
 

@@ -9,8 +9,8 @@ import {
   prefersOwn,
   saysP2pWhileUp,
   swallowsSiblings,
-} from '../../chaos/canaries/bugs.ts';
-import type { Edit } from '../../chaos/canaries/seams.ts';
+} from '../../chaos/mutants/bugs.ts';
+import type { Edit } from '../../chaos/mutants/seams.ts';
 
 export interface Mutant extends Edit {
   readonly name: string;

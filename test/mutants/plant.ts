@@ -5,7 +5,7 @@
  *     AETHEL_MUTANT=<name> node --import ./test/mutants/plant.ts <program>
  */
 import assert from 'node:assert/strict';
-import { editOnLoad } from '../../chaos/canaries/seams.ts';
+import { editOnLoad } from '../../chaos/mutants/seams.ts';
 import { MUTANT_VARIABLE, mutantNamed } from './mutants.ts';
 
 const mutant = mutantNamed(process.env[MUTANT_VARIABLE] ?? '');

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { mountPowerDisk, releasePowerDisk } from '../../chaos/worlds/power-disk.ts';
+import { mountPowerDisk, releasePowerDisk } from '../../chaos/backends/power-disk.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 

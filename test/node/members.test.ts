@@ -1,5 +1,5 @@
 /** P6: without the cluster's key a peer can neither read nor write through either lung. */
-import { LatticeClient } from '../../chaos/worlds/client.ts';
+import { LatticeClient } from '../../chaos/backends/client.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import type { RecordId } from '../../node/protocol/ids.ts';
 import { pathOf } from '../../node/protocol/state/merkle.ts';

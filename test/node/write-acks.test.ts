@@ -1,6 +1,6 @@
 /** `w=`: how many members have a write on disk before it is answered, on real processes. */
-import { startProcessCluster, type ProcessSite } from '../../chaos/worlds/processes/cluster.ts';
-import { LatticeClient } from '../../chaos/worlds/client.ts';
+import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
+import { LatticeClient } from '../../chaos/backends/client.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
 

@@ -11,8 +11,8 @@ import { fileURLToPath } from 'node:url';
 import { breakable, type Breakable } from '../../chaos/faults/cluster.ts';
 import { isolate } from '../../chaos/faults/grudges.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
-import { startProcessCluster, type ProcessSite } from '../../chaos/worlds/processes/cluster.ts';
-import { freePorts } from '../../chaos/worlds/processes/free-ports.ts';
+import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
+import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import { newDirectory } from '../support/directory.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 

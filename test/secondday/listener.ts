@@ -4,7 +4,7 @@
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { FAULTS_IMAGE } from '../../chaos/worlds/containers/image.ts';
+import { FAULTS_IMAGE } from '../../chaos/backends/containers/image.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { Recording } from '../support/wire-tap.ts';
 import { docker } from './docker.ts';

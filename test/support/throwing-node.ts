@@ -3,7 +3,7 @@
  * outside the core. If any more code runs after that, it prints SURVIVED.
  */
 import { writeSync } from 'node:fs';
-import { editOnLoad } from '../../chaos/canaries/seams.ts';
+import { editOnLoad } from '../../chaos/mutants/seams.ts';
 
 function plantedBug(): never {
   setImmediate(() => writeSync(2, 'SURVIVED\n'));

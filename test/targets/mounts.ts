@@ -7,8 +7,8 @@ import { after, before, it } from 'node:test';
 import { newRunId } from '../../chaos/runner/run-directory.ts';
 import { TargetCluster } from '../../chaos/targets/cluster.ts';
 import { readTarget } from '../../chaos/targets/target.ts';
-import { connectEngine } from '../../chaos/worlds/containers/engine.ts';
-import { ensureFaultsImage, FAULTS_IMAGE } from '../../chaos/worlds/containers/image.ts';
+import { connectEngine } from '../../chaos/backends/containers/engine.ts';
+import { ensureFaultsImage, FAULTS_IMAGE } from '../../chaos/backends/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
 
 const engine = await connectEngine();

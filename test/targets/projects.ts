@@ -12,8 +12,8 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { connectEngine } from '../../chaos/worlds/containers/engine.ts';
-import { FAULTS_IMAGE, localBaseImage } from '../../chaos/worlds/containers/image.ts';
+import { connectEngine } from '../../chaos/backends/containers/engine.ts';
+import { FAULTS_IMAGE, localBaseImage } from '../../chaos/backends/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
@@ -63,7 +63,7 @@ void it(
 );
 
 void it('notices a stale cache, a lying adapter, and faults that miss', async () => {
-  assert.equal((await lab(0, ['canaries', '--target', ETCD])).match(/ right /g)?.length, 5);
+  assert.equal((await lab(0, ['mutants', '--target', ETCD])).match(/ right /g)?.length, 5);
 });
 
 void it('leaves a running project alone, although COMPOSE_PROJECT_NAME names it', async () => {

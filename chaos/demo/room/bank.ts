@@ -8,7 +8,7 @@
  */
 import { z } from 'zod';
 import type { Books, NodeBooks, RoomEvent, Transfer } from '../../../dashboard/room/model.ts';
-import type { LatticeClient } from '../../worlds/client.ts';
+import type { LatticeClient } from '../../backends/client.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import { Clients } from '../clients.ts';

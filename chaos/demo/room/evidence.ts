@@ -31,7 +31,7 @@ interface SessionEvidence {
   readonly writtenAt: string;
   readonly startedAt: string;
   readonly run: string;
-  readonly world: RoomView['world'];
+  readonly backend: RoomView['backend'];
   readonly nodes: readonly {
     readonly name: string;
     /** null: it does not run */
@@ -72,7 +72,7 @@ export async function gatherEvidence(sources: EvidenceSources): Promise<SessionE
     writtenAt: new Date().toISOString(),
     startedAt: new Date(view.cluster.startedAt).toISOString(),
     run: cluster.runId,
-    world: view.world,
+    backend: view.backend,
     nodes: cluster.nodes.map((node, index) => ({
       name: node.name,
       url: node.state === 'stopped' ? null : node.url,

@@ -10,8 +10,8 @@ import type { Cluster } from '../../faults/cluster.ts';
 import { isCut, split } from '../../faults/grudges.ts';
 import type { Evidence, Fault } from '../../kernel/fault.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
-import { hold } from '../../player/hold.ts';
-import type { Held } from '../../player/hold.ts';
+import { hold } from '../../nemesis/hold.ts';
+import type { Held } from '../../nemesis/hold.ts';
 import { RoomRefusal } from './server.ts';
 
 interface ActiveFault {

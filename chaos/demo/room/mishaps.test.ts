@@ -124,7 +124,7 @@ function standIns() {
     };
     return { inject, evidence, lift, heal: () => lift().then(evidence) };
   };
-  const cluster = { world: 'processes', nodes, supports: () => null, fault } as unknown as Cluster;
+  const cluster = { backend: 'processes', nodes, supports: () => null, fault } as unknown as Cluster;
   return { cluster, nodes, stuck };
 }
 

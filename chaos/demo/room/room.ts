@@ -11,7 +11,7 @@ import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
 import type { StatusSnapshot } from '../../../dashboard/view.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
-import type { FoundEntry } from '../../worlds/client.ts';
+import type { FoundEntry } from '../../backends/client.ts';
 import { Clients } from '../clients.ts';
 import { pause, until } from '../patience.ts';
 import { watchCluster } from '../watch.ts';
@@ -61,7 +61,7 @@ export class Room {
     this.#cluster = cluster;
     this.#published = published;
     this.#pace = options.pace ?? PITCH_PACE;
-    this.#view = emptyRoom(Date.now(), cluster.world);
+    this.#view = emptyRoom(Date.now(), cluster.backend);
     this.#clients = new Clients(cluster);
     this.#patientClients = new Clients(cluster, COMMAND_BUDGET_MS);
     this.#bank = new Bank(cluster, this.apply);
@@ -280,7 +280,7 @@ export class Room {
 
   async #lookAtFaults(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await pause(LOOK_AT_FAULTS_MS[this.#cluster.world], signal);
+      await pause(LOOK_AT_FAULTS_MS[this.#cluster.backend], signal);
       await this.#harm.look(LOOK_AFTER_MS).catch((error: unknown) => this.#trouble(error));
     }
   }

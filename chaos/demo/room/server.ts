@@ -8,7 +8,7 @@ import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
 import { errorMessage } from '../../kernel/error-message.ts';
 import { english, inWords } from '../../kernel/messages/message.ts';
-import type { Spoken } from '../../kernel/messages/message.ts';
+import type { Localized } from '../../kernel/messages/message.ts';
 import { Command } from '../../../dashboard/room/commands.ts';
 import type { PageFiles } from '../../../dashboard/build.ts';
 import type { Feed } from './feed.ts';
@@ -25,9 +25,9 @@ export interface RoomDesk {
 /** The command is valid but not possible now: for example, the fault is over, or the node is already down. */
 export class RoomRefusal extends Error {
   readonly code = 'room_refusal';
-  readonly reason: Spoken;
+  readonly reason: Localized;
 
-  constructor(reason: Spoken) {
+  constructor(reason: Localized) {
     super(english(reason));
     this.reason = reason;
   }

@@ -3,7 +3,7 @@ import type { ConflictView } from '../../../dashboard/room/model.ts';
 import { emptyRoom } from '../../../dashboard/room/reduce.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import { MACHINE_TIME } from '../../kernel/time.ts';
-import type { LatticeClient } from '../../worlds/client.ts';
+import type { LatticeClient } from '../../backends/client.ts';
 import { Clients } from '../clients.ts';
 import type { Bank } from './bank.ts';
 import { gatherEvidence } from './evidence.ts';
@@ -13,7 +13,7 @@ const NAMES = ['node1', 'node2', 'node3'];
 /** How long a write takes to reach each node. */
 const LAG_MS: Readonly<Record<string, number>> = { node1: 9000, node2: 7000, node3: 8000 };
 const cluster = {
-  world: 'processes',
+  backend: 'processes',
   nodes: NAMES.map((name) => ({ name, state: 'running', url: 'http://127.0.0.1:1' })),
 } as unknown as Cluster;
 

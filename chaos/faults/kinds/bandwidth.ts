@@ -3,11 +3,11 @@ import { say } from '../../kernel/messages/message.ts';
 import http from 'node:http';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import type { NetworkRules, RuledNode } from '../../worlds/containers/network-rules.ts';
-import { bucketBytes } from '../../worlds/containers/nft.ts';
-import { HTTP_PORT } from '../../worlds/ports.ts';
-import { Meter } from '../../worlds/processes/forwarder.ts';
-import type { Demand, Link } from '../../worlds/processes/links.ts';
+import type { NetworkRules, RuledNode } from '../../backends/containers/network-rules.ts';
+import { bucketBytes } from '../../backends/containers/nft.ts';
+import { HTTP_PORT } from '../../backends/ports.ts';
+import { Meter } from '../../backends/processes/proxy.ts';
+import type { Demand, Link } from '../../backends/processes/links.ts';
 import type { FaultKind } from '../kind.ts';
 import { byLinks, delayedChunks } from '../means/links.ts';
 import type { Strain } from '../means/links.ts';
@@ -35,14 +35,14 @@ export const bandwidth: FaultKind<typeof schema> = {
   trials: ([first = '']) => [
     { name: 'bandwidth: 50 kB/s', spec: { kind: 'bandwidth', nodes: [first], kBps: 50 } },
   ],
-  worlds: {
+  backends: {
     containers: byRules({
       by: 'nftables drops the packets that exceed the rate, in both directions.',
       tries: [{ kind: 'rate', pairs: [{ peer: '192.0.2.1', port: 9000 }], kBps: 50 }],
       rules: rulingOf,
     }),
     processes: byLinks({
-      by: 'The forwarders delay the data that exceeds the rate. All links of a node share one rate.',
+      by: 'The proxies delay the data that exceeds the rate. All links of a node share one rate.',
       strain: strainOf,
     }),
     simulated: null,
@@ -118,9 +118,9 @@ function meteredBy(struck: readonly string[], kBps: number): Demand {
   };
 }
 
-async function transferThrough({ from, to, forwarder }: Link, kBps: number): Promise<Check> {
+async function transferThrough({ from, to, proxy }: Link, kBps: number): Promise<Check> {
   const startedAt = performance.now();
-  const bytes = await download(forwarder.port);
+  const bytes = await download(proxy.port);
   const ms = performance.now() - startedAt;
   return {
     claim: say('evidence.rate', {

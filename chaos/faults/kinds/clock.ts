@@ -5,8 +5,8 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import { CLOCK_READ_EVERY_MS } from '../../worlds/lab-node.ts';
-import type { LabNode } from '../../worlds/lab-node.ts';
+import { CLOCK_READ_EVERY_MS } from '../../backends/lab-node.ts';
+import type { LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
 import { byTurn, hostsOf } from '../means/simulated.ts';
 import { StepFault } from '../means/steps.ts';
@@ -32,7 +32,7 @@ export const clock: FaultKind<typeof schema> = {
     { name: 'clock: jump', spec: { kind: 'clock', nodes: [first], jumpMs: 20_000, driftPpm: 0 } },
     { name: 'clock: drift', spec: { kind: 'clock', nodes: [first], jumpMs: 0, driftPpm: 50_000 } },
   ],
-  worlds: {
+  backends: {
     containers: {
       by: 'The library libfaketime changes the time that the node reads.',
       make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => wrongClock(spec, node)),

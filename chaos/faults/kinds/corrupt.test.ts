@@ -1,5 +1,5 @@
 import type { NodeState } from '../../kernel/cluster.ts';
-import type { Damage } from '../../worlds/lab-node.ts';
+import type { Damage } from '../../backends/lab-node.ts';
 import { damagedStore } from './corrupt.ts';
 import type { StoreNode } from './corrupt.ts';
 

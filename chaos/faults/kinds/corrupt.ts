@@ -7,8 +7,8 @@ import { errorMessage } from '../../kernel/error-message.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import { answers } from '../../worlds/ask-node.ts';
-import type { Damage, LabNode } from '../../worlds/lab-node.ts';
+import { answers } from '../../backends/ask-node.ts';
+import type { Damage, LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 import { onEach } from '../means/together.ts';
@@ -30,7 +30,7 @@ export const corrupt: FaultKind<typeof schema> = {
     { name: 'corrupt: torn', spec: { kind: 'corrupt', nodes: [first], how: 'torn', seed: 1 } },
     { name: 'corrupt: flipped', spec: { kind: 'corrupt', nodes: [first], how: 'flipped', seed: 1 } },
   ],
-  worlds: {
+  backends: {
     containers: {
       by: 'The node is killed. Its store is truncated, or one bit is flipped. Then the node starts again.',
       make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => damagedStore(spec, node)),

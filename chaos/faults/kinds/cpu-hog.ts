@@ -1,8 +1,8 @@
 /** Starts processes beside nodes that do nothing but use processor time. */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
-import { HOG_SECONDS_MAX } from '../../worlds/lab-node.ts';
-import type { Hogs, LabNode } from '../../worlds/lab-node.ts';
+import { HOG_SECONDS_MAX } from '../../backends/lab-node.ts';
+import type { Hogs, LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 import { onEach } from '../means/together.ts';
@@ -22,7 +22,7 @@ export const cpuHog: FaultKind<typeof schema> = {
   effect: 'blurred',
   proof: 'These processes run and use processor time.',
   trials: ([first = '']) => [{ name: 'cpu hog: 4', spec: { kind: 'cpu-hog', nodes: [first], hogs: 4 } }],
-  worlds: {
+  backends: {
     containers: {
       by: "Extra processes in the node's container keep the processors busy.",
       make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => busyNeighbours(spec.hogs, node)),

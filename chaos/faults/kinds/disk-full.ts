@@ -1,7 +1,7 @@
 /** Fills the disk of nodes to the last byte. The disk is a small file system that holds only the node's state. */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
-import type { LabNode } from '../../worlds/lab-node.ts';
+import type { LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 import { onEach } from '../means/together.ts';
@@ -20,7 +20,7 @@ export const diskFull: FaultKind<typeof schema> = {
   needs: 'smallDisks',
   proof: 'The disk has no free byte, and the node acknowledges no write.',
   trials: ([first = '']) => [{ name: 'disk full', spec: { kind: 'disk-full', nodes: [first] } }],
-  worlds: {
+  backends: {
     containers: {
       by: 'The node has a small disk of its own (tmpfs), which the lab fills.',
       make: (spec, site) => onEach(spec.nodes, site.nodes, fullDisk),

@@ -2,8 +2,8 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import { DISCOVERY_NAME } from '../../worlds/ports.ts';
-import type { NetworkRules } from '../../worlds/containers/network-rules.ts';
+import { DISCOVERY_NAME } from '../../backends/ports.ts';
+import type { NetworkRules } from '../../backends/containers/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
 import { byRules } from '../means/rules.ts';
 import type { Ruling } from '../means/ruling.ts';
@@ -16,7 +16,7 @@ export const dns: FaultKind<typeof schema> = {
   effect: 'blurred',
   proof: 'Names do not resolve. After the heal, they do.',
   trials: ([first = '']) => [{ name: 'dns', spec: { kind: 'dns', nodes: [first] } }],
-  worlds: {
+  backends: {
     containers: byRules({
       by: 'nftables drops the answers of the DNS server.',
       tries: [{ kind: 'dns' }],

@@ -24,7 +24,7 @@ export const freeze: FaultKind<typeof schema> = {
     { name: 'freeze: signal', spec: { kind: 'freeze', nodes: [first], how: 'sigstop' } },
     { name: 'freeze: control group', spec: { kind: 'freeze', nodes: [first], how: 'cgroup' } },
   ],
-  worlds: {
+  backends: {
     containers: {
       by: 'The lab sends SIGSTOP, or uses the cgroup freezer.',
       onAdopted: true,

@@ -26,7 +26,7 @@ export const kill: FaultKind<typeof schema> = {
   effect: 'stopped',
   proof: 'The port of the node refuses connections.',
   trials: ([first = '']) => [{ name: 'kill', spec: { kind: 'kill', nodes: [first] } }],
-  worlds: {
+  backends: {
     containers: {
       by: 'The lab sends SIGKILL.',
       onAdopted: true,

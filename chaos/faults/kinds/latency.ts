@@ -2,11 +2,11 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import type { NetworkRules, RuledNode, Standing } from '../../worlds/containers/network-rules.ts';
-import type { DelayedPair } from '../../worlds/containers/nft.ts';
-import { HTTP_PORT, P2P_PORT } from '../../worlds/ports.ts';
-import { probe } from '../../worlds/processes/links.ts';
-import type { Link } from '../../worlds/processes/links.ts';
+import type { NetworkRules, RuledNode, Standing } from '../../backends/containers/network-rules.ts';
+import type { DelayedPair } from '../../backends/containers/nft.ts';
+import { HTTP_PORT, P2P_PORT } from '../../backends/ports.ts';
+import { probe } from '../../backends/processes/links.ts';
+import type { Link } from '../../backends/processes/links.ts';
 import type { FaultKind } from '../kind.ts';
 import { byLinks, delayedChunks, isInScope } from '../means/links.ts';
 import type { Strain } from '../means/links.ts';
@@ -39,12 +39,12 @@ export const latency: FaultKind<typeof schema> = {
       spec: { kind: 'latency', nodes: [first], ms: 100, jitterMs: 20, scope: 'both' },
     },
   ],
-  worlds: {
+  backends: {
     containers: byRules({
       by: 'New connections go through a proxy that delays them. Existing ones are reset.',
       rules: rulingOf,
     }),
-    processes: byLinks({ by: 'The forwarders delay all data.', strain: strainOf }),
+    processes: byLinks({ by: 'The proxies delay all data.', strain: strainOf }),
     simulated: byTurn({
       whyNot: ({ jitterMs }) => (jitterMs === 0 ? null : say('unsupported.jitter')),
       turn: (spec, site) => ({
@@ -165,7 +165,7 @@ function strainOf(spec: Latency): Strain {
 
 /** The first byte takes one trip over libp2p, whose listener sends first, and a round trip over HTTP. */
 async function delayCheck(link: Link): Promise<Check> {
-  const delays = link.forwarder.conditions.flatMap((condition) => condition.delays ?? []);
+  const delays = link.proxy.conditions.flatMap((condition) => condition.delays ?? []);
   const ways = link.lung === 'http' ? 2 : 1;
   const least = delays.reduce((sum, { ms, jitterMs }) => sum + ways * Math.max(0, ms - jitterMs), 0);
   const times: number[] = [];

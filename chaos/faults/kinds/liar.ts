@@ -7,9 +7,9 @@ import { LIE_NAMES } from '../../../sim/lies/table.ts';
 import type { Check } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
-import { answers } from '../../worlds/ask-node.ts';
-import type { LabNode } from '../../worlds/lab-node.ts';
-import type { Guest } from '../../worlds/site.ts';
+import { answers } from '../../backends/ask-node.ts';
+import type { LabNode } from '../../backends/lab-node.ts';
+import type { Guest } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 
@@ -30,7 +30,7 @@ export const liar: FaultKind<typeof schema> = {
   proof: 'The new node sends false messages, such as wrong roots. Its log lists each kind that it has sent.',
   trials: () => [{ name: 'liar', spec: { kind: 'liar', lies: ['covers'], eachMs: 1_000 } }],
   strikes: () => [],
-  worlds: {
+  backends: {
     containers: {
       by: 'An extra node joins. It runs a malicious build, which is mounted into its container.',
       make: (spec, site) => lying(spec, site),
@@ -74,7 +74,7 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
     means: `an extra member that lies: ${lies.join(', ')}`,
     back: 'end it and remove its state',
     inject: async () => {
-      member = await cluster.grow({ program: 'chaos/liars/node.ts', env });
+      member = await cluster.grow({ program: 'chaos/byzantine/node.ts', env });
       // The fault is in force from the first lie on. The liar needs a link before it can send one.
       await poll(async () => ((await readLog()).missing.length < lies.length ? true : null), FIRST_LIE);
     },

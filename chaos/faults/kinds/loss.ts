@@ -3,7 +3,7 @@
  */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
-import type { Standing } from '../../worlds/containers/network-rules.ts';
+import type { Standing } from '../../backends/containers/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
 import { byRules, pairsWith, PORTS } from '../means/rules.ts';
 import type { Counted, Ruling } from '../means/ruling.ts';
@@ -30,7 +30,7 @@ export const loss: FaultKind<typeof schema> = {
   trials: ([first = '']) => [
     { name: 'loss: 20 %, both', spec: { kind: 'loss', nodes: [first], percent: 20, scope: 'both' } },
   ],
-  worlds: {
+  backends: {
     containers: byRules({
       by: 'nftables drops packets at random.',
       onAdopted: true,

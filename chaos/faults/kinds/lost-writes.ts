@@ -5,8 +5,8 @@
  */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
-import { answers } from '../../worlds/ask-node.ts';
-import type { ProcessNode } from '../../worlds/processes/node.ts';
+import { answers } from '../../backends/ask-node.ts';
+import type { ProcessNode } from '../../backends/processes/node.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 import { onEach } from '../means/together.ts';
@@ -20,7 +20,7 @@ export const lostWrites: FaultKind<typeof schema> = {
   needs: 'powerCuts',
   proof: 'A file that was written but not flushed is gone.',
   trials: ([first = '']) => [{ name: 'lost writes', spec: { kind: 'lost-writes', nodes: [first] } }],
-  worlds: {
+  backends: {
     // A volume is on the host's own file system, and a tmpfs cannot lose only its unflushed data.
     containers: say('unsupported.power-cut'),
     processes: {

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Check } from '../../kernel/fault.ts';
 import { poll } from '../../kernel/poll.ts';
-import type { KeyStep } from '../../worlds/site.ts';
+import type { KeyStep } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 
@@ -25,7 +25,7 @@ export const newKey: FaultKind<typeof schema> = {
   effect: 'links',
   proof: 'Each node logs that it uses the new key, and then that it accepts no other one.',
   trials: () => [{ name: 'new-key', spec: { kind: 'new-key' } }],
-  worlds: {
+  backends: {
     containers: {
       by: 'The commands `key add`, `key use` and `key remove` change the file that all nodes read.',
       make: (_, site) => changedKey(site),

@@ -2,12 +2,12 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import type { NetworkRules, Standing } from '../../worlds/containers/network-rules.ts';
-import { OTHER_PORTS } from '../../worlds/containers/nft.ts';
-import type { Condition, ForwarderCounts } from '../../worlds/processes/forwarder.ts';
-import type { Link } from '../../worlds/processes/links.ts';
-import type { SimulatedSite } from '../../worlds/simulated/cluster.ts';
-import type { Lung } from '../../worlds/site.ts';
+import type { NetworkRules, Standing } from '../../backends/containers/network-rules.ts';
+import { OTHER_PORTS } from '../../backends/containers/nft.ts';
+import type { Condition, ProxyCounts } from '../../backends/processes/proxy.ts';
+import type { Link } from '../../backends/processes/links.ts';
+import type { SimulatedSite } from '../../backends/simulated/cluster.ts';
+import type { Lung } from '../../backends/site.ts';
 import { bridge, deafen, halves, holdsGrudge, isCut, isMutual, isolate, minorityThird } from '../grudges.ts';
 import type { FaultKind, Trial } from '../kind.ts';
 import { byLinks, isInScope } from '../means/links.ts';
@@ -48,7 +48,7 @@ export const partition: FaultKind<typeof schema> = {
     ];
   },
   strikes: () => [],
-  worlds: {
+  backends: {
     containers: byRules({
       by: 'nftables drops the packets between the separated nodes, or answers them with a TCP reset.',
       onAdopted: true,
@@ -59,7 +59,7 @@ export const partition: FaultKind<typeof schema> = {
       rules: (spec) => cutRuling(spec.grudges, spec.how, PORTS[spec.scope]),
     }),
     processes: byLinks({
-      by: 'The forwarders hold all data back. If the cut is in both directions, they can also reset the connections.',
+      by: 'The proxies hold all data back. If the cut is in both directions, they can also reset the connections.',
       whyNot: ({ how, grudges: held }) =>
         how === 'drop' || isMutual(held) ? null : say('unsupported.one-way-reset'),
       strain: strainOf,
@@ -140,7 +140,7 @@ function conditionOf({ grudges: held, how }: Partition, { from, to }: Link): Con
   return { silence: dialler ? 'dialler' : 'target' };
 }
 
-function bitten(how: Partition['how'], { chunks, dials, resets }: ForwarderCounts): Check {
+function bitten(how: Partition['how'], { chunks, dials, resets }: ProxyCounts): Check {
   if (how === 'reset') return { claim: say('evidence.resets', { count: resets }), holds: resets > 0 };
   return { claim: say('evidence.dropped', { chunks, dials }), holds: chunks + dials > 0 };
 }

@@ -2,8 +2,8 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import { answers } from '../../worlds/ask-node.ts';
-import type { LabNode } from '../../worlds/lab-node.ts';
+import { answers } from '../../backends/ask-node.ts';
+import type { LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 import { onEach } from '../means/together.ts';
@@ -18,7 +18,7 @@ export const restartElsewhere: FaultKind<typeof schema> = {
   trials: ([first = '']) => [
     { name: 'restart elsewhere', spec: { kind: 'restart-elsewhere', nodes: [first] } },
   ],
-  worlds: {
+  backends: {
     containers: {
       by: 'The node restarts while its old IP address is taken, so it gets another one.',
       make: (spec, site) => onEach(spec.nodes, site.nodes, startElsewhere),

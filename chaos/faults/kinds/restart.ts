@@ -21,7 +21,7 @@ export const restart: FaultKind<typeof schema> = {
     { name: 'restart: asked', spec: { kind: 'restart', nodes: [first], how: 'sigterm' } },
     { name: 'restart: killed', spec: { kind: 'restart', nodes: [first], how: 'sigkill' } },
   ],
-  worlds: {
+  backends: {
     containers: {
       by: 'The lab sends SIGTERM or SIGKILL and starts the node again.',
       onAdopted: true,

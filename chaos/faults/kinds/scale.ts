@@ -3,7 +3,7 @@ import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Check } from '../../kernel/fault.ts';
-import { answers } from '../../worlds/ask-node.ts';
+import { answers } from '../../backends/ask-node.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 import { NODES_MAX } from '../schema.ts';
@@ -22,7 +22,7 @@ export const scale: FaultKind<typeof schema> = {
     { name: 'scale: one fewer', spec: { kind: 'scale', to: names.length - 1 } },
   ],
   strikes: ({ to }, names) => names.slice(to),
-  worlds: {
+  backends: {
     containers: { by: 'New nodes start, or some nodes stop.', make: (spec, site) => scaled(spec.to, site) },
     processes: { by: 'New nodes start, or some nodes stop.', make: (spec, site) => scaled(spec.to, site) },
     simulated: null,

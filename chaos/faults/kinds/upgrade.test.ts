@@ -1,4 +1,4 @@
-import { FULLY_EQUIPPED } from '../../worlds/site.ts';
+import { FULLY_EQUIPPED } from '../../backends/site.ts';
 import { whyNot } from '../cluster.ts';
 import { preparationFor } from '../registry.ts';
 

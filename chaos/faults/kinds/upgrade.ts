@@ -8,9 +8,9 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import { answers } from '../../worlds/ask-node.ts';
-import type { ContainerNode } from '../../worlds/containers/node.ts';
-import { NODE_IMAGE } from '../../worlds/containers/image.ts';
+import { answers } from '../../backends/ask-node.ts';
+import type { ContainerNode } from '../../backends/containers/node.ts';
+import { NODE_IMAGE } from '../../backends/containers/image.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
 import { nodes } from '../schema.ts';
@@ -22,7 +22,7 @@ const schema = z.strictObject({
   from: z.string().min(1).max(200).optional().describe('the cluster starts with this image'),
 });
 
-/** The image that the trial upgrades to; ../../trials/next-image.ts builds it. */
+/** The image that the trial upgrades to; ../../self-test/next-image.ts builds it. */
 export const NEXT_IMAGE = 'aethel/node:lab-next';
 
 export const upgrade: FaultKind<typeof schema> = {
@@ -31,7 +31,7 @@ export const upgrade: FaultKind<typeof schema> = {
   firstImage: ({ from }) => from,
   proof: 'Each node runs the requested image and answers.',
   trials: (names) => [{ name: 'upgrade', spec: { kind: 'upgrade', nodes: names, image: NEXT_IMAGE } }],
-  worlds: {
+  backends: {
     containers: {
       by: 'The nodes keep their data and change `from` an image to your checkout, or to an `image` and back.',
       whyNot: ({ image, from }, { hasImage }) => {

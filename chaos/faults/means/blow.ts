@@ -8,8 +8,8 @@ import { poll } from '../../kernel/poll.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import { evidenceOf, FaultError } from '../../kernel/fault.ts';
 import type { Check, Evidence, Fault, Injected } from '../../kernel/fault.ts';
-import { ANSWER_LIMIT_MS, answers, ask } from '../../worlds/ask-node.ts';
-import type { Answer } from '../../worlds/ask-node.ts';
+import { ANSWER_LIMIT_MS, answers, ask } from '../../backends/ask-node.ts';
+import type { Answer } from '../../backends/ask-node.ts';
 import { onEach } from './together.ts';
 
 export interface Blow {

@@ -1,27 +1,27 @@
 /**
- * Network faults of the process cluster, applied as conditions on the forwarders of its links. The evidence is the
- * forwarders' counters, measurements through them, and the matrix of probes before, during and after the fault.
+ * Network faults of the process cluster, applied as conditions on the proxies of its links. The evidence is the
+ * proxies' counters, measurements through them, and the matrix of probes before, during and after the fault.
  */
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
-import type { Condition, ForwarderCounts } from '../../worlds/processes/forwarder.ts';
-import type { Demand, Link, Links } from '../../worlds/processes/links.ts';
+import type { Condition, ProxyCounts } from '../../backends/processes/proxy.ts';
+import type { Demand, Link, Links } from '../../backends/processes/links.ts';
 import type { Way } from '../kind.ts';
 import type { Scope } from '../schema.ts';
-import type { ProcessSite } from '../../worlds/processes/cluster.ts';
+import type { ProcessSite } from '../../backends/processes/cluster.ts';
 
 /** What a fault demands of the links, and how it is proven. */
 export interface Strain {
   readonly kind: string;
   readonly means: string;
   readonly demand: Demand;
-  /** checks the forwarders' counts since the fault was injected */
-  readonly bitten: (seen: ForwarderCounts) => Check;
+  /** checks the proxies' counts since the fault was injected */
+  readonly bitten: (seen: ProxyCounts) => Check;
   readonly measured?: (struck: readonly Link[]) => Promise<readonly Check[]>;
 }
 
-/** Implements a kind of fault with forwarders. */
+/** Implements a kind of fault with proxies. */
 export function byLinks<Spec>(
   way: Pick<Way<Spec, ProcessSite>, 'by' | 'whyNot'> & { strain(spec: Spec): Strain },
 ): Way<Spec, ProcessSite> {
@@ -37,12 +37,12 @@ export class LinkFault implements Fault {
   #before: readonly Check[] = [];
   /** whether the nodes' own traffic was counted, before any probe of the lab; null: not checked yet */
   #isOwn: boolean | null = null;
-  /** each forwarder's counts when the fault was injected */
-  #countsBefore: ReadonlyMap<Link, ForwarderCounts> = new Map();
+  /** each proxy's counts when the fault was injected */
+  #countsBefore: ReadonlyMap<Link, ProxyCounts> = new Map();
 
   constructor(strain: Strain, links: Links) {
     this.name = strain.kind;
-    this.means = `userspace forwarders: ${strain.means}`;
+    this.means = `userspace proxies: ${strain.means}`;
     this.#strain = strain;
     this.#links = links;
   }
@@ -50,13 +50,13 @@ export class LinkFault implements Fault {
   plan(): readonly string[] {
     return this.#links
       .plan(this.#strain.demand)
-      .map(({ link, condition }) => `forwarder ${link.from} → ${link.to}, ${link.lung}: ${told(condition)}`);
+      .map(({ link, condition }) => `proxy ${link.from} → ${link.to}, ${link.lung}: ${told(condition)}`);
   }
 
   async inject(options: EvidenceOptions = {}): Promise<Injected> {
     this.#before = options.probes === false ? [] : [await this.#look('before')];
     const planned = this.#links.plan(this.#strain.demand);
-    this.#countsBefore = new Map(planned.map(({ link }) => [link, link.forwarder.counts]));
+    this.#countsBefore = new Map(planned.map(({ link }) => [link, link.proxy.counts]));
     const beganAt = Date.now();
     this.#struck = this.#links.impose(this.#strain.demand);
     return { beganAt, completeAt: Date.now() };
@@ -108,10 +108,10 @@ export class LinkFault implements Fault {
   }
 
   /** The counts since the fault was injected, summed over its links. */
-  #seen(): ForwarderCounts {
+  #seen(): ProxyCounts {
     const sum = { chunks: 0, bytes: 0, dials: 0, resets: 0, delayed: 0 };
     for (const link of this.#struck) {
-      const { counts } = link.forwarder;
+      const { counts } = link.proxy;
       const before = this.#countsBefore.get(link);
       for (const field of ['chunks', 'bytes', 'dials', 'resets', 'delayed'] as const)
         sum[field] += counts[field] - (before?.[field] ?? 0);
@@ -124,7 +124,7 @@ export function isInScope(scope: Scope, { lung }: Link): boolean {
   return scope === 'both' || scope === lung;
 }
 
-export function delayedChunks({ delayed }: ForwarderCounts): Check {
+export function delayedChunks({ delayed }: ProxyCounts): Check {
   return { claim: say('evidence.delayed', { count: delayed }), holds: delayed > 0 };
 }
 

@@ -5,11 +5,11 @@
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
-import { addressesOf } from '../../worlds/containers/network-rules.ts';
-import type { NetworkRules, RuledNode, Standing } from '../../worlds/containers/network-rules.ts';
-import { ruleCountOf } from '../../worlds/containers/nft.ts';
-import type { Block, Pair } from '../../worlds/containers/nft.ts';
-import { HTTP_PORT, P2P_PORT } from '../../worlds/ports.ts';
+import { addressesOf } from '../../backends/containers/network-rules.ts';
+import type { NetworkRules, RuledNode, Standing } from '../../backends/containers/network-rules.ts';
+import { ruleCountOf } from '../../backends/containers/nft.ts';
+import type { Block, Pair } from '../../backends/containers/nft.ts';
+import { HTTP_PORT, P2P_PORT } from '../../backends/ports.ts';
 import type { ContainerWay } from '../kind.ts';
 import type { Scope } from '../schema.ts';
 import type { Counted, Ruling } from './ruling.ts';

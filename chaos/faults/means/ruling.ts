@@ -1,6 +1,6 @@
 /** Describes a fault as nftables rules. ./rules.ts turns the description into a `Fault`. */
 import type { Check } from '../../kernel/fault.ts';
-import type { Demand, NetworkRules, Standing } from '../../worlds/containers/network-rules.ts';
+import type { Demand, NetworkRules, Standing } from '../../backends/containers/network-rules.ts';
 
 /** What a fault demands of the namespaces, and how it is proven beyond the rules themselves. */
 export interface Ruling extends Demand {

@@ -1,11 +1,12 @@
 /**
- * Faults of the simulated world: packet rules, and failures of simulated machines. Evidence is the world's own state.
+ * Faults of the simulated backend: packet rules, and failures of simulated machines. Evidence is the backend's own
+ * state.
  */
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, Fault, Injected } from '../../kernel/fault.ts';
 import type { Host } from '../../../sim/host.ts';
-import type { SimulatedSite } from '../../worlds/simulated/cluster.ts';
+import type { SimulatedSite } from '../../backends/simulated/cluster.ts';
 import type { Way } from '../kind.ts';
 
 export interface Turn {
@@ -18,7 +19,7 @@ export interface Turn {
   checks?(isOn: boolean, dropped: () => number): readonly Check[];
 }
 
-/** Implements a kind of fault in the simulated world. */
+/** Implements a kind of fault in the simulated backend. */
 export function byTurn<Spec extends { readonly kind: string }>(
   way: Pick<Way<Spec, SimulatedSite>, 'whyNot'> & { turn(spec: Spec, site: SimulatedSite): Turn },
 ): Way<Spec, SimulatedSite> {

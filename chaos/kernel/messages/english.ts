@@ -282,7 +282,7 @@ export const ENGLISH = {
   'unsupported.adopted': 'not on nodes that compose manages',
   'unsupported.no-clocks': 'the cluster was opened without separate clocks for the nodes',
   'unsupported.no-disks': 'the cluster was opened without separate disks for the nodes',
-  'unsupported.loss': 'a forwarder passes on a stream of bytes and cannot drop single packets',
+  'unsupported.loss': 'a proxy passes on a stream of bytes and cannot drop single packets',
   'unsupported.power-cut': 'only with --cluster processes',
   'unsupported.dns': 'nodes on loopback use addresses, not names',
   'unsupported.upgrade': 'processes run no image',
@@ -291,7 +291,7 @@ export const ENGLISH = {
   'unsupported.drift': 'a simulated clock cannot start to drift during a run',
   'unsupported.jitter': 'simulated links have their own jitter; use jitterMs 0',
   'unsupported.cgroup': 'these processes have no control group of their own',
-  'unsupported.one-way-reset': 'a forwarder resets a connection for both ends, not for one',
+  'unsupported.one-way-reset': 'a proxy resets a connection for both ends, not for one',
 
   // marks on the timeline
   'mark.steady': 'steady',

@@ -21,10 +21,10 @@ export interface Message {
 /**
  * A message, or a text that is the same in every language: an error of the machine or a name.
  */
-export type Spoken = Message | string;
+export type Localized = Message | string;
 
 /** A list is shown with semicolons between its items. */
-type Param = Spoken | number | readonly Spoken[];
+type Param = Localized | number | readonly Localized[];
 
 type Code = keyof typeof ENGLISH;
 
@@ -45,13 +45,13 @@ export function sayKnown(code: string): Message | null {
   return Object.hasOwn(ENGLISH, code) ? { code, params: {} } : null;
 }
 
-export function inWords(spoken: Param, language: Language): string {
-  if (typeof spoken === 'string') return spoken;
-  if (typeof spoken === 'number')
-    return language === 'pt' ? String(spoken).replace('.', ',') : String(spoken);
-  if (isList(spoken)) return spoken.map((one) => inWords(one, language)).join('; ');
+export function inWords(localized: Param, language: Language): string {
+  if (typeof localized === 'string') return localized;
+  if (typeof localized === 'number')
+    return language === 'pt' ? String(localized).replace('.', ',') : String(localized);
+  if (isList(localized)) return localized.map((one) => inWords(one, language)).join('; ');
   const catalogue: Readonly<Record<string, string>> = CATALOGUES[language];
-  const { code, params } = spoken;
+  const { code, params } = localized;
   // A newer lab may have said it.
   if (!Object.hasOwn(catalogue, code)) return code;
   return (catalogue[code] ?? '').replaceAll(/\{(\w+)\}/g, (_, name: string) =>
@@ -59,11 +59,11 @@ export function inWords(spoken: Param, language: Language): string {
   );
 }
 
-export function english(spoken: Spoken): string {
-  return inWords(spoken, 'en');
+export function english(localized: Localized): string {
+  return inWords(localized, 'en');
 }
 
-function isList(param: Param): param is readonly Spoken[] {
+function isList(param: Param): param is readonly Localized[] {
   return Array.isArray(param);
 }
 
@@ -73,7 +73,7 @@ const DEPTH_MAX = 8;
 
 /** A message as files have it. */
 export const Message: z.ZodType<Message> = messageOf(DEPTH_MAX);
-export const Spoken: z.ZodType<Spoken> = z.union([Text, Message]);
+export const Localized: z.ZodType<Localized> = z.union([Text, Message]);
 
 function messageOf(depth: number): z.ZodType<Message> {
   const inner = depth === 0 ? Text : z.union([Text, messageOf(depth - 1)]);

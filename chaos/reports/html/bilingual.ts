@@ -1,6 +1,6 @@
 /** Texts in both languages. A report contains both, and the page shows one of them. */
 import { inWords } from '../../kernel/messages/message.ts';
-import type { Spoken } from '../../kernel/messages/message.ts';
+import type { Localized } from '../../kernel/messages/message.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 
@@ -13,14 +13,17 @@ export function svgBoth(en: string, pt: string): Markup {
   return html`<tspan lang="en">${en}</tspan><tspan lang="pt-BR">${pt}</tspan>`;
 }
 
-export function said(spoken: Spoken): Markup {
-  const [en, pt] = [inWords(spoken, 'en'), inWords(spoken, 'pt')];
+export function said(localized: Localized): Markup {
+  const [en, pt] = [inWords(localized, 'en'), inWords(localized, 'pt')];
   return en === pt ? html`${en}` : both(en, pt);
 }
 
 /** Inside an SVG. @param lettersMax longer texts are cut */
-export function svgSaid(spoken: Spoken, lettersMax = Infinity): Markup {
-  const [en, pt] = [inWords(spoken, 'en').slice(0, lettersMax), inWords(spoken, 'pt').slice(0, lettersMax)];
+export function svgSaid(localized: Localized, lettersMax = Infinity): Markup {
+  const [en, pt] = [
+    inWords(localized, 'en').slice(0, lettersMax),
+    inWords(localized, 'pt').slice(0, lettersMax),
+  ];
   return en === pt ? html`${en}` : svgBoth(en, pt);
 }
 
@@ -54,7 +57,7 @@ export const VERDICT_SENTENCES = {
   interrupted: both('The run was interrupted.', 'A execução foi interrompida.'),
 } as const;
 
-export const WORLD_WORDS = {
+export const BACKEND_WORDS = {
   containers: both('containers', 'contêineres'),
   processes: both('processes', 'processos'),
   simulated: both('simulated nodes', 'nós simulados'),

@@ -6,7 +6,7 @@ const { environment } = sampleResults();
 const GATE = {
   version: 1,
   gateId: 'gate-1',
-  world: 'containers',
+  backend: 'containers',
   nodes: 5,
   seed: 7,
   startedAt: '2026-01-01T12:00:00.000Z',

@@ -5,7 +5,7 @@ import { environmentFacts } from './environment.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { LANGUAGES, renderPage } from './page.ts';
-import { both, said, VERDICT_SENTENCES, VERDICT_WORDS, WORLD_WORDS } from './bilingual.ts';
+import { both, said, VERDICT_SENTENCES, VERDICT_WORDS, BACKEND_WORDS } from './bilingual.ts';
 
 const TONES = {
   pass: 't-good',
@@ -17,7 +17,7 @@ const TONES = {
 } as const;
 
 export function renderGateReport(gate: GateResults): string {
-  const { verdict, world, nodes, seed, startedAt, gateId, runs, tookMs } = gate;
+  const { verdict, backend, nodes, seed, startedAt, gateId, runs, tookMs } = gate;
   const book = new Phrasebook(gate.messages);
   const passed = runs.filter((run) => run.verdict === 'pass').length;
   const unsupported = runs.filter((run) => run.verdict === 'unsupported').length;
@@ -28,7 +28,7 @@ export function renderGateReport(gate: GateResults): string {
           <div class="brand">Aethel Lattice · ${both('resilience gate', 'teste de resiliência')}</div>
           <h1>${both('All resilience scenarios', 'Todos os cenários de resiliência')}</h1>
           <p class="soft">
-            ${nodes} ${WORLD_WORDS[world]} · ${both('seed', 'semente')} <code>${seed}</code> ·
+            ${nodes} ${BACKEND_WORDS[backend]} · ${both('seed', 'semente')} <code>${seed}</code> ·
             ${startedAt.slice(0, 19).replace('T', ' ')} UTC · <code>${gateId}</code>
           </p>
         </div>

@@ -4,7 +4,7 @@
  * lanes they strike.
  */
 import { english, inWords } from '../../kernel/messages/message.ts';
-import type { Spoken } from '../../kernel/messages/message.ts';
+import type { Localized } from '../../kernel/messages/message.ts';
 import { valueAt } from '../timeline.ts';
 import type { Band, Change, Lane, LaneMode, Mark, Timeline, Write } from '../timeline.ts';
 import { html } from './markup.ts';
@@ -199,7 +199,7 @@ function renderBands(timeline: Timeline, lanes: readonly Lane[], scale: Scale): 
   });
 }
 
-function bandLabel(label: Spoken, x: number, y: number): Markup {
+function bandLabel(label: Localized, x: number, y: number): Markup {
   const left = round(Math.min(x + 5, RIGHT - 6 * lettersOf(label)));
   return html`<text x="${left}" y="${y}">${svgSaid(label)}</text>`;
 }
@@ -210,7 +210,7 @@ function titleOf({ label, from, to, nodes }: Band): string {
 }
 
 /** The label's length in the language in which it is longer. */
-function lettersOf(label: Spoken): number {
+function lettersOf(label: Localized): number {
   return Math.max(inWords(label, 'en').length, inWords(label, 'pt').length);
 }
 

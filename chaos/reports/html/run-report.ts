@@ -10,7 +10,7 @@ import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { LANGUAGES, renderPage } from './page.ts';
 import { renderChecks, renderEvidence, renderMeasurements } from './tables.ts';
-import { both, milliseconds, said, VERDICT_SENTENCES, VERDICT_WORDS, WORLD_WORDS } from './bilingual.ts';
+import { both, milliseconds, said, VERDICT_SENTENCES, VERDICT_WORDS, BACKEND_WORDS } from './bilingual.ts';
 
 export interface ReportOf {
   readonly results: Results;
@@ -35,14 +35,14 @@ export function renderRunPage({ results, evidence, timeline }: ReportOf, picture
 }
 
 function head(results: Results, book: Phrasebook): Markup {
-  const { scenario, says, world, nodes, seed, rounds, startedAt, runId } = results;
+  const { scenario, says, backend, nodes, seed, rounds, startedAt, runId } = results;
   return html`<header class="top">
     <div>
       <div class="brand">Aethel Lattice · ${both('resilience report', 'relatório de resiliência')}</div>
       <h1>${scenario}</h1>
       <p class="soft">${said(book.read(says))}</p>
       <p class="soft">
-        ${nodes.length} ${WORLD_WORDS[world]} · ${both('seed', 'semente')}
+        ${nodes.length} ${BACKEND_WORDS[backend]} · ${both('seed', 'semente')}
         <code>${seed}</code>${rounds > 1 ? html` · ${rounds} ${both('rounds', 'rodadas')}` : null} ·
         ${startedAt.slice(0, 19).replace('T', ' ')} UTC · ${both('run', 'execução')} <code>${runId}</code>
       </p>

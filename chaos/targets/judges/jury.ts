@@ -2,8 +2,8 @@
 import { judged, unknown } from '../../checkers/checker.ts';
 import type { CheckResult, Finding } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
-import type { Spoken } from '../../kernel/messages/message.ts';
-import type { Measurement } from '../../player/stage.ts';
+import type { Localized } from '../../kernel/messages/message.ts';
+import type { Measurement } from '../../nemesis/stage.ts';
 import { ABOUT_BANK, ClaimName } from '../experiment.ts';
 import type { Claims } from '../experiment.ts';
 import { isWrite, linesOf } from '../history.ts';
@@ -14,7 +14,7 @@ import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
 import { gapsOf, recoveriesOf, withinBudget } from './times.ts';
 
 interface TargetJudge {
-  readonly claim: Spoken;
+  readonly claim: Localized;
   readonly judge: (lines: readonly Line[], claims: Claims) => Finding;
 }
 

@@ -5,7 +5,7 @@
 import { judged, unknown } from '../../checkers/checker.ts';
 import type { Finding, Violation } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
-import type { Spoken } from '../../kernel/messages/message.ts';
+import type { Localized } from '../../kernel/messages/message.ts';
 import { isOnRegister, linesOf } from '../history.ts';
 import type { Line, Operation } from '../history.ts';
 import { decide } from './linearizability.ts';
@@ -77,7 +77,7 @@ export function monotonicReads(lines: readonly Line[]): Finding {
 function* stepsBack(
   reads: readonly Operation[],
   { key, writes, writeOf }: Register,
-): Generator<{ readonly read: Operation; readonly what: Spoken; readonly isCertain: boolean }> {
+): Generator<{ readonly read: Operation; readonly what: Localized; readonly isCertain: boolean }> {
   const writesOf = Map.groupBy(writes, ({ value }) => value);
   const sourceOf = ({ value }: Operation): Operation | undefined =>
     writesOf.get(value)?.length === 1 ? writeOf.get(value) : undefined;
@@ -97,7 +97,7 @@ function* stepsBack(
   for (const read of reads) {
     while ((unended.at(-1)?.endedAt ?? Infinity) < read.invokedAt) remember(unended.pop() as Operation);
     const facts = { key, node: read.node, value: shown(read.value) };
-    const after = ({ value }: Operation): Spoken =>
+    const after = ({ value }: Operation): Localized =>
       say('target.backwards', { ...facts, newer: shown(value) });
     const source = read.value === null ? null : sourceOf(read);
     const other = last?.value === read.value ? lastOfOtherValue : last;
@@ -162,13 +162,17 @@ function readsOf(registers: readonly Register[]): number {
   return registers.flatMap(({ reads }) => reads).filter(({ value }) => value !== null).length;
 }
 
-function ifEnough(registers: readonly Register[], violations: readonly Violation[], detail: Spoken): Finding {
+function ifEnough(
+  registers: readonly Register[],
+  violations: readonly Violation[],
+  detail: Localized,
+): Finding {
   const count = readsOf(registers);
   if (violations.length === 0 && count < READS_MIN) return unknown(say('target.few-reads', { count }));
   return judged(violations, detail);
 }
 
-function violation(what: Spoken, { invokedAt, node }: Operation): Violation {
+function violation(what: Localized, { invokedAt, node }: Operation): Violation {
   return { what, at: invokedAt, node };
 }
 

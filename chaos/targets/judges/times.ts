@@ -2,7 +2,7 @@
 import { judged, unknown } from '../../checkers/checker.ts';
 import type { Finding } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
-import type { Measurement } from '../../player/stage.ts';
+import type { Measurement } from '../../nemesis/stage.ts';
 import type { Claims } from '../experiment.ts';
 import { isService, linesOf } from '../history.ts';
 import type { Line } from '../history.ts';

@@ -9,7 +9,7 @@ export function sampleResults(): Results {
     runId: '20260101-120000-abcd',
     scenario: 'p2p-cut',
     says: 'drops the libp2p port of one node',
-    world: 'processes',
+    backend: 'processes',
     nodes: ['node1', 'node2', 'node3'],
     rounds: 1,
     seed: 7,

@@ -1,0 +1,37 @@
+/**
+ * Opens a cluster in any backend. A backend's code is loaded only when it is used: testcontainers alone takes half a
+ * second.
+ */
+import type { ClusterOptions, LabBackend, Backend } from '../kernel/cluster.ts';
+import type { ContainerSite } from './containers/cluster.ts';
+import type { ProcessSite } from './processes/cluster.ts';
+import type { SimulatedSite } from './simulated/cluster.ts';
+
+export type AnySite = ContainerSite | ProcessSite | SimulatedSite;
+
+export interface OpenOptions extends ClusterOptions {
+  /** the program that runs as a node in the process backend; default: the product's main */
+  readonly main?: string;
+  /** further environment for that program, which guests do not get */
+  readonly mainEnv?: Readonly<Record<string, string>>;
+}
+
+/** Throws BackendUnavailableError, NodeStartError, or the signal's reason. */
+export async function openSite(backend: Backend, options: OpenOptions): Promise<ContainerSite | ProcessSite>;
+export async function openSite(
+  backend: LabBackend,
+  options: OpenOptions & { readonly seed: number },
+): Promise<AnySite>;
+export async function openSite(
+  backend: LabBackend,
+  options: OpenOptions & { readonly seed?: number },
+): Promise<AnySite> {
+  switch (backend) {
+    case 'containers':
+      return (await import('./containers/cluster.ts')).startContainerCluster(options);
+    case 'processes':
+      return (await import('./processes/cluster.ts')).startProcessCluster(options);
+    case 'simulated':
+      return (await import('./simulated/cluster.ts')).startSimulatedCluster({ seed: 0, ...options });
+  }
+}

@@ -1,0 +1,46 @@
+/**
+ * A cluster as its backend made it: the machines, how to talk to their nodes, and which equipment for faults this
+ * machine has. `breakable` (../faults/cluster.ts) turns it into a `LabCluster`.
+ */
+import type { ClusterNode, LabBackend, Machines } from '../kernel/cluster.ts';
+import type { Localized } from '../kernel/messages/message.ts';
+import type { NodeClient } from './client.ts';
+
+/** The two ways between nodes, each with a port of its own. */
+export type Lung = 'p2p' | 'http';
+
+export interface Site extends Machines {
+  readonly backend: LabBackend;
+  /** bearer token of the write API; null where loopback may write without one */
+  readonly apiToken: string | null;
+  /** makes a client for a node without HTTP; absent: clients use the node's URL */
+  readonly clientOf?: (node: ClusterNode) => NodeClient;
+  readonly equipment: Equipment;
+}
+
+/** A step of changing the cluster's key, as the node's command `key` names it. */
+export type KeyStep = 'add' | 'use' | 'remove';
+
+/** A member with a program of its own instead of the node's. */
+export interface Guest {
+  /** a module, from the project's root */
+  readonly program: string;
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** What some faults need and not every cluster has. `powerCuts`: file systems that lose what was not flushed. */
+export type Need = 'clocks' | 'smallDisks' | 'powerCuts';
+
+export interface Equipment {
+  /** for each need, why it is missing; null: it is there */
+  readonly lacks: Readonly<Record<Need, Localized | null>>;
+  readonly hasImage: (name: string) => boolean;
+  /** Compose manages the nodes, so only faults that leave the containers unchanged are possible. */
+  readonly isAdopted: boolean;
+}
+
+export const FULLY_EQUIPPED: Equipment = {
+  lacks: { clocks: null, smallDisks: null, powerCuts: null },
+  hasImage: () => false,
+  isAdopted: false,
+};

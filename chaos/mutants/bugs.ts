@@ -1,0 +1,44 @@
+/** Bugs that are planted both in real nodes (mutants.ts) and in simulated ones (test/mutants). */
+import type { Edit } from './seams.ts';
+
+export const dropsAcknowledged: Edit = {
+  seam: 'acknowledge-write',
+  code: () => `
+    const accepted = writes.flatMap((write) => {
+      this.seen = (this.seen ?? 0) + 1;
+      if (this.seen % 16 > 0) return this.#accept(write) ?? [];
+      const written = write.entries.map(({ key }) => ({ key, version: 'f'.repeat(64), created: true, replaced: [] }));
+      this.#reply(write.request, { ok: true, written, acks: 1 });
+      return [];
+    });`,
+};
+
+export const saysP2pWhileUp: Edit = {
+  seam: 'p2p-evidence',
+  code: () => "const p2pReached = this.reach.mayUse('p2p') ? 1 : 0;",
+};
+
+export const swallowsSiblings: Edit = {
+  seam: 'remove-replaced',
+  code: (it) => `${it} for (const gone of this.#store.live(record.key).slice(1)) this.#forget(gone.id);`,
+};
+
+export const lastWriterWins: Edit = {
+  seam: 'find-replaced',
+  code: () => `
+    const isOlder = live.some((record) => compareRecords(record, incoming) > 0);
+    if (isOlder) return { outcome: 'covered', live, removed: [] };
+    const removed = live;`,
+};
+
+export const prefersOwn: Edit = {
+  seam: 'is-incoming-covered',
+  code: () => `
+    const isNew = live.some((record) => isCovered(record, incoming));
+    if (live.length > 0 && !isNew) return { outcome: 'covered', live, removed: [] };`,
+};
+
+export const mergesNoAnswer: Edit = {
+  seam: 'merge-answer',
+  code: () => 'const { fresh, refused } = this.#admission.admit([], peer, lung);',
+};

@@ -1,0 +1,59 @@
+import { newDirectory } from '../../test/support/directory.ts';
+import { SCENARIOS } from '../scenarios/index.ts';
+import { MUTANTS } from './mutants.ts';
+import { hunt } from './hunt.ts';
+import { edited } from './seams.ts';
+import { renderHunt } from './text.ts';
+
+const BY_NAME = MUTANTS.map((mutant) => [mutant.name, mutant] as const);
+
+describe('a mutant', () => {
+  it.each(BY_NAME)(
+    'names a scenario, and checkers of it that can catch it: %s',
+    (_name, { scenario, caughtBy }) => {
+      const names = SCENARIOS.get(scenario)?.checkers.map((checker) => checker.name) ?? [];
+      expect([...names, 'limits']).toEqual(expect.arrayContaining([...caughtBy]));
+    },
+  );
+});
+
+it('there are ten at least, and no two of one name', () => {
+  expect(MUTANTS.length).toBeGreaterThanOrEqual(10);
+  expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length);
+});
+
+it('an interrupted hunt counts no run that did not end, and says what is left', async () => {
+  const interrupt = new AbortController();
+  const found = await hunt({
+    mutants: MUTANTS.slice(0, 2),
+    nodes: 3,
+    seed: 1,
+    resultsIn: newDirectory(),
+    signal: interrupt.signal,
+    progress: () => interrupt.abort(),
+    ended: () => {},
+  });
+  expect(found.outcomes).toEqual([]);
+  expect(renderHunt(found)).toContain('0 of 0 caught; interrupted, 2 not tried');
+}, 60_000);
+
+describe('an edit at a seam', () => {
+  const source =
+    'a();\n  // seam: sum\n  const sum = add(\n    1,\n    2,\n  );\n  // seam: loop\n  for (;;) {\n  }\n';
+
+  it('replaces the statement that the seam marks, however many lines it has', () => {
+    const code = (statement: string): string => `log(); ${statement} sum += 1;`;
+    expect(edited({ seam: 'sum', code }, source)).toContain(
+      'log(); const sum = add(\n    1,\n    2,\n  ); sum += 1;\n',
+    );
+  });
+
+  it('replaces only the head of a statement that has a block', () => {
+    expect(edited({ seam: 'loop', code: () => 'while (true) {' }, source)).toContain('while (true) {\n  }\n');
+  });
+
+  it('fails where there is no such seam, or where it changes nothing', () => {
+    expect(() => edited({ seam: 'gone', code: () => '' }, source)).toThrow('there is no seam gone');
+    expect(() => edited({ seam: 'sum', code: (it) => it }, source)).toThrow('changes nothing');
+  });
+});

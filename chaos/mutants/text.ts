@@ -1,0 +1,41 @@
+/** The results of the mutants, as plain text. */
+import { table } from '../reports/text.ts';
+import type { Hunt, Outcome } from './hunt.ts';
+
+/** The outcome of one mutant, or of a control run without sabotage. */
+export function renderOutcome({
+  mutant,
+  scenario,
+  isRight,
+  failed,
+  verdict,
+  reason,
+  tookMs,
+}: Outcome): string {
+  const seconds = `${(tookMs / 1000).toFixed(0)} s`;
+  if (mutant === null)
+    return `${scenario} without sabotage: ${isRight ? 'passes' : `does not pass, ${verdict}: ${reason}`}, ${seconds}`;
+  if (isRight) return `${mutant}: caught by ${failed.join(', ')}, ${seconds}`;
+  return `${mutant}: SURVIVES ${scenario}, ${verdict}${reason === '' ? '' : `: ${reason}`}, ${seconds}`;
+}
+
+/** Which sabotaged nodes were caught, and by which checkers. */
+export function renderHunt({ outcomes, untried, directory }: Hunt): string {
+  const mutants = outcomes.filter(({ mutant }) => mutant !== null);
+  const caught = mutants.filter(({ isRight }) => isRight).length;
+  const lines = [
+    '',
+    ...table(
+      ['mutant', 'scenario', '', 'failed'],
+      outcomes.map(({ mutant, scenario, isRight, failed, verdict }) => [
+        mutant ?? '(without sabotage)',
+        scenario,
+        mutant === null ? verdict : isRight ? 'caught' : `SURVIVES (${verdict})`,
+        failed.join(', '),
+      ]),
+    ),
+    `report: ${directory}`,
+    `mutation score: ${caught} of ${mutants.length} caught${untried > 0 ? `; interrupted, ${untried} not tried` : ''}`,
+  ];
+  return `${lines.join('\n')}\n`;
+}

@@ -1,0 +1,148 @@
+import { english } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
+import { Jury } from '../checkers/checker.ts';
+import { limits } from '../checkers/limits.ts';
+import { lostWrites } from '../checkers/lost-writes.ts';
+import { startSimulatedCluster } from '../backends/simulated/cluster.ts';
+import { NodeStartError } from '../kernel/cluster.ts';
+import { breakable } from '../faults/cluster.ts';
+import type { LabCluster } from '../faults/cluster.ts';
+import type { Evidence, Fault } from '../kernel/fault.ts';
+import type { FaultSpec } from '../faults/registry.ts';
+import { History } from '../history/history.ts';
+import type { HistoryLine } from '../history/line.ts';
+import { LimitExceededError, ScenarioUnsupportedError } from './stage.ts';
+import { onStage } from './on-stage.ts';
+import { playSchedule } from './play.ts';
+import type { Step } from './schedule.ts';
+import { NODES, scheduleOf } from '../../test/support/lab/small-schedule.ts';
+
+function kill(id: number, at: number, holdMs: number): Step {
+  return { id, at, holdMs, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } };
+}
+
+interface Played {
+  readonly lines: readonly HistoryLine[];
+  readonly proofs: readonly { readonly what: Localized; readonly evidence: Evidence }[];
+}
+
+async function played(
+  steps: readonly Step[],
+  faultOf: (real: LabCluster, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
+): Promise<Played> {
+  const real = breakable(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
+  const cluster: LabCluster = {
+    backend: real.backend,
+    runId: real.runId,
+    nodes: real.nodes,
+    apiToken: null,
+    equipment: real.equipment,
+    supports: (spec) => real.supports(spec),
+    fault: (spec) => faultOf(real, spec),
+    time: real.time,
+    clientOf: (node) => real.clientOf(node),
+    close: () => real.close(),
+  };
+  const { time } = real;
+  const history = new History(null);
+  history.goBy(time);
+  const lines: HistoryLine[] = [];
+  const proofs: Played['proofs'][number][] = [];
+  history.listen((line) => lines.push(line));
+  const options = {
+    seed: 7,
+    signal: new AbortController().signal,
+    progress: () => {},
+    measured: () => {},
+    proof: (what: Localized, evidence: Evidence) => proofs.push({ what, evidence }),
+  };
+  try {
+    await onStage(cluster, history, options, (stage) => playSchedule(stage, scheduleOf(steps)));
+  } finally {
+    await real.close();
+  }
+  return { lines, proofs };
+}
+
+/** What faults did, in the order in which they did it. */
+function phases(lines: readonly HistoryLine[]): readonly string[] {
+  return lines.flatMap((line) => (line.type === 'fault' ? [`#${line.id} ${line.phase}`] : []));
+}
+
+describe('a schedule is played', () => {
+  it('step by step, each with its proof, up to a final read of every node', async () => {
+    const { lines, proofs } = await played([kill(0, 500, 1_000), kill(1, 1_500, 1_000)]);
+    expect(phases(lines)).toEqual(
+      [0, 1].flatMap((id) =>
+        ['begun', 'complete', 'lifting', 'lifted', 'gone'].map((phase) => `#${id} ${phase}`),
+      ),
+    );
+    expect(proofs.map(({ what, evidence }) => `${english(what)}: ${evidence.ok}`)).toEqual([
+      'fault 0, killed: in effect: true',
+      'fault 0, killed: gone: true',
+      'fault 1, killed: in effect: true',
+      'fault 1, killed: gone: true',
+    ]);
+    const jury = new Jury([lostWrites, limits], NODES);
+    for (const line of lines) jury.take(line);
+    expect(jury.verdicts().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
+  });
+
+  it('to its end also where a fault fails: that one is unproven, the others are not', async () => {
+    let injections = 0;
+    const failsOnce = (real: LabCluster, spec: FaultSpec): Fault => {
+      const fault = asPlain(real.fault(spec));
+      return {
+        ...fault,
+        inject: async () => {
+          injections += 1;
+          if (injections === 1) throw new Error('no such rule');
+          return fault.inject();
+        },
+      };
+    };
+    const { lines, proofs } = await played([kill(0, 500, 1_000), kill(1, 2_500, 1_000)], failsOnce);
+    expect(phases(lines).slice(0, 4)).toEqual(['#0 begun', '#0 unproven', '#0 lifted', '#0 gone']);
+    expect(phases(lines)).toContain('#1 complete');
+    expect(proofs[0]).toMatchObject({
+      what: { code: 'proof.in-force', params: { id: 0 } },
+      evidence: { ok: false, checks: [{ claim: 'no such rule', holds: false }] },
+    });
+    expect(lines.filter(({ type }) => type === 'final')).toHaveLength(NODES.length);
+  });
+
+  it('with steps that take no time, also two at once', async () => {
+    const forced = { at: 500, holdMs: 0, do: 'force', mode: 'HTTP' } as const;
+    const { lines } = await played([
+      { ...forced, id: 0, node: 'node1' },
+      { ...forced, id: 1, node: 'node2' },
+    ]);
+    expect(lines.filter(({ type }) => type === 'force')).toHaveLength(4);
+  });
+
+  it('until a node does not start again, which is its failure', async () => {
+    const neverStarts = (real: LabCluster, spec: FaultSpec): Fault => ({
+      ...asPlain(real.fault(spec)),
+      lift: () => Promise.reject(new NodeStartError('node1', 'it ended', '')),
+    });
+    await expect(played([kill(0, 500, 1_000)], neverStarts)).rejects.toThrow(LimitExceededError);
+  });
+
+  it('not at all where the backend cannot do one of its faults', async () => {
+    const dns: Step = { id: 0, at: 0, holdMs: 1, do: 'fault', spec: { kind: 'dns', nodes: ['node1'] } };
+    await expect(played([dns])).rejects.toThrow(ScenarioUnsupportedError);
+  });
+});
+
+/** A fault whose methods can be replaced one by one. */
+function asPlain(fault: Fault): Fault {
+  return {
+    name: fault.name,
+    means: fault.means,
+    plan: () => fault.plan(),
+    inject: () => fault.inject(),
+    evidence: () => fault.evidence(),
+    lift: () => fault.lift(),
+    heal: () => fault.heal(),
+  };
+}

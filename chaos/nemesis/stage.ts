@@ -1,0 +1,65 @@
+/** What the nemesis works with, and what it reports. It acts and measures; checkers judge the history afterwards. */
+import type { LabCluster } from '../faults/cluster.ts';
+import type { Time } from '../kernel/time.ts';
+import type { Evidence } from '../kernel/fault.ts';
+import type { History } from '../history/history.ts';
+import { english, say } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
+import type { Observer } from './workloads/observer.ts';
+import type { Recorder } from './workloads/recorder.ts';
+import type { Member } from './workloads/member.ts';
+
+export interface Stage {
+  readonly cluster: LabCluster;
+  readonly members: readonly Member[];
+  readonly history: History;
+  readonly recorder: Recorder;
+  readonly observer: Observer;
+  readonly time: Time;
+  /** 0 ≤ x < 1, from the run's seed; decides what clients do */
+  readonly random: () => number;
+  /** aborted when the run is interrupted */
+  readonly signal: AbortSignal;
+  progress(line: string): void;
+  measured(measurement: Measurement): void;
+  proof(what: Localized, evidence: Evidence): void;
+}
+
+export interface Measurement {
+  readonly what: Localized;
+  /** when it began, on the history's clock */
+  readonly from: number;
+  /** Infinity: it never happened */
+  readonly ms: number;
+  /** DESIGN section 8; null where there is none */
+  readonly budgetMs: number | null;
+  readonly round: number;
+}
+
+/** This scenario cannot be played in this backend, or on this machine. It proves nothing, and is no failure either. */
+export class ScenarioUnsupportedError extends Error {
+  readonly code = 'scenario_unsupported';
+  readonly why: Localized;
+
+  constructor(why: Localized) {
+    super(english(why));
+    this.name = 'ScenarioUnsupportedError';
+    this.why = why;
+  }
+}
+
+/** A step exceeded its hard time limit, so the scenario cannot go on. This counts as a failure of the product. */
+export class LimitExceededError extends Error {
+  readonly code = 'limit_exceeded';
+  readonly what: Localized;
+  readonly limitMs: number;
+  readonly seen: Localized;
+
+  constructor(what: Localized, limitMs: number, seen: Localized) {
+    super(english(say('limits.exceeded', { what, seconds: limitMs / 1000, seen })));
+    this.name = 'LimitExceededError';
+    this.what = what;
+    this.limitMs = limitMs;
+    this.seen = seen;
+  }
+}

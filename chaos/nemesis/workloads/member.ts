@@ -1,0 +1,8 @@
+/** A node, and the lab's client for it. */
+import type { NodeClient } from '../../backends/client.ts';
+import type { ClusterNode } from '../../kernel/cluster.ts';
+
+export interface Member {
+  readonly node: ClusterNode;
+  readonly client: NodeClient;
+}

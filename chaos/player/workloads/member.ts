@@ -1,8 +1,0 @@
-/** A node, and the lab's client for it. */
-import type { NodeClient } from '../../worlds/client.ts';
-import type { ClusterNode } from '../../kernel/cluster.ts';
-
-export interface Member {
-  readonly node: ClusterNode;
-  readonly client: NodeClient;
-}
