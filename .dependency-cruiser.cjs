@@ -108,7 +108,7 @@ module.exports = {
       comment: 'for them, our node is one compose project among others',
       severity: 'error',
       from: { path: '^(chaos/)?targets/' },
-      to: { path: '^(node|dashboard)/|^chaos/(scenarios/|backends/(client|ports|ask-node)\\.ts$)' },
+      to: { path: '^(node|dashboard)/|^chaos/(lattice/|backends/(client|ports|ask-node)\\.ts$)' },
     },
     {
       name: 'dashboard-imports-types-and-schemas',

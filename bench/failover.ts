@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Backend } from '../chaos/kernel/cluster.ts';
 import { openCluster } from '../chaos/faults/cluster.ts';
 import type { Cluster } from '../chaos/faults/cluster.ts';
-import { BUDGETS_MS, IDLE_BUDGET_PERCENT } from '../chaos/nemesis/budgets.ts';
+import { BUDGETS_MS, IDLE_BUDGET_PERCENT } from '../chaos/lattice/budgets.ts';
 import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { saturate } from './failover-busy.ts';
 import { blackHoleOfDefaults } from './failover-defaults.ts';

@@ -14,7 +14,7 @@
  * records (ours), and building the sorted or hashed index (peers). Keeping our symbols up to date has its own row.
  */
 import { hash } from 'node:crypto';
-import { RECONCILIATION_BUDGET } from '../chaos/nemesis/budgets.ts';
+import { RECONCILIATION_BUDGET } from '../chaos/lattice/budgets.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
 import { Sketch, SKETCH_DEFAULTS } from '../node/protocol/state/sketch/sketch.ts';
 import { median, takeTurns } from './measure.ts';

@@ -32,9 +32,9 @@ import { shrinkRun } from './runner/shrink.ts';
 import { english } from './kernel/messages/message.ts';
 import { IS_PACKAGED } from './kernel/program.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
-import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
-import { random } from './scenarios/random.ts';
-import { rollingUpgrade } from './scenarios/rolling-upgrade.ts';
+import { GATE, readOwnScenario, SCENARIOS } from './lattice/scenarios/index.ts';
+import { random } from './lattice/scenarios/random.ts';
+import { rollingUpgrade } from './lattice/scenarios/rolling-upgrade.ts';
 import type { Scenario } from './scenarios/scenario.ts';
 import * as targets from './targets/commands.ts';
 

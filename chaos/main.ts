@@ -13,7 +13,7 @@ import { prefixed } from './reports/text.ts';
 import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { ScenarioUnsupportedError } from './nemesis/stage.ts';
-import { SCENARIOS } from './scenarios/index.ts';
+import { SCENARIOS } from './lattice/scenarios/index.ts';
 import { BadFileError } from './kernel/files.ts';
 import { withFallback } from './without-engine.ts';
 

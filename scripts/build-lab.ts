@@ -17,7 +17,7 @@ const FILES = {
   'probe.pl': 'chaos/backends/containers/probe.pl',
   'delay-proxy.pl': 'chaos/backends/containers/delay-proxy.pl',
   'faults.Dockerfile': 'chaos/backends/containers/faults.Dockerfile',
-  shipped: 'chaos/scenarios/shipped',
+  shipped: 'chaos/lattice/scenarios/shipped',
   'adapter.d.ts': 'chaos/targets/adapter-types.ts',
   'README.md': 'docs/TARGETS.md',
 };

@@ -11,7 +11,7 @@ export const PATIENT = [
   'chaos/mishaps.test.ts',
   'chaos/pack/cosign.test.ts',
   'chaos/pack/time-stamp.test.ts',
-  'chaos/nemesis/workloads/workloads.test.ts',
+  'chaos/lattice/workloads/workloads.test.ts',
   'chaos/runner/shrink.test.ts',
   'chaos/targets/clients.test.ts',
   'chaos/targets/commands.test.ts',

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { Verdict } from '../kernel/verdict.ts';
 import { makeRunDirectory, newRunId, writeJson, FILES } from '../runner/run-directory.ts';
 import { run } from '../runner/run.ts';
-import { SCENARIOS } from '../scenarios/index.ts';
+import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { MUTANT_VARIABLE } from './mutants.ts';
 import type { Mutant } from './mutants.ts';
 import type { Run } from '../reports/results.ts';

@@ -1,5 +1,5 @@
 import { newDirectory } from '../../test/support/directory.ts';
-import { SCENARIOS } from '../scenarios/index.ts';
+import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { MUTANTS } from './mutants.ts';
 import { hunt } from './hunt.ts';
 import { edited } from './seams.ts';

@@ -21,13 +21,13 @@ import {
   untilEqual,
   withFacts,
   writeFresh,
-} from './steps.ts';
-import type { Play } from './steps.ts';
-import type { Member } from './workloads/member.ts';
-import { Clients } from './clients.ts';
-import { intrude } from './intruder.ts';
-import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
-import type { Struck } from './measures.ts';
+} from '../lattice/steps.ts';
+import type { Play } from '../lattice/steps.ts';
+import type { Member } from '../lattice/workloads/member.ts';
+import { Clients } from '../lattice/clients.ts';
+import { intrude } from '../lattice/intruder.ts';
+import { measureInForce, measureLifted, untilNoticed } from '../lattice/measures.ts';
+import type { Struck } from '../lattice/measures.ts';
 import { endOf, roundsOf } from './schedule.ts';
 import type { Schedule, Step } from './schedule.ts';
 import { strike } from './strike.ts';

@@ -5,9 +5,9 @@ import type { Evidence } from '../kernel/fault.ts';
 import type { History } from '../history/history.ts';
 import { english, say } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
-import type { Observer } from './workloads/observer.ts';
-import type { Recorder } from './workloads/recorder.ts';
-import type { Member } from './workloads/member.ts';
+import type { Observer } from '../lattice/workloads/observer.ts';
+import type { Recorder } from '../lattice/workloads/recorder.ts';
+import type { Member } from '../lattice/workloads/member.ts';
 
 export interface Stage {
   readonly cluster: LabCluster;

@@ -2,7 +2,7 @@
 import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
 import { oneLine, table } from '../reports/text.ts';
-import { GATE, SCENARIOS } from '../scenarios/index.ts';
+import { GATE, SCENARIOS } from '../lattice/scenarios/index.ts';
 import { papersOf, testedImagesOf } from './images.ts';
 import { hasEndedEarly } from './judge-again.ts';
 import type { TimeStamp } from './time-stamp.ts';

@@ -312,7 +312,7 @@ describe('the pack of a gate', () => {
   it('has no scenario of a user, although a single run may have one', async () => {
     const renamed = (all: Record<string, string>): Record<string, string> =>
       mapValues(all, (text) => text.replaceAll('"node-kill"', '"node-kil"'));
-    const ours = readFileSync(new URL('../scenarios/shipped/node-kill.yml', import.meta.url), 'utf8');
+    const ours = readFileSync(new URL('../lattice/scenarios/node-kill.yml', import.meta.url), 'utf8');
     const source = ours.replace('name: node-kill', 'name: node-kil');
     const { runs } = await verifyPack(await packed({ ...renamed(files), 'scenario.yml': source }), null);
     expect(runs.map(({ results }) => results.scenario)).toEqual(['node-kil']);

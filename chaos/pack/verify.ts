@@ -10,7 +10,7 @@ import { toldByGate } from '../reports/results.ts';
 import { errorMessage } from '../kernel/error-message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import type { GateResults, Known, Results } from '../reports/results.ts';
-import { GATE, SCENARIOS } from '../scenarios/index.ts';
+import { GATE, SCENARIOS } from '../lattice/scenarios/index.ts';
 import { FILES, readEvidence, readGate } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { comparedWith } from '../targets/gate.ts';

@@ -1,5 +1,5 @@
 /** Builds the timeline of a run from its history, line by line and in bounded memory. */
-import { FACT_PREFIX } from '../history/keys.ts';
+import { FACT_PREFIX } from '../lattice/keys.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say, sayKnown } from '../kernel/messages/message.ts';

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { BadFileError } from '../kernel/files.ts';
-import { readOwnScenario, SCENARIOS } from '../scenarios/index.ts';
+import { readOwnScenario, SCENARIOS } from '../lattice/scenarios/index.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { FILES, RunUnreadableError } from './run-directory.ts';
 

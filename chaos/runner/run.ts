@@ -18,7 +18,7 @@ import { watchLag } from '../history/lag.ts';
 import { Tally } from '../history/tally.ts';
 import { Jury } from '../checkers/checker.ts';
 import { english, say } from '../kernel/messages/message.ts';
-import { onStage } from '../nemesis/on-stage.ts';
+import { onStage } from '../lattice/on-stage.ts';
 import { playSchedule } from '../nemesis/play.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../nemesis/stage.ts';
 import type { Measurement, Stage } from '../nemesis/stage.ts';

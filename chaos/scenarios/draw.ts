@@ -7,7 +7,7 @@ import { bridge, deafen, halves, isolate, majoritiesRing, minorityThird } from '
 import type { FaultSpec } from '../faults/registry.ts';
 import type { Grudges } from '../faults/schema.ts';
 import { shuffled } from '../kernel/seeded.ts';
-import { oneOf } from '../nemesis/workloads/workload.ts';
+import { oneOf } from '../lattice/workloads/workload.ts';
 
 export interface DrawCast {
   readonly nodes: readonly string[];

@@ -6,7 +6,7 @@ import { KINDS } from '../faults/registry.ts';
 import { BadFileError } from '../kernel/files.ts';
 import { Schedule } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
-import { readOwnScenario, SCENARIOS } from './index.ts';
+import { readOwnScenario, SCENARIOS } from '../lattice/scenarios/index.ts';
 import type { Scenario } from './scenario.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
@@ -102,7 +102,7 @@ describe('a scenario file', () => {
   it('that is shipped is listed under the name of its file', () => {
     const listed = [...SCENARIOS.values()].filter(({ source }) => source !== undefined);
     expect(listed.map(({ name }) => `${name}.yml`).toSorted()).toEqual(
-      readdirSync(new URL('shipped', import.meta.url)).toSorted(),
+      readdirSync(new URL('../lattice/scenarios/shipped', import.meta.url)).toSorted(),
     );
   });
 });

@@ -5,19 +5,19 @@
  * @see docs/CHAOS.md, "Adding a scenario"
  */
 import { z } from 'zod';
-import { availability } from '../checkers/availability.ts';
+import { availability } from '../lattice/checkers/availability.ts';
 import { budgets } from '../checkers/budgets.ts';
-import { carried } from '../checkers/carried.ts';
-import { conflictsSurfaced } from '../checkers/conflicts.ts';
-import { conservation } from '../checkers/conservation.ts';
-import { membersOnly } from '../checkers/members-only.ts';
-import { modeHonesty } from '../checkers/mode-honesty.ts';
-import { monotonicReads } from '../checkers/monotonic-reads.ts';
-import { noFailedWrites } from '../checkers/no-failed-writes.ts';
+import { carried } from '../lattice/checkers/carried.ts';
+import { conflictsSurfaced } from '../lattice/checkers/conflicts.ts';
+import { conservation } from '../lattice/checkers/conservation.ts';
+import { membersOnly } from '../lattice/checkers/members-only.ts';
+import { modeHonesty } from '../lattice/checkers/mode-honesty.ts';
+import { monotonicReads } from '../lattice/checkers/monotonic-reads.ts';
+import { noFailedWrites } from '../lattice/checkers/no-failed-writes.ts';
 import { NODES_MAX } from '../faults/schema.ts';
 import { Duration, Name, parseText, readText } from '../kernel/files.ts';
 import { sayKnown } from '../kernel/messages/message.ts';
-import { BUDGETS_MS } from '../nemesis/budgets.ts';
+import { BUDGETS_MS } from '../lattice/budgets.ts';
 import { STEPS_MAX, Workloads } from '../nemesis/schedule.ts';
 import { FileStep, strikesOf } from './file-step.ts';
 import type { Scenario } from './scenario.ts';

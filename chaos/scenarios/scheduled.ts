@@ -2,13 +2,13 @@
  * Defines a scenario by its steps: which fault hits which nodes, and when. The rest is the same for all scenarios. The
  * standard checkers judge every scenario, together with any that it names.
  */
-import { availability } from '../checkers/availability.ts';
+import { availability } from '../lattice/checkers/availability.ts';
 import { budgets } from '../checkers/budgets.ts';
 import type { Checker } from '../checkers/checker.ts';
-import { convergence } from '../checkers/convergence.ts';
-import { honestRoot } from '../checkers/honest-root.ts';
-import { lostWrites } from '../checkers/lost-writes.ts';
-import { monotonicReads } from '../checkers/monotonic-reads.ts';
+import { convergence } from '../lattice/checkers/convergence.ts';
+import { honestRoot } from '../lattice/checkers/honest-root.ts';
+import { lostWrites } from '../lattice/checkers/lost-writes.ts';
+import { monotonicReads } from '../lattice/checkers/monotonic-reads.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import type { Localized } from '../kernel/messages/message.ts';
 import type { Step, Workloads } from '../nemesis/schedule.ts';

@@ -13,9 +13,9 @@ import type { ClusterNode } from '../kernel/cluster.ts';
 import type { Check, Evidence } from '../kernel/fault.ts';
 import { english } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
-import { onStage } from '../nemesis/on-stage.ts';
-import { reachSteadyState, withFacts } from '../nemesis/steps.ts';
-import type { Play } from '../nemesis/steps.ts';
+import { onStage } from '../lattice/on-stage.ts';
+import { reachSteadyState, withFacts } from '../lattice/steps.ts';
+import type { Play } from '../lattice/steps.ts';
 import { strike } from '../nemesis/strike.ts';
 
 export interface Phase {

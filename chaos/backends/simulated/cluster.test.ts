@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { run } from '../../runner/run.ts';
-import { SCENARIOS } from '../../scenarios/index.ts';
+import { SCENARIOS } from '../../lattice/scenarios/index.ts';
 import { World, WORLD_DEFAULTS } from '../../../sim/world.ts';
 import { startSimulatedCluster } from './cluster.ts';
 import { VirtualTime } from './time.ts';

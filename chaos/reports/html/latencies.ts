@@ -5,7 +5,7 @@ import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { clockOf, round, ticksOf } from './scale.ts';
 import { svgBoth } from './bilingual.ts';
-import { BUDGETS_MS } from '../../nemesis/budgets.ts';
+import { BUDGETS_MS } from '../../lattice/budgets.ts';
 
 const TOP = 10;
 const HEIGHT = 150;

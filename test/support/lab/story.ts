@@ -6,7 +6,7 @@ import { MerkleTrie } from '../../../node/protocol/state/memory/merkle-trie.ts';
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import type { FaultSpec } from '../../../chaos/faults/registry.ts';
 import type { HistoryLine, LineOf } from '../../../chaos/history/line.ts';
-import { versionOf } from '../../../chaos/checkers/operations.ts';
+import { versionOf } from '../../../chaos/lattice/checkers/operations.ts';
 
 export const NODES = ['a', 'b', 'c'];
 const ANSWER_MS = 5;

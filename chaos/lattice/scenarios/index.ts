@@ -1,0 +1,59 @@
+/** Every scenario there is, by name, in the order in which `chaos list` prints them. */
+import { fileURLToPath } from 'node:url';
+import { BadFileError } from '../../kernel/files.ts';
+import { busyMachine } from './busy-machine.ts';
+import { readScenario } from '../../scenarios/file.ts';
+import { liar } from './liar.ts';
+import { random } from './random.ts';
+import { rollingUpgrade } from './rolling-upgrade.ts';
+import type { Scenario } from '../../scenarios/scenario.ts';
+
+/** Every change has to pass these. */
+const QUICK = new Set(['p2p-cut', 'halves', 'node-kill', 'restart-under-cut']);
+
+/** The scenarios that decide whether the lattice may be trusted, in this order. */
+export const GATE: readonly { readonly scenario: Scenario; readonly quick: boolean }[] = [
+  'p2p-cut',
+  'both-cut',
+  'http-cut',
+  'one-way',
+  'halves',
+  'majorities-ring',
+  'reset',
+  'flapping',
+  'node-kill',
+  'kill-all-but-one',
+  'kill-alone',
+  'freeze-thaw',
+  'restart-under-cut',
+  'forced-modes',
+  'disk-full',
+  'intruder',
+  'new-key',
+  'rolling-restart',
+].map((name) => ({ scenario: shipped(name), quick: QUICK.has(name) }));
+
+/** The last four compute their steps, so they are written in TypeScript. */
+const MORE = [
+  ...['bridge', 'clock-jump', 'crowd', 'dns-gone', 'far-sites', 'loss'].map(shipped),
+  busyMachine,
+  liar,
+  random,
+  rollingUpgrade(null),
+];
+
+export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
+  [...GATE.map(({ scenario }) => scenario), ...MORE].map((scenario) => [scenario.name, scenario]),
+);
+
+/** A user's scenario needs a name of its own, so that its evidence cannot pass for ours. @throws BadFileError */
+export function readOwnScenario(file: string): Scenario {
+  const scenario = readScenario(file);
+  if (SCENARIOS.get(scenario.name)?.source === scenario.source || !SCENARIOS.has(scenario.name))
+    return scenario;
+  throw new BadFileError(`${file}: the lab has another scenario ${scenario.name}; give yours a new name`);
+}
+
+function shipped(name: string): Scenario {
+  return readScenario(fileURLToPath(new URL(`shipped/${name}.yml`, import.meta.url)));
+}

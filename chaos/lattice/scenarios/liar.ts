@@ -1,0 +1,20 @@
+/** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
+import { LIE_NAMES } from '../../../sim/lies/table.ts';
+import { say } from '../../kernel/messages/message.ts';
+import { shuffled } from '../../kernel/seeded.ts';
+import { scheduled } from '../../scenarios/scheduled.ts';
+
+/** Long enough for a session with each honest node. */
+const EACH_MS = 3_000;
+
+export const liar = scheduled({
+  name: 'liar',
+  says: say('scenario.liar'),
+  steps: ({ random }) => [
+    {
+      at: 500,
+      holdMs: EACH_MS * (LIE_NAMES.length + 1),
+      spec: { kind: 'liar', lies: shuffled(LIE_NAMES, random), eachMs: EACH_MS },
+    },
+  ],
+});
