@@ -6,11 +6,14 @@
 import type { HistoryLine } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
+import type { PromiseId } from '../kernel/promises.ts';
 
 export interface Checker {
   /** kebab-case, for files and tables */
   readonly name: string;
   readonly claim: Localized;
+  /** the promises that a pass supports, and a failure breaks */
+  readonly promises?: readonly PromiseId[];
   begin(nodes: readonly string[]): Judge;
 }
 
@@ -28,6 +31,8 @@ export interface Finding {
   readonly violations: readonly Violation[];
   /** counts and times by name; the name ends in the unit */
   readonly numbers?: Readonly<Record<string, number>>;
+  /** replaces the checker's promises, if this run has tested fewer or more */
+  readonly promises?: readonly PromiseId[];
 }
 
 /** Something that contradicts the claim, with the time and the node to look at. */
@@ -62,6 +67,20 @@ export function unknown(reason: Localized): Finding {
   return { verdict: 'unknown', detail: reason, violations: [] };
 }
 
+/** Whether something has happened, and what to say if it has not. */
+export type Condition = readonly [hasHappened: boolean, missing: Localized];
+
+/**
+ * States what must have happened at least once for a pass to mean anything. A failure stands in any case.
+ *
+ * @see https://antithesis.com/docs/best_practices/sometimes_assertions/
+ */
+export function sometimes(finding: Finding, ...conditions: readonly Condition[]): Finding {
+  const missing = conditions.flatMap(([hasHappened, what]) => (hasHappened ? [] : [what]));
+  if (finding.verdict !== 'pass' || missing.length === 0) return finding;
+  return { ...finding, verdict: 'unknown', detail: say('checked.untested', { missing }) };
+}
+
 /** Gives every line to several checkers, and collects their findings. */
 export class Jury {
   readonly #judges: readonly { readonly checker: Checker; readonly judge: Judge }[];
@@ -75,9 +94,10 @@ export class Jury {
   }
 
   verdicts(): readonly CheckResult[] {
-    return this.#judges.map(({ checker: { name, claim }, judge }) => ({
+    return this.#judges.map(({ checker: { name, claim, promises }, judge }) => ({
       checker: name,
       claim,
+      ...(promises !== undefined && { promises }),
       ...judge.verdict(),
     }));
   }

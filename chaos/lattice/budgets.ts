@@ -20,6 +20,24 @@ export const BUDGETS_MS = {
   p2pAfterStart: 1_500,
 } as const;
 
+/**
+ * The longest times that pass. The simulator is exact. Real nodes share their machine, so their limits are generous,
+ * and the same under any load. Each is below ten times the budget of a failover or a recovery.
+ */
+const LIMITS_MS = {
+  failover: { simulated: BUDGETS_MS.failover, real: 8_000 },
+  unseen: { simulated: BUDGETS_MS.unseen, real: 8_000 },
+  noticed: { simulated: BUDGETS_MS.noticed, real: 8_000 },
+  recovery: { simulated: BUDGETS_MS.recovery, real: 15_000 },
+  /** a running node answers a client */
+  answer: { simulated: 2_000, real: 8_000 },
+} as const;
+
+/** A run fails if this takes longer. */
+export function limitMs(what: keyof typeof LIMITS_MS, backend: string): number {
+  return LIMITS_MS[what][backend === 'simulated' ? 'simulated' : 'real'];
+}
+
 /** The CPU time that an idle node may use, in % of a core. */
 export const IDLE_BUDGET_PERCENT = 1;
 

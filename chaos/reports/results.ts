@@ -3,6 +3,7 @@
  * `VERSION` is refused.
  */
 import { z } from 'zod';
+import { PromiseId } from '../kernel/promises.ts';
 import { Verdict } from '../kernel/verdict.ts';
 import { Schedule } from '../nemesis/schedule.ts';
 import { Phrases } from './phrasebook.ts';
@@ -38,7 +39,11 @@ const CheckResult = z.strictObject({
     .readonly(),
   /** by name; the name ends in the unit */
   numbers: z.record(z.string().max(100), z.number()).optional(),
+  promises: z.array(PromiseId).max(100).readonly().optional(),
 });
+
+/** A checker that a scenario switches off, and why. */
+const Exception = z.strictObject({ checker: z.string().max(100), reason: Text });
 
 const Proof = z.strictObject({
   what: Text,
@@ -99,6 +104,7 @@ export const Results = z.strictObject({
   writes: z.strictObject({ ok: Count, fail: Count, info: Count }),
   measurements: z.array(Measurement).max(100_000).readonly(),
   checks: z.array(CheckResult).max(1_000).readonly(),
+  exceptions: z.array(Exception).max(1_000).readonly().optional(),
   /** `harness: …`, `unsupported: …` or `inconclusive: …` */
   troubles: Texts,
   interrupted: z.boolean(),

@@ -26,13 +26,14 @@ export function writeCheck({ claim, detail, violations, ...rest }: CheckResult, 
 }
 
 export function readCheck({ claim, detail, violations, ...rest }: Check, book: Phrasebook): CheckResult {
-  const { numbers, ...others } = rest;
+  const { numbers, promises, ...others } = rest;
   return {
     ...others,
     claim: book.read(claim),
     detail: book.read(detail),
     violations: violations.map(({ text, at, node }) => ({ what: book.read(text), at, node })),
     ...(numbers === undefined ? {} : { numbers }),
+    ...(promises === undefined ? {} : { promises }),
   };
 }
 

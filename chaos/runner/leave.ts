@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { CloseReport } from '../kernel/cluster.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 import type { CheckResult } from '../checkers/checker.ts';
 import { courseOf } from '../reports/activities.ts';
 import { journalOf } from '../reports/journal.ts';
@@ -29,6 +30,8 @@ export interface Ending {
   readonly troubles: readonly Trouble[];
   readonly cleanUp: CloseReport;
   readonly checks: readonly CheckResult[];
+  /** checkers that the scenario switches off */
+  readonly exceptions?: readonly { readonly checker: string; readonly reason: Localized }[];
   readonly writes: Results['writes'];
   /** faults that were injected */
   readonly strikes: number;
@@ -95,6 +98,7 @@ function resultsOf(happened: Happened): Results {
     writes: happened.writes,
     measurements: happened.measurements.map((one) => writeMeasurement(one, book)),
     checks: checks.map((check) => writeCheck(check, book)),
+    exceptions: (happened.exceptions ?? []).map((one) => ({ ...one, reason: book.write(one.reason) })),
     troubles: troubles.map(({ said }) => book.write(said)),
     interrupted,
     cleanUp,

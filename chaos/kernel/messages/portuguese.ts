@@ -20,6 +20,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
 
   'checked.against': 'violações: {count}; {detail}',
   'checked.too-busy': '{detail}; {count} com atraso em máquina sobrecarregada (relógio {lagMs} ms, disco {heldMs} ms)',
+  'checked.untested': 'testou-se pouco: {missing}',
   'checked.unread': 'sem leitura final de {nodes}',
   'checked.never-steady': 'o cluster nunca chegou a um estado estável',
 

@@ -16,6 +16,7 @@ import type { FaultWindow } from '../../checkers/windows.ts';
 export const carried: Checker = {
   name: 'carried',
   claim: say('claim.carried'),
+  promises: ['P4'],
   begin: (nodes) => new Carried(nodes),
 };
 

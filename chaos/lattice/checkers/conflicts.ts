@@ -17,6 +17,7 @@ import type { FaultWindow } from '../../checkers/windows.ts';
 export const conflictsSurfaced: Checker = {
   name: 'conflicts-surfaced',
   claim: say('claim.conflicts-surfaced'),
+  promises: ['P5'],
   begin: (nodes) => new ConflictsSurfaced(nodes),
 };
 

@@ -10,6 +10,7 @@ import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.
 export const convergence: Checker = {
   name: 'convergence',
   claim: say('claim.convergence'),
+  promises: ['P2'],
   begin: (nodes) => new Convergence(nodes),
 };
 

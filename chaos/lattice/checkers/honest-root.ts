@@ -17,6 +17,7 @@ import { versionOf } from './operations.ts';
 export const honestRoot: Checker = {
   name: 'honest-root',
   claim: say('claim.honest-root'),
+  promises: ['P8'],
   begin: (nodes) => new HonestRoot(nodes),
 };
 

@@ -29,6 +29,7 @@ const STALE_MS = 1_000;
 export const lostWrites: Checker = {
   name: 'lost-writes',
   claim: say('claim.lost-writes'),
+  promises: ['P1'],
   begin: (nodes) => new LostWrites(nodes),
 };
 

@@ -10,6 +10,7 @@ import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.
 export const membersOnly: Checker = {
   name: 'members-only',
   claim: say('claim.members-only'),
+  promises: ['P6'],
   begin: (nodes) => new MembersOnly(nodes),
 };
 

@@ -20,6 +20,7 @@ import type { FaultWindow } from '../../checkers/windows.ts';
 export const modeHonesty: Checker = {
   name: 'mode-honesty',
   claim: say('claim.mode-honesty'),
+  promises: ['P3'],
   begin: (nodes) => new ModeHonesty(nodes),
 };
 
