@@ -1,5 +1,5 @@
 /** An adversary repeats one attack of a member or key holder on three honest nodes, and says whether it did harm. */
-import type { Edit } from '../mutants/seams.ts';
+import type { Edit } from '../mutants/edits.ts';
 import type { Arena } from './arena.ts';
 
 export interface Adversary {

@@ -11,7 +11,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
   {
     name: 'forges-path',
     tries: 'A member sends a record with a genuine signature and a wrong hash in its path.',
-    weakness: [{ seam: 'check-signature', code: () => 'return true;' }],
+    weakness: [{ point: 'check-signature', code: () => 'return true;' }],
     async attack(arena) {
       await arena.joinLiar('forges-path', HONEST);
       await untilRefused(arena, 'path');
@@ -20,7 +20,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
   {
     name: 'miscounts',
     tries: 'A member signs a commit of three records, and says that it has four.',
-    weakness: [{ seam: 'check-signature', code: () => 'return true;' }],
+    weakness: [{ point: 'check-signature', code: () => 'return true;' }],
     async attack(arena) {
       await arena.joinLiar('miscounts', HONEST);
       await untilRefused(arena, 'count');
@@ -68,12 +68,12 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
     // The node adopts the vector of a member that it has asked, and refuses the records in its own vector.
     weakness: [
       {
-        seam: 'merge-answer',
+        point: 'merge-answer',
         code: (it) =>
           `${it} const { seen } = this.#reconciler.toldBy(peer); if (seen) this.#replica.vector.join(seen);`,
       },
       {
-        seam: 'covered-stays-covered',
+        point: 'covered-stays-covered',
         code: (it) => `if (this.#vector.has(record.dot)) return 'covered'; ${it}`,
       },
     ],
@@ -102,7 +102,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
   {
     name: 'replays',
     tries: 'A member answers every write with the acknowledgement that it signed for the first one.',
-    weakness: [{ seam: 'check-acknowledgement', code: () => 'if (false) {' }],
+    weakness: [{ point: 'check-acknowledgement', code: () => 'if (false) {' }],
     async attack(arena) {
       const [writer] = arena.honest;
       await arena.joinLiar('replays');

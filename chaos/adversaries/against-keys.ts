@@ -13,7 +13,7 @@ export const AGAINST_KEYS: readonly Adversary[] = [
     name: 'locks',
     tries:
       'A member writes a key whose context names 255 invented authors, so that the next write has too many.',
-    weakness: [{ seam: 'shorten-context', code: () => '' }],
+    weakness: [{ point: 'shorten-context', code: () => '' }],
     async attack(arena) {
       await arena.joinLiar('locks');
       await untilThere(arena, 'locked');
@@ -24,8 +24,8 @@ export const AGAINST_KEYS: readonly Adversary[] = [
     name: 'crowds',
     tries: 'A member writes 2,000 siblings of one key.',
     weakness: [
-      { seam: 'refuse-siblings', code: () => '' },
-      { seam: 'settle-crowd', code: () => 'return null;' },
+      { point: 'refuse-siblings', code: () => '' },
+      { point: 'settle-crowd', code: () => 'return null;' },
     ],
     async attack(arena) {
       const [first] = arena.honest;
@@ -42,7 +42,7 @@ export const AGAINST_KEYS: readonly Adversary[] = [
   {
     name: 'equivocates',
     tries: 'A member signs 1,000 records under one sequence number.',
-    weakness: [{ seam: 'surplus-of-dot', code: () => 'const surplus = [];' }],
+    weakness: [{ point: 'surplus-of-dot', code: () => 'const surplus = [];' }],
     async attack(arena) {
       const [first] = arena.honest;
       await arena.joinLiar('equivocates');

@@ -14,7 +14,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
     hasOperator: true,
     weakness: [
       {
-        seam: 'list-of-operator',
+        point: 'list-of-operator',
         code: () => 'return new Set([...this.#admitted.values()].flatMap((members) => [...members]));',
       },
     ],
@@ -33,7 +33,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
     tries: 'A member admits 100 nodes that do not exist, so that they still count after it is revoked.',
     weakness: [
       {
-        seam: 'keep-orphans',
+        point: 'keep-orphans',
         code: () => 'const orphans = [...this.list()].filter((id) => !left.has(id) && !about.includes(id));',
       },
     ],
@@ -56,7 +56,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
   {
     name: 'wrong-clocks',
     tries: 'Four nodes with the cluster key outvote the clocks of three members.',
-    weakness: [{ seam: 'clock-votes', code: () => '' }],
+    weakness: [{ point: 'clock-votes', code: () => '' }],
     async attack(arena) {
       for (let n = 0; n < WRONG_CLOCKS; n += 1)
         await arena.join({ program: 'chaos/byzantine/ahead.ts', env: {} });
@@ -75,7 +75,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
     name: 'stays-revoked',
     tries: 'A member that the operator has revoked goes on reading.',
     hasOperator: true,
-    weakness: [{ seam: 'is-outsider', code: () => 'return false;' }],
+    weakness: [{ point: 'is-outsider', code: () => 'return false;' }],
     async attack(arena) {
       const [first] = arena.honest;
       const revoked = await arena.join();
@@ -95,7 +95,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
   {
     name: 'vanishes',
     tries: 'One member leaves and another is destroyed and forgotten. Neither may count afterwards.',
-    weakness: [{ seam: 'dismiss-members', code: () => '' }],
+    weakness: [{ point: 'dismiss-members', code: () => '' }],
     async attack(arena) {
       const [leaving, destroyed] = [await arena.join(), await arena.join()];
       await arena.untilCounted(HONEST + 2);
@@ -110,7 +110,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
   {
     name: 'twin',
     tries: 'A copy of a state directory runs beside its original.',
-    weakness: [{ seam: 'twin-stops', code: () => 'const stops = false;' }],
+    weakness: [{ point: 'twin-stops', code: () => 'const stops = false;' }],
     async attack(arena) {
       const [original] = arena.honest;
       const copy = await copyOf(original);

@@ -1,5 +1,5 @@
 /** Adversaries that want values to vanish, or deleted ones to come back. */
-import type { Edit } from '../mutants/seams.ts';
+import type { Edit } from '../mutants/edits.ts';
 import type { LabNode } from '../backends/lab-node.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, Harm, replaceState, restart, STATE, type Arena } from './arena.ts';
@@ -12,7 +12,7 @@ const COLLECTED_MS = 60_000;
 const FLOOD_MS = 90_000;
 const INVENTED_AUTHORS = 4_200;
 
-const dropsOnWord: Edit = { seam: 'drop-replaced', code: () => 'this.#live.letGo(record); return true;' };
+const dropsOnWord: Edit = { point: 'drop-replaced', code: () => 'this.#live.letGo(record); return true;' };
 
 export const AGAINST_VALUES: readonly Adversary[] = [
   {
@@ -47,7 +47,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
     tries: 'A member acknowledges a write for members that are frozen.',
     weakness: [
       {
-        seam: 'check-acknowledgement',
+        point: 'check-acknowledgement',
         code: (it) =>
           `if (!isGiven) for (const other of this.#modules.ids()) this.#finish(this.#acks.answered(other)); ${it}`,
       },
@@ -72,7 +72,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
   {
     name: 'echoes',
     tries: 'A member tells a damaged node that it has the same root, so that the node stops healing.',
-    weakness: [{ seam: 'enough-vouch', code: () => 'return this.#vouching.size > 0;' }],
+    weakness: [{ point: 'enough-vouch', code: () => 'return this.#vouching.size > 0;' }],
     async attack(arena) {
       const [damaged, ...others] = arena.honest;
       await arena.joinLiar('echoes');
@@ -96,7 +96,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
   {
     name: 'invents-authors',
     tries: 'A member floods the others with 4,200 authors, so that they forget what was deleted.',
-    weakness: [{ seam: 'covered-stays-covered', code: () => '' }],
+    weakness: [{ point: 'covered-stays-covered', code: () => '' }],
     async attack(arena) {
       const [first, , behind] = arena.honest;
       await arena.until(

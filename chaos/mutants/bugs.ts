@@ -1,8 +1,8 @@
 /** Bugs that are planted both in real nodes (mutants.ts) and in simulated ones (test/mutants). */
-import type { Edit } from './seams.ts';
+import type { Edit } from './edits.ts';
 
 export const dropsAcknowledged: Edit = {
-  seam: 'acknowledge-write',
+  point: 'acknowledge-write',
   code: () => `
     const accepted = writes.flatMap((write) => {
       this.seen = (this.seen ?? 0) + 1;
@@ -14,17 +14,17 @@ export const dropsAcknowledged: Edit = {
 };
 
 export const saysP2pWhileUp: Edit = {
-  seam: 'p2p-evidence',
+  point: 'p2p-evidence',
   code: () => "const p2pReached = this.reach.mayUse('p2p') ? 1 : 0;",
 };
 
 export const swallowsSiblings: Edit = {
-  seam: 'remove-replaced',
+  point: 'remove-replaced',
   code: (it) => `${it} for (const gone of this.#store.live(record.key).slice(1)) this.#forget(gone.id);`,
 };
 
 export const lastWriterWins: Edit = {
-  seam: 'find-replaced',
+  point: 'find-replaced',
   code: () => `
     const isOlder = live.some((record) => compareRecords(record, incoming) > 0);
     if (isOlder) return { outcome: 'covered', live, removed: [] };
@@ -32,13 +32,13 @@ export const lastWriterWins: Edit = {
 };
 
 export const prefersOwn: Edit = {
-  seam: 'is-incoming-covered',
+  point: 'is-incoming-covered',
   code: () => `
     const isNew = live.some((record) => isCovered(record, incoming));
     if (live.length > 0 && !isNew) return { outcome: 'covered', live, removed: [] };`,
 };
 
 export const mergesNoAnswer: Edit = {
-  seam: 'merge-answer',
+  point: 'merge-answer',
   code: () => 'const { fresh, refused } = this.#admission.admit([], peer, lung);',
 };

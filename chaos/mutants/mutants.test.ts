@@ -2,7 +2,7 @@ import { newDirectory } from '../../test/support/directory.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { MUTANTS } from './mutants.ts';
 import { hunt } from './hunt.ts';
-import { edited } from './seams.ts';
+import { edited } from './edits.ts';
 import { renderHunt } from './text.ts';
 
 const BY_NAME = MUTANTS.map((mutant) => [mutant.name, mutant] as const);
@@ -37,23 +37,27 @@ it('an interrupted hunt counts no run that did not end, and says what is left', 
   expect(renderHunt(found)).toContain('0 of 0 caught; interrupted, 2 not tried');
 }, 60_000);
 
-describe('an edit at a seam', () => {
+describe('an edit at a mutation point', () => {
   const source =
-    'a();\n  // seam: sum\n  const sum = add(\n    1,\n    2,\n  );\n  // seam: loop\n  for (;;) {\n  }\n';
+    'a();\n  // mutation point: sum\n  const sum = add(\n    1,\n    2,\n  );\n  // mutation point: loop\n  for (;;) {\n  }\n';
 
-  it('replaces the statement that the seam marks, however many lines it has', () => {
+  it('replaces the statement that the mutation point marks, however many lines it has', () => {
     const code = (statement: string): string => `log(); ${statement} sum += 1;`;
-    expect(edited({ seam: 'sum', code }, source)).toContain(
+    expect(edited({ point: 'sum', code }, source)).toContain(
       'log(); const sum = add(\n    1,\n    2,\n  ); sum += 1;\n',
     );
   });
 
   it('replaces only the head of a statement that has a block', () => {
-    expect(edited({ seam: 'loop', code: () => 'while (true) {' }, source)).toContain('while (true) {\n  }\n');
+    expect(edited({ point: 'loop', code: () => 'while (true) {' }, source)).toContain(
+      'while (true) {\n  }\n',
+    );
   });
 
-  it('fails where there is no such seam, or where it changes nothing', () => {
-    expect(() => edited({ seam: 'gone', code: () => '' }, source)).toThrow('there is no seam gone');
-    expect(() => edited({ seam: 'sum', code: (it) => it }, source)).toThrow('changes nothing');
+  it('fails where there is no such mutation point, or where it changes nothing', () => {
+    expect(() => edited({ point: 'gone', code: () => '' }, source)).toThrow(
+      'there is no mutation point gone',
+    );
+    expect(() => edited({ point: 'sum', code: (it) => it }, source)).toThrow('changes nothing');
   });
 });

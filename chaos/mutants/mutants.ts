@@ -10,7 +10,7 @@ import {
   saysP2pWhileUp,
   swallowsSiblings,
 } from './bugs.ts';
-import type { Edit } from './seams.ts';
+import type { Edit } from './edits.ts';
 
 export interface Mutant {
   readonly name: string;
@@ -27,13 +27,13 @@ export const MUTANT_VARIABLE = 'AETHEL_MUTANT';
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'never falls back to HTTP',
-    edits: [{ seam: 'choose-lung', code: () => "return p2pReached > 0 ? 'P2P' : 'NONE';" }],
+    edits: [{ point: 'choose-lung', code: () => "return p2pReached > 0 ? 'P2P' : 'NONE';" }],
     scenario: 'p2p-cut',
     caughtBy: ['limits', 'mode-honesty'],
   },
   {
     name: 'says HTTP and carries nothing over it',
-    edits: [{ seam: 'http-answers', code: () => 'return false;' }],
+    edits: [{ point: 'http-answers', code: () => 'return false;' }],
     scenario: 'p2p-cut',
     caughtBy: ['limits', 'carried'],
   },
@@ -47,11 +47,11 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'never returns to P2P',
     edits: [
       {
-        seam: 'carried-since',
+        point: 'carried-since',
         code: () => "const carriedSince = state.carriedSince ?? (mode === 'P2P' ? now : null);",
       },
       {
-        seam: 'wait-before-return',
+        point: 'wait-before-return',
         code: () => "if (isReturning && state.carriedSince !== null) return 'HTTP';",
       },
     ],
@@ -68,7 +68,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'acknowledges before the disk has it',
     edits: [
       {
-        seam: 'keep-batch',
+        point: 'keep-batch',
         code: () => `
           setTimeout(() => void this.#enqueue(batch).catch(() => undefined), 2_000);
           return Promise.resolve();`,
@@ -81,7 +81,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'loses its newest records when it starts again',
     edits: [
       {
-        seam: 'read-records',
+        point: 'read-records',
         code: () => `
           const copy = ({ key, value }) => ({ key, value: Buffer.from(value) });
           const all = Array.from(this.#db.getRange({ start: 0 }), copy);
@@ -94,7 +94,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lies about its root',
-    edits: [{ seam: 'report-root', code: () => 'merkle_root: `${state.root.slice(0, -2)}00`,' }],
+    edits: [{ point: 'report-root', code: () => 'merkle_root: `${state.root.slice(0, -2)}00`,' }],
     scenario: 'node-kill',
     caughtBy: ['honest-root'],
   },
@@ -121,7 +121,7 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       mergesNoAnswer,
       {
-        seam: 'merge-request',
+        point: 'merge-request',
         code: () =>
           "const offered = this.#merge(isPush(message) ? recordsOf(message) : [], 'push', id, lung);",
       },
@@ -133,7 +133,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'refuses writes while it is alone',
     edits: [
       {
-        seam: 'accept-alone',
+        point: 'accept-alone',
         code: () => `
           const { mode, lastSwitch } = this.mode();
           const isAlone = mode === 'NONE' && lastSwitch !== null;
@@ -145,7 +145,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'accepts who is no member',
-    edits: [{ seam: 'member-keys', code: () => 'const psks = () => [keys().own.psk, new Uint8Array(32)];' }],
+    edits: [{ point: 'member-keys', code: () => 'const psks = () => [keys().own.psk, new Uint8Array(32)];' }],
     scenario: 'intruder',
     caughtBy: ['members-only'],
   },

@@ -1,6 +1,6 @@
-/** Runs the product's own program with edits at its seams. */
+/** Runs the product's own program with edits at its mutation points. */
 import assert from 'node:assert/strict';
-import { editOnLoad, type Edit } from './seams.ts';
+import { editOnLoad, type Edit } from './edits.ts';
 
 /** The node loads its modules after reading its configuration. All of them are loaded by this time. */
 const LOADED_MS = 20_000;
@@ -18,9 +18,9 @@ export async function runEdited(
   // The edits apply only to later imports. Imported by URL, because the lab must not depend on the node's internals.
   await import(new URL('../../node/main.ts', import.meta.url).href);
   setTimeout(() => {
-    const seams = missing();
-    if (seams.length === 0) return;
-    console.error(`no module that was loaded has these seams: ${seams.join(', ')}`);
+    const points = missing();
+    if (points.length === 0) return;
+    console.error(`no module that was loaded has these mutation points: ${points.join(', ')}`);
     process.exit(4);
   }, LOADED_MS).unref();
 }

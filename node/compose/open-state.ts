@@ -171,7 +171,7 @@ async function giveUp({ faults, believed }: Restored, { stateDir, storage, logge
 }
 
 function newCore(config: Config, identity: Identity, bodies: Storage, disk: DiskReserve): Core {
-  // seam: new-core
+  // mutation point: new-core
   return new Core(
     {
       self: identity.id,

@@ -50,7 +50,7 @@ export async function sendPage(
   const [page, state] = await Promise.all([pageOf(), api.state()]);
   const head = {
     success: true,
-    // seam: report-root
+    // mutation point: report-root
     merkle_root: state.root,
     state_size: state.size,
     count: page.count,

@@ -86,7 +86,7 @@ export class Core implements ReadView {
     const bytes = kept?.knowledge ?? null;
     const knowledge = bytes === null ? null : decodeKnowledge(bytes);
     yield* this.#replica.loading(kept, records, knowledge, wallMs);
-    // seam: remember-members
+    // mutation point: remember-members
     this.#contact.members.load(knowledge?.members ?? []);
   }
 
@@ -103,7 +103,7 @@ export class Core implements ReadView {
     this.#contact.respond(isNews);
     const effects = this.#step.end();
     if (changes === null) return effects;
-    // seam: persist-first
+    // mutation point: persist-first
     return [{ type: 'persist', ...changes }, ...effects];
   }
 
@@ -260,7 +260,7 @@ export class Core implements ReadView {
 
   /** All writes of one step form one commit and are sent together. */
   #write(writes: readonly WriteRequest[]): void {
-    // seam: acknowledge-write
+    // mutation point: acknowledge-write
     const accepted = writes.flatMap((write) => this.#accept(write) ?? []);
     for (const write of accepted) if (write.need > 1) this.#gossip.await(write);
     this.#spread(
@@ -290,10 +290,10 @@ export class Core implements ReadView {
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
     this.#spread(this.#clock.judgeIfSet(), 'write', null);
     const clock = this.clock();
-    // seam: refuse-with-bad-clock
+    // mutation point: refuse-with-bad-clock
     if (!clock.isSane) return { ok: false, reason: 'clock', detail: describeClock(clock) };
     if (zones > 0) return this.#roster.refusalOfZones(zones) ?? this.#roster.refusal(need);
-    // seam: accept-alone
+    // mutation point: accept-alone
     if (need <= 1) return null;
     return this.#roster.refusal(need);
   }
@@ -305,7 +305,7 @@ export class Core implements ReadView {
   /** Merges records from one of our sessions. They are announced to others when the session ends. */
   #learn(session: Session, records: readonly VerifiedRecord[]): void {
     const { peer, lung } = session.start;
-    // seam: merge-answer
+    // mutation point: merge-answer
     const { fresh, refused } = this.#admission.admit(records, peer, lung);
     if (fresh.length > 0) this.#announced.cause = 'sync';
     this.#initialSync.learn(fresh);
@@ -337,7 +337,7 @@ export class Core implements ReadView {
       return this.#step.say({ type: 'answer', exchange, message: { type: 'refused', reason } });
     }
     if (message.type === 'delta') this.#reconciler.noteOwn(id, message.vector);
-    // seam: merge-request
+    // mutation point: merge-request
     const offered = this.#merge(recordsOf(message), isPush(message) ? 'push' : 'sync', id, lung);
     this.#reconciler.noteRoot(id, message.root);
     const onTheirWay = this.#reconciler.onTheirWayTo(id);

@@ -150,7 +150,7 @@ export class Healing {
     const known = this.#modules.others();
     const others = waitedMs < ABSENT_COUNT_MS ? Math.max(known, there.length) : there.length;
     const need = Math.max(Math.floor(others / 2) + 1, Math.min(VOUCHING_MIN, known));
-    // seam: enough-vouch
+    // mutation point: enough-vouch
     return isEachSeen([...this.#vouching.values()], need);
   }
 

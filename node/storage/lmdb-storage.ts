@@ -252,7 +252,7 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   keep(batch: KeptBatch): Promise<void> {
-    // seam: keep-batch
+    // mutation point: keep-batch
     if (!this.hasThread && this.#isBusyWith(batch)) this.wake();
     return this.#enqueue(batch);
   }
@@ -274,7 +274,7 @@ export class LmdbStorage implements Storage, Keeper {
     const claimed = readDescribed(this.#db)?.tally ?? TALLY_ZERO;
     const bad = new Set<number>();
     const found = new RunningTally();
-    // seam: read-records
+    // mutation point: read-records
     for (const { key: slot, value } of this.#db.getRange({ start: 0 })) {
       const bytes = unseal(slot, value);
       if (bytes === null) {

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { SourceTextModule } from 'node:vm';
 import { ADVERSARIES } from '../../chaos/adversaries/table.ts';
 import { MUTANTS as LAB_MUTANTS } from '../../chaos/mutants/mutants.ts';
-import { edited, seamsIn } from '../../chaos/mutants/seams.ts';
+import { edited, pointsIn } from '../../chaos/mutants/edits.ts';
 import { untrueCore } from '../../chaos/byzantine/untrue-core.ts';
 import { volume } from '../support/volume.ts';
 import { hunt } from './hunting.ts';
@@ -18,7 +18,7 @@ const HUNTED = volume(
   MUTANTS,
 );
 
-describe('a seam', () => {
+describe('a mutation point', () => {
   const node = fileURLToPath(new URL('../../node', import.meta.url));
   const modules = globSync('**/*.ts', { cwd: node }).map((file) => readFileSync(`${node}/${file}`, 'utf8'));
   const edits = [
@@ -29,13 +29,13 @@ describe('a seam', () => {
   ];
 
   it('has one place in the node, and an edit that uses it', () => {
-    expect(modules.flatMap(seamsIn).toSorted()).toEqual(
-      [...new Set(edits.map(({ seam }) => seam))].toSorted(),
+    expect(modules.flatMap(pointsIn).toSorted()).toEqual(
+      [...new Set(edits.map(({ point }) => point))].toSorted(),
     );
   });
 
-  it.each(edits)('takes what is planted at it as code: $seam, $name', (edit) => {
-    const module = modules.find((text) => seamsIn(text).includes(edit.seam)) ?? '';
+  it.each(edits)('takes what is planted at it as code: $point, $name', (edit) => {
+    const module = modules.find((text) => pointsIn(text).includes(edit.point)) ?? '';
     const code = stripTypeScriptTypes(edited(edit, module));
     // Compiled as a module, not only parsed: a private field that the class does not have is an error then.
     expect(() => new SourceTextModule(code)).not.toThrow();

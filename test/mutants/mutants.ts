@@ -1,6 +1,6 @@
 /**
  * Planted bugs, one line each. A simulator that passes everything proves nothing: each of these must make a seed fail,
- * or its checks have a blind spot. The source is never changed: `plant.ts` edits the module at a seam as it is loaded.
+ * or its checks have a blind spot. The source is never changed: `plant.ts` edits the module as it is loaded.
  */
 import {
   dropsAcknowledged,
@@ -10,7 +10,7 @@ import {
   saysP2pWhileUp,
   swallowsSiblings,
 } from '../../chaos/mutants/bugs.ts';
-import type { Edit } from '../../chaos/mutants/seams.ts';
+import type { Edit } from '../../chaos/mutants/edits.ts';
 
 export interface Mutant extends Edit {
   readonly name: string;
@@ -39,42 +39,42 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'acknowledges what it then drops', ...dropsAcknowledged, seedsMax: 10, broken: ['P1'] },
   {
     name: 'acknowledges before the disk',
-    seam: 'persist-first',
+    point: 'persist-first',
     code: sendsFirst('reply'),
     seedsMax: 10,
     broken: ['P1'],
   },
   {
     name: 'tells members that it has on disk what it has not',
-    seam: 'persist-first',
+    point: 'persist-first',
     code: sendsFirst('answer'),
     seedsMax: 10,
     broken: ['P1'],
   },
   {
     name: 'keeps one record in sixteen in memory only',
-    seam: 'write-record',
+    point: 'write-record',
     code: (it) => `if (record.dot.sequence % 16 !== 0) ${it}`,
     seedsMax: 10,
     broken: ['P1'],
   },
   {
     name: 'leaves on disk what was replaced',
-    seam: 'remove-from-disk',
+    point: 'remove-from-disk',
     code: () => ';',
     seedsMax: 10,
     broken: ['P8'],
   },
   {
     name: 'uses sequences again after a restore',
-    seam: 'first-sequence',
+    point: 'first-sequence',
     code: () => 'return wallMs < 0 ? 0 : last;',
     seedsMax: 20,
     broken: ['P1'],
   },
   {
     name: 'replaces the writes that it forgot in a restore',
-    seam: 'join-ranges',
+    point: 'join-ranges',
     code: () => 'const joins = last?.author === author;',
     seedsMax: 30,
     broken: ['P5'],
@@ -84,7 +84,7 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'swallows siblings', ...swallowsSiblings, seedsMax: 10, broken: ['P1', 'P5'] },
   {
     name: 'keeps what was replaced as a sibling',
-    seam: 'context-covers',
+    point: 'context-covers',
     code: () =>
       'return !isBlind(by, record) && by.context.every((one) => one.sequence !== record.dot.sequence);',
     seedsMax: 10,
@@ -92,28 +92,28 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'brings back what was replaced',
-    seam: 'covered-stays-covered',
+    point: 'covered-stays-covered',
     code: omitted,
     seedsMax: 60,
     broken: ['P5'],
   },
   {
     name: 'never drops what others have replaced',
-    seam: 'drop-replaced',
+    point: 'drop-replaced',
     code: omitted,
     seedsMax: 10,
     broken: ['P2'],
   },
   {
     name: 'hashes a bucket in the order of arrival',
-    seam: 'order-bucket',
+    point: 'order-bucket',
     code: omitted,
     seedsMax: 10,
     broken: ['P8'],
   },
   {
     name: 'never pushes in a session',
-    seam: 'ask-peer',
+    point: 'ask-peer',
     code: (it) => `
       if (purpose.kind === 'session' && 'records' in message) message = { ...message, records: [] };
       ${it}`,
@@ -122,14 +122,14 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'loads without symbols',
-    seam: 'load-symbols',
+    point: 'load-symbols',
     code: omitted,
     seedsMax: 10,
     broken: ['P2', 'P8'],
   },
   {
     name: 'never returns to P2P',
-    seam: 'wait-before-return',
+    point: 'wait-before-return',
     code: () => "if (isReturning) return 'HTTP';",
     seedsMax: 10,
     broken: ['P3'],
@@ -137,7 +137,7 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'says P2P because the lung is up', ...saysP2pWhileUp, seedsMax: 10, broken: ['P3'] },
   {
     name: 'says P2P because a link is open',
-    seam: 'p2p-evidence',
+    point: 'p2p-evidence',
     code: () => `
       const open = [...this.#links.ids()].filter((id) => this.#links.isUp(id, 'p2p'));
       const p2pReached = open.length;`,
@@ -146,49 +146,49 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'takes an open link for a word',
-    seam: 'link-opened',
+    point: 'link-opened',
     code: (it) => `${it} if (lung === 'p2p') this.heard(id, lung);`,
     seedsMax: 15,
     broken: ['P3'],
   },
   {
     name: 'answers with one acknowledgement too few',
-    seam: 'wait-for-acknowledgements',
+    point: 'wait-for-acknowledgements',
     code: () => 'if (waiting.have.size + 1 < waiting.need) return [];',
     seedsMax: 10,
     broken: ['P1'],
   },
   {
     name: 'counts what nobody signed',
-    seam: 'check-acknowledgement',
+    point: 'check-acknowledgement',
     code: () => 'if (false) {',
     seedsMax: 30,
     broken: ['P1'],
   },
   {
     name: 'collects tombstones that some member lacks',
-    seam: 'tombstones-wait-for-members',
+    point: 'tombstones-wait-for-members',
     code: omitted,
     seedsMax: 20,
     broken: ['P5'],
   },
   {
     name: 'forgets at a start whom it met',
-    seam: 'remember-members',
+    point: 'remember-members',
     code: omitted,
     seedsMax: 10,
     broken: ['P1'],
   },
   {
     name: 'takes stamps from any future',
-    seam: 'is-too-far-ahead',
+    point: 'is-too-far-ahead',
     code: () => 'return stamp.wallMs > wallMs + aheadMaxMs * 1e9;',
     seedsMax: 75,
     broken: ['P5'],
   },
   {
     name: 'writes with a bad clock',
-    seam: 'refuse-with-bad-clock',
+    point: 'refuse-with-bad-clock',
     code: (it) => `if (need < 0) ${it}`,
     seedsMax: 120,
     broken: ['P5'],
@@ -196,35 +196,35 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'merges nothing that a session brings', ...mergesNoAnswer, seedsMax: 10, broken: ['P2', 'P4'] },
   {
     name: 'accuses others after its own stall',
-    seam: 'attentive-time',
+    point: 'attentive-time',
     code: () => 'this.#attentiveMs += Math.max(0, now - this.#lastNow);',
     seedsMax: 10,
     broken: ['P3'],
   },
   {
     name: 'leaves what was replaced in its symbols',
-    seam: 'remove-symbols',
+    point: 'remove-symbols',
     code: omitted,
     seedsMax: 10,
     broken: ['P2', 'P8'],
   },
   {
     name: 'stamps by the wall clock alone',
-    seam: 'tick-with-wall-clock',
+    point: 'tick-with-wall-clock',
     code: () => 'if (wallMs !== last.wallMs) return { wallMs, counter: 0 };',
     seedsMax: 20,
     broken: ['P1', 'P5'],
   },
   {
     name: 'takes what its author never signed',
-    seam: 'check-signature',
+    point: 'check-signature',
     code: () => 'return true;',
     seedsMax: 10,
     broken: ['P6'],
   },
   {
     name: 'signs another root than its records have',
-    seam: 'root-of-commit',
+    point: 'root-of-commit',
     code: () => 'const root = tree.join().fill(0);',
     seedsMax: 10,
     broken: ['P2', 'P4'],

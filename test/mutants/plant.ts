@@ -5,7 +5,7 @@
  *     AETHEL_MUTANT=<name> node --import ./test/mutants/plant.ts <program>
  */
 import assert from 'node:assert/strict';
-import { editOnLoad } from '../../chaos/mutants/seams.ts';
+import { editOnLoad } from '../../chaos/mutants/edits.ts';
 import { MUTANT_VARIABLE, mutantNamed } from './mutants.ts';
 
 const mutant = mutantNamed(process.env[MUTANT_VARIABLE] ?? '');
@@ -15,6 +15,6 @@ const missing = editOnLoad([mutant]);
 process.on('exit', () => {
   // A module that nobody loads would let all its mutants survive.
   if (missing().length === 0) return;
-  console.error(`no module that was loaded has the seam ${mutant.seam}`);
+  console.error(`no module that was loaded has the mutation point ${mutant.point}`);
   process.exitCode = 4;
 });

@@ -3,7 +3,7 @@
  * outside the core. If any more code runs after that, it prints SURVIVED.
  */
 import { writeSync } from 'node:fs';
-import { editOnLoad } from '../../chaos/mutants/seams.ts';
+import { editOnLoad } from '../../chaos/mutants/edits.ts';
 
 function plantedBug(): never {
   setImmediate(() => writeSync(2, 'SURVIVED\n'));
@@ -14,9 +14,9 @@ function plantedBug(): never {
 Object.assign(globalThis, { plantedBug });
 process.on('SIGUSR2', plantedBug);
 editOnLoad([
-  { seam: 'write-record', code: (statement) => `${statement} if (record.key === 'poison') plantedBug();` },
+  { point: 'write-record', code: (statement) => `${statement} if (record.key === 'poison') plantedBug();` },
   {
-    seam: 'new-core',
+    point: 'new-core',
     code: (statement) => `const { step } = Core.prototype;
       Core.prototype.step = function (input, now) {
         return input.type === 'force' ? plantedBug() : step.call(this, input, now);

@@ -112,7 +112,7 @@ export class Contact {
 
   /** Members that each lung reaches by evidence. */
   reached(): { readonly p2pReached: number; readonly httpReached: number } {
-    // seam: p2p-evidence
+    // mutation point: p2p-evidence
     const p2pReached = this.#detector.reached('p2p');
     const httpReached = this.#detector.reached('http');
     return { p2pReached, httpReached };
@@ -174,7 +174,7 @@ export class Contact {
     if (lung === 'http') this.view.setUrl(id, true);
     else this.view.noteChange();
     if (!this.#links.has(id) || this.#links.isUp(id, lung)) return;
-    // seam: link-opened
+    // mutation point: link-opened
     this.#links.up(id, lung, this.#modules.step.now);
     this.#watch.noteChange();
     this.cadence.stir();

@@ -90,7 +90,7 @@ export class Detector {
     if (this.#lastNow !== null) {
       const { attentiveStepMs } = this.#options;
       const stepMs = Math.max(attentiveStepMs, dueAt - this.#lastNow + USUALLY_LATE_MS);
-      // seam: attentive-time
+      // mutation point: attentive-time
       this.#attentiveMs += Math.min(Math.max(0, now - this.#lastNow), stepMs);
     }
     this.#lastNow = now;

@@ -48,7 +48,7 @@ export class Reach {
   }
 
   httpAnswers(id: NodeId): boolean {
-    // seam: http-answers
+    // mutation point: http-answers
     return this.#modules.links.isUp(id, 'http') && this.#state(id, 'http') !== 'dead';
   }
 

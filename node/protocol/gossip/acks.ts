@@ -221,7 +221,7 @@ export class Acks {
     const waiting = this.#waiting.get(request);
     if (waiting === undefined) return [];
     waiting.have.add(member);
-    // seam: wait-for-acknowledgements
+    // mutation point: wait-for-acknowledgements
     if (waiting.have.size < waiting.need) return [];
     if (waiting.zones > 0 && this.#zonesOf(waiting.have) < waiting.zones) return [];
     this.#close(request, waiting);

@@ -353,7 +353,7 @@ export class Gossip {
     const awaited = this.#acks.questions.awaited(id);
     const isGiven =
       awaited === null ? answer.refused === 0 : this.#verify(id, awaited, answer.acknowledgement);
-    // seam: check-acknowledgement
+    // mutation point: check-acknowledgement
     if (!isGiven) {
       // A member that refused some of the records does not acknowledge; that is not misbehaviour.
       if (answer.refused > 0) return this.askAgain(id, answer);

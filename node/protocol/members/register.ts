@@ -93,7 +93,7 @@ export class Register {
   list(): ReadonlySet<NodeId> {
     const { operator } = this.#knobs;
     const hasLeft = (id: NodeId): boolean => this.hasLeft(id);
-    // seam: list-of-operator
+    // mutation point: list-of-operator
     if (operator !== null) return new Set([...(this.byOperator ?? [])].filter((id) => !hasLeft(id)));
     return this.#listWithout(this.#out);
   }
@@ -117,7 +117,7 @@ export class Register {
     const entries = about.map((id) => verdictEntry(self, id, word));
     if (word !== 'revoke') return entries;
     const left = this.#listWithout(new Map([...this.#out, ...about.map((id) => [id, word] as const)]));
-    // seam: keep-orphans
+    // mutation point: keep-orphans
     const orphans = [...this.list()].filter((id) => !left.has(id) && !about.includes(id) && wasHeard(id));
     return [...entries, ...orphans.map((id) => verdictEntry(self, id, 'admit'))];
   }

@@ -102,7 +102,7 @@ export class Roster {
 
   /** See `ReadView.isOutsider`. */
   isOutsider(id: NodeId): boolean {
-    // seam: is-outsider
+    // mutation point: is-outsider
     return this.#outsiders.has(id);
   }
 
@@ -256,7 +256,7 @@ export class Roster {
     // Stored members whose certificates are missing count too, unless an operator's list leaves them out.
     const { byOperator, revoked } = register;
     const known = byOperator === null ? this.#list : Array.from(presence.known(), ({ id }) => id);
-    // seam: dismiss-members
+    // mutation point: dismiss-members
     for (const id of [...known, ...register.out])
       if (!list.has(id)) presence.dismiss(id, register.hasLeft(id));
     presence.rest(register.rests);

@@ -58,7 +58,7 @@ export function nextMode(
 ): ModeStep {
   const p2pSince = evidence.p2pReached === 0 ? null : (state.p2pSince ?? now);
   const mode = decide({ ...state, p2pSince }, evidence, now, options);
-  // seam: carried-since
+  // mutation point: carried-since
   const carriedSince = mode === 'P2P' ? (state.carriedSince ?? now) : null;
   const hasCarried = state.hasCarried || mode === 'P2P';
   const flaps = flapsAfter(state, mode, now, options);
@@ -85,7 +85,7 @@ function destinationOf(forced: ModeState['forced'], { p2pReached, httpReached }:
     case 'HTTP':
       return httpReached > 0 ? 'HTTP' : 'NONE';
     case null:
-      // seam: choose-lung
+      // mutation point: choose-lung
       return p2pReached > 0 ? 'P2P' : httpReached > 0 ? 'HTTP' : 'NONE';
   }
 }
@@ -110,7 +110,7 @@ function decide(state: ModeState, evidence: ModeEvidence, now: number, options: 
   if (!state.hasCarried) return destination;
   const isReturning =
     state.forced === null && destination === 'P2P' && state.mode === 'HTTP' && evidence.httpReached > 0;
-  // seam: wait-before-return
+  // mutation point: wait-before-return
   if (isReturning && now - (state.p2pSince ?? now) < returnAfter(state.flaps, options)) return 'HTTP';
   return destination;
 }

@@ -65,7 +65,7 @@ export class AuthorLog {
     const leaves = drafts.length;
     const tree = new PartialTree(leaves);
     for (const [index, { id }] of drafts.entries()) tree.add(index, id);
-    // seam: root-of-commit
+    // mutation point: root-of-commit
     const root = tree.join();
     const previous = this.#head;
     const statement = statementOf(this.#author, first.dot.sequence, leaves, previous, root);

@@ -24,7 +24,7 @@ export function compareStamps(a: Stamp, b: Stamp): number {
 
 /** The stamp of a local write: greater than `last`, and not below the wall clock. */
 export function tick(last: Stamp, wallMs: number): Stamp {
-  // seam: tick-with-wall-clock
+  // mutation point: tick-with-wall-clock
   if (wallMs > last.wallMs) return { wallMs, counter: 0 };
   if (last.counter < COUNTER_MAX) return { wallMs: last.wallMs, counter: last.counter + 1 };
   return { wallMs: last.wallMs + 1, counter: 0 };
@@ -42,7 +42,7 @@ export function observe(last: Stamp, remote: Stamp, wallMs: number): Stamp {
  * @param wallMs the receiver's wall clock
  */
 export function isTooFarAhead(stamp: Stamp, wallMs: number, aheadMaxMs: number): boolean {
-  // seam: is-too-far-ahead
+  // mutation point: is-too-far-ahead
   return stamp.wallMs > wallMs + aheadMaxMs;
 }
 

@@ -36,13 +36,13 @@ export function contextOf(
   for (const range of replaced.flatMap(rangesOf).sort(byAuthorAndStart)) {
     const { author, after = 0 } = range;
     const last = union.at(-1);
-    // seam: join-ranges
+    // mutation point: join-ranges
     const joins =
       last?.author === author && (after <= last.sequence || hasSeen(author, last.sequence, after));
     if (joins) union[union.length - 1] = { ...last, sequence: Math.max(last.sequence, range.sequence) };
     else union.push(range);
   }
-  // seam: shorten-context
+  // mutation point: shorten-context
   if (union.length > rangesMax)
     return [{ author: ANYBODY, sequence: Math.max(1, ...replaced.map(({ stamp }) => stamp.wallMs)) }];
   return union;

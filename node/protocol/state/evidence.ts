@@ -79,7 +79,7 @@ export class Evidence {
     if (record === null) return true;
     const isCollectable = record.value === null && !this.#hidesValue(record);
     const isShown = isCollectable || isOutdated(record, records.beforeChange(record.key));
-    // seam: drop-replaced
+    // mutation point: drop-replaced
     if (isShown) this.#live.letGo(record);
     return isShown;
   }

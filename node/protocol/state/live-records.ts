@@ -311,7 +311,7 @@ export class LiveRecords {
     this.#count(kept.reservedKey, false, !kept.isTombstone);
     trie.add(kept.bytes, PATH_AT);
     const short = this.#sketch.shortIn(kept.bytes, ID_AT);
-    // seam: load-symbols
+    // mutation point: load-symbols
     this.#sketch.addShort(short);
     this.#store.load(slot, kept, short);
   }
@@ -319,7 +319,7 @@ export class LiveRecords {
   #add(stored: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
     const { slot, record } = stored;
     this.#put(stored, removed, draft);
-    // seam: write-record
+    // mutation point: write-record
     this.#changes.put({ slot, record });
   }
 
@@ -335,7 +335,7 @@ export class LiveRecords {
     if (draft !== null) this.#store.markDraft(draft);
     if (record.value === null) this.#tombstones.add(slot, record);
     else this.#noteDeadline(record);
-    // seam: remove-replaced
+    // mutation point: remove-replaced
     if (only === undefined) for (const gone of removed) this.#forget(gone.id);
     this.#dropGraves(record);
     this.#reindex(record.key, before);
@@ -358,7 +358,7 @@ export class LiveRecords {
 
   /** A record has left the `RecordStore`. */
   #forgetSlot(id: RecordId, slot: number): void {
-    // seam: remove-symbols
+    // mutation point: remove-symbols
     this.#sketch.remove(id);
     this.#tombstones.removed(slot);
     this.#dropDeadline(id);

@@ -33,9 +33,9 @@ export interface Merged {
 export function mergeKey(live: readonly SignedRecord[], incoming: SignedRecord): Merged {
   if (live.length === 0) return { outcome: 'fresh', live: [incoming], removed: live };
   if (live.some((record) => record.id === incoming.id)) return { outcome: 'known', live, removed: [] };
-  // seam: is-incoming-covered
+  // mutation point: is-incoming-covered
   if (live.some((record) => isCovered(incoming, record))) return { outcome: 'covered', live, removed: [] };
-  // seam: find-replaced
+  // mutation point: find-replaced
   const removed = live.filter((record) => isCovered(record, incoming));
   if (removed.length === live.length) return { outcome: 'fresh', live: [incoming], removed };
   const kept = live.filter((record) => !removed.includes(record));
@@ -60,7 +60,7 @@ export function isCovered(record: SignedRecord, by: SignedRecord): boolean {
 export function knows(by: SignedRecord, record: SignedRecord): boolean {
   // The time in a context may be that of its own record.
   if (replacedUntil(by.context) >= record.stamp.wallMs) return by.id !== record.id;
-  // seam: context-covers
+  // mutation point: context-covers
   return !isBlind(by, record);
 }
 

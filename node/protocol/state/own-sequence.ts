@@ -16,7 +16,7 @@ const SKIPPED_MIN = 2 ** 27;
 export function firstSequence(last: number, wallMs: number): number {
   const micros = wallMs * 1_000;
   if (micros === 0) return last;
-  // seam: first-sequence
+  // mutation point: first-sequence
   return micros >= last ? micros : last + SKIPPED_MIN + (micros % SKIPPED_MIN);
 }
 

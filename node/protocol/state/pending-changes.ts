@@ -29,7 +29,7 @@ export class PendingChanges {
   remove(slot: number): void {
     const pending = this.#put.get(slot);
     this.#put.delete(slot);
-    // seam: remove-from-disk
+    // mutation point: remove-from-disk
     if (pending === undefined || pending.isRepair) this.#removed.add(slot);
   }
 

@@ -266,7 +266,7 @@ export function verifyRecord(record: SignedRecord): VerifiedRecord | null {
 /** Whether the author in the message signed it. */
 export function verifySigned({ message, signature }: Signed): boolean {
   const authorAt = COMMIT_DOMAIN.length;
-  // seam: check-signature
+  // mutation point: check-signature
   return verifySignature(signature, message, message.subarray(authorAt, authorAt + PUBLIC_KEY_BYTES));
 }
 

@@ -186,15 +186,15 @@ export class Replica {
       return 'known';
     }
     const ofDot = isSeen ? this.recordsOf(record.dot) : [];
-    // seam: covered-stays-covered
+    // mutation point: covered-stays-covered
     if (this.evidence.isReplaced(record, ofDot.length > 0)) return this.evidence.applyCovered(record);
     if (this.#isAhead(record.stamp, wallMs)) return 'ahead';
     if (!this.quotas.mayMerge(record, this.#liveOf)) return 'full';
     if (isFirst) return this.#addFirst(record, wallMs);
     const live = this.#live.records.beforeChange(record.key, record.kept);
-    // seam: refuse-siblings
+    // mutation point: refuse-siblings
     if (isOneTooMany(live, record)) return 'crowded';
-    // seam: surplus-of-dot
+    // mutation point: surplus-of-dot
     const surplus = surplusOf(record, ofDot, live);
     if (surplus.includes(record)) return this.#live.passOver(record);
     const { outcome, removed } = this.#admit(record, wallMs);
@@ -230,7 +230,7 @@ export class Replica {
   settle(key: string, wallMs: number): SignedRecord | null {
     const live = this.live(key);
     const [winner] = live;
-    // seam: settle-crowd
+    // mutation point: settle-crowd
     if (winner === undefined || live.length <= SIBLINGS_MAX || !isWhole(winner)) return null;
     const next = tickAfter(this.#clock, live, wallMs, this.#options.aheadMaxMs);
     const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : next;

@@ -53,7 +53,7 @@ export class Exchanges {
   ask(peer: NodeId, lung: LungName, message: SyncRequest, purpose: Purpose): void {
     const exchange = this.#next++;
     this.#underWay.set(exchange, { ...purpose, peer, lung, sent: loadOf(message) });
-    // seam: ask-peer
+    // mutation point: ask-peer
     this.#modules.step.say({ type: 'ask', peer, lung, exchange, message });
   }
 

@@ -87,7 +87,7 @@ export class OwnClock {
     const offsets: number[] = [];
     for (const [id, { leadMs, at }] of this.#peers) {
       if (step.now - at >= this.#knobs.clockFreshMs) continue;
-      // seam: clock-votes
+      // mutation point: clock-votes
       if (!mayJudge(id)) continue;
       offsets.push(leadMs + step.now - step.wallMs);
     }

@@ -54,7 +54,7 @@ export class Tombstones {
     if (replica.tombstoneCount === 0) return;
     let stableSlot = replica.lastSlot;
     const awaited = view.active === null ? members.graced() : [];
-    // seam: tombstones-wait-for-members
+    // mutation point: tombstones-wait-for-members
     for (const member of awaited) stableSlot = Math.min(stableSlot, stableSlotOf(member));
     const { collectEveryMs, collectMax, collectPauseMs } = this.#knobs;
     const halves = Math.floor((2 * step.wallMs) / collectEveryMs);

@@ -23,7 +23,7 @@ export class Twin {
 
   meet({ peer, instance, sinceMs, isOlder }: Input & { readonly type: 'twin' }): void {
     const isOurs = peer === this.#self;
-    // seam: twin-stops
+    // mutation point: twin-stops
     const stops = isOurs && isOlder;
     this.#step.emit({ type: 'twin', peer, instance, sinceMs, isOurs, stops });
     if (stops)

@@ -62,7 +62,7 @@ const REQUEST_BYTES_MAX = sealedBytesMax(EXCHANGE_BYTES_MAX);
 /** Mount it before every route that members read. Other requests pass unchanged. */
 export function sealedRoute(modules: MemberModules): RequestHandler {
   const { self, sign, keys, clock, sink, holders } = modules;
-  // seam: member-keys
+  // mutation point: member-keys
   const psks = (): readonly Uint8Array[] => acceptedOf(keys()).map(({ psk }) => psk);
   const guests = new Guests(newCredentials({ id: self, sign }), psks, () => clock.monotonicMs());
   const bytes = modules.onBytes === undefined ? null : new SocketBytes(modules.onBytes);

@@ -121,7 +121,7 @@ export class TrieTree {
       const { words } = entries.chunk(entry);
       const at = entries.word(entry);
       const order = comparePaths(words, at + PATH_WORD, path, from);
-      // seam: order-bucket
+      // mutation point: order-bucket
       if (order > 0) break;
       length += 1;
       const current = entry;
