@@ -1,5 +1,27 @@
-/** What the larger commands of the lab are given, once cli.ts has checked the command line. */
+/** What the commands of the lab are given, once cli.ts has checked the command line. */
+import type { AdversariesOptions } from './adversaries/command.ts';
 import type { LabBackend } from './kernel/cluster.ts';
+
+export type Command =
+  | RunCommand
+  | GateCommand
+  | ReplayCommand
+  | ShrinkCommand
+  | MutantsCommand
+  | ({ readonly command: 'adversaries' } & AdversariesOptions)
+  | { readonly command: 'compare'; readonly runs: readonly string[]; readonly results: string }
+  | PackCommand
+  | CountersignCommand
+  | TargetCommand
+  | { readonly command: 'target-check'; readonly target: string }
+  | { readonly command: 'target-schema'; readonly of: 'target' | 'experiment' }
+  | { readonly command: 'new'; readonly compose: string | null; readonly out: string }
+  | { readonly command: 'peers'; readonly out: string; readonly seed: number; readonly results: string }
+  | VerifyCommand
+  | { readonly command: 'list' | 'doctor' }
+  | { readonly command: 'clean'; readonly force: boolean }
+  /** the help or the version */
+  | { readonly command: 'help'; readonly text: string };
 
 export interface RunCommand {
   readonly command: 'run';

@@ -89,6 +89,6 @@ it.each([
 });
 
 function chaos(line: string): Promise<number> {
-  const command = parseCommand([...line.split(' '), '--results', newDirectory()], [], () => 42);
+  const command = parseCommand([...line.split(' '), '--results', newDirectory()], () => 42);
   return perform(command, new AbortController().signal);
 }

@@ -6,8 +6,8 @@ import { MUTANTS } from './mutants/mutants.ts';
 import { hunt } from './mutants/hunt.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { renderHunt, renderOutcome } from './mutants/text.ts';
-import { usageOf, type Command } from './cli.ts';
 import type {
+  Command,
   MutantsCommand,
   GateCommand,
   ReplayCommand,
@@ -103,11 +103,9 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
     case 'doctor':
       return diagnose(print, signal);
     case 'clean':
-    case 'heal':
-      if (command.command === 'heal') print('`heal` is called `clean` now');
       return clean({ force: command.force }, print);
     case 'help':
-      print(usageOf(command.topic));
+      process.stdout.write(command.text);
       return 0;
   }
 }
@@ -154,6 +152,8 @@ function scenarioOf({ scenario, from, rounds }: RunCommand): Scenario {
     return rollingUpgrade(from);
   }
   if (isUpgrade) print('Without --from IMAGE there is no other version, so this is a rolling-restart.');
+  if (!SCENARIOS.has(scenario) && !/\.(ya?ml|json)$/.test(scenario))
+    throw new UsageError(`unknown scenario ${scenario}; scenarios are ${[...SCENARIOS.keys()].join(', ')}`);
   return SCENARIOS.get(isUpgrade ? 'rolling-restart' : scenario) ?? readOwnScenario(scenario);
 }
 

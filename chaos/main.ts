@@ -3,7 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { inspect } from 'node:util';
 import { UsageError } from '../sim/usage-error.ts';
-import { namesCluster, parseCommand } from './cli.ts';
+import { parseCommand } from './cli.ts';
 import { BackendUnavailableError } from './kernel/cluster.ts';
 import { IS_PACKAGED, PROGRAM } from './kernel/program.ts';
 import { perform } from './commands.ts';
@@ -13,7 +13,6 @@ import { prefixed } from './reports/text.ts';
 import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { ScenarioUnsupportedError } from './nemesis/stage.ts';
-import { SCENARIOS } from './lattice/scenarios/index.ts';
 import { BadFileError } from './kernel/files.ts';
 import { withFallback } from './without-engine.ts';
 
@@ -59,8 +58,8 @@ process.on('uncaughtException', (error) => {
 
 try {
   const args = process.argv.slice(2);
-  const command = parseCommand(args, [...SCENARIOS.keys()], () => randomInt(0x1_0000_0000));
-  const exitCode = await (namesCluster(args) || IS_PACKAGED
+  const command = parseCommand(args, () => randomInt(0x1_0000_0000));
+  const exitCode = await (args.some((word) => word.startsWith('--cluster')) || IS_PACKAGED
     ? perform(command, interruption.signal)
     : withFallback(command, (chosen) => perform(chosen, interruption.signal)));
   // An exit drops the output that a full pipe has not taken yet.

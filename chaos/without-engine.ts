@@ -1,5 +1,5 @@
 /** Without a Docker engine, the lab runs on processes. It says so first and last, since processes prove less. */
-import type { Command } from './cli.ts';
+import type { Command } from './command-options.ts';
 import { BackendUnavailableError } from './kernel/cluster.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { connectEngine } from './backends/containers/engine.ts';

@@ -2,13 +2,10 @@
  * `npm run test:faults`: checks that every fault takes effect and heals. It injects each kind into a small cluster in
  * both real backends, while clients write. The evidence of the fault itself decides, within a time limit. Prints one
  * line per trial and a verdict.
- *
- * Exit codes: see HELP.
  */
-import { errorMessage } from '../kernel/error-message.ts';
 import { english } from '../kernel/messages/message.ts';
 import { randomInt } from 'node:crypto';
-import { parseArgs } from 'node:util';
+import { Option, program } from 'commander';
 import { openCluster } from '../faults/cluster.ts';
 import { NodeStartError, BackendUnavailableError } from '../kernel/cluster.ts';
 import type { Backend } from '../kernel/cluster.ts';
@@ -29,26 +26,23 @@ const DEATHS = [
   ['lab and guardian killed', 'lease'],
 ] as const;
 
-const HELP = `Usage: npm run test:faults -- [options]
-
-  --cluster containers|processes   one backend only
-  --only TEXT                      trials whose name contains it
-  --why                            all evidence, not only what does not hold
-  --help
-
+const HELP = `
 Kinds: ${[...KINDS.keys()].join(', ')}
 
 Exit: 0 every fault that is supported here takes effect and heals, 1 one does not,
       3 wrong usage, or the nodes cannot be started.`;
 
 const interrupt = listenForInterrupts();
-const values = readArguments();
-if (values.help === true) {
-  console.log(HELP);
-  process.exit(0);
-}
-const backends = BACKENDS.filter((backend) => values.cluster === undefined || values.cluster === backend);
-if (backends.length === 0) refuse(`--cluster is containers or processes, not ${values.cluster}`);
+const values = program
+  .name('npm run test:faults --')
+  .addOption(new Option('--cluster <backend>', 'one backend only').choices(BACKENDS))
+  .option('--only <text>', 'trials whose name contains it')
+  .option('--why', 'all evidence, not only what does not hold')
+  .addHelpText('after', HELP)
+  .exitOverride(({ exitCode }) => endProcess(exitCode === 0 ? 0 : 3))
+  .parse()
+  .opts<{ cluster?: Backend; only?: string; why?: true }>();
+const backends = values.cluster === undefined ? BACKENDS : [values.cluster];
 
 const outcomes: Outcome[] = [];
 const troubles: string[] = [];
@@ -133,24 +127,4 @@ function tell(backend: Backend, name: string, outcome: Outcome): void {
 
 function told({ ok, tookMs }: Outcome['bites']): string {
   return `${ok ? 'yes' : 'NO '} ${(tookMs / 1000).toFixed(1).padStart(5)} s`;
-}
-
-function readArguments() {
-  try {
-    return parseArgs({
-      options: {
-        cluster: { type: 'string' },
-        only: { type: 'string' },
-        why: { type: 'boolean' },
-        help: { type: 'boolean' },
-      },
-    }).values;
-  } catch (error) {
-    return refuse(errorMessage(error));
-  }
-}
-
-function refuse(why: string): never {
-  console.error(`${why}; see --help`);
-  process.exit(3);
 }
