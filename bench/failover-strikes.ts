@@ -3,7 +3,7 @@
  * `one-way`: the same, but inbound only. `both-cut`: both lungs. `kill`: SIGKILL. `freeze`: the process is paused.
  */
 import type { Backend } from '../chaos/kernel/cluster.ts';
-import { deafen, isolate } from '../chaos/faults/grudges.ts';
+import { oneWay, isolate } from '../chaos/faults/grudges.ts';
 import type { FaultSpec } from '../chaos/faults/registry.ts';
 
 export const STRIKES = ['black-hole', 'one-way', 'kill', 'freeze', 'both-cut'] as const;
@@ -17,11 +17,11 @@ export function specOf(
 ): FaultSpec {
   switch (strike) {
     case 'black-hole':
-      return { kind: 'partition', grudges: isolate(names, victim), scope: 'p2p', how: 'drop' };
+      return { kind: 'partition', grudges: isolate(names, victim), ports: ['p2p'], how: 'drop' };
     case 'one-way':
-      return { kind: 'partition', grudges: deafen(names, victim), scope: 'p2p', how: 'drop' };
+      return { kind: 'partition', grudges: oneWay(names, victim), ports: ['p2p'], how: 'drop' };
     case 'both-cut':
-      return { kind: 'partition', grudges: isolate(names, victim), scope: 'both', how: 'drop' };
+      return { kind: 'partition', grudges: isolate(names, victim), how: 'drop' };
     case 'kill':
       return { kind: 'kill', nodes: [victim] };
     case 'freeze':

@@ -34,7 +34,7 @@ export async function startContainers({ nodes: count, minority, env, signal }: F
     cut: async () => {
       const names = cluster.nodes.map(({ name }) => name);
       const grudges = split(names, [names.slice(0, minority), names.slice(minority)]);
-      const fault = cluster.fault({ kind: 'partition', grudges, scope: 'both', how: 'drop' });
+      const fault = cluster.fault({ kind: 'partition', grudges, how: 'drop' });
       let dropped: number | null = null;
       const { end } = await hold(fault, (evidence) => ({ dropped } = evidence), NO_PROBES);
       return async () => {

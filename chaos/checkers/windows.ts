@@ -3,6 +3,7 @@ import { isCut } from '../faults/grudges.ts';
 import type { Effect } from '../faults/kind.ts';
 import { kindOf } from '../faults/registry.ts';
 import type { FaultSpec } from '../faults/registry.ts';
+import { coversPort } from '../faults/schema.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 
 export interface FaultWindow {
@@ -126,5 +127,5 @@ export function isReachable(
 /** Whether this is a partition that cuts the two nodes apart on this lung. */
 export function cutsLink({ spec }: FaultWindow, a: string, b: string, lung: 'p2p' | 'http'): boolean {
   if (spec.kind !== 'partition') return false;
-  return (spec.scope === 'both' || spec.scope === lung) && isCut(spec.grudges, a, b);
+  return coversPort(spec, lung) && isCut(spec.grudges, a, b);
 }

@@ -76,7 +76,7 @@ async function cutOneLung(stage: Stage, cut: ClusterNode, other: ClusterNode): P
     nodes.map(({ name }) => name),
     cut.name,
   );
-  const fault = stage.cluster.fault({ kind: 'partition', grudges, scope: 'p2p', how: 'drop' });
+  const fault = stage.cluster.fault({ kind: 'partition', grudges, ports: ['p2p'], how: 'drop' });
   stage.announce(stage.words.cut(cut.name, fault.means));
   const gone = await strike(fault, {
     inForce: async () => {

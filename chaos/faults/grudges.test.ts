@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import {
   bridge,
-  deafen,
+  oneWay,
   halves,
   holdsGrudge,
   isCut,
@@ -48,7 +48,7 @@ function expectSymmetric(nodes: readonly string[], grudges: Grudges): void {
 describe('every partition', () => {
   it('names every node, and gives nobody a grudge against itself', () => {
     forEveryVictim((nodes, victim) => {
-      const all = [isolate(nodes, victim), deafen(nodes, victim), halves(nodes), bridge(nodes, victim)];
+      const all = [isolate(nodes, victim), oneWay(nodes, victim), halves(nodes), bridge(nodes, victim)];
       for (const grudges of [...all, minorityThird(nodes), majoritiesRing(nodes)]) {
         expect(Object.keys(grudges).toSorted()).toEqual(nodes.toSorted());
         for (const node of nodes) expect(holdsGrudge(grudges, node, node)).toBe(false);
@@ -64,10 +64,10 @@ describe('every partition', () => {
   });
 });
 
-describe('deafen', () => {
+describe('oneWay', () => {
   it('makes the victim drop what it is sent, and nobody else', () => {
     forEveryVictim((nodes, victim) => {
-      const grudges = deafen(nodes, victim);
+      const grudges = oneWay(nodes, victim);
       for (const [a, b] of pairsOf(nodes)) {
         expect(holdsGrudge(grudges, a, b)).toBe(a === victim);
         expect(isCut(grudges, a, b)).toBe(a === victim || b === victim);
@@ -88,7 +88,7 @@ describe('isolate', () => {
   it('is mutual, and deafness is not', () => {
     forEveryVictim((nodes, victim) => {
       expect(isMutual(isolate(nodes, victim))).toBe(true);
-      expect(isMutual(deafen(nodes, victim))).toBe(false);
+      expect(isMutual(oneWay(nodes, victim))).toBe(false);
     });
   });
 

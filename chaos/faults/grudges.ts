@@ -11,7 +11,7 @@ export function isolate(nodes: readonly string[], victim: string): Grudges {
 }
 
 /** One node receives nothing; its own packets still arrive. */
-export function deafen(nodes: readonly string[], victim: string): Grudges {
+export function oneWay(nodes: readonly string[], victim: string): Grudges {
   known(nodes, victim);
   return grudgesOf(nodes, (node) => node === victim);
 }

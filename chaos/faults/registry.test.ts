@@ -7,7 +7,7 @@ import { faultTable } from './table.ts';
 const PARTITION = {
   kind: 'partition',
   grudges: isolate(['node1', 'node2'], 'node1'),
-  scope: 'p2p',
+  ports: ['p2p'],
   how: 'drop',
 };
 
@@ -23,8 +23,8 @@ describe('a fault as data', () => {
     ['nobody to strike', { kind: 'kill', nodes: [] }],
     ['a node twice', { kind: 'kill', nodes: ['node1', 'node1'] }],
     ['a name with something behind it', { kind: 'kill', nodes: ['node1; reboot'] }],
-    ['a loss of everything', { kind: 'loss', nodes: ['node1'], percent: 100, scope: 'both' }],
-    ['an unknown scope', { ...PARTITION, scope: 'smtp' }],
+    ['a loss of everything', { kind: 'loss', nodes: ['node1'], percent: 100 }],
+    ['no port', { ...PARTITION, ports: [] }],
   ])('refuses %s', (_, spec) => {
     expect(FaultSpec.safeParse(spec).success).toBe(false);
   });

@@ -12,7 +12,7 @@ import { cpuHog } from './kinds/cpu-hog.ts';
 import { diskFull } from './kinds/disk-full.ts';
 import { dns } from './kinds/dns.ts';
 import { freeze } from './kinds/freeze.ts';
-import { kill } from './kinds/kill.ts';
+import { kill, stop } from './kinds/kill.ts';
 import { latency } from './kinds/latency.ts';
 import { liar } from './kinds/liar.ts';
 import { loss } from './kinds/loss.ts';
@@ -30,6 +30,7 @@ const REGISTRY = [
   latency,
   bandwidth,
   kill,
+  stop,
   freeze,
   restart,
   restartElsewhere,

@@ -1,9 +1,10 @@
 /** Parts of the schemas that several kinds of fault share. */
 import { z } from 'zod';
+import { Name } from '../kernel/files.ts';
 
 export const NODES_MAX = 20;
 
-const nodeName = z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'is not a valid node name');
+const nodeName = z.string().regex(/^[a-zA-Z0-9][\w.-]{0,69}$/, 'is not a valid node name');
 
 export const nodes = z
   .array(nodeName)
@@ -13,9 +14,34 @@ export const nodes = z
   .readonly()
   .describe('the nodes that it affects');
 
-/** Which lung is affected. Its port is matched at both ends, because either end may have dialled. */
-export const scope = z.enum(['p2p', 'http', 'both']);
-export type Scope = z.infer<typeof scope>;
+/** A port is matched at both ends, because either end may have dialled. */
+export const ports = z
+  .array(Name)
+  .min(1)
+  .max(32)
+  .readonly()
+  .optional()
+  .describe('only the ports with these roles; default: all');
+
+interface OnPorts {
+  readonly ports?: readonly string[] | undefined;
+}
+
+export function coversPort(spec: OnPorts, role: string): boolean {
+  return spec.ports?.includes(role) ?? true;
+}
+
+/** The lattice's ports have the names of its lungs as roles. */
+export type Lungs = 'p2p' | 'http' | 'both';
+
+export function lungsOf(spec: OnPorts): Lungs {
+  if (!coversPort(spec, 'p2p')) return 'http';
+  return coversPort(spec, 'http') ? 'both' : 'p2p';
+}
+
+export function onLungs(lungs: Lungs): OnPorts {
+  return lungs === 'both' ? {} : { ports: [lungs] };
+}
 
 /** For each node, the nodes whose packets it drops. ./grudges.ts builds these. */
 export const grudges = z.record(nodeName, z.array(nodeName).max(NODES_MAX).readonly()).readonly();

@@ -4,6 +4,7 @@
  */
 import { isCut } from '../faults/grudges.ts';
 import type { FaultSpec } from '../faults/registry.ts';
+import { lungsOf } from '../faults/schema.ts';
 import { say } from '../kernel/messages/message.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import type { Play } from './steps.ts';
@@ -45,9 +46,9 @@ export function measureInForce(play: Play, struck: Struck): void {
       budgetMs: BUDGETS_MS.noticed,
       round,
     });
-  if (spec.kind !== 'partition' || spec.scope === 'http') return;
+  if (spec.kind !== 'partition' || lungsOf(spec) === 'http') return;
   const [mode, budgetMs] =
-    spec.scope === 'p2p' ? (['HTTP', BUDGETS_MS.failover] as const) : (['NONE', null] as const);
+    lungsOf(spec) === 'p2p' ? (['HTTP', BUDGETS_MS.failover] as const) : (['NONE', null] as const);
   const names = play.members.map(({ node }) => node.name);
   const isAlone = (node: string): boolean =>
     names.every((other) => other === node || isCut(spec.grudges, node, other));
@@ -89,7 +90,7 @@ export function measureLifted(
       round,
     });
   // While every pair has one lung left, a write stays invisible no longer than the failover takes.
-  if (spec.kind !== 'partition' || spec.scope === 'both') return;
+  if (spec.kind !== 'partition' || lungsOf(spec) === 'both') return;
   const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
   const names = members.map(({ node }) => node.name);
   const ms = longestUnseenMs(during, from, names, history.now());

@@ -24,7 +24,11 @@ describe('a timeline', () => {
 
   it('has a band for a fault, over the node that it holds apart, until it is lifted', () => {
     const story = new Story();
-    story.fault({ kind: 'partition', grudges: isolate(NODES, 'b'), scope: 'p2p', how: 'drop' }, 1_000, 5_000);
+    story.fault(
+      { kind: 'partition', grudges: isolate(NODES, 'b'), ports: ['p2p'], how: 'drop' },
+      1_000,
+      5_000,
+    );
     story.fault({ kind: 'kill', nodes: ['c'] }, 6_000, 7_000, ['c']);
     expect(timelineOf(story).bands).toMatchObject([
       { from: 1_000, to: 5_000, label: { code: 'fault.p2p-cut' }, nodes: ['b'] },

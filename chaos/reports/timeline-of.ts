@@ -1,6 +1,7 @@
 /** Builds the timeline of a run from its history, line by line and in bounded memory. */
 import { FACT_PREFIX } from '../lattice/keys.ts';
 import type { FaultSpec } from '../faults/registry.ts';
+import { lungsOf } from '../faults/schema.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say, sayKnown } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
@@ -123,7 +124,7 @@ export class TimelineOf {
 }
 
 function labelOf(spec: FaultSpec): Localized {
-  if (spec.kind === 'partition') return say(`fault.${spec.scope}-cut`);
+  if (spec.kind === 'partition') return say(`fault.${lungsOf(spec)}-cut`);
   return sayKnown(`fault.${spec.kind}`) ?? spec.kind;
 }
 

@@ -31,7 +31,7 @@ const neverKilled: Checker = {
 const place = newDirectory();
 
 it('a failed run becomes the one fault that fails it', async () => {
-  const cut = { kind: 'partition', grudges: isolate(NODES, 'node1'), scope: 'p2p', how: 'drop' } as const;
+  const cut = { kind: 'partition', grudges: isolate(NODES, 'node1'), ports: ['p2p'], how: 'drop' } as const;
   const scenario = scheduled({ name: 'three-steps', says: '', checkers: [neverKilled], steps: () => [] });
   const schedule: Schedule = {
     version: 1,

@@ -3,9 +3,9 @@
  * partition. Only one fault affects the links at a time, so that each can be proven.
  */
 import type { Localized } from '../kernel/messages/message.ts';
-import { bridge, deafen, halves, isolate, majoritiesRing, minorityThird } from '../faults/grudges.ts';
+import { bridge, oneWay, halves, isolate, majoritiesRing, minorityThird } from '../faults/grudges.ts';
 import type { FaultSpec } from '../faults/registry.ts';
-import type { Grudges } from '../faults/schema.ts';
+import { onLungs, type Grudges } from '../faults/schema.ts';
 import { shuffled } from '../kernel/seeded.ts';
 import { oneOf } from '../lattice/workloads/workload.ts';
 
@@ -35,7 +35,7 @@ type Make = (nodes: readonly string[], random: () => number) => FaultSpec;
 const partition: Make = (nodes, random) => ({
   kind: 'partition',
   grudges: grudges(nodes, random),
-  scope: oneOf(['p2p', 'p2p', 'http', 'both', 'both'] as const, random),
+  ...onLungs(oneOf(['p2p', 'p2p', 'http', 'both', 'both'] as const, random)),
   how: oneOf(['drop', 'drop', 'reset'] as const, random),
 });
 
@@ -44,7 +44,7 @@ function grudges(nodes: readonly string[], random: () => number): Grudges {
   const victim = oneOf(nodes, random);
   const kinds: readonly (() => Grudges)[] = [
     () => isolate(nodes, victim),
-    () => deafen(nodes, victim),
+    () => oneWay(nodes, victim),
     () => halves(order),
     () => minorityThird(order),
     ...(nodes.length < 4 ? [] : [() => majoritiesRing(order), () => bridge(order, victim)]),
@@ -72,14 +72,12 @@ const MACHINES: readonly Make[] = [
     kind: 'loss',
     nodes: someOf(nodes, random),
     percent: 5 + Math.floor(random() * 25),
-    scope: 'both',
   }),
   (nodes, random) => ({
     kind: 'latency',
     nodes: [oneOf(nodes, random)],
     ms: 20 + Math.floor(random() * 180),
     jitterMs: Math.floor(random() * 20),
-    scope: 'both',
   }),
   (nodes, random) => ({ kind: 'disk-full', nodes: [oneOf(nodes, random)] }),
   (nodes, random) => ({ kind: 'dns', nodes: [oneOf(nodes, random)] }),

@@ -3,7 +3,7 @@
  * and it has the fields of that kind. So a new kind of fault needs no change here.
  */
 import { z } from 'zod';
-import { bridge, deafen, halves, isolate, majoritiesRing } from '../faults/grudges.ts';
+import { bridge, oneWay, halves, isolate, majoritiesRing } from '../faults/grudges.ts';
 import { FaultSpec } from '../faults/registry.ts';
 import type { Grudges } from '../faults/schema.ts';
 import { Duration } from '../kernel/files.ts';
@@ -24,7 +24,7 @@ const RING_MIN = 4;
 
 const PARTITIONS = {
   isolate: (nodes, first) => isolate(nodes, first),
-  deafen: (nodes, first) => deafen(nodes, first),
+  deafen: (nodes, first) => oneWay(nodes, first),
   bridge: (nodes, first) => bridge(nodes, first),
   halves: (nodes) => halves(nodes),
   ring: (nodes) => {

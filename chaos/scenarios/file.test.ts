@@ -18,7 +18,7 @@ describe('a scenario file', () => {
     const manual = readFileSync(new URL('../../docs/CHAOS.md', import.meta.url), 'utf8');
     const scenario = read(/```yaml\n(name: frozen-half[^`]*)```/.exec(manual)?.[1] ?? '');
     expect(stepsOf(scenario)).toMatchObject([
-      { at: 500, holdMs: 6_000, spec: { kind: 'partition', scope: 'both' } },
+      { at: 500, holdMs: 6_000, spec: { kind: 'partition' } },
       { at: 1_500, holdMs: 3_000, spec: { kind: 'freeze', nodes: [expect.any(String)] } },
     ]);
     expect(scenario.checkers.map(({ name }) => name)).toEqual(
@@ -47,8 +47,8 @@ describe('a scenario file', () => {
     ['kill: first, dns: first, for: 1s', /needs exactly one of/],
     ['kill: node1, for: 1s', /:3: steps.0.kill: must be each, or one or several of first/],
     ['kill: first, how: sigstop, for: 1s', /:3: steps.0: Unrecognized key: "how"/],
-    ['loss: first, scope: both, percent: 100, for: 1s', /:3: steps.0.percent: Too big/],
-    ['partition: first, scope: p2p, how: drop, for: 1s', /steps.0.partition: .*"isolate"/],
+    ['loss: first, percent: 100, for: 1s', /:3: steps.0.percent: Too big/],
+    ['partition: first, ports: [p2p], how: drop, for: 1s', /steps.0.partition: .*"isolate"/],
     ['new-key: first, for: 1s', /steps.0.new-key: /],
     ['kill: each, times: 100, every: 10m, for: 1s', /at most an hour/],
     ['kill: first, for: 6', /must last at least 100ms/],
@@ -82,7 +82,7 @@ describe('a scenario file', () => {
     const word = fc.constantFrom<unknown>('first', 'each', 'all', 'ring', 'p2p', 'drop', '10m', 1, 100, [
       'all',
     ]);
-    const field = fc.constantFrom('at', 'times', 'every', 'how', 'scope', 'mode', 'to', 'kind', 'nodes');
+    const field = fc.constantFrom('at', 'times', 'every', 'how', 'ports', 'mode', 'to', 'kind', 'nodes');
     const verb = fc.constantFrom(...KINDS.keys(), 'force', 'intrude');
     fc.assert(
       fc.property(verb, word, fc.dictionary(field, word, { maxKeys: 2 }), (name, whom, more) => {

@@ -20,7 +20,7 @@ const cluster = await openCluster(backend, {
 const names = cluster.nodes.map(({ name }) => name);
 const how = backend === 'containers' ? 'cgroup' : 'sigstop';
 await cluster
-  .fault({ kind: 'partition', grudges: isolate(names, 'node1'), scope: 'p2p', how: 'drop' })
+  .fault({ kind: 'partition', grudges: isolate(names, 'node1'), ports: ['p2p'], how: 'drop' })
   .inject({ probes: false });
 await cluster.fault({ kind: 'freeze', nodes: ['node2'], how }).inject();
 console.log('struck');

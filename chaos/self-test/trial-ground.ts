@@ -73,7 +73,7 @@ export class TrialGround {
     }
     const names = nodes.map(({ name }) => name);
     const grudges = isolate(names, victim.name);
-    const spec: FaultSpec = { kind: 'partition', grudges, scope: 'both', how: 'drop' };
+    const spec: FaultSpec = { kind: 'partition', grudges, how: 'drop' };
     return this.#tryWith(spec, async () => {
       const engine = await connectEngine();
       const before = victim.url;

@@ -63,7 +63,7 @@ const isHere = ['prometheus', 'prometheus-alertmanager'].every(
         cluster.nodes.map(({ name }) => name),
         'node1',
       ),
-      scope: 'p2p',
+      ports: ['p2p'],
       how: 'drop',
     });
     expect(await toldOf('AethelSecondLung', 0)).toBe(true);

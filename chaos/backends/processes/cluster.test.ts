@@ -10,7 +10,7 @@ import { breakable } from '../../faults/cluster.ts';
 import type { Breakable } from '../../faults/cluster.ts';
 import { isolate } from '../../faults/grudges.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
-import type { Scope } from '../../faults/schema.ts';
+import { onLungs, type Lungs } from '../../faults/schema.ts';
 import { startProcessCluster } from './cluster.ts';
 import { PID_SPACE } from '../pid-space.ts';
 import { DIRECTORY_PREFIX, readRunFile } from './run-file.ts';
@@ -50,13 +50,13 @@ describe('the process cluster', () => {
     return found;
   };
 
-  const isolated = (scope: Scope): FaultSpec => ({
+  const isolated = (lungs: Lungs): FaultSpec => ({
     kind: 'partition',
     grudges: isolate(
       cluster.nodes.map(({ name }) => name),
       'node1',
     ),
-    scope,
+    ...onLungs(lungs),
     how: 'drop',
   });
 

@@ -6,7 +6,7 @@ import { TcpProxy, Meter } from './proxy.ts';
 import { strainOf } from '../../faults/kinds/partition.ts';
 import { LinkFault } from '../../faults/means/links.ts';
 import { Links } from './links.ts';
-import { deafen, isolate } from '../../faults/grudges.ts';
+import { oneWay, isolate } from '../../faults/grudges.ts';
 import type { Grudges } from '../../faults/schema.ts';
 
 const CUT = { silence: 'both' } as const;
@@ -194,7 +194,7 @@ function faultOn(proxy: TcpProxy, grudges: Grudges): LinkFault {
     () => [link],
     () => true,
   );
-  return new LinkFault(strainOf({ kind: 'partition', grudges, scope: 'p2p', how: 'drop' }), links);
+  return new LinkFault(strainOf({ kind: 'partition', grudges, ports: ['p2p'], how: 'drop' }), links);
 }
 
 describe('a partition of links', () => {
@@ -207,8 +207,8 @@ describe('a partition of links', () => {
   it.each([
     ['node1', 'dialler'],
     ['node2', 'target'],
-  ])('deafens %s as the %s of the link', async (name, silence) => {
-    await faultOn(line.proxy, deafen(['node1', 'node2'], name)).inject(UNPROBED);
+  ])('drops what %s receives, as the %s of the link', async (name, silence) => {
+    await faultOn(line.proxy, oneWay(['node1', 'node2'], name)).inject(UNPROBED);
     expect(line.proxy.conditions).toEqual([{ silence }]);
   });
 

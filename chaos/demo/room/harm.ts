@@ -10,6 +10,7 @@ import type { Cluster } from '../../faults/cluster.ts';
 import { isCut, split } from '../../faults/grudges.ts';
 import type { Evidence, Fault } from '../../kernel/fault.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
+import { coversPort, onLungs } from '../../faults/schema.ts';
 import { hold } from '../../nemesis/hold.ts';
 import type { Held } from '../../nemesis/hold.ts';
 import { RoomRefusal } from './server.ts';
@@ -94,7 +95,7 @@ export class Harm {
     const cuts = specs.filter((spec) => spec.kind === 'partition');
     const isLinked = (a: string, b: string): boolean =>
       ['p2p', 'http'].some((lung) =>
-        cuts.every(({ grudges, scope }) => (scope !== lung && scope !== 'both') || !isCut(grudges, a, b)),
+        cuts.every((cut) => !coversPort(cut, lung) || !isCut(cut.grudges, a, b)),
       );
     const reached = new Set([from]);
     for (const near of reached) {
@@ -246,7 +247,7 @@ function specOf(deed: FaultDeed, cluster: Cluster): FaultSpec {
 function partition(
   names: readonly string[],
   groups: readonly (readonly string[])[],
-  scope: CutLung,
+  lungs: CutLung,
 ): FaultSpec {
-  return { kind: 'partition', grudges: split(names, groups), scope, how: 'drop' };
+  return { kind: 'partition', grudges: split(names, groups), ...onLungs(lungs), how: 'drop' };
 }

@@ -10,7 +10,10 @@ import { nodes } from '../schema.ts';
 const schema = z.strictObject({
   kind: z.literal('freeze'),
   nodes,
-  how: z.enum(['sigstop', 'cgroup']).describe('by a signal, or by the freezer of its control group'),
+  how: z
+    .enum(['sigstop', 'cgroup'])
+    .optional()
+    .describe('default: the freezer of its control group, if it has one'),
 });
 
 /** Far longer than a healthy node needs to answer, but short enough for a check in every round. */
@@ -32,8 +35,8 @@ export const freeze: FaultKind<typeof schema> = {
     },
     processes: {
       by: 'The lab sends SIGSTOP.',
-      whyNot: ({ how }) => (how === 'sigstop' ? null : say('unsupported.cgroup')),
-      make: (spec, site) => blowTo(spec.nodes, site.nodes, blowOf(spec)),
+      whyNot: ({ how }) => (how !== 'cgroup' ? null : say('unsupported.cgroup')),
+      make: (spec, site) => blowTo(spec.nodes, site.nodes, blowOf({ ...spec, how: 'sigstop' })),
     },
     simulated: byTurn({
       turn: (spec, site) => {

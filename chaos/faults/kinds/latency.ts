@@ -8,19 +8,19 @@ import { HTTP_PORT, P2P_PORT } from '../../backends/ports.ts';
 import { probe } from '../../backends/processes/links.ts';
 import type { Link } from '../../backends/processes/links.ts';
 import type { FaultKind } from '../kind.ts';
-import { byLinks, delayedChunks, isInScope } from '../means/links.ts';
+import { byLinks, delayedChunks } from '../means/links.ts';
 import type { Strain } from '../means/links.ts';
 import { byRules, PORTS } from '../means/rules.ts';
 import type { Ruling } from '../means/ruling.ts';
 import { byTurn, hostsOf } from '../means/simulated.ts';
-import { nodes, scope } from '../schema.ts';
+import { coversPort, lungsOf, nodes, ports } from '../schema.ts';
 
 const schema = z.strictObject({
   kind: z.literal('latency'),
   nodes,
-  ms: z.int().min(1).max(10_000).describe('added to traffic into and out of these nodes'),
-  jitterMs: z.int().min(0).max(10_000).describe('maximum deviation from ms; data stays in order'),
-  scope,
+  ms: z.int().min(1).max(10_000).default(100).describe('added to traffic into and out of these nodes'),
+  jitterMs: z.int().min(0).max(10_000).default(0).describe('maximum deviation from ms; data stays in order'),
+  ports,
 });
 type Latency = z.infer<typeof schema>;
 
@@ -36,7 +36,7 @@ export const latency: FaultKind<typeof schema> = {
   trials: ([first = '']) => [
     {
       name: 'latency: 100 ± 20 ms',
-      spec: { kind: 'latency', nodes: [first], ms: 100, jitterMs: 20, scope: 'both' },
+      spec: { kind: 'latency', nodes: [first], ms: 100, jitterMs: 20 },
     },
   ],
   backends: {
@@ -53,7 +53,7 @@ export const latency: FaultKind<typeof schema> = {
             {
               from: hostsOf(site, spec.nodes).map(({ number }) => number),
               to: [...site.hosts.values()].map(({ number }) => number),
-              lungs: spec.scope === 'both' ? ['p2p', 'http'] : [spec.scope],
+              lungs: (['p2p', 'http'] as const).filter((lung) => coversPort(spec, lung)),
               oneWay: false,
             },
             spec.ms,
@@ -64,7 +64,7 @@ export const latency: FaultKind<typeof schema> = {
 };
 
 function rulingOf(spec: Latency): Ruling {
-  const where = `${spec.nodes.join(', ')} (tcp ${PORTS[spec.scope].join(' and ')})`;
+  const where = `${spec.nodes.join(', ')} (tcp ${PORTS[lungsOf(spec)].join(' and ')})`;
   const delay = `${spec.ms} ± ${spec.jitterMs} ms`;
   return {
     kind: spec.kind,
@@ -85,7 +85,7 @@ function rulingOf(spec: Latency): Ruling {
 }
 
 function delayedPairs(
-  { nodes: struck, ms, jitterMs, scope: over }: Latency,
+  { nodes: struck, ms, jitterMs, ...spec }: Latency,
   { name }: RuledNode,
   running: readonly RuledNode[],
 ): readonly DelayedPair[] {
@@ -94,7 +94,7 @@ function delayedPairs(
     .flatMap(({ name: other, address }) => {
       // If both ends are slow, the one proxy applies twice the delay.
       const ends = struck.includes(name) && struck.includes(other) ? 2 : 1;
-      return PORTS[over].map((port) => ({
+      return PORTS[lungsOf(spec)].map((port) => ({
         peer: address,
         port,
         listen: proxyPort(address, port),
@@ -112,11 +112,11 @@ function proxyPort(address: string, port: number): number {
 
 /** Measures from inside the affected node, because only its own connections go through the proxy. */
 async function firstBytes(
-  { ms, jitterMs, scope: over, nodes: struck }: Latency,
+  { ms, jitterMs, nodes: struck, ...spec }: Latency,
   { running }: NetworkRules,
   standings: readonly Standing[],
 ): Promise<readonly Check[]> {
-  const port = over === 'p2p' ? P2P_PORT : HTTP_PORT;
+  const port = lungsOf(spec) === 'p2p' ? P2P_PORT : HTTP_PORT;
   const measured = standings
     .filter(({ node }) => struck.includes(node.name) && node.state === 'running')
     .flatMap(({ node }) => {
@@ -152,9 +152,9 @@ timeout 20 head -c 1 <&3 >/dev/null; t=$(($(date +%s%3N) - s)); exec 3>&-
 function strainOf(spec: Latency): Strain {
   return {
     kind: spec.kind,
-    means: `${spec.ms} ± ${spec.jitterMs} ms on each way of ${spec.nodes.join(', ')} (${spec.scope})`,
+    means: `${spec.ms} ± ${spec.jitterMs} ms on each way of ${spec.nodes.join(', ')} (${lungsOf(spec)})`,
     demand: (link) => {
-      if (!isInScope(spec.scope, link)) return null;
+      if (!coversPort(spec, link.lung)) return null;
       const delays = [link.from, link.to].filter((name) => spec.nodes.includes(name)).map(() => spec);
       return delays.length === 0 ? null : { delays };
     },

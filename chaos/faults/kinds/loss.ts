@@ -7,13 +7,13 @@ import type { Standing } from '../../backends/containers/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
 import { byRules, pairsWith, PORTS } from '../means/rules.ts';
 import type { Counted, Ruling } from '../means/ruling.ts';
-import { nodes, scope } from '../schema.ts';
+import { lungsOf, nodes, ports } from '../schema.ts';
 
 const schema = z.strictObject({
   kind: z.literal('loss'),
   nodes,
-  percent: z.int().min(1).max(99).describe('of the packets that reach these nodes'),
-  scope,
+  percent: z.int().min(1).max(99).default(20).describe('of the packets that reach these nodes'),
+  ports,
 });
 
 /** With fewer packets, the share of lost ones proves nothing. */
@@ -28,14 +28,14 @@ export const loss: FaultKind<typeof schema> = {
   effect: 'blurred',
   proof: 'About as many packets are dropped as the fault demands (within 4 standard deviations).',
   trials: ([first = '']) => [
-    { name: 'loss: 20 %, both', spec: { kind: 'loss', nodes: [first], percent: 20, scope: 'both' } },
+    { name: 'loss: 20 %, both', spec: { kind: 'loss', nodes: [first], percent: 20 } },
   ],
   backends: {
     containers: byRules({
       by: 'nftables drops packets at random.',
       onAdopted: true,
       tries: [{ kind: 'loss', pairs: [{ peer: '192.0.2.1', port: 9000 }], percent: 20 }],
-      rules: (spec) => lossRuling(spec.nodes, spec.percent, PORTS[spec.scope]),
+      rules: (spec) => lossRuling(spec.nodes, spec.percent, PORTS[lungsOf(spec)]),
     }),
     processes: say('unsupported.loss'),
     simulated: null,
@@ -43,16 +43,16 @@ export const loss: FaultKind<typeof schema> = {
 };
 
 /** Rules for packet loss on these ports. They work for any containers, not only nodes. */
-export function lossRuling(struck: readonly string[], percent: number, ports: readonly number[]): Ruling {
+export function lossRuling(struck: readonly string[], percent: number, numbers: readonly number[]): Ruling {
   return {
     kind: 'loss',
-    means: `drop ${percent} % of tcp ${ports.join(' and ')} at random at ${struck.join(', ')}`,
+    means: `drop ${percent} % of tcp ${numbers.join(' and ')} at random at ${struck.join(', ')}`,
     blockOf: (node, running) => {
-      const pairs = pairsWith(node, running, () => struck.includes(node.name), ports);
+      const pairs = pairsWith(node, running, () => struck.includes(node.name), numbers);
       return pairs.length === 0 ? null : { kind: 'loss', pairs, percent };
     },
     reachOf: (from, to, port) =>
-      (struck.includes(from) || struck.includes(to)) && ports.includes(port) ? ['open', 'silent'] : null,
+      (struck.includes(from) || struck.includes(to)) && numbers.includes(port) ? ['open', 'silent'] : null,
     counted: (_, standings) => standings.map((standing) => countedLoss(percent, standing)),
     knocks: KNOCKS,
   };

@@ -8,22 +8,26 @@ import type { Condition, ProxyCounts } from '../../backends/processes/proxy.ts';
 import type { Link } from '../../backends/processes/links.ts';
 import type { SimulatedSite } from '../../backends/simulated/cluster.ts';
 import type { Lung } from '../../backends/site.ts';
-import { bridge, deafen, halves, holdsGrudge, isCut, isMutual, isolate, minorityThird } from '../grudges.ts';
+import { bridge, oneWay, halves, holdsGrudge, isCut, isMutual, isolate, minorityThird } from '../grudges.ts';
 import type { FaultKind, Trial } from '../kind.ts';
-import { byLinks, isInScope } from '../means/links.ts';
+import { byLinks } from '../means/links.ts';
 import type { Strain } from '../means/links.ts';
 import { byRules, pairsWith, PORTS } from '../means/rules.ts';
 import type { Counted, Ruling } from '../means/ruling.ts';
 import { byTurn, endAll, hostsOf } from '../means/simulated.ts';
 import type { Turn } from '../means/simulated.ts';
-import { grudges, scope } from '../schema.ts';
-import type { Grudges, Scope } from '../schema.ts';
+import { coversPort, grudges, lungsOf, nodes, onLungs, ports } from '../schema.ts';
+import type { Grudges, Lungs } from '../schema.ts';
 
 const schema = z.strictObject({
   kind: z.literal('partition'),
   grudges,
-  scope,
-  how: z.enum(['drop', 'reset']).describe('drop: silence. reset: the sender gets a TCP reset'),
+  ports,
+  how: z
+    .enum(['drop', 'reset'])
+    .default('drop')
+    .describe('drop: silence. reset: the sender gets a TCP reset'),
+  isolated: nodes.optional().describe("also cut off from the project's services that are no nodes"),
 });
 type Partition = z.infer<typeof schema>;
 
@@ -40,7 +44,7 @@ export const partition: FaultKind<typeof schema> = {
       trial('one, p2p', isolate(names, first), 'p2p'),
       trial('one, http', isolate(names, first), 'http'),
       trial('one, both', isolate(names, first), 'both'),
-      trial('one-way, p2p', deafen(names, first), 'p2p'),
+      trial('one-way, p2p', oneWay(names, first), 'p2p'),
       trial('halves, both', halves(names), 'both'),
       trial('minority third, both', minorityThird(names), 'both'),
       trial('bridge, p2p', bridge(names, second), 'p2p'),
@@ -56,7 +60,7 @@ export const partition: FaultKind<typeof schema> = {
         { kind: 'pairs', how: 'drop', pairs: PAIRS },
         { kind: 'pairs', how: 'reset', pairs: PAIRS },
       ],
-      rules: (spec) => cutRuling(spec.grudges, spec.how, PORTS[spec.scope]),
+      rules: (spec) => cutRuling(spec.grudges, spec.how, PORTS[lungsOf(spec)]),
     }),
     processes: byLinks({
       by: 'The proxies hold all data back. If the cut is in both directions, they can also reset the connections.',
@@ -68,27 +72,27 @@ export const partition: FaultKind<typeof schema> = {
   },
 };
 
-function trial(name: string, held: Grudges, over: Scope, how: Partition['how'] = 'drop'): Trial<Partition> {
-  return { name: `partition: ${name}`, spec: { kind: 'partition', grudges: held, scope: over, how } };
+function trial(name: string, held: Grudges, over: Lungs, how: Partition['how'] = 'drop'): Trial<Partition> {
+  return { name: `partition: ${name}`, spec: { kind: 'partition', grudges: held, ...onLungs(over), how } };
 }
 
 /** Rules for a partition on these ports. They work for any containers, not only nodes. */
-export function cutRuling(held: Grudges, how: Partition['how'], ports: readonly number[]): Ruling {
+export function cutRuling(held: Grudges, how: Partition['how'], numbers: readonly number[]): Ruling {
   const ends = Object.values(held).filter((grudge) => grudge.length > 0).length;
   const where = ends === 1 ? 'one end' : 'both ends';
-  const named = ports.filter((port) => port !== OTHER_PORTS);
-  const others = named.length < ports.length ? ', and of all other tcp and udp,' : '';
+  const named = numbers.filter((port) => port !== OTHER_PORTS);
+  const others = named.length < numbers.length ? ', and of all other tcp and udp,' : '';
   const verdict = how === 'drop' ? 'drop' : 'reject with tcp reset';
   return {
     kind: 'partition',
     means: `${verdict} on INPUT of tcp ${named.join(' and ')} (sport and dport)${others} at ${where}`,
     blockOf: (node, running) => {
       const isMeant = (other: string): boolean => holdsGrudge(held, node.name, other);
-      const pairs = pairsWith(node, running, isMeant, ports);
+      const pairs = pairsWith(node, running, isMeant, numbers);
       return pairs.length === 0 ? null : { kind: 'pairs', how, pairs };
     },
     reachOf: (from, to, port) => {
-      if (!ports.includes(port)) return null;
+      if (!numbers.includes(port)) return null;
       // The target blocks the probe, or else the sender blocks the reply. In that case a reset goes only to the target.
       if (holdsGrudge(held, to, from)) return [how === 'drop' ? 'silent' : 'refused'];
       return holdsGrudge(held, from, to) ? ['silent'] : null;
@@ -124,8 +128,8 @@ function countedPairs(
 export function strainOf(spec: Partition): Strain {
   return {
     kind: spec.kind,
-    means: `links (${spec.scope}) ${spec.how === 'drop' ? 'go silent' : 'are reset'}`,
-    demand: (link) => (isInScope(spec.scope, link) ? conditionOf(spec, link) : null),
+    means: `links (${lungsOf(spec)}) ${spec.how === 'drop' ? 'go silent' : 'are reset'}`,
+    demand: (link) => (coversPort(spec, link.lung) ? conditionOf(spec, link) : null),
     bitten: (seen) => bitten(spec.how, seen),
   };
 }
@@ -145,7 +149,9 @@ function bitten(how: Partition['how'], { chunks, dials, resets }: ProxyCounts): 
   return { claim: say('evidence.dropped', { chunks, dials }), holds: chunks + dials > 0 };
 }
 
-function turnOf({ grudges: held, scope: over, how }: Partition, site: SimulatedSite): Turn {
+function turnOf(spec: Partition, site: SimulatedSite): Turn {
+  const { grudges: held, how } = spec;
+  const over = lungsOf(spec);
   const lungs: readonly Lung[] = over === 'both' ? ['p2p', 'http'] : [over];
   return {
     begin: () =>

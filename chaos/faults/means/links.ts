@@ -8,7 +8,6 @@ import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../ke
 import type { Condition, ProxyCounts } from '../../backends/processes/proxy.ts';
 import type { Demand, Link, Links } from '../../backends/processes/links.ts';
 import type { Way } from '../kind.ts';
-import type { Scope } from '../schema.ts';
 import type { ProcessSite } from '../../backends/processes/cluster.ts';
 
 /** What a fault demands of the links, and how it is proven. */
@@ -118,10 +117,6 @@ export class LinkFault implements Fault {
     }
     return sum;
   }
-}
-
-export function isInScope(scope: Scope, { lung }: Link): boolean {
-  return scope === 'both' || scope === lung;
 }
 
 export function delayedChunks({ delayed }: ProxyCounts): Check {

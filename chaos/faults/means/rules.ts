@@ -11,7 +11,7 @@ import { ruleCountOf } from '../../backends/containers/nft.ts';
 import type { Block, Pair } from '../../backends/containers/nft.ts';
 import { HTTP_PORT, P2P_PORT } from '../../backends/ports.ts';
 import type { ContainerWay } from '../kind.ts';
-import type { Scope } from '../schema.ts';
+import type { Lungs } from '../schema.ts';
 import type { Counted, Ruling } from './ruling.ts';
 
 /** Implements a kind of fault with nftables rules. */
@@ -113,7 +113,7 @@ export class RuleFault implements Fault {
   }
 }
 
-export const PORTS: Readonly<Record<Scope, readonly number[]>> = {
+export const PORTS: Readonly<Record<Lungs, readonly number[]>> = {
   p2p: [P2P_PORT],
   http: [HTTP_PORT],
   both: [P2P_PORT, HTTP_PORT],

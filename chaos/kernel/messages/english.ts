@@ -186,6 +186,7 @@ export const ENGLISH = {
   'fault.bandwidth': 'limited bandwidth',
   'fault.dns': 'no name resolution',
   'fault.kill': 'killed',
+  'fault.stop': 'stopped',
   'fault.crash': 'crash',
   'fault.freeze': 'frozen',
   'fault.restart': 'restart',

@@ -178,6 +178,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'fault.bandwidth': 'banda limitada',
   'fault.dns': 'sem resolução de nomes',
   'fault.kill': 'derrubado',
+  'fault.stop': 'parado',
   'fault.crash': 'queda do processo',
   'fault.freeze': 'congelado',
   'fault.restart': 'reinício',

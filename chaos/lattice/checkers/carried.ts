@@ -12,6 +12,7 @@ import { Stalls } from '../../checkers/stalls.ts';
 import type { Late } from '../../checkers/stalls.ts';
 import { cutsLink, FaultWindows, isBlurred, isReachable } from '../../checkers/windows.ts';
 import type { FaultWindow } from '../../checkers/windows.ts';
+import { lungsOf } from '../../faults/schema.ts';
 
 export const carried: Checker = {
   name: 'carried',
@@ -58,7 +59,7 @@ class Carried implements Judge {
 
   verdict(): Finding {
     const windows = this.#windows.all.filter(
-      ({ spec, isProven }) => isProven && spec.kind === 'partition' && spec.scope !== 'both',
+      ({ spec, isProven }) => isProven && spec.kind === 'partition' && lungsOf(spec) !== 'both',
     );
     if (windows.length === 0) return unknown(say('carried.no-cut'));
     const lates: Late[] = [];

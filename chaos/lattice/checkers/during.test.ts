@@ -1,7 +1,7 @@
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import { isolate, split } from '../../faults/grudges.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
-import type { Scope } from '../../faults/schema.ts';
+import { onLungs, type Lungs } from '../../faults/schema.ts';
 import type { HistoryLine } from '../../history/line.ts';
 import { availability } from './availability.ts';
 import { budgets } from '../../checkers/budgets.ts';
@@ -15,8 +15,8 @@ import { NODES, Story } from '../../../test/support/lab/story.ts';
 const CUT_AT = 1_000;
 const LIFTED_AT = 10_000;
 
-function cut(scope: Scope): FaultSpec {
-  return { kind: 'partition', grudges: isolate(NODES, 'a'), scope, how: 'drop' };
+function cut(lungs: Lungs): FaultSpec {
+  return { kind: 'partition', grudges: isolate(NODES, 'a'), ...onLungs(lungs), how: 'drop' };
 }
 
 /** The first fault is lifted on some nodes from this time on. */
@@ -25,11 +25,11 @@ function lifting(spec: FaultSpec, at: number): HistoryLine {
 }
 
 /** `a` is cut off on P2P, says HTTP, and comes back. */
-function cutOff(scope: Scope = 'p2p'): Story {
+function cutOff(lungs: Lungs = 'p2p'): Story {
   const story = new Story();
   story.mark('steady', 0);
   for (const node of NODES) story.status(node, 0, 'P2P', 2, 2);
-  story.fault(cut(scope), CUT_AT, LIFTED_AT);
+  story.fault(cut(lungs), CUT_AT, LIFTED_AT);
   story.status('a', 2_000, 'HTTP', 0, 2);
   story.status('a', 11_000, 'P2P', 2, 2);
   story.mark('recovered', 25_000);
@@ -61,11 +61,11 @@ describe('an honest mode', () => {
   });
 
   /** `a` is cut off until `liftedAt`, and says these modes. */
-  function saying(scope: Scope, liftedAt: number, modes: Record<number, SyncMode>): Story {
+  function saying(lungs: Lungs, liftedAt: number, modes: Record<number, SyncMode>): Story {
     const story = new Story();
     story.mark('steady', 0);
     for (const node of NODES) story.status(node, 0, 'P2P', 2, 2);
-    story.fault(cut(scope), CUT_AT, liftedAt);
+    story.fault(cut(lungs), CUT_AT, liftedAt);
     for (const [at, mode] of Object.entries(modes)) story.status('a', Number(at), mode, 2, 2);
     story.mark('recovered', 80_000);
     return story;
@@ -222,7 +222,6 @@ describe('conflicts', () => {
   const halves: FaultSpec = {
     kind: 'partition',
     grudges: split(NODES, [['a'], ['b', 'c']]),
-    scope: 'both',
     how: 'drop',
   };
 

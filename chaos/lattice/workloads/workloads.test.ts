@@ -37,7 +37,7 @@ async function played(
   history.add({ type: 'mark', mark: 'steady', node: '' });
   workload.start();
   await time.wait(3_000);
-  const fault = { kind: 'partition', grudges: halves(names), scope: 'both', how: 'drop' } as const;
+  const fault = { kind: 'partition', grudges: halves(names), how: 'drop' } as const;
   const cut = cluster.fault(fault);
   const phase = (now: 'begun' | 'complete' | 'lifted' | 'gone') =>
     history.add({ type: 'fault', id: 0, phase: now, spec: fault, nodes: [] });

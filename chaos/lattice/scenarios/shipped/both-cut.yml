@@ -3,5 +3,5 @@ name: both-cut
 clients:
   shared: { everyMs: 400 }
 steps:
-  - { partition: isolate, scope: both, how: drop, for: 6s }
+  - { partition: isolate, how: drop, for: 6s }
 claims: { mode-honesty: true, conflicts-surfaced: true, recovery: budget }

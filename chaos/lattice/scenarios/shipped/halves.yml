@@ -4,5 +4,5 @@ clients:
   shared: { everyMs: 400 }
   bank: { everyMs: 1000 }
 steps:
-  - { partition: halves, scope: both, how: drop, for: 6s }
+  - { partition: halves, how: drop, for: 6s }
 claims: { mode-honesty: true, conflicts-surfaced: true, recovery: budget }

@@ -1,4 +1,4 @@
 # Two nodes lose packets on both lungs.
 name: loss
 steps:
-  - { loss: [first, second], percent: 20, scope: both, for: 8s }
+  - { loss: [first, second], percent: 20, for: 8s }
