@@ -310,6 +310,7 @@ build_faults() {
     if [ -n "${!name-}" ]; then proxies+=(--build-arg "$name"); fi
   done
   quietly docker build --network host --pull=false --build-arg "BASE=$TAG" ${proxies[@]+"${proxies[@]}"} \
+    --label "aethel.source=$(sha256sum <"$FAULTS_DOCKERFILE" | cut -d ' ' -f 1)" \
     --label "$FAULTS_LABEL=$1" --tag "$FAULTS_TAG" --file "$FAULTS_DOCKERFILE" "$WORK/empty"
   discard "$previous"
   step "$FAULTS_TAG: $(megabytes "$FAULTS_TAG")"

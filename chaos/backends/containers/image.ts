@@ -101,21 +101,26 @@ export async function requireOtherImage(
     );
 }
 
-/** Builds the image of the side containers if it is missing. Throws BackendUnavailableError. */
+/**
+ * Builds the image of the side containers if it is missing, or comes from another Dockerfile. An image that the user
+ * has named is taken as it is. Throws BackendUnavailableError.
+ */
 export async function ensureFaultsImage(
   engine: ContainerRuntimeClient,
   progress: (line: string) => void,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  if ((await inspectImage(engine, FAULTS_IMAGE)) !== null) return;
+  const file = fileURLToPath(new URL('faults.Dockerfile', import.meta.url));
+  // scripts/base-image.sh sets the same label.
+  const source = createHash('sha256').update(readFileSync(file)).digest('hex');
+  const present = await inspectImage(engine, FAULTS_IMAGE);
+  if (present !== null && (present.labels[SOURCE_LABEL] === source || 'AETHEL_FAULTS_IMAGE' in process.env))
+    return;
   progress(`building ${FAULTS_IMAGE}`);
   const base = await localBaseImage(engine);
-  const here = fileURLToPath(new URL('.', import.meta.url));
   const from = base === null ? [] : ['--network', 'host', '--build-arg', `BASE=${base}`];
-  await dockerBuild(
-    [...from, '--tag', FAULTS_IMAGE, '--file', path.join(here, 'faults.Dockerfile'), here],
-    signal,
-  );
+  const names = ['--label', `${SOURCE_LABEL}=${source}`, '--tag', FAULTS_IMAGE];
+  await dockerBuild([...from, ...names, '--file', file, path.dirname(file)], signal);
 }
 
 /** The base image for a machine without a registry: AETHEL_BASE_IMAGE, or that of scripts/base-image.sh. */
