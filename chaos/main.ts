@@ -5,6 +5,7 @@ import { inspect } from 'node:util';
 import { UsageError } from '../sim/usage-error.ts';
 import { parseCommand } from './cli.ts';
 import { BackendUnavailableError } from './kernel/cluster.ts';
+import { isInterrupted, UncaughtError } from './kernel/interrupt.ts';
 import { IS_PACKAGED, PROGRAM } from './kernel/program.ts';
 import { perform } from './commands.ts';
 import { endProcess } from './end-process.ts';
@@ -20,6 +21,7 @@ import { withFallback } from './without-engine.ts';
  * `npm run` forwards Ctrl-C although the terminal has sent it to us as well. Two signals within this time count as one.
  */
 const SAME_SIGNAL_MS = 1_000;
+const CLEAN_UP_LIMIT_MS = 120_000;
 
 /** These errors are explained by their message. Any other is a bug of the lab and is printed with its stack. */
 const KNOWN = [
@@ -50,10 +52,16 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 // The reader of our output may leave early (`| head`).
 process.stdout.on('error', () => interruption.abort(new Error('nobody reads the output')));
 
-// An adapter module may throw in a callback. Node would exit with 1, which here means that a claim is broken.
+// An adapter module may throw in a callback. Node would exit at once with 1, the code of a broken property.
 process.on('uncaughtException', (error) => {
-  console.error(prefixed('chaos: ', `${inspect(error)}\n\`${PROGRAM} clean\` removes what is left`));
-  endProcess(EXIT_CODES.error);
+  if (interruption.signal.aborted) return;
+  console.error(prefixed('chaos: ', `${inspect(error)}\ncleaning up`));
+  interruption.abort(new UncaughtError(`uncaught: ${inspect(error)}`));
+  // The error may have dropped something that the clean-up waits for.
+  setTimeout(() => {
+    console.error(`chaos: the clean-up hangs; \`${PROGRAM} clean\` removes what is left`);
+    endProcess(EXIT_CODES.error);
+  }, CLEAN_UP_LIMIT_MS);
 });
 
 try {
@@ -66,6 +74,7 @@ try {
   await new Promise((resolve) => {
     process.stdout.write('', resolve);
   });
+  if (interruption.signal.reason instanceof UncaughtError) endProcess(EXIT_CODES.error);
   // Some commands go on to their end after a signal. The script that called them must still stop.
   endProcess(interruptedAt > 0 && exitCode === EXIT_CODES.pass ? EXIT_CODES.interrupted : exitCode);
 } catch (error) {
@@ -73,5 +82,5 @@ try {
   // An error may quote the files of a stranger's run.
   if (error !== interruption.signal.reason)
     console.error(prefixed('chaos: ', isKnown && error instanceof Error ? error.message : inspect(error)));
-  endProcess(interruption.signal.aborted ? EXIT_CODES.interrupted : EXIT_CODES.error);
+  endProcess(isInterrupted(interruption.signal) ? EXIT_CODES.interrupted : EXIT_CODES.error);
 }

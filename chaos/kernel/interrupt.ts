@@ -23,3 +23,13 @@ export function listenForInterrupts(): Interrupt {
   process.stdout.on('error', () => controller.abort());
   return { signal: controller.signal, exitCode: () => 128 + number };
 }
+
+/** The reason of a signal that an uncaught error has aborted. A run then cleans up and reports an error of the lab. */
+export class UncaughtError extends Error {
+  readonly code = 'uncaught';
+}
+
+/** Whether somebody has asked the lab to stop. */
+export function isInterrupted(signal: AbortSignal): boolean {
+  return signal.aborted && !(signal.reason instanceof UncaughtError);
+}

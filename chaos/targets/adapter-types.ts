@@ -18,9 +18,9 @@ export interface Adapter {
   /** @returns null if the key has no value */
   read(call: Call): Promise<string | null>;
   write(call: Call, value: string): Promise<boolean>;
-  /** writes only if the key has the value `from` */
-  cas?(call: Call, from: string, value: string): Promise<boolean>;
-  /** keys that have a value; the lab reads any unlisted keys one by one */
+  /** writes only if the key has the value `from`. @returns `mismatch` if it had another, false for other refusals */
+  cas?(call: Call, from: string, value: string): Promise<boolean | 'mismatch'>;
+  /** keys that have a value; if they are thousands, the lab reads only a sample of their values */
   list?(call: Call): Promise<readonly string[]>;
   /** atomically takes 1 from the account `from` and adds 1 to `to`; accounts start at 0, and may be negative */
   transfer?(call: Call, from: string, to: string): Promise<boolean>;

@@ -10,8 +10,13 @@ import { ask, isOk, isOneKind, ONE_KIND, Pattern, PROBE_FIELDS } from './probe.t
 import type { Probe } from './probe.ts';
 import type { Variables } from './template.ts';
 
-const Change = z
-  .strictObject({ ...PROBE_FIELDS, refused: Pattern.optional().describe('certainly nothing was written') })
+const CHANGE = { ...PROBE_FIELDS, refused: Pattern.optional().describe('certainly nothing was written') };
+const Change = z.strictObject(CHANGE).refine(isOneKind, ONE_KIND);
+const Swap = z
+  .strictObject({
+    ...CHANGE,
+    mismatch: Pattern.optional().describe('the key had another value than {{from}}'),
+  })
   .refine(isOneKind, ONE_KIND);
 
 const Finding = {
@@ -24,7 +29,7 @@ export const Operations = z.strictObject({
     .strictObject({ ...PROBE_FIELDS, ...Finding, missing: Pattern.describe('the key has no value') })
     .refine(isOneKind, ONE_KIND),
   write: Change,
-  cas: Change.optional(),
+  cas: Swap.optional(),
   list: z
     .strictObject({ ...PROBE_FIELDS, ...Finding })
     .refine(isOneKind, ONE_KIND)
@@ -47,12 +52,14 @@ export function adapterOf({ read, write, cas, list, transfer, balances }: Operat
       if (read.missing.test(answer)) return null;
       throw notUnderstood(answer);
     },
-    write: (call, value) => change(write, call, { value }),
+    write: async (call, value) => (await change(write, call, { value })) === true,
     ...(cas !== undefined && { cas: (call, from, value) => change(cas, call, { from, value }) }),
     ...(list !== undefined && {
       list: async (call) => (await matchesOf(list, call)).map(([, key = '']) => decoded(key, list.decode)),
     }),
-    ...(transfer !== undefined && { transfer: (call, from, to) => change(transfer, call, { from, to }) }),
+    ...(transfer !== undefined && {
+      transfer: async (call, from, to) => (await change(transfer, call, { from, to })) === true,
+    }),
     ...(balances !== undefined && {
       balances: async (call) => {
         const found = await matchesOf(balances, call);
@@ -72,7 +79,11 @@ export async function importAdapter(file: string): Promise<Adapter> {
   return module.default as Adapter;
 }
 
-async function change(probe: Operations['write'], call: Call, values: Variables): Promise<boolean> {
+async function change(
+  probe: z.infer<typeof Swap>,
+  call: Call,
+  values: Variables,
+): Promise<boolean | 'mismatch'> {
   const { node, key, variables, signal } = call;
   let answer: string;
   try {
@@ -83,6 +94,7 @@ async function change(probe: Operations['write'], call: Call, values: Variables)
   }
   // The user's patterns come before the default, which accepts any answer over TCP.
   if (probe.ok?.test(answer) === true) return true;
+  if (probe.mismatch?.test(answer) === true) return 'mismatch';
   if (probe.refused?.test(answer) === true) return false;
   if (isOk(probe, answer)) return true;
   throw notUnderstood(answer);

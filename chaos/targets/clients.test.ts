@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import http from 'node:http';
 import net from 'node:net';
 import { text } from 'node:stream/consumers';
+import { setImmediate as tick } from 'node:timers/promises';
 import { poll } from '../kernel/poll.ts';
 import { seeded } from '../kernel/seeded.ts';
 import type { Adapter } from './adapter-types.ts';
@@ -88,7 +89,7 @@ async function brokenBy(manner: Manner): Promise<readonly string[]> {
   for (const server of servers) lines.push(await clients.readFinal(server, ADAPTER, NEVER));
   for (const listener of listeners) listener.close();
   return judgeHistory(lines).checks.flatMap(({ checker, verdict }) =>
-    verdict === 'pass' ? [] : `${checker} ${verdict}`,
+    verdict === 'pass' || checker === 'stays-up' ? [] : `${checker} ${verdict}`,
   );
 }
 
@@ -107,6 +108,51 @@ describe('two nodes, of which one', () => {
 
   it('acknowledges what it forgets, are caught', async () => {
     expect(await brokenBy('acknowledges and forgets')).toContain('no-lost-writes fail');
+  });
+});
+
+describe('a single node', () => {
+  /** A store whose requests take a moment, with one defect. */
+  function storeWith(defect: string): Adapter {
+    const [values, first] = [new Map<string, string>(), new Map<string, string>()];
+    const set = (key: string, value: string): boolean => {
+      if (!first.has(key)) first.set(key, value);
+      return values.set(key, value).has(key);
+    };
+    return {
+      read: async ({ key }) => {
+        if (key.startsWith('key') && defect === 'undoes updates') return first.get(key) ?? null;
+        if (key.startsWith('key') && defect === 'lists destroyed values') return 'garbage';
+        return tick(values.get(key) ?? null);
+      },
+      write: ({ key }, value) => tick(set(key, value)),
+      list: async () => [...values.keys()],
+      cas: async ({ key }, from, value) => {
+        if (defect === 'never swaps') throw new Error('500');
+        const fits = values.get(key) === from || defect === 'never compares';
+        if (!fits || defect === 'always sees a mismatch') return tick('mismatch' as const);
+        if (defect === 'compares and swaps in two steps') await tick();
+        return tick(set(key, value));
+      },
+    };
+  }
+
+  it.each([
+    ['is sound', 'linearizable', 'pass'],
+    ['is sound', 'no-lost-writes', 'pass'],
+    ['never compares', 'linearizable', 'fail'],
+    ['compares and swaps in two steps', 'linearizable', 'fail'],
+    ['always sees a mismatch', 'linearizable', 'fail'],
+    ['never swaps', 'linearizable', 'unknown'],
+    ['undoes updates', 'no-lost-writes', 'fail'],
+    ['lists destroyed values', 'no-lost-writes', 'fail'],
+  ])('that %s gets for %s: %s', async (defect, checker, verdict) => {
+    const [store, node] = [storeWith(defect), { name: 'a', isUp: true } as Server];
+    const { clients, lines } = started(store, [node], 0.5);
+    await poll(async () => (lines.length > 800 ? true : null), { everyMs: 20, budgetMs: 25_000 });
+    await clients.stop();
+    const { checks } = judgeHistory([...lines, await clients.readFinal(node, store, NEVER)]);
+    expect(checks.find((check) => check.checker === checker)?.verdict).toBe(verdict);
   });
 });
 

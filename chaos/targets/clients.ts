@@ -2,8 +2,9 @@
  * The clients of a target. Each stays with one node, so that a fault shows what that node tells its users.
  *
  *   adding      writes new keys at a steady pace, whether or not earlier writes are answered: shows losses and gaps
- *   registers   reads, writes and swaps a few keys, one request after the other: shows stale reads
- *   banking     transfers and reads balances, one request after the other, if a claim asks for it
+ *   updating    writes keys, overwrites each once and then leaves it alone: shows lost updates
+ *   registers   several clients read, write and swap one of a few keys at the same moment: shows stale reads and races
+ *   banking     several clients transfer and read balances at the same moment, if a claim asks for it
  *   probing     asks the steady probe, where there is no adapter
  */
 import { hash } from 'node:crypto';
@@ -16,6 +17,7 @@ import { COMMON_ACCOUNT, isRead } from './history.ts';
 import type { LineOf, Operation } from './history.ts';
 import { unkeptRegisters } from './judges/finals.ts';
 import { ask, isOk, untilAborted } from './probe.ts';
+import { Serving } from './serving.ts';
 import type { Target } from './target.ts';
 import type { Variables } from './template.ts';
 
@@ -36,12 +38,18 @@ export interface ClientsModules {
 
 /** Few, so that different clients contend for them. */
 const REGISTERS = ['register-a', 'register-b', 'register-c'];
-const READ_SHARE = 0.5;
-const CAS_SHARE = 0.2;
+/** Clients of one node that send their requests together. Independent clients of a fast node would hardly overlap. */
+const RIVALS = 3;
+const READ_SHARE = 0.4;
+const CAS_SHARE = 0.35;
+/** The share of swaps that expect an old value, and so must be refused. */
+const OLD_SHARE = 0.3;
 /** The maximum number of requests in flight per client. */
 const UNANSWERED_MAX = 32;
 /** Concurrent final reads per node. */
 const READERS = 8;
+/** Of keys that a node lists, the final reads fetch about this many values at most. */
+const VALUES_MAX = 2_000;
 /** Final reads ask what a node has, not how fast it is. They come in a burst, which a busy machine answers slowly. */
 const FINAL_TIMEOUT_MS = 10_000;
 
@@ -50,11 +58,13 @@ const Balances = z.record(z.string().max(100), z.int()).refine((all) => Object.k
 type Asking = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
 
 export class Clients {
+  readonly serving = new Serving();
   readonly #modules: ClientsModules;
-  /** new keys that were or may have been written */
-  readonly #added: string[] = [];
-  readonly #acknowledged: string[] = [];
+  /** every `add` and `update`. Each writes the name of its key as the value, and is the last write of this key */
+  readonly #lastWrites: Operation[] = [];
   readonly #onRegisters: Operation[] = [];
+  /** by register: the last few values that any client has seen, the newest first */
+  readonly #seen = new Map<string, readonly string[]>();
   #loops: readonly Promise<void>[] = [];
   #isRunning = false;
   #count = 0;
@@ -69,11 +79,13 @@ export class Clients {
     this.#isRunning = true;
     this.#loops = servers.flatMap((node, i) => {
       if (adapter === null) return this.#repeat(node, UNANSWERED_MAX, () => this.#probe(node));
-      const seen = new Map<string, string>();
+      const inserted: Operation[] = [];
+      const account = `account-${i + 1}`;
       return [
         this.#repeat(node, UNANSWERED_MAX, () => this.#add(node, adapter)),
-        this.#repeat(node, 1, () => this.#useRegister(node, adapter, seen)),
-        ...(hasBank ? [this.#repeat(node, 1, () => this.#useBank(node, adapter, `account-${i + 1}`))] : []),
+        this.#repeat(node, 1, () => this.#update(node, adapter, inserted)),
+        this.#contend(node, (key) => this.#useRegister(node, adapter, key)),
+        ...(hasBank ? [this.#contend(node, () => this.#useBank(node, adapter, account))] : []),
       ];
     });
   }
@@ -85,7 +97,7 @@ export class Clients {
   }
 
   /**
-   * Reads the registers, and every new key that was not refused.
+   * Reads the registers, and every key that was added or updated.
    *
    * @param deadline keys that are not read by then stay unanswered
    */
@@ -95,10 +107,15 @@ export class Clients {
     const listed = new Set(
       await this.#call(node, '', async (call) => adapter.list?.(call), FINAL_TIMEOUT_MS).catch(() => []),
     );
-    const shown = this.#added.filter((key) => listed.has(key));
+    // A listing has no values, so it says nothing about an update.
+    const stride = Math.ceil(this.#lastWrites.length / VALUES_MAX);
+    const { trusted = [], open = [] } = Object.groupBy(this.#lastWrites, ({ f, key, outcome }, i) =>
+      f === 'add' && outcome !== 'fail' && i % stride !== 0 && listed.has(key) ? 'trusted' : 'open',
+    );
+    const shown = trusted.map(({ key }) => key);
     const missing: string[] = [];
     const wrong: Record<string, string> = {};
-    const unread = this.#added.filter((key) => !listed.has(key)).values();
+    const unread = open.map(({ key }) => key).values();
     const reader = async (): Promise<void> => {
       for (const key of unread) {
         const value = deadline.aborted ? undefined : await read(key);
@@ -125,15 +142,15 @@ export class Clients {
       registers,
     }));
     return (
-      first?.answers === this.#added.length &&
+      first?.answers === this.#lastWrites.length &&
       first.registers !== null &&
-      this.#acknowledged.every((key) => first.shown.has(key)) &&
+      this.#lastWrites.every(({ key, outcome }) => outcome !== 'ok' || first.shown.has(key)) &&
       unkeptRegisters(this.#onRegisters, finals).length === 0 &&
       others.every((other) => isDeepStrictEqual(other, first))
     );
   }
 
-  async #repeat(node: Server, atOnce: number, request: () => Promise<unknown>): Promise<void> {
+  async #repeat(node: Server, atOnce: number, request: () => Promise<unknown>, pauses = 1): Promise<void> {
     const { target, random } = this.#modules;
     const unanswered = new Set<Promise<unknown>>();
     while (this.#isRunning) {
@@ -141,25 +158,62 @@ export class Clients {
         const answered = request().finally(() => unanswered.delete(answered));
         unanswered.add(answered);
       }
-      await delay(target.clients.every * (0.5 + random()));
+      await delay(pauses * target.clients.every * (0.5 + random()));
     }
     await Promise.all(unanswered);
   }
 
+  /** Repeats rounds of requests about one key. Half of them start at once, the others while those are under way. */
+  #contend(node: Server, request: (key: string) => Promise<Operation>): Promise<void> {
+    const { random, target } = this.#modules;
+    let tookMs = 0;
+    const round = async (): Promise<void> => {
+      const key = REGISTERS[Math.floor(random() * REGISTERS.length)] ?? '';
+      const rival = async (): Promise<number> => {
+        const lateMs = (2 * random() - 1) * Math.min(tookMs, target.clients.every);
+        if (lateMs >= 1) await delay(lateMs);
+        const { invokedAt, endedAt } = await request(key);
+        return endedAt - invokedAt;
+      };
+      tookMs = Math.max(...(await Promise.all(Array.from({ length: RIVALS }, rival))));
+    };
+    return this.#repeat(node, 1, round, 2);
+  }
+
   async #add(node: Server, adapter: Adapter): Promise<void> {
     const key = `key-${this.#next()}`;
-    const { outcome } = await this.#perform(node, { f: 'add', key, value: key }, (call) =>
-      adapter.write(call, key),
+    this.#lastWrites.push(
+      await this.#perform(node, { f: 'add', key, value: key }, (call) => adapter.write(call, key)),
     );
-    if (outcome !== 'fail') this.#added.push(key);
-    if (outcome === 'ok') this.#acknowledged.push(key);
+  }
+
+  /** @param inserted what this node has acknowledged, and no update has touched */
+  async #update(node: Server, adapter: Adapter, inserted: Operation[]): Promise<void> {
+    const { random } = this.#modules;
+    const [old] = random() < 0.5 ? inserted.splice(Math.floor(random() * inserted.length), 1) : [];
+    if (old === undefined) {
+      const [key, value] = [`key-${this.#next()}`, `v${this.#next()}`];
+      const done = await this.#perform(node, { f: 'insert', key, value }, (call) =>
+        adapter.write(call, value),
+      );
+      if (done.outcome === 'ok') inserted.push(done);
+      return;
+    }
+    const { key, value: from } = old;
+    // A store may keep what is written, and forget what is swapped.
+    const cas = random() < 0.5 ? adapter.cas?.bind(adapter) : undefined;
+    this.#lastWrites.push(
+      await this.#perform(node, { f: 'update', key, value: key }, (call) =>
+        cas === undefined ? adapter.write(call, key) : cas(call, from ?? '', key),
+      ),
+    );
   }
 
   /** Every written value is unique, so a read shows which write it saw. */
-  async #useRegister(node: Server, adapter: Adapter, seen: Map<string, string>): Promise<void> {
+  async #useRegister(node: Server, adapter: Adapter, key: string): Promise<Operation> {
     const { random } = this.#modules;
-    const key = REGISTERS[Math.floor(random() * REGISTERS.length)] ?? '';
-    const [lot, from, value] = [random(), seen.get(key), `v${this.#next()}`];
+    const seen = this.#seen.get(key) ?? [];
+    const [lot, from, value] = [random(), seen.at(random() < OLD_SHARE ? -1 : 0), `v${this.#next()}`];
     const cas = adapter.cas?.bind(adapter);
     let done: Operation;
     if (lot < READ_SHARE)
@@ -168,7 +222,9 @@ export class Clients {
       done = await this.#perform(node, { f: 'cas', key, from, value }, (call) => cas(call, from, value));
     else done = await this.#perform(node, { f: 'write', key, value }, (call) => adapter.write(call, value));
     this.#onRegisters.push(done);
-    if (done.outcome === 'ok' && done.value !== null) seen.set(key, done.value);
+    if (done.outcome === 'ok' && done.value !== null)
+      this.#seen.set(key, [...new Set([done.value, ...(this.#seen.get(key) ?? [])])].slice(0, 2 * RIVALS));
+    return done;
   }
 
   #useBank(node: Server, adapter: Adapter, account: string): Promise<Operation> {
@@ -186,7 +242,9 @@ export class Clients {
     return this.#perform(node, { f: 'probe', key: '', value: null }, async ({ variables, signal }) => {
       const answer = await ask(node, steady, variables, signal);
       if (!isOk(steady, answer)) throw new Error(answer);
-      return true;
+      const value = steady.http === undefined ? null : `${answer[0]}xx`;
+      if (this.serving.isUnlikeBefore({ f: 'probe', value })) throw new Error(`unlike before: ${answer}`);
+      return value;
     });
   }
 
@@ -209,6 +267,7 @@ export class Clients {
       endedAt: now(),
       ...result,
     } as const;
+    this.serving.take(operation);
     record(operation);
     return operation;
   }
@@ -229,6 +288,9 @@ export class Clients {
 
 /** An adapter module is third-party code, so a return value outside the contract tells us nothing. */
 function resultOf(asking: Asking, answer: unknown): Pick<Operation, 'outcome'> & Partial<Operation> {
+  if (asking.f === 'probe') return { outcome: 'ok', value: answer as string | null };
+  if (answer === 'mismatch' && ['cas', 'update'].includes(asking.f))
+    return { outcome: 'fail', isMismatch: true };
   if (!isRead(asking) && typeof answer === 'boolean') return { outcome: answer ? 'ok' : 'fail' };
   if (asking.f === 'read' && (answer === null || typeof answer === 'string'))
     return { outcome: 'ok', value: answer?.slice(0, 1_000) ?? null };

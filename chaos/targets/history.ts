@@ -13,16 +13,18 @@ export const COMMON_ACCOUNT = 'bank';
 const Operation = z.strictObject({
   type: z.literal('operation'),
   /**
-   * `add` writes a key that nobody writes again. `transfer` moves one unit from the common account to `key`. `probe`
-   * asks a target without an adapter.
+   * `add` writes a key that nobody writes again. `insert` writes a key that one `update` may overwrite. `transfer`
+   * moves one unit from the common account to `key`. `probe` asks a target without an adapter.
    */
-  f: z.enum(['read', 'write', 'cas', 'add', 'transfer', 'balances', 'probe']),
+  f: z.enum(['read', 'write', 'cas', 'add', 'insert', 'update', 'transfer', 'balances', 'probe']),
   node,
   key: Text,
-  /** written or read; null: the key had none */
+  /** written or read; null: the key had none. Of a probe over HTTP: the class of its status, like `2xx` */
   value: Text.nullable(),
   /** what a `cas` expects */
   from: Text.optional(),
+  /** a failed `cas` that has observed another value than `from` */
+  isMismatch: z.literal(true).optional(),
   /** by account, as read */
   balances: z.record(Text, z.number()).optional(),
   invokedAt: at,
@@ -54,9 +56,11 @@ export const Line = z.discriminatedUnion('type', [
     nodes: z.array(node).readonly(),
     begunAt: at,
     liftedAt: at,
-    /** all nodes were ready, and a request had succeeded; null: not within the limit */
+    /** from then on, all nodes were ready and served as before; null: not within the limit */
     recoveredAt: at.nullable(),
   }),
+  /** after a fault, the target has stopped serving as before, and did not come back within the limit */
+  z.strictObject({ type: z.literal('outage'), at, reason: Text }),
   /** `isAllowed`: the target says that this service may end and restart by itself */
   z.strictObject({ type: z.literal('death'), node, at, isAllowed: z.literal(true).optional() }),
   /** What a node showed in the end. A new key is in neither list if the node gave no answer for it. */
@@ -85,7 +89,7 @@ export function linesOf<Type extends Line['type']>(
 
 /** Whether it changes a key. */
 export function isWrite({ f }: Operation): boolean {
-  return f === 'write' || f === 'cas' || f === 'add' || f === 'transfer';
+  return !isRead({ f }) && f !== 'probe';
 }
 
 export function isOnRegister({ f }: Operation): boolean {

@@ -17,6 +17,7 @@ it('keeps its clients working until a read has succeeded after the last fault, a
   await new Play({
     cluster: fakeCluster(target),
     seed: 1,
+    stableMs: 100,
     signal: new AbortController().signal,
     epoch,
     now,

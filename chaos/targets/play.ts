@@ -30,6 +30,8 @@ export interface PlayModules {
   readonly record: (line: Line) => void;
   readonly prove: (proof: Proven) => void;
   readonly progress: (line: string) => void;
+  /** default: `STABLE_MS` */
+  readonly stableMs?: number | undefined;
   /** for mutants */
   readonly tamper?: ((fault: Fault) => Fault) | undefined;
 }
@@ -46,10 +48,12 @@ const LEADER_LIMIT_MS = 20_000;
 const READ_LIMIT_MS = 60_000;
 /** How long nodes may still differ after the clients have stopped. */
 const SETTLE_LIMIT_MS = 15_000;
-/** How long clients continue after the last recovery. */
+/** How long the nodes must keep serving after a fault to count as recovered. */
+const STABLE_MS = 5_000;
+/** How long clients continue after that. */
 const AFTERMATH_MS = 2_000;
-/** How much longer they continue while no read has succeeded since the last fault. The jury needs one. */
-const LATE_READ_LIMIT_MS = 10_000;
+/** How much longer they continue while some kind of request has not succeeded since the last fault. */
+const LATE_SUCCESS_LIMIT_MS = 10_000;
 const LOOK_EVERY_MS = 200;
 
 export class Play {
@@ -59,8 +63,10 @@ export class Play {
   readonly #random: () => number;
   /** start time of the newest successful request */
   #servedAt = -Infinity;
-  /** the same for each kind of read that has ever succeeded */
-  readonly #readAt = new Map<Operation['f'], number>();
+  /** the same for each kind of request that was tried */
+  readonly #succeededAt = new Map<Operation['f'], number>();
+  /** when the target last recovered */
+  #recoveredAt = -Infinity;
   /** when the last fault ended */
   #liftedAt = -Infinity;
   #lastTrouble = '';
@@ -87,12 +93,15 @@ export class Play {
       let hasRecovered = true;
       for (const [id, step] of steps.entries()) {
         await delay(step.after, null, { signal });
-        if (!(hasRecovered = await this.#strike(step, id, limitMs))) break;
+        this.#clients.serving.fixBaseline();
+        hasRecovered =
+          (id === 0 || (await this.#keepsServing(limitMs))) && (await this.#strike(step, id, limitMs));
+        if (!hasRecovered) break;
       }
       await delay(AFTERMATH_MS, null, { signal });
       if (hasRecovered) {
         await this.#awaitRestarts(limitMs);
-        await this.#awaitLateReads();
+        if (await this.#keepsServing(limitMs)) await this.#awaitLateSuccesses();
       }
       await this.#mark('end');
     } finally {
@@ -124,9 +133,37 @@ export class Play {
     for (const { name } of missing()) record({ type: 'death', node: name, at: now() });
   }
 
-  async #awaitLateReads(): Promise<void> {
-    await this.#until(LATE_READ_LIMIT_MS, async () =>
-      Math.min(...this.#readAt.values()) >= this.#liftedAt ? null : 'no read',
+  /**
+   * Waits until all nodes are ready, and have served as before the first fault for a while.
+   *
+   * @param readyAt since when they are known to be ready
+   * @returns since when they serve; null: not within the limit
+   */
+  async #awaitRecovery(limitMs: number, readyAt: number | null = null): Promise<number | null> {
+    const { now, record, progress, stableMs = STABLE_MS } = this.#modules;
+    const trouble = await this.#until(limitMs + stableMs, async () => {
+      const notReady = await this.#whyNotReady();
+      readyAt = notReady === null ? (readyAt ?? now()) : null;
+      if (readyAt === null) return notReady;
+      const back = this.#clients.serving.backSince(readyAt, stableMs);
+      if ('missing' in back) return back.missing;
+      this.#recoveredAt = back.at;
+      return null;
+    });
+    if (trouble === null) return this.#recoveredAt;
+    progress(`no recovery: ${trouble}`);
+    record({ type: 'outage', at: now(), reason: trouble.slice(0, 500) });
+    return null;
+  }
+
+  /** A target that has recovered may break again without a new fault. */
+  async #keepsServing(limitMs: number): Promise<boolean> {
+    return (await this.#awaitRecovery(limitMs, this.#recoveredAt)) !== null;
+  }
+
+  async #awaitLateSuccesses(): Promise<void> {
+    await this.#until(LATE_SUCCESS_LIMIT_MS, async () =>
+      Math.min(...this.#succeededAt.values()) >= this.#liftedAt ? null : 'no success',
     );
   }
 
@@ -166,22 +203,9 @@ export class Play {
         progress(`#${id} lifted`);
         const liftedAt = at - epoch;
         this.#liftedAt = liftedAt;
-        const whyNotServing = this.#whyNotServing(liftedAt);
-        const trouble = await this.#until(
-          recoveryLimitMs,
-          async () => (await this.#whyNotReady()) ?? whyNotServing(),
-        );
-        hasRecovered = trouble === null;
-        if (!hasRecovered) progress(`#${id} no recovery: ${trouble}`);
-        record({
-          type: 'fault',
-          id,
-          kind,
-          nodes,
-          begunAt,
-          liftedAt,
-          recoveredAt: hasRecovered ? now() : null,
-        });
+        const recoveredAt = await this.#awaitRecovery(recoveryLimitMs);
+        hasRecovered = recoveredAt !== null;
+        record({ type: 'fault', id, kind, nodes, begunAt, liftedAt, recoveredAt });
       },
     });
     proof('proof.gone', gone);
@@ -223,15 +247,19 @@ export class Play {
 
   #record(operation: Operation): void {
     const { f, outcome, invokedAt } = operation;
-    if (outcome === 'ok' && (f === 'read' || f === 'balances'))
-      this.#readAt.set(f, Math.max(this.#readAt.get(f) ?? invokedAt, invokedAt));
+    const before = this.#succeededAt.get(f) ?? -Infinity;
+    this.#succeededAt.set(f, outcome === 'ok' ? Math.max(before, invokedAt) : before);
     if (isService(operation)) this.#servedAt = Math.max(this.#servedAt, invokedAt);
     else if (operation.reason !== undefined) this.#lastTrouble = `${operation.node}: ${operation.reason}`;
     this.#modules.record(operation);
   }
 
   #whyNotServing(since: number): Question {
-    return async () => (this.#servedAt >= since ? null : this.#lastTrouble || 'all are refused');
+    const names = this.#modules.cluster.servers.map(({ name }) => name);
+    return async () =>
+      this.#servedAt >= since && this.#clients.serving.knows(names)
+        ? null
+        : this.#lastTrouble || 'all are refused';
   }
 
   async #whyNotReady(): Promise<string | null> {

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { BRIEF_KILL, fakeCluster, fakeTarget } from '../../test/support/lab/fake-target.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
+import { UncaughtError } from '../kernel/interrupt.ts';
 import type { TargetClusterOptions } from './cluster.ts';
 import { Project } from './project.ts';
 import type { Target } from './target.ts';
@@ -47,9 +48,23 @@ it('can be replayed with the secret variables of the target', async () => {
   expect(passwordsUsed.at(-1)).toBe('in-a-variable');
 });
 
-function run(variables: Record<string, string>) {
+it('report an uncaught error as an error of the lab', async () => {
+  const crash = new AbortController();
+  const { results } = await run(FIELDS.variables, crash.signal, () =>
+    crash.abort(new UncaughtError(BLURTED)),
+  );
+  expect(results).toMatchObject({ verdict: 'error', interrupted: false, cleanUp: { leftovers: [] } });
+  expect(results.reasons[0]).toMatch(/denied: \[redacted]/);
+});
+
+function run(
+  variables: Record<string, string>,
+  signal = new AbortController().signal,
+  onRead = (): void => {},
+) {
   let reads = 0;
   const failOnce = (): void => {
+    onRead();
     if ((reads += 1) === 1) throw new Error(BLURTED);
   };
   return runExperiment({
@@ -57,8 +72,9 @@ function run(variables: Record<string, string>) {
     experiment: { ...BRIEF_KILL, variables },
     nodes: null,
     seed: 1,
+    stableMs: 100,
     resultsIn: newDirectory(),
-    signal: new AbortController().signal,
+    signal,
     progress: () => undefined,
   });
 }

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { finished } from 'node:stream/promises';
 import { z } from 'zod';
 import { FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
+import { isInterrupted, UncaughtError } from '../kernel/interrupt.ts';
 import type { Proven } from '../reports/stored.ts';
 import { describeEnvironment } from '../runner/environment.ts';
 import { leaveReports } from '../runner/leave.ts';
@@ -26,7 +27,7 @@ import type { Variables } from './template.ts';
 import type { Run } from '../reports/results.ts';
 import { trouble, type Trouble } from '../reports/trouble.ts';
 
-export interface ExperimentOptions extends Pick<PlayModules, 'tamper'> {
+export interface ExperimentOptions extends Pick<PlayModules, 'tamper' | 'stableMs'> {
   readonly target: Target;
   readonly experiment: Experiment;
   /** replicas of the services that clients use; null: as the target says */
@@ -114,6 +115,7 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     record,
     progress,
     tamper: options.tamper,
+    stableMs: options.stableMs,
     prove: (one) => proofs.push(one),
   };
 
@@ -142,6 +144,8 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
   file.end();
   await written;
 
+  if (signal.reason instanceof UncaughtError)
+    troubles.push(trouble('harness', secrets.redact(signal.reason.message)));
   const judgement = judgeHistory(lines);
   const isWhole = troubles.length === 0 && !signal.aborted;
   return leaveReports(directory, {
@@ -151,7 +155,7 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     proofs,
     troubles,
     cleanUp,
-    ended: signal.aborted ? 'interrupted' : isWhole ? 'played' : 'early',
+    ended: isInterrupted(signal) ? 'interrupted' : isWhole ? 'played' : 'early',
     runId,
     scenario,
     target: target.name,

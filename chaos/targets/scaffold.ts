@@ -115,6 +115,7 @@ export async function draftsOf(project: Project, compose: string, exposedBy: Exp
 const TARGET_HEAD = `# A first guess. Check two things:
 #   ports    the lab proves a cut by probing these, so list all on which the services talk to each other
 #   steady   should fail when your users would notice; a page that needs the database is better than /health
+#            after a fault, every node must answer with the same class of status (2xx, 3xx or 4xx) as before
 `;
 const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, lose, delay or no-dns.
 # To limit outages, add: claims: { availability: 5s }

@@ -72,6 +72,7 @@ export class Secrets {
   redactLine(line: Line): Line {
     if (line.type === 'final' && line.registers !== null)
       return { ...line, registers: mapValues(line.registers, (value) => value && this.#aliasOf(value)) };
+    if (line.type === 'outage') return { ...line, reason: this.redact(line.reason) };
     if (line.type !== 'operation') return line;
     const { value, from, reason } = line;
     return {

@@ -29,7 +29,7 @@ adapter:
       {"compare": [{"key": "{{key|base64}}", "target": "VALUE", "value": "{{from|base64}}"}],
       "success": [{"requestPut": {"key": "{{key|base64}}", "value": "{{value|base64}}"}}]}
     ok: '^200 .*"succeeded":true'
-    refused: '^200 '
+    mismatch: '^200 '
   list:
     http: POST /v3/kv/range
     body: '{"key": "AA==", "range_end": "AA==", "keys_only": true}'

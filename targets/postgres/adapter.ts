@@ -15,18 +15,24 @@ export default {
     const { rows } = await query(call, 'SELECT value FROM lab WHERE key = $1', [call.key]);
     return rows[0]?.value ?? null;
   },
-  write: (call, value) =>
-    change(call, 'INSERT INTO lab VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = $2', [
+  write: async (call, value) =>
+    (await change(call, 'INSERT INTO lab VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = $2', [
       call.key,
       value,
-    ]),
-  cas: (call, from, value) =>
-    change(call, 'UPDATE lab SET value = $3 WHERE key = $1 AND value = $2', [call.key, from, value]),
+    ])) > 0,
+  cas: async (call, from, value) => {
+    const rows = await change(call, 'UPDATE lab SET value = $3 WHERE key = $1 AND value = $2', [
+      call.key,
+      from,
+      value,
+    ]);
+    return rows === 0 ? 'mismatch' : rows > 0;
+  },
   list: async (call) =>
     (await query(call, 'SELECT key AS value FROM lab', [])).rows.map(({ value }) => value),
   transfer: async (call, from, to) => {
-    const add = (rows: string, values: string[]): Promise<boolean> =>
-      change(call, `INSERT INTO accounts VALUES ${rows} ${ADDED}`, values);
+    const add = async (rows: string, values: string[]): Promise<boolean> =>
+      (await change(call, `INSERT INTO accounts VALUES ${rows} ${ADDED}`, values)) > 0;
     if (call.variables['transactions'] === 'true') return add('($1, -1), ($2, 1)', [from, to]);
     return (await add('($1, -1)', [from])) && add('($1, 1)', [to]);
   },
@@ -36,11 +42,12 @@ export default {
   },
 } satisfies Adapter;
 
-async function change(call: Call, text: string, values: string[]): Promise<boolean> {
+/** @returns how many rows it changed; -1: the server refused */
+async function change(call: Call, text: string, values: string[]): Promise<number> {
   try {
-    return (await query(call, text, values)).rowCount !== 0;
+    return (await query(call, text, values)).rowCount ?? 0;
   } catch (error) {
-    if (error instanceof DatabaseError && REFUSALS.has(error.code)) return false;
+    if (error instanceof DatabaseError && REFUSALS.has(error.code)) return -1;
     throw error;
   }
 }

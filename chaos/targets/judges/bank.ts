@@ -1,13 +1,14 @@
 /**
- * Judges the bank. All accounts start at 0. Each client moves one unit at a time from the common account to its own,
- * and reads all balances at once. So all transfers compete for one account, and a read shows how many transfers of each
- * client have happened.
+ * Judges the bank. All accounts start at 0. Clients move one unit at a time from the common account to that of their
+ * node, and read all balances at once. So all transfers compete for one account, and a read shows how many transfers
+ * of each node have happened.
  */
-import { judged, unknown } from '../../checkers/checker.ts';
+import { judged, sometimes, unknown } from '../../checkers/checker.ts';
 import type { Finding, Violation } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { COMMON_ACCOUNT, linesOf } from '../history.ts';
 import type { Line, Operation } from '../history.ts';
+import { overlap } from './conditions.ts';
 import { search } from './linearizability.ts';
 import type { Decision, Timed } from './linearizability.ts';
 
@@ -38,7 +39,7 @@ export function linearizableBank(lines: readonly Line[]): Finding {
 }
 
 /**
- * Transfers commute, and one client's transfers are interchangeable. So the search tries one for each account, the one
+ * Transfers commute, and those to one account are interchangeable. So the search tries one for each account, the one
  * that ends first. It skips any that would raise a balance above what an open read shows, because balances never fall.
  */
 export function decideBank<One extends BankOperation>(history: readonly One[]): Decision<One> {
@@ -76,6 +77,9 @@ function sumOf(balances: Operation['balances'] = {}): number {
 
 function ifEnough(operations: readonly Operation[], violations: readonly Violation[]): Finding {
   const count = operations.filter(({ balances = {} }) => Object.values(balances).some(Boolean)).length;
-  if (violations.length === 0 && count < READS_MIN) return unknown(say('target.few-reads', { count }));
-  return judged(violations, say('target.reads', { count }));
+  return sometimes(
+    judged(violations, say('target.reads', { count })),
+    [count >= READS_MIN, say('target.few-reads', { count })],
+    [overlap(operations), say('target.no-overlap')],
+  );
 }

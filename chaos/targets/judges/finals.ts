@@ -1,5 +1,5 @@
 /** Judges what the nodes show in the end, when all faults are gone and the clients have stopped. */
-import { judged, unknown } from '../../checkers/checker.ts';
+import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Finding } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { isOnRegister, isWrite, linesOf } from '../history.ts';
@@ -8,15 +8,18 @@ import type { Line, LineOf, Operation } from '../history.ts';
 /** Fewer acknowledged writes prove little. */
 const WRITES_MIN = 10;
 
-/** A write is lost if every node answers for its key, and none shows it. A register may show a later write instead. */
+/**
+ * A write is lost if every node answers for its key, and none shows it. A register may show a later write instead.
+ * A refused write must not be there.
+ */
 export function noLostWrites(lines: readonly Line[]): Finding {
   const { fates, nodes } = fatesOf(lines, ['ok']);
   const registers = unkeptRegisters(linesOf(lines, 'operation'), linesOf(lines, 'final'));
   const lost = [
     ...fates
       .filter(({ missingOn }) => nodes > 0 && missingOn.length === nodes)
-      .map(({ write: { key, node, endedAt } }) => ({
-        what: say('target.lost', { key, node }),
+      .map(({ write: { f, key, node, endedAt } }) => ({
+        what: say(f === 'add' ? 'target.lost' : 'target.lost-update', { key, node }),
         at: endedAt,
         node,
       })),
@@ -28,14 +31,25 @@ export function noLostWrites(lines: readonly Line[]): Finding {
         node,
       })),
   ];
+  const kept = fatesOf(lines, ['fail'])
+    .fates.filter(({ shownOn }) => shownOn > 0)
+    .map(({ write: { key, node, endedAt: at } }) => ({
+      what: say('target.refused', { key, node }),
+      at,
+      node,
+    }));
   const unseen = fates.filter(({ shownOn }) => shownOn === 0).length + registers.length;
-  if (lost.length === 0 && unseen > 0) return unknown(say('target.unread', { count: unseen }));
-  if (lost.length === 0 && fates.length < WRITES_MIN)
-    return unknown(say('target.few-writes', { count: fates.length }));
-  return judged(lost, say('target.written', { count: fates.length, nodes }), {
-    acknowledged: fates.length,
-    lost: lost.length,
-  });
+  const liftedAt = linesOf(lines, 'fault').at(-1)?.liftedAt ?? Infinity;
+  const count = fates.length;
+  return sometimes(
+    judged([...lost, ...kept], say('target.written', { count, nodes }), {
+      acknowledged: count,
+      lost: lost.length,
+    }),
+    [unseen === 0, say('target.unread', { count: unseen })],
+    [count >= WRITES_MIN, say('target.few-writes', { count })],
+    [fates.some(({ write }) => write.f === 'update' && write.endedAt < liftedAt), say('target.no-update')],
+  );
 }
 
 /**
@@ -87,10 +101,11 @@ export function convergence(lines: readonly Line[]): Finding {
   const unread =
     fates.filter(({ shownOn, missingOn }) => shownOn + missingOn.length < nodes).length +
     finals.filter(({ registers }) => registers === null).length;
-  if (violations.length === 0 && unread > 0) return unknown(say('target.unread', { count: unread }));
-  if (violations.length === 0 && (nodes === 0 || count < WRITES_MIN))
-    return unknown(say('target.few-writes', { count: nodes === 0 ? 0 : count }));
-  return judged(violations, say('target.written', { count, nodes }));
+  return sometimes(
+    judged(violations, say('target.written', { count, nodes })),
+    [unread === 0, say('target.unread', { count: unread })],
+    [nodes > 0 && count >= WRITES_MIN, say('target.few-writes', { count: nodes === 0 ? 0 : count })],
+  );
 }
 
 function fatesOf(lines: readonly Line[], outcomes: readonly string[]) {
@@ -100,7 +115,7 @@ function fatesOf(lines: readonly Line[], outcomes: readonly string[]) {
     missing: new Set(missing),
   }));
   const fates = linesOf(lines, 'operation')
-    .filter(({ f, outcome }) => f === 'add' && outcomes.includes(outcome))
+    .filter(({ f, outcome }) => (f === 'add' || f === 'update') && outcomes.includes(outcome))
     .map((write) => ({
       write,
       shownOn: finals.filter(({ shown }) => shown.has(write.key)).length,

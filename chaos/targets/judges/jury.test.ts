@@ -36,7 +36,7 @@ function fault(recoveredAt: number | null): LineOf<'fault'> {
   return { type: 'fault', id: 0, kind: 'kill', nodes: ['b'], begunAt: 500, liftedAt: 1_000, recoveredAt };
 }
 
-/** Every 100 ms, a new key, a new value of the register, and a read of it. */
+/** Every 100 ms, a key's last value, a new value of the register, and a read of it. The first write overlaps a read. */
 function honest({
   more = [] as readonly Line[],
   finals = [final('a'), final('b')],
@@ -46,10 +46,11 @@ function honest({
     { type: 'experiment', runId: 'run', scenario: 'a/b', seed: 1, nodes: ['a', 'b'], claims: ALL },
     { type: 'mark', mark: 'steady', at: 0 },
     ...KEYS.flatMap((key, i) => [
-      operation('add', key, key, 100 * i),
+      operation(i % 2 === 0 ? 'add' : 'update', key, key, 100 * i),
       operation('write', 'r', `v${i}`, 100 * i + 20),
       operation('read', 'r', `v${i}`, 100 * i + 40),
     ]),
+    operation('read', 'r', null, 15),
     fault(1_200),
     ...more,
     { type: 'mark', mark: 'end', at: endAt },
@@ -142,6 +143,19 @@ it.each([
   ['a slow recovery', { more: [fault(1_600)] }, { recovery: 'fail' }],
   ['no recovery', { more: [fault(null)] }, { recovery: 'fail', 'stays-up': 'fail' }],
   [
+    'an outage after the recovery',
+    { more: [{ type: 'outage', at: 1_900, reason: '500' } as const] },
+    { recovery: 'fail', 'stays-up': 'fail' },
+  ],
+  [
+    'a refused key that is there',
+    {
+      more: [operation('add', 'k', 'k', 45, { outcome: 'fail' })],
+      finals: [final('a', { shown: [...KEYS, 'k'] })],
+    },
+    { 'no-lost-writes': 'fail' },
+  ],
+  [
     'a node that ends by itself',
     { more: [{ type: 'death', node: 'b', at: 9 } as const] },
     { 'stays-up': 'fail' },
@@ -210,7 +224,8 @@ it.each([
   const names = ['no-stale-reads', 'monotonic-reads', 'linearizable', 'conservation', 'linearizable-bank'];
   const claims = Object.fromEntries(names.map((name) => [name, true]));
   const more = [
-    operation('transfer', 'own', null, 0),
+    operation('transfer', 'own', null, 35),
+    operation('transfer', 'own', null, 1_980),
     ...KEYS.map((_, i) => operation('balances', '', null, 100 * i + 40, { balances: { bank: -1, own: 1 } })),
     operation('read', 'r', null, 1_995, { outcome: 'fail' }),
     operation('balances', '', null, 1_995, { outcome: 'fail' }),
@@ -223,6 +238,35 @@ it.each([
 
 it('passes no claim when nothing was seen', () => {
   expect(not('unknown', honest({}).slice(0, 1))).toEqual({ 'stays-up': 'pass' });
+});
+
+describe('a run is inconclusive', () => {
+  const swap = (from: string, at: number, more = {}): Operation =>
+    operation('cas', 'r', `w${at}`, at, { from, ...more });
+  const [taken, refused] = [swap('v12', 1_260), swap('v1', 1_360, { outcome: 'fail' })];
+  const NEVER = { linearizable: 'unknown', 'stays-up': 'unknown' };
+
+  it.each([
+    ['not if one swap succeeds and one is rightly refused', [taken, refused], {}],
+    ['if no swap succeeds', [refused], NEVER],
+    ['if swaps succeed only before the fault', [swap('v2', 260), refused], NEVER],
+    ['if no swap is refused', [taken], { linearizable: 'unknown' }],
+    ['if only a fitting swap is refused', [taken, { ...refused, from: 'v13' }], { linearizable: 'unknown' }],
+  ])('%s', (_name, more, verdicts) => {
+    expect(not('pass', honest({ more }))).toEqual(verdicts);
+  });
+
+  it.each([
+    ['no operations overlap', ({ value }: Operation) => value === null, 'linearizable'],
+    [
+      'nothing was updated in time',
+      (one: Operation) => one.f === 'update' && one.endedAt < 1_000,
+      'no-lost-writes',
+    ],
+  ])('if %s', (_name, isLeftOut, checker) => {
+    const lines = honest({}).filter((line) => line.type !== 'operation' || !isLeftOut(line));
+    expect(not('pass', lines)).toEqual({ [checker]: 'unknown' });
+  });
 });
 
 it('says how stale a read was', () => {

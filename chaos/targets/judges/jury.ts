@@ -1,5 +1,5 @@
 /** Everything that results.json says about a history. It depends on nothing else, so anybody can compute it again. */
-import { judged, unknown } from '../../checkers/checker.ts';
+import { judged, sometimes } from '../../checkers/checker.ts';
 import type { CheckResult, Finding } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Localized } from '../../kernel/messages/message.ts';
@@ -9,6 +9,7 @@ import type { Claims } from '../experiment.ts';
 import { isWrite, linesOf } from '../history.ts';
 import type { Line, Operation } from '../history.ts';
 import { conservation, linearizableBank } from './bank.ts';
+import { succeededLate } from './conditions.ts';
 import { convergence, noLostWrites } from './finals.ts';
 import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
 import { gapsOf, recoveriesOf, withinBudget } from './times.ts';
@@ -20,14 +21,26 @@ interface TargetJudge {
 
 const JUDGES: Readonly<Record<ClaimName, TargetJudge>> = {
   'no-lost-writes': { claim: say('claim.lost-writes'), judge: noLostWrites },
-  'no-stale-reads': { claim: say('claim.no-stale-reads'), judge: afterFaults('read', noStaleReads) },
-  'monotonic-reads': { claim: say('claim.monotonic-reads'), judge: afterFaults('read', monotonicReads) },
-  linearizable: { claim: say('claim.linearizable'), judge: afterFaults('read', linearizable) },
+  'no-stale-reads': {
+    claim: say('claim.no-stale-reads'),
+    judge: afterFaults(['read', 'write'], noStaleReads),
+  },
+  'monotonic-reads': {
+    claim: say('claim.monotonic-reads'),
+    judge: afterFaults(['read', 'write'], monotonicReads),
+  },
+  linearizable: {
+    claim: say('claim.linearizable'),
+    judge: afterFaults(['read', 'write', 'cas'], linearizable),
+  },
   convergence: { claim: say('claim.same-data'), judge: convergence },
-  conservation: { claim: say('claim.conservation'), judge: afterFaults('balances', conservation) },
+  conservation: {
+    claim: say('claim.conservation'),
+    judge: afterFaults(['balances', 'transfer'], conservation),
+  },
   'linearizable-bank': {
     claim: say('claim.linearizable-bank'),
-    judge: afterFaults('balances', linearizableBank),
+    judge: afterFaults(['balances', 'transfer'], linearizableBank),
   },
   availability: { claim: say('claim.serves'), judge: (...all) => withinBudget(gapsOf(...all)) },
   recovery: { claim: say('claim.recovers'), judge: (...all) => withinBudget(recoveriesOf(...all)) },
@@ -67,19 +80,11 @@ export function brokenEarly(checks: readonly CheckResult[]): readonly CheckResul
   return checks.filter(({ checker, verdict }) => verdict === 'fail' && provable.includes(checker));
 }
 
-/** A claim about reads passes only if one succeeded after the last fault. Earlier reads cannot show what it broke. */
-function afterFaults(kind: Operation['f'], judge: TargetJudge['judge']): TargetJudge['judge'] {
-  return (lines, claims) => {
-    const finding = judge(lines, claims);
-    const liftedAt = linesOf(lines, 'fault').at(-1)?.liftedAt ?? -Infinity;
-    const hasRead = linesOf(lines, 'operation').some(
-      ({ f, outcome, invokedAt }) => f === kind && outcome === 'ok' && invokedAt >= liftedAt,
-    );
-    return finding.verdict === 'pass' && !hasRead ? unknown(say('target.no-late-read')) : finding;
-  };
+function afterFaults(kinds: readonly Operation['f'][], judge: TargetJudge['judge']): TargetJudge['judge'] {
+  return (lines, claims) => sometimes(judge(lines, claims), ...succeededLate(lines, kinds));
 }
 
-/** Always checked: no node exits by itself, and all come back after each fault. */
+/** Always checked: no node exits by itself, and all serve as before after each fault. */
 function staysUp(lines: readonly Line[]): Finding {
   const deaths = linesOf(lines, 'death')
     .filter(({ isAllowed }) => isAllowed !== true)
@@ -91,5 +96,14 @@ function staysUp(lines: readonly Line[]): Finding {
   const unrecovered = linesOf(lines, 'fault')
     .filter(({ recoveredAt }) => recoveredAt === null)
     .map(({ id, liftedAt }) => ({ what: say('target.never-back', { id }), at: liftedAt, node: null }));
-  return judged([...deaths, ...unrecovered], say('target.watched'));
+  const outages = linesOf(lines, 'outage').map(({ at, reason }) => ({
+    what: say('target.outage', { reason }),
+    at,
+    node: null,
+  }));
+  const has4xx = linesOf(lines, 'operation').some(({ f, value }) => f === 'probe' && value === '4xx');
+  return sometimes(
+    judged([...deaths, ...unrecovered, ...outages], say(has4xx ? 'target.watched-4xx' : 'target.watched')),
+    ...succeededLate(lines),
+  );
 }

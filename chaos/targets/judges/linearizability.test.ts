@@ -4,7 +4,7 @@ import { decide } from './linearizability.ts';
 import type { RegisterOperation } from './linearizability.ts';
 import { itInFull } from '../../../test/support/volume.ts';
 
-/** `w a 0 5`, `r - 6 7` (no value), `cas a>b 8 9`; `?` at the end: the outcome is unknown, `!`: refused. */
+/** `w a 0 5`, `r - 6 7` (no value), `cas a>b 8 9`; at the end `?`: unknown, `!`: refused, `≠`: a mismatch. */
 function historyOf(...lines: readonly string[]): readonly RegisterOperation[] {
   return lines.map((line) => {
     const [f = '', values = '', from, to, end] = line.split(' ');
@@ -15,7 +15,8 @@ function historyOf(...lines: readonly string[]): readonly RegisterOperation[] {
       from: expected,
       invokedAt: Number(from),
       endedAt: Number(to),
-      outcome: end === '?' ? 'info' : end === '!' ? 'fail' : 'ok',
+      outcome: end === '?' ? 'info' : end === undefined ? 'ok' : 'fail',
+      isMismatch: end === '≠',
     };
   });
 }
@@ -28,6 +29,7 @@ describe('histories with known verdicts', () => {
     ['an unanswered write that takes effect much later', ['w a 0 1 ?', 'w b 2 3', 'r b 4 5', 'r a 90 91']],
     ['an unanswered write that never does', ['w a 0 1', 'w b 2 3 ?', 'r a 90 91']],
     ['an unanswered write that only an unanswered swap saw', ['w a 0 1 ?', 'cas a>b 2 3 ?', 'r b 4 5']],
+    ['a mismatch that only an unanswered write explains', ['w a 0 1', 'w b 2 3 ?', 'cas a>c 4 5 ≠']],
   ])('%s: linearizable', (_name, lines) => {
     expect(decide(historyOf(...lines)).is).toBe('linearizable');
   });
@@ -38,6 +40,7 @@ describe('histories with known verdicts', () => {
     ['a dirty read of a refused write', ['w a 0 1', 'w b 2 5 !', 'r b 3 4'], 2],
     ['a split brain: two sides keep their values', ['w a 0 3', 'w b 1 2', 'r a 4 5', 'r b 6 7'], 3],
     ['a new value and then the old one', ['w a 0 1', 'w b 2 9', 'r b 3 4', 'r a 5 6'], 3],
+    ['a mismatch although the value fits', ['w a 0 1', 'cas a>b 2 3 ≠'], 1],
     ['a value from the future', ['r a 0 1', 'w a 2 3'], 0],
     ['a value that vanishes', ['w a 0 1', 'r - 2 3'], 1],
     ['an unanswered write that takes effect twice', ['w a 0 1 ?', 'r a 2 3', 'w b 4 5', 'r a 6 7'], 3],
@@ -48,7 +51,7 @@ describe('histories with known verdicts', () => {
 });
 
 it('agrees with trying every order', () => {
-  const value = fc.constantFrom('a', 'b', 'c');
+  const value = fc.constantFrom('a', 'a', 'b', 'b', 'c', 'd');
   const operation = fc
     .record({
       f: fc.constantFrom('read', 'write', 'cas'),
@@ -56,11 +59,12 @@ it('agrees with trying every order', () => {
       from: value,
       invokedAt: fc.nat(12),
       took: fc.nat(6),
-      outcome: fc.constantFrom('ok', 'ok', 'ok', 'info', 'fail'),
+      outcome: fc.constantFrom('ok', 'ok', 'info', 'fail'),
     })
     .map(({ took, from, ...rest }) => ({
       ...rest,
       from: rest.f === 'cas' ? from : undefined,
+      isMismatch: rest.f === 'cas' && rest.outcome === 'fail' && took > 0,
       endedAt: rest.invokedAt + took,
     }));
   const verdicts = new Set<boolean>();
@@ -98,18 +102,15 @@ describe('10,000 operations of ten clients, some unanswered', () => {
 
 /** The definition itself. */
 function hasOrder(left: readonly RegisterOperation[], value: string | null): boolean {
-  const acknowledged = left.filter(({ outcome }) => outcome === 'ok');
+  const acknowledged = left.filter(({ outcome, isMismatch }) => outcome === 'ok' || isMismatch === true);
   if (acknowledged.length === 0) return true;
   return left.some((next) => {
-    if (next.outcome === 'fail' || acknowledged.some(({ endedAt }) => endedAt < next.invokedAt)) return false;
+    if (acknowledged.some(({ endedAt }) => endedAt < next.invokedAt)) return false;
+    const rest = left.filter((one) => one !== next);
+    if (next.outcome === 'fail')
+      return next.isMismatch === true && next.from !== value && hasOrder(rest, value);
     const fits = next.f === 'write' || (next.f === 'read' ? next.value : next.from) === value;
-    return (
-      fits &&
-      hasOrder(
-        left.filter((one) => one !== next),
-        next.value,
-      )
-    );
+    return fits && hasOrder(rest, next.value);
   });
 }
 

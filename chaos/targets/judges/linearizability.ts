@@ -19,6 +19,8 @@ export interface RegisterOperation extends Timed {
   readonly value: string | null;
   /** of a `cas`: the value that it replaces */
   readonly from?: string | undefined;
+  /** a failed `cas` that has observed another value than `from` */
+  readonly isMismatch?: boolean | undefined;
 }
 
 /**
@@ -53,25 +55,39 @@ interface State {
 }
 
 /**
- * For one register. Two rules keep the search small. A read that fits the present value is taken at once, because it
- * changes nothing. A write with an unknown outcome is left out if nobody saw its value, because then it may as well not
- * have happened.
+ * For one register. Two rules keep the search small. A read or a mismatch that fits the present value is taken at once,
+ * because it changes nothing. A write with an unknown outcome whose value nobody saw may as well not have happened, so
+ * it is tried only where it would explain a mismatch.
  */
 export function decide<Operation extends RegisterOperation>(
   history: readonly Operation[],
   statesMax = STATES_MAX,
 ): Decision<Operation> {
+  const possible = history.filter(({ f, outcome, isMismatch = false }) =>
+    outcome === 'fail' ? isMismatch : outcome === 'ok' || f !== 'read',
+  );
+  const seen = new Set(possible.map(({ f, value, from }) => (f === 'read' ? value : from)));
+  const isUnseen = ({ outcome, value }: Operation): boolean => outcome === 'info' && !seen.has(value);
+  const isMismatch = ({ outcome }: Operation): boolean => outcome === 'fail';
   const register: Model<Operation> = (value, open) => {
-    const read = open.find((one) => one.f === 'read' && one.value === value);
-    return (read === undefined ? open.filter((one) => canWrite(one, value)) : [read]).map((one) => [
-      one,
-      one.value,
-    ]);
+    const fitting = open.find((one) =>
+      isMismatch(one) ? one.from !== value : one.f === 'read' && one.value === value,
+    );
+    if (fitting !== undefined) return [[fitting, value]];
+    const writes = open.filter((one) => !isMismatch(one) && canWrite(one, value));
+    // Unseen writes of one kind are interchangeable.
+    const unseen = ['cas', 'write'].flatMap((f) => writes.find((one) => isUnseen(one) && one.f === f) ?? []);
+    const tried = [...writes.filter((one) => !isUnseen(one)), ...(open.some(isMismatch) ? unseen : [])];
+    return tried.map((one) => [one, one.value]);
   };
-  return search(relevant(history), null, register, statesMax);
+  const relevant = possible.some(isMismatch) ? possible : possible.filter((one) => !isUnseen(one));
+  return search(relevant, null, register, statesMax);
 }
 
-/** @param history without refused operations. @param statesMax beyond this many states, the answer is `undecided` */
+/**
+ * @param history without operations that neither changed nor observed anything.
+ * @param statesMax beyond this many states, the answer is `undecided`
+ */
 export function search<Operation extends Timed>(
   history: readonly Operation[],
   initial: string | null,
@@ -80,7 +96,7 @@ export function search<Operation extends Timed>(
 ): Decision<Operation> {
   const operations = history.toSorted((a, b) => a.invokedAt - b.invokedAt);
   const at = (i: number): Operation => operations[i] as Operation;
-  const ends = operations.map(({ outcome, endedAt }) => (outcome === 'ok' ? endedAt : Infinity));
+  const ends = operations.map(({ outcome, endedAt }) => (outcome === 'info' ? Infinity : endedAt));
   const endOf = (i: number): number => ends[i] ?? Infinity;
   const visited = new Set<string>();
   const stack: State[] = [{ value: initial, next: 0, open: [] }];
@@ -112,12 +128,4 @@ export function search<Operation extends Timed>(
 
 function canWrite({ f, from }: RegisterOperation, value: string | null): boolean {
   return f === 'write' || (f === 'cas' && from === value);
-}
-
-function relevant<Operation extends RegisterOperation>(history: readonly Operation[]): readonly Operation[] {
-  const possible = history.filter(
-    ({ f, outcome }) => outcome === 'ok' || (outcome === 'info' && f !== 'read'),
-  );
-  const seen = new Set(possible.map(({ f, value, from }) => (f === 'read' ? value : from)));
-  return possible.filter(({ outcome, value }) => outcome === 'ok' || seen.has(value));
 }

@@ -2,12 +2,13 @@
  * Judges what clients read from the registers. Every written value is unique, so each read names the write that it saw.
  * These judges report a violation only where real time leaves no doubt.
  */
-import { judged, unknown } from '../../checkers/checker.ts';
-import type { Finding, Violation } from '../../checkers/checker.ts';
+import { judged, sometimes, unknown } from '../../checkers/checker.ts';
+import type { Condition, Finding, Violation } from '../../checkers/checker.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Localized } from '../../kernel/messages/message.ts';
 import { isOnRegister, linesOf } from '../history.ts';
 import type { Line, Operation } from '../history.ts';
+import { overlap } from './conditions.ts';
 import { decide } from './linearizability.ts';
 
 /** Fewer reads with a value prove little. */
@@ -18,15 +19,34 @@ export function linearizable(lines: readonly Line[]): Finding {
   const decisions = registers.map((register) => ({ key: register.key, decision: decide(register.all) }));
   const violations = decisions.flatMap(({ key, decision }) => {
     if (decision.is !== 'impossible') return [];
-    const { f, value, node } = decision.stuck;
+    const { f, value, node, isMismatch } = decision.stuck;
     const held = shown(decision.value);
+    if (isMismatch === true)
+      return violation(say('target.false-mismatch', { key, node, held }), decision.stuck);
     return violation(say('target.no-order', { key, f, value: shown(value), node, held }), decision.stuck);
   });
   const open = decisions.find(({ decision }) => decision.is === 'undecided');
   if (violations.length === 0 && open !== undefined)
     return unknown(say('target.undecided', { key: open.key, states: open.decision.states }));
   const count = registers.reduce((sum, { all }) => sum + all.length, 0);
-  return ifEnough(registers, violations, say('target.ordered', { count, keys: registers.length }));
+  const hasSwaps = registers.some(({ writes }) => writes.some(({ f }) => f === 'cas'));
+  return sometimes(
+    judged(violations, say('target.ordered', { count, keys: registers.length })),
+    enoughReads(registers),
+    [registers.some(({ all }) => overlap(all)), say('target.no-overlap')],
+    [!hasSwaps || registers.some(hasRightRefusal), say('target.no-refused-swap')],
+  );
+}
+
+/** Whether a node that takes writes has refused a swap whose expected value was certainly replaced. */
+function hasRightRefusal({ writes, writeOf }: Register): boolean {
+  const acknowledged = writes.filter(({ outcome }) => outcome === 'ok');
+  const writers = new Set(acknowledged.map(({ node }) => node));
+  return writes.some(({ from, outcome, node, invokedAt }) => {
+    const expected = from === undefined ? undefined : writeOf.get(from);
+    if (outcome !== 'fail' || expected === undefined || !writers.has(node)) return false;
+    return acknowledged.some((later) => isBefore(expected, later) && later.endedAt < invokedAt);
+  });
 }
 
 /** A read is stale if a later write than the one it saw was acknowledged before the read began. */
@@ -49,7 +69,10 @@ export function noStaleReads(lines: readonly Line[]): Finding {
       return violation(say('target.stale', { ...facts, newer: shown(newer.value), ms }), read);
     });
   });
-  return ifEnough(registers, violations, say('target.reads', { count: readsOf(registers) }));
+  return sometimes(
+    judged(violations, say('target.reads', { count: readsOf(registers) })),
+    enoughReads(registers),
+  );
 }
 
 /** One node's client never reads an older write after a newer one. A read that cannot be judged prevents a pass. */
@@ -64,7 +87,10 @@ export function monotonicReads(lines: readonly Line[]): Finding {
     .filter(({ isCertain }) => isCertain)
     .map(({ what, read }) => violation(what, read));
   if (violations.length === 0 && steps[0] !== undefined) return unknown(steps[0].what);
-  return ifEnough(registers, violations, say('target.reads', { count: readsOf(registers) }));
+  return sometimes(
+    judged(violations, say('target.reads', { count: readsOf(registers) })),
+    enoughReads(registers),
+  );
 }
 
 /**
@@ -162,14 +188,9 @@ function readsOf(registers: readonly Register[]): number {
   return registers.flatMap(({ reads }) => reads).filter(({ value }) => value !== null).length;
 }
 
-function ifEnough(
-  registers: readonly Register[],
-  violations: readonly Violation[],
-  detail: Localized,
-): Finding {
+function enoughReads(registers: readonly Register[]): Condition {
   const count = readsOf(registers);
-  if (violations.length === 0 && count < READS_MIN) return unknown(say('target.few-reads', { count }));
-  return judged(violations, detail);
+  return [count >= READS_MIN, say('target.few-reads', { count })];
 }
 
 function violation(what: Localized, { invokedAt, node }: Operation): Violation {

@@ -28,10 +28,12 @@ export function gapsOf(lines: readonly Line[], { availability = false }: Claims)
 }
 
 export function recoveriesOf(lines: readonly Line[], { recovery = false }: Claims): readonly Measurement[] {
+  // An outage ends the run, so it undoes the recovery from the last fault.
+  const undone = linesOf(lines, 'outage').length > 0 ? linesOf(lines, 'fault').at(-1)?.id : null;
   return linesOf(lines, 'fault').map(({ id, liftedAt, recoveredAt }) => ({
     what: say('target.recovered', { id }),
     from: liftedAt,
-    ms: (recoveredAt ?? Infinity) - liftedAt,
+    ms: recoveredAt === null || id === undone ? Infinity : recoveredAt - liftedAt,
     budgetMs: recovery === false ? null : recovery,
     round: 0,
   }));
