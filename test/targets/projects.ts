@@ -4,23 +4,14 @@
  * for disks.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { text } from 'node:stream/consumers';
-import { after, it } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { connectEngine } from '../../chaos/backends/containers/engine.ts';
-import { FAULTS_IMAGE, localBaseImage } from '../../chaos/backends/containers/image.ts';
+import { it } from 'node:test';
+import { FAULTS_IMAGE } from '../../chaos/backends/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
+import { lab, scratch } from './lab.ts';
 
-const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const ETCD = 'targets/etcd/target.yml';
-const scratch = mkdtempSync(path.join(tmpdir(), 'aethel-targets-'));
-const base = await localBaseImage(await connectEngine());
-after(() => rmSync(scratch, { recursive: true, force: true }));
 
 for (const [name, compose] of [
   ['a web shop and its database', 'test/targets/shop/compose.yml'],
@@ -101,21 +92,4 @@ function written(step: string): string {
   const file = path.join(scratch, 'experiment.yml');
   writeFileSync(file, `name: one\nhypothesis: It recovers.\nsteps: [${step}]\n`);
   return file;
-}
-
-/** @returns what it printed */
-async function lab(exitCode: number, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
-  const options = args[0] === 'new' ? [] : ['--seed', '1', '--results', path.join(scratch, 'results')];
-  const child = spawn(process.execPath, ['chaos/main.ts', ...args, ...options], {
-    cwd: ROOT,
-    env: { ...process.env, ...(base !== null && { AETHEL_BASE_IMAGE: base }), ...env },
-    timeout: 600_000,
-  });
-  const [stdout, stderr, [status]] = await Promise.all([
-    text(child.stdout),
-    text(child.stderr),
-    once(child, 'close'),
-  ]);
-  assert.equal(status, exitCode, stdout + stderr);
-  return stdout;
 }

@@ -1,0 +1,7 @@
+services:
+  web:
+    image: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
+    init: true
+    entrypoint: [node, /app.mts]
+    volumes: ['./app.ts:/app.mts:ro']
+    environment: { DEFECT: '${DEFECT:-none}' }
