@@ -48,9 +48,10 @@ export function breakable<S extends AnySite>(site: S): S & Breakable {
 
 function faultOn(spec: FaultSpec, site: AnySite): Fault {
   const { containers, processes, simulated } = kindOf(spec).backends;
-  if (site.backend === 'containers' && !('code' in containers)) return containers.make(spec, site);
-  if (site.backend === 'processes' && !('code' in processes)) return processes.make(spec, site);
-  if (site.backend === 'simulated' && simulated !== null) return simulated.make(spec, site);
+  const base = (other: FaultSpec): Fault => faultOn(other, site);
+  if (site.backend === 'containers' && !('code' in containers)) return containers.make(spec, site, base);
+  if (site.backend === 'processes' && !('code' in processes)) return processes.make(spec, site, base);
+  if (site.backend === 'simulated' && simulated !== null) return simulated.make(spec, site, base);
   throw new FaultUnsupportedError(spec.kind);
 }
 

@@ -23,6 +23,8 @@ export interface Breaking<Spec> {
   readonly effect: Effect;
   /** special equipment that the fault needs; absent: none */
   readonly needs?: Need;
+  /** the nodes that it names may lose data that they had flushed */
+  readonly destroysState?: true;
   /** it adds a guest to the cluster */
   readonly hasGuest?: true;
   /** The image that the cluster must start with. Default: the image under test. */
@@ -65,8 +67,14 @@ export interface Way<Spec, S extends Site> {
   /** @returns why this backend supports the kind but not this spec; null: it supports the spec */
   whyNot?(spec: Spec, equipment: Equipment): Message | null;
   /** Changes nothing yet. */
-  make(spec: Spec, site: S): Fault;
+  make(spec: Spec, site: S, makeBase: MakeBase): Fault;
 }
+
+/** Makes a fault of the same cluster, for a kind that builds on it. */
+export type MakeBase = (spec: {
+  readonly kind: 'kill' | 'freeze';
+  readonly nodes: readonly string[];
+}) => Fault;
 
 export interface ContainerWay<Spec> extends Way<Spec, ContainerSite> {
   /** also possible on containers that compose manages */

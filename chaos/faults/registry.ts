@@ -16,12 +16,13 @@ import { kill, stop } from './kinds/kill.ts';
 import { latency } from './kinds/latency.ts';
 import { liar } from './kinds/liar.ts';
 import { loss } from './kinds/loss.ts';
-import { lostWrites } from './kinds/lost-writes.ts';
 import { newKey } from './kinds/new-key.ts';
 import { partition } from './kinds/partition.ts';
+import { powerLoss } from './kinds/power-loss.ts';
 import { restartElsewhere } from './kinds/restart-elsewhere.ts';
 import { restart } from './kinds/restart.ts';
 import { scale } from './kinds/scale.ts';
+import { backup, restore, wipe } from './kinds/state.ts';
 import { upgrade } from './kinds/upgrade.ts';
 
 const REGISTRY = [
@@ -37,7 +38,10 @@ const REGISTRY = [
   clock,
   diskFull,
   corrupt,
-  lostWrites,
+  powerLoss,
+  backup,
+  restore,
+  wipe,
   dns,
   cpuHog,
   scale,

@@ -78,7 +78,7 @@ export function powerCut(struck: Struck, cluster: TargetCluster): Fault {
     let isLost = false;
     const killing = kill(users);
     return {
-      name: 'lost-writes',
+      name: 'power-loss',
       means: `SIGKILL to ${node}, and the file system shuts down without a flush`,
       strike: async () => {
         const others = (await cluster.usersOf(disk)) - users.length;

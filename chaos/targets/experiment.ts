@@ -52,7 +52,7 @@ const VERBS = {
   stop: { kind: 'restart', takes: [], says: 'as docker stop; they start again when the fault ends' },
   crash: { kind: 'crash', takes: [], says: 'SIGKILL; only their restart policy starts them again' },
   freeze: { kind: 'freeze', takes: [], says: 'the freezer of the control group' },
-  'power-cut': { kind: 'lost-writes', takes: [], says: 'SIGKILL, and their disks lose what was not flushed' },
+  'power-cut': { kind: 'power-loss', takes: [], says: 'SIGKILL, and their disks lose what was not flushed' },
   'fill-disk': { kind: 'disk-full', takes: [], says: 'a file fills their disks' },
   isolate: { kind: 'partition', takes: ['ports', 'how'], says: 'no packets between these and the others' },
   lose: { kind: 'loss', takes: ['ports', 'percent'], says: 'some packets from other nodes are lost' },

@@ -25,6 +25,7 @@ type Corrupt = z.infer<typeof schema>;
 export const corrupt: FaultKind<typeof schema> = {
   schema,
   effect: 'restarted',
+  destroysState: true,
   proof: 'The file has changed, and the node repairs it or refuses to start.',
   trials: ([first = '']) => [
     { name: 'corrupt: torn', spec: { kind: 'corrupt', nodes: [first], how: 'torn', seed: 1 } },

@@ -50,7 +50,7 @@ class Together implements Fault {
 }
 
 /** Waits for all promises before it throws the first error, so that no change to a node is still in progress. */
-async function all<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
+export async function all<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
   await Promise.allSettled(promises);
   return Promise.all(promises);
 }

@@ -1,0 +1,38 @@
+/** A fault that kills or freezes nodes, and changes their disks meanwhile. It adds its evidence to that of the base. */
+import type { Check, Evidence, Fault, Injected } from '../../kernel/fault.ts';
+
+export interface Addition {
+  readonly name: string;
+  /** what happens to the disks, in words */
+  readonly means: string;
+  /** runs before the base fault is injected */
+  readonly before?: () => Promise<unknown>;
+  /** runs once the base fault is in force. @returns the checks that show its effect */
+  readonly change: () => Promise<readonly Check[]>;
+}
+
+export function onTopOf(base: Fault, { name, means, before, change }: Addition): Fault {
+  let checks: readonly Check[] = [];
+  return {
+    name,
+    means: `${base.means}; ${means}`,
+    plan: () => base.plan().toSpliced(1, 0, `inject: ${means}`),
+    inject: async (options): Promise<Injected> => {
+      await before?.();
+      const injected = await base.inject(options);
+      checks = await change();
+      return injected;
+    },
+    evidence: async (options) => withChecks(await base.evidence(options), checks),
+    lift: () => base.lift(),
+    heal: (options) => base.heal(options),
+  };
+}
+
+export function withChecks(evidence: Evidence, more: readonly Check[]): Evidence {
+  return {
+    ...evidence,
+    ok: evidence.ok && more.every(({ holds }) => holds),
+    checks: [...evidence.checks, ...more],
+  };
+}
