@@ -104,7 +104,7 @@ export async function playRound(
         await inTime('every write is seen', () => facts.allSeen, CARRY_LIMIT_MS);
         times = stage.timesOf(bite);
       },
-      proven: (evidence) => proofs.push(evidence),
+      proven: (evidence) => void proofs.push(evidence),
       lifted: async (at) => {
         facts.rotate([], stage.names);
         const fresh = await stage.writeFresh();

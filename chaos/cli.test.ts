@@ -127,6 +127,7 @@ describe('the command line', () => {
         ];
         expect(parse('run', scenario, ...args, ...(plan ? ['--plan'] : []))).toEqual({
           command: 'run',
+          isSeedGiven: true,
           scenario,
           backend,
           nodes,

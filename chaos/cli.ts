@@ -95,6 +95,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
         rounds: given.rounds,
         durationMs: given.duration ?? null,
         from: given.from,
+        ...(given.seed !== undefined && { isSeedGiven: true }),
       },
   },
   list: { says: 'list all scenarios', read: () => ({ command: 'list' }) },

@@ -34,6 +34,8 @@ export interface RunCommand {
   /** the image that `rolling-upgrade` starts with */
   readonly from: string | undefined;
   readonly seed: number;
+  /** absent: the seed is random, and a scenario's own seed replaces it */
+  readonly isSeedGiven?: boolean;
   readonly results: string;
   /** print what would be done, and do nothing */
   readonly plan: boolean;

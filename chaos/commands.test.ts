@@ -16,9 +16,8 @@ let verdict: Verdict = 'pass';
 const run = jest.fn(async () => ({ directory: 'run', proofs: [], results: { ...sampleResults(), verdict } }));
 const writePeers = jest.fn();
 
-replace('./runner/run.ts', () => ({ run }));
+replace('./runner/run.ts', () => ({ run, scheduleOf: () => ({ steps: [{ holdMs: 2_000 }] }) }));
 replace('./runner/environment.ts', () => ({ describeEnvironment: async () => sampleResults().environment }));
-replace('./runner/its-scenario.ts', () => ({ scenarioOfRun: () => ({}) }));
 replace('./runner/run-directory.ts', () => ({
   ...directories,
   findRun: (name: string) => name,

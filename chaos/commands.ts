@@ -24,18 +24,20 @@ import type { Results } from './reports/results.ts';
 import { renderSummary } from './reports/summary.ts';
 import { oneLine, renderGate, told, toldShrunk } from './reports/text.ts';
 import { runGate } from './runner/gate.ts';
-import { scenarioOfRun } from './runner/its-scenario.ts';
+import { checkersOf } from './runner/judgement.ts';
 import { findRun, newRunId, readOrder, readResults } from './runner/run-directory.ts';
-import { run } from './runner/run.ts';
+import { run, scheduleOf } from './runner/run.ts';
 import type { RunOptions } from './runner/run.ts';
-import { shrinkRun } from './runner/shrink.ts';
+import { failedIn, shrinkRun } from './runner/shrink.ts';
 import { english } from './kernel/messages/message.ts';
 import { IS_PACKAGED } from './kernel/program.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './lattice/scenarios/index.ts';
+import { LATTICE } from './lattice/target.ts';
 import { random } from './lattice/scenarios/random.ts';
 import { rollingUpgrade } from './lattice/scenarios/rolling-upgrade.ts';
 import type { Scenario } from './scenarios/scenario.ts';
+import { seedOf } from './targets/gate.ts';
 import * as targets from './targets/commands.ts';
 
 /** Commands that build or start the lattice's node. */
@@ -114,12 +116,13 @@ async function performGate(command: GateCommand, signal: AbortSignal): Promise<n
   const scenarios = GATE.filter(({ quick }) => quick || !command.quick).map(({ scenario }) => scenario);
   if (command.plan) {
     for (const scenario of scenarios)
-      print(renderPlan({ ...command, scenario, rounds: 1, durationMs: null, schedule: null }));
+      printPlan({ ...command, target: LATTICE, scenario, rounds: 1, durationMs: null });
     return 0;
   }
   const progress = new Progress(process.stdout, process.env);
   const gate = await runGate({
     ...command,
+    target: LATTICE,
     scenarios,
     resultsIn: path.resolve(command.results),
     signal,
@@ -137,11 +140,20 @@ async function performRun(command: RunCommand, signal: AbortSignal): Promise<num
   const scenario = scenarioOf(command);
   if (command.durationMs !== null && scenario !== random)
     throw new UsageError(`only random takes --duration; use --rounds to make ${scenario.name} longer`);
-  if (command.plan) {
-    print(renderPlan({ ...command, scenario, schedule: null }));
-    return 0;
-  }
-  return told(await run({ ...optionsOf(command.results, signal), ...command, scenario }));
+  const options = {
+    ...optionsOf(command.results, signal),
+    ...command,
+    target: LATTICE,
+    scenario,
+    seed: seedOf(scenario, command),
+  };
+  return command.plan ? printPlan(options) : told(await run(options));
+}
+
+function printPlan(options: Omit<RunOptions, 'resultsIn' | 'signal' | 'progress'>): number {
+  const checkers = checkersOf(options.target, options.scenario);
+  print(renderPlan({ ...options, schedule: scheduleOf(options), checkers }));
+  return 0;
 }
 
 function scenarioOf({ scenario, from, rounds }: RunCommand): Scenario {
@@ -164,19 +176,15 @@ async function performReplay(command: ReplayCommand, signal: AbortSignal): Promi
     throw new UsageError(`the plan of an experiment is in ${directory}/schedule.json`);
   const target = targetFileOf(command, results);
   if (target !== null) return targets.replayExperiment(target, directory, optionsOf(command.results, signal));
-  const order = orderOf(directory);
-  if (command.plan) {
-    print(renderPlan(order));
-    return 0;
-  }
-  return told(await run({ ...optionsOf(command.results, signal), ...order }));
+  const options = { ...optionsOf(command.results, signal), ...orderOf(directory), target: LATTICE };
+  return command.plan ? printPlan(options) : told(await run(options));
 }
 
 async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promise<number> {
   const directory = findRun(command.run, command.results);
   const results = readResults(directory);
-  const { checks, verdict } = results;
-  const failed = checks.filter((check) => check.verdict === 'fail').map(({ checker }) => checker);
+  const { verdict } = results;
+  const failed = failedIn(results);
   if (verdict !== 'fail' || failed.length === 0)
     throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
   const target = targetFileOf(command, results);
@@ -185,15 +193,17 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
       ...optionsOf(command.results, signal),
       runsMax: command.runs,
     });
-  const { schedule, ...order } = orderOf(directory);
-  if (schedule === null)
-    throw new UsageError(
-      `${order.scenario.name} has no schedule that could be shrunk: try fewer --rounds or --nodes`,
-    );
   const resultsIn = path.join(path.resolve(command.results), `shrink-${newRunId()}`);
-  const options = { ...optionsOf(command.results, signal), ...order, resultsIn, schedule };
+  const options = {
+    ...optionsOf(command.results, signal),
+    ...orderOf(directory),
+    target: LATTICE,
+    resultsIn,
+  };
   const shrunk = await shrinkRun({ ...options, failed, runsMax: command.runs });
-  print(`reduced ${schedule.steps.length} steps to ${shrunk.schedule.steps.length}, in ${shrunk.runs} runs`);
+  print(
+    `reduced ${scheduleOf(options).steps.length} steps to ${shrunk.schedule.steps.length}, in ${shrunk.runs} runs`,
+  );
   const exitCode = toldShrunk(shrunk.smallest !== null, shrunk.errors, 'schedule');
   if (shrunk.smallest === null) return exitCode;
   for (const step of shrunk.schedule.steps) print(`  ${oneLine(JSON.stringify(step))}`);
@@ -250,8 +260,9 @@ function targetFileOf({ command, target }: ReplayCommand | ShrinkCommand, result
 
 /** The options of an earlier run. */
 function orderOf(directory: string) {
-  const { scenario, backend, ...rest } = readOrder(directory);
-  return { ...rest, backend, scenario: scenarioOfRun(directory, scenario) };
+  const { scenario: name, says, schedule, ...options } = readOrder(directory);
+  const { claims, exceptions } = schedule;
+  return { ...options, scenario: { name, says, claims, exceptions, schedule: () => schedule } };
 }
 
 function optionsOf(

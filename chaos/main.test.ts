@@ -5,6 +5,7 @@ import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
+import { scheduleOf } from '../test/support/lab/small-schedule.ts';
 import { sampleResults } from '../test/support/lab/sample-results.ts';
 import { hasOpenssl } from '../test/support/throw-away-ca.ts';
 import { startTimeStampAuthority } from '../test/support/time-stamp-authority.ts';
@@ -217,10 +218,15 @@ describe("the text in a stranger's run", () => {
       const sample = sampleResults();
       const images = [{ name: FOREIGN, id: 'sha256:00', source: 'pulled' }];
       const results = { ...sample, scenario: 'mine', environment: { ...sample.environment, images } };
-      const steps = [{ id: 0, at: 0, holdMs: 100, do: 'force', mode: 'HTTP', node: FOREIGN }];
-      const ran = { version: 1, seed: 1, nodes: ['node1', 'node2', 'node3'], steps, recoveryBudgetMs: null };
-      const workloads = { facts: { writeEveryMs: 500, readEveryMs: 500 } };
-      const schedule = { ...ran, workloads, statusEveryMs: 500 };
+      const step = {
+        id: 0,
+        at: 0,
+        holdMs: 100,
+        do: 'action',
+        action: 'force',
+        fields: { mode: 'HTTP' },
+      } as const;
+      const schedule = scheduleOf([{ ...step, nodes: [FOREIGN] }]);
       const order = {
         version: 1,
         backend: 'simulated',
@@ -232,8 +238,7 @@ describe("the text in a stranger's run", () => {
       };
       const files = {
         'results.json': results,
-        'schedule.json': { ...order, scenario: 'mine', ...more },
-        'scenario.yml': { name: 'mine', steps: [{ kill: 'second', for: '1s' }], claims: { budgets: true } },
+        'schedule.json': { ...order, scenario: 'mine', says: '', ...more },
       };
       for (const [name, value] of Object.entries(files))
         writeFileSync(path.join(run, name), JSON.stringify(value));

@@ -14,6 +14,8 @@ export interface Checker {
   readonly claim: Localized;
   /** the promises that a pass supports, and a failure breaks */
   readonly promises?: readonly PromiseId[];
+  /** its failure counts even if the run ended early; other checkers need a complete history */
+  readonly failsEarly?: true;
   begin(nodes: readonly string[]): Judge;
 }
 

@@ -7,6 +7,7 @@ import type { Checker, Finding, Judge, Violation } from './checker.ts';
 export const staysUp: Checker = {
   name: 'stays-up',
   claim: say('claim.stays-up'),
+  failsEarly: true,
   begin: () => new StaysUp(),
 };
 

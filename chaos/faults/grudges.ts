@@ -10,10 +10,10 @@ export function isolate(nodes: readonly string[], victim: string): Grudges {
   return grudgesOf(nodes, (node, other) => node === victim || other === victim);
 }
 
-/** One node receives nothing; its own packets still arrive. */
-export function oneWay(nodes: readonly string[], victim: string): Grudges {
-  known(nodes, victim);
-  return grudgesOf(nodes, (node) => node === victim);
+/** These nodes receive nothing from the others; their own packets still arrive. */
+export function oneWay(nodes: readonly string[], ...victims: readonly string[]): Grudges {
+  for (const victim of victims) known(nodes, victim);
+  return grudgesOf(nodes, (node, other) => victims.includes(node) && !victims.includes(other));
 }
 
 /** Cuts the cluster into groups. A node in no group is isolated. */

@@ -8,6 +8,7 @@
 import { z } from 'zod';
 import { FaultSpec } from '../faults/registry.ts';
 import { Localized } from '../kernel/messages/message.ts';
+import { Claims, Exceptions } from './properties.ts';
 
 /** Entries of one batch, or of one page of a final read. */
 const ENTRIES_MAX = 1_000;
@@ -97,6 +98,8 @@ export const HistoryLine = z.discriminatedUnion('type', [
       backend: z.string().max(100),
       seed: z.int().min(0),
       nodes: z.array(node).max(NODES_MAX).readonly(),
+      claims: Claims.optional(),
+      exceptions: Exceptions.optional(),
     })
     .readonly(),
   Invoke,

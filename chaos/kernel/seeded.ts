@@ -16,3 +16,10 @@ export function shuffled<T>(items: readonly T[], random: () => number): readonly
   while (left.length > 0) order.push(...left.splice(Math.floor(random() * left.length), 1));
   return order;
 }
+
+/** @returns one of them */
+export function oneOf<T>(choices: readonly T[], random: () => number): T {
+  const choice = choices[Math.floor(random() * choices.length)];
+  if (choice === undefined) throw new RangeError('nothing to choose from');
+  return choice;
+}

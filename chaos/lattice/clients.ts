@@ -4,7 +4,7 @@ import { bulk } from './workloads/bulk.ts';
 import { Registers } from './workloads/registers.ts';
 import { sharedKeys } from './workloads/shared-keys.ts';
 import type { Workload, WorkloadModules } from './workloads/workload.ts';
-import type { Workloads } from '../nemesis/schedule.ts';
+import type { Workloads } from './settings.ts';
 
 export class Clients implements Workload {
   readonly #facts: Workload;
@@ -13,7 +13,7 @@ export class Clients implements Workload {
   constructor(facts: Workload, modules: WorkloadModules, wanted: Workloads) {
     this.#facts = facts;
     this.#others = [
-      ...(wanted.registers === undefined ? [] : [new Registers(modules, wanted.registers)]),
+      new Registers(modules, wanted.registers),
       ...(wanted.bank === undefined ? [] : [bank(modules, wanted.bank)]),
       ...(wanted.shared === undefined ? [] : [sharedKeys(modules, wanted.shared)]),
       ...(wanted.bulk === undefined ? [] : [bulk(modules, wanted.bulk)]),

@@ -7,7 +7,7 @@ import type { Message } from '../kernel/messages/message.ts';
 import { randomBytes } from 'node:crypto';
 import axios from 'axios';
 import type { Member } from './workloads/member.ts';
-import type { Stage } from '../nemesis/stage.ts';
+import type { Stage } from './stage.ts';
 
 const SYNC = '/api/lattice/sync';
 const ANSWER_LIMIT_MS = 5_000;

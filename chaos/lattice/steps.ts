@@ -9,11 +9,10 @@ import { poll } from '../kernel/poll.ts';
 import type { LineOf } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
 import type { Message, Localized } from '../kernel/messages/message.ts';
-import { UniqueFacts } from './workloads/unique-facts.ts';
-import type { Fact, UniqueFactsOptions } from './workloads/unique-facts.ts';
+import type { Fact, UniqueFacts } from './workloads/unique-facts.ts';
 import type { Member } from './workloads/member.ts';
 import { LimitExceededError } from '../nemesis/stage.ts';
-import type { Stage } from '../nemesis/stage.ts';
+import type { Stage } from './stage.ts';
 
 const STEADY_LIMIT_MS = 60_000;
 const CARRY_LIMIT_MS = 30_000;
@@ -31,28 +30,11 @@ export interface Play extends Stage {
   readonly facts: UniqueFacts;
 }
 
-export async function withFacts(
-  stage: Stage,
-  pace: UniqueFactsOptions,
-  playIt: (play: Play) => Promise<void>,
-): Promise<void> {
-  const facts = new UniqueFacts(stage, stage.history, pace);
-  const play = { ...stage, facts };
-  try {
-    await playIt(play);
-  } catch (error) {
-    if (error instanceof LimitExceededError) await readLast(play);
-    throw error;
-  } finally {
-    await facts.stop();
-  }
-}
-
 /**
  * After a timeout, every node is read all the same: with all faults lifted, a write that is missing now is lost. Nodes
  * that do not answer are skipped.
  */
-async function readLast(play: Play): Promise<void> {
+export async function readLast(play: Play): Promise<void> {
   const { facts, members, time, signal } = play;
   play.progress('last reads');
   await facts.pause();

@@ -7,6 +7,7 @@ import type { Verdict } from '../kernel/verdict.ts';
 import { makeRunDirectory, newRunId, writeJson, FILES } from '../runner/run-directory.ts';
 import { run } from '../runner/run.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
+import { lattice } from '../lattice/target.ts';
 import { MUTANT_VARIABLE } from './mutants.ts';
 import type { Mutant } from './mutants.ts';
 import type { Run } from '../reports/results.ts';
@@ -88,6 +89,7 @@ async function play(
   if (scenario === undefined) throw new RangeError(`there is no scenario ${name}`);
   const what = mutant === null ? name : mutant.name;
   return run({
+    target: lattice(mutant === null ? {} : { main: MAIN, env: { [MUTANT_VARIABLE]: mutant.name } }),
     scenario,
     backend: 'processes',
     nodes,
@@ -97,7 +99,6 @@ async function play(
     resultsIn,
     signal,
     progress: (line) => progress(`${what}: ${line}`),
-    ...(mutant === null ? {} : { program: { main: MAIN, env: { [MUTANT_VARIABLE]: mutant.name } } }),
   });
 }
 

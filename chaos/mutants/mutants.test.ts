@@ -1,4 +1,5 @@
 import { newDirectory } from '../../test/support/directory.ts';
+import { DIALECT } from '../lattice/dialect.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { MUTANTS } from './mutants.ts';
 import { hunt } from './hunt.ts';
@@ -11,7 +12,7 @@ describe('a mutant', () => {
   it.each(BY_NAME)(
     'names a scenario, and checkers of it that can catch it: %s',
     (_name, { scenario, caughtBy }) => {
-      const names = SCENARIOS.get(scenario)?.checkers.map((checker) => checker.name) ?? [];
+      const names = DIALECT.checkersOf(SCENARIOS.get(scenario)?.claims ?? {}).map((checker) => checker.name);
       expect([...names, 'limits']).toEqual(expect.arrayContaining([...caughtBy]));
     },
   );

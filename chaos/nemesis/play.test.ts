@@ -9,10 +9,13 @@ import { breakable } from '../faults/cluster.ts';
 import type { LabCluster } from '../faults/cluster.ts';
 import type { Evidence, Fault } from '../kernel/fault.ts';
 import type { FaultSpec } from '../faults/registry.ts';
+import { isolate } from '../faults/grudges.ts';
 import { History } from '../history/history.ts';
 import type { HistoryLine } from '../history/line.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from './stage.ts';
-import { onStage } from '../lattice/on-stage.ts';
+import { seeded } from '../kernel/seeded.ts';
+import { LatticeDriver } from '../lattice/driver.ts';
+import type { Driver } from './driver.ts';
 import { playSchedule } from './play.ts';
 import type { Step } from './schedule.ts';
 import { NODES, scheduleOf } from '../../test/support/lab/small-schedule.ts';
@@ -29,6 +32,7 @@ interface Played {
 async function played(
   steps: readonly Step[],
   faultOf: (real: LabCluster, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
+  changes: Partial<Driver> = {},
 ): Promise<Played> {
   const real = breakable(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
   const cluster: LabCluster = {
@@ -49,15 +53,19 @@ async function played(
   const lines: HistoryLine[] = [];
   const proofs: Played['proofs'][number][] = [];
   history.listen((line) => lines.push(line));
-  const options = {
-    seed: 7,
+  const lab = {
+    cluster,
+    history,
+    time,
+    random: seeded(7),
     signal: new AbortController().signal,
     progress: () => {},
     measured: () => {},
     proof: (what: Localized, evidence: Evidence) => proofs.push({ what, evidence }),
   };
   try {
-    await onStage(cluster, history, options, (stage) => playSchedule(stage, scheduleOf(steps)));
+    const schedule = scheduleOf(steps);
+    await playSchedule(lab, Object.assign(new LatticeDriver(lab, cluster, schedule), changes), schedule);
   } finally {
     await real.close();
   }
@@ -112,12 +120,41 @@ describe('a schedule is played', () => {
   });
 
   it('with steps that take no time, also two at once', async () => {
-    const forced = { at: 500, holdMs: 0, do: 'force', mode: 'HTTP' } as const;
+    const forced = { at: 500, holdMs: 0, do: 'action', action: 'force', fields: { mode: 'HTTP' } } as const;
     const { lines } = await played([
-      { ...forced, id: 0, node: 'node1' },
-      { ...forced, id: 1, node: 'node2' },
+      { ...forced, id: 0, nodes: ['node1'] },
+      { ...forced, id: 1, nodes: ['node2'] },
     ]);
     expect(lines.filter(({ type }) => type === 'force')).toHaveLength(4);
+  });
+
+  it('round by round, each after the recovery from the one before', async () => {
+    const { lines } = await played([kill(0, 500, 1_000), { ...kill(1, 500, 1_000), round: 2 }]);
+    const recoveredAt = lines.find((line) => line.type === 'mark' && line.mark === 'recovered')?.at ?? NaN;
+    const begunAt = lines.find((line) => line.type === 'fault' && line.id === 1)?.at;
+    expect(begunAt).toBeGreaterThanOrEqual(recoveredAt + 500);
+  });
+
+  it('on whoever leads at the moment of a step', async () => {
+    const follower: Step = { ...kill(1, 500, 1_000), round: 2, leader: 'node2' };
+    const leaders = ['node3', 'node1'];
+    const leader = async (): Promise<string> => leaders.shift() ?? '';
+    const { lines } = await played([{ ...kill(0, 500, 1_000), leader: 'node1' }, follower], undefined, {
+      leader,
+    });
+    const killed = lines.flatMap((line) =>
+      line.type === 'fault' && line.phase === 'begun' ? line.nodes : [],
+    );
+    expect(killed).toEqual(['node3', 'node2']);
+  });
+
+  it('with a fault in force until the driver and the steps within it are done', async () => {
+    const spec = { kind: 'partition', grudges: isolate(NODES, 'node1'), how: 'drop' } as const;
+    const cut: Step = { id: 0, at: 0, holdMs: 2_000, do: 'fault', spec };
+    const watch: Driver['watch'] = ({ id }) => ({ inForce: ({ hold }) => hold(id === 1 ? 10 : 1) });
+    const { lines } = await played([cut, kill(1, 500, 1_000)], undefined, { watch });
+    const order = phases(lines);
+    expect(order.indexOf('#0 lifting')).toBeGreaterThan(order.indexOf('#1 gone'));
   });
 
   it('until a node does not start again, which is its failure', async () => {

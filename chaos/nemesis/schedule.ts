@@ -1,80 +1,80 @@
 /**
- * What happens in a run, as plain data: which clients run at what pace, and which fault strikes when and for how long.
- * A scenario makes one from a seed. It is stored beside the history and can be replayed and shrunk. Times are ms since
- * the steady state.
+ * What happens in a run, as plain data: which fault is injected when and for how long, and what must hold. A scenario
+ * makes one from a seed. It is stored beside the history and can be replayed and shrunk.
  */
 import { z } from 'zod';
 import { FaultSpec } from '../faults/registry.ts';
+import { NODES_MAX } from '../faults/schema.ts';
+import { Claims, Exceptions } from '../history/properties.ts';
+import { Name } from '../kernel/files.ts';
 
 /** A day. */
 const MS_MAX = 86_400_000;
 export const STEPS_MAX = 10_000;
-const ROUNDS_MAX = 100;
-const NODES_MAX = 20;
 
 const ms = z.number().min(0).max(MS_MAX);
-const everyMs = z.number().min(10).max(MS_MAX);
-const node = z.string().min(1).max(63);
+const nodes = z.array(z.string().min(1).max(100)).min(1).max(NODES_MAX).readonly();
+const fields = z.record(z.string().max(100), z.unknown()).readonly();
 
 const when = {
-  id: z.int().min(0).max(STEPS_MAX),
-  /** Each round ends with a recovery, and times count from the steady state before it. Absent: the first. */
-  round: z.int().min(1).max(ROUNDS_MAX).optional(),
+  id: z.int().min(0),
+  /** Each round ends with a recovery, and `at` counts from the steady state before it. Absent: the first. */
+  round: z.int().min(1).optional(),
   at: ms,
   holdMs: ms,
+  /** The step is planned as if this node were the leader. At run time, it changes places with the real one. */
+  leader: z.string().max(100).optional(),
 };
 export const Step = z.discriminatedUnion('do', [
   z.strictObject({ ...when, do: z.literal('fault'), spec: FaultSpec }).readonly(),
-  /** the operator forces this lung on a node, then returns to automatic */
-  z.strictObject({ ...when, do: z.literal('force'), node, mode: z.enum(['P2P', 'HTTP']) }).readonly(),
-  /** an intruder without the cluster's key sends forged requests to this node */
-  z.strictObject({ ...when, do: z.literal('intrude'), node }).readonly(),
+  /** a step that the target's driver performs, such as a command of an operator */
+  z.strictObject({ ...when, do: z.literal('action'), action: Name, nodes, fields }).readonly(),
 ]);
 export type Step = z.infer<typeof Step>;
-
-/** Which workloads run on every node, and how often. An absent one does not run. */
-export const Workloads = z
-  .strictObject({
-    /** always runs, because it shows when the cluster has recovered */
-    facts: z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly(),
-    registers: z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly().optional(),
-    bank: z.strictObject({ everyMs }).readonly().optional(),
-    shared: z.strictObject({ everyMs }).readonly().optional(),
-    bulk: z
-      .strictObject({ everyMs, size: z.int().min(1).max(1_000) })
-      .readonly()
-      .optional(),
-  })
-  .readonly();
-export type Workloads = z.infer<typeof Workloads>;
+export type FaultStep = Extract<Step, { readonly do: 'fault' }>;
+export type ActionStep = Extract<Step, { readonly do: 'action' }>;
 
 export const Schedule = z
   .strictObject({
     version: z.literal(1),
     seed: z.int().min(0).max(0xffff_ffff),
-    nodes: z.array(node).min(2).max(NODES_MAX).readonly(),
-    workloads: Workloads,
-    /** how often every node is asked for its status */
-    statusEveryMs: everyMs,
-    /** from the last heal to P2P everywhere and equal roots; null: no budget */
-    recoveryBudgetMs: ms.nullable(),
-    /** by time */
+    nodes,
+    /** the target's own fields of the scenario, such as the pace of its clients */
+    settings: fields,
+    claims: Claims,
+    exceptions: Exceptions,
+    /** by round and time */
     steps: z.array(Step).max(STEPS_MAX).readonly(),
   })
   .readonly();
 export type Schedule = z.infer<typeof Schedule>;
 
-/** When the last step ends. */
-export function endOf({ steps }: Pick<Schedule, 'steps'>): number {
-  return Math.max(0, ...steps.map(({ at, holdMs }) => at + holdMs));
+/** The steps of each round, in their order. A schedule without steps has one empty round. */
+export function roundsOf({ steps }: Pick<Schedule, 'steps'>): readonly (readonly Step[])[] {
+  const rounds = [...Map.groupBy(steps, ({ round = 1 }) => round)].toSorted(([a], [b]) => a - b);
+  return rounds.length === 0 ? [[]] : rounds.map(([, own]) => own);
 }
 
-/** The schedule of each round, in their order. */
-export function roundsOf(schedule: Schedule): readonly Schedule[] {
-  const rounds = [...new Set(schedule.steps.map(({ round = 1 }) => round))].toSorted((a, b) => a - b);
-  if (rounds.length < 2) return [schedule];
-  return rounds.map((wanted) => ({
-    ...schedule,
-    steps: schedule.steps.filter(({ round = 1 }) => round === wanted),
-  }));
+export function endOf({ at, holdMs }: Pick<Step, 'at' | 'holdMs'>): number {
+  return at + holdMs;
+}
+
+export function specsOf({ steps }: Pick<Schedule, 'steps'>): readonly FaultSpec[] {
+  return steps.flatMap((step) => (step.do === 'fault' ? [step.spec] : []));
+}
+
+/** The step after its planned leader and the real one have changed places. */
+export function withLeader(step: Step, leader: string): Step {
+  const planned = step.leader ?? leader;
+  const swap = (node: string): string => (node === planned ? leader : node === leader ? planned : node);
+  if (step.do === 'action') return { ...step, nodes: step.nodes.map(swap) };
+  const { spec } = step;
+  const grudges = Object.entries('grudges' in spec ? spec.grudges : {}).map(
+    ([node, others]) => [swap(node), others.map(swap)] as const,
+  );
+  const swapped = {
+    ...('nodes' in spec && { nodes: spec.nodes?.map(swap) }),
+    ...('grudges' in spec && { grudges: Object.fromEntries(grudges) }),
+  };
+  return { ...step, spec: FaultSpec.parse({ ...spec, ...swapped }) };
 }

@@ -52,7 +52,7 @@ describe('a schedule in a file', () => {
   it('is read as it was written, or refused', () => {
     const schedule = scheduleOf([
       kill(0, 100),
-      { id: 1, at: 5, holdMs: 1, do: 'force', node: 'node2', mode: 'HTTP' },
+      { id: 1, at: 5, holdMs: 1, do: 'action', action: 'force', nodes: ['node2'], fields: { mode: 'HTTP' } },
     ]);
     expect(Schedule.parse(JSON.parse(JSON.stringify(schedule)))).toEqual(schedule);
     for (const spoiled of [

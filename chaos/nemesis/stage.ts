@@ -1,20 +1,15 @@
-/** What the nemesis works with, and what it reports. It acts and measures; checkers judge the history afterwards. */
-import type { LabCluster } from '../faults/cluster.ts';
+/** What the nemesis and a driver work with, and what they report. */
+import type { Breakable } from '../faults/cluster.ts';
+import type { Machines } from '../kernel/cluster.ts';
 import type { Time } from '../kernel/time.ts';
 import type { Evidence } from '../kernel/fault.ts';
 import type { History } from '../history/history.ts';
 import { english, say } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
-import type { Observer } from '../lattice/workloads/observer.ts';
-import type { Recorder } from '../lattice/workloads/recorder.ts';
-import type { Member } from '../lattice/workloads/member.ts';
 
-export interface Stage {
-  readonly cluster: LabCluster;
-  readonly members: readonly Member[];
+export interface Lab {
+  readonly cluster: Machines & Breakable;
   readonly history: History;
-  readonly recorder: Recorder;
-  readonly observer: Observer;
   readonly time: Time;
   /** 0 ≤ x < 1, from the run's seed; decides what clients do */
   readonly random: () => number;

@@ -8,8 +8,8 @@ import type { Evidence, EvidenceOptions, Fault, Injected } from '../kernel/fault
 export interface StrikeHooks {
   /** The fault is in force, and stays so until this resolves. */
   readonly inForce: (injected: Injected) => Promise<void>;
-  /** Evidence that the fault is in force; it is lifted next. */
-  readonly proven: (evidence: Evidence) => void;
+  /** Evidence that the fault is in force; it is lifted when this resolves. */
+  readonly proven: (evidence: Evidence) => Promise<void> | void;
   /** @param at ms since the epoch. The check that the fault is gone waits until this resolves */
   readonly lifted: (at: number) => Promise<void> | void;
   /** Wraps each collection of evidence, before and after the lift. Default: collects once. */
@@ -32,7 +32,7 @@ export async function strike(
   const look = hooks.look ?? ((evidence) => evidence());
   try {
     await hooks.inForce(await fault.inject({ probes }));
-    hooks.proven(await look(() => fault.evidence({ probes })));
+    await hooks.proven(await look(() => fault.evidence({ probes })));
     await hooks.lifted(await fault.lift());
   } catch (error) {
     if (hooks.failed === undefined) {

@@ -6,12 +6,9 @@
  */
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { Jury } from '../checkers/checker.ts';
 import type { CheckResult } from '../checkers/checker.ts';
-import { limits } from '../checkers/limits.ts';
-import { staysUp } from '../checkers/stays-up.ts';
 import { HistoryUnreadableError, readHistory, readLines } from '../history/read.ts';
-import { Tally } from '../history/tally.ts';
+import type { Properties } from '../history/properties.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { Name } from '../kernel/files.ts';
 import { english } from '../kernel/messages/message.ts';
@@ -23,7 +20,9 @@ import { readCheck, readProof } from '../reports/stored.ts';
 import { Line, linesOf } from '../targets/history.ts';
 import { brokenEarly, judgeHistory } from '../targets/judges/jury.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/run-directory.ts';
-import { scenarioOfRun } from '../runner/its-scenario.ts';
+import { checkersOf, Judgement as HistoryJudgement } from '../runner/judgement.ts';
+import { DIALECT } from '../lattice/dialect.ts';
+import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { contradictionsOfBackend } from '../runner/its-backend.ts';
 import { verdictOf } from '../runner/verdict.ts';
 import { readTrouble } from '../reports/trouble.ts';
@@ -55,8 +54,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     },
   );
   const { checks: found, strikes } = again;
-  const early = isOfTarget(results) ? brokenEarly(found) : [];
-  const checks = hasEndedEarly(results) ? early : found;
+  const checks = hasEndedEarly(results) && isOfTarget(results) ? brokenEarly(found) : found;
   const proofs = evidence.proofs.map((proof) => readProof(proof, evidenceBook));
   const troubles = results.troubles.map((text) => readTrouble(text, book));
   const isUnsupported = troubles.some(({ kind }) => kind === 'unsupported');
@@ -75,6 +73,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     differences: [
       ...differencesOfHistory(again, results, book),
       ...differencesOfName(results),
+      ...(isOfTarget(results) ? [] : differencesOfProperties(propertiesOf(again.begun[0]), results, book)),
       ...(isUnsupported && !again.mayBeUnsupported
         ? ['it says unsupported, but its history was played']
         : []),
@@ -110,27 +109,46 @@ interface Again {
 
 /** One pass over the history. */
 async function readAgain(file: string, results: Results): Promise<Again> {
-  const scenario = scenarioOfRun(path.dirname(file), results.scenario);
-  const jury = new Jury([...scenario.checkers, limits, staysUp], results.nodes);
-  const tally = new Tally();
-  const measurements: object[] = [];
   const begun: LineOf<'run'>[] = [];
+  let judgement: HistoryJudgement | null = null;
+  const judgementOf = (): HistoryJudgement =>
+    (judgement ??= new HistoryJudgement(checkersOf(DIALECT, propertiesOf(begun[0])), results.nodes));
   let mayBeUnsupported = true;
   for await (const line of readHistory(file)) {
     mayBeUnsupported &&= WATCHING.has(line.type);
     if (line.type === 'run') begun.push(line);
-    if (line.type === 'measured') measurements.push(measurementOf(line));
-    tally.take(line);
-    jury.take(line);
+    judgementOf().take(line);
   }
-  const { counts: writes, strikes } = tally;
-  return { begun, checks: jury.verdicts(), measurements, writes, strikes, mayBeUnsupported };
+  const { tally, measurements } = judgementOf();
+  const checks = judgementOf().checks(!hasEndedEarly(results));
+  return { begun, checks, measurements, writes: tally.counts, strikes: tally.strikes, mayBeUnsupported };
+}
+
+function propertiesOf(begun: Again['begun'][number] | undefined): Properties {
+  return { claims: begun?.claims ?? {}, exceptions: begun?.exceptions ?? {} };
+}
+
+/** A run is judged by what it recorded. Under the name of a shipped scenario, that must be what the lab ships. */
+function differencesOfProperties(
+  recorded: Properties,
+  results: Results,
+  book: Phrasebook,
+): readonly string[] {
+  const shown = (results.exceptions ?? []).map(({ checker, reason }) => [checker, book.read(reason)]);
+  const { claims, exceptions } =
+    (isOfTarget(results) ? undefined : SCENARIOS.get(results.scenario)) ?? recorded;
+  return [
+    ...(isSame(shown, Object.entries(recorded.exceptions)) ? [] : ['its exceptions differ from the history']),
+    ...(isSame({ claims, exceptions }, recorded)
+      ? []
+      : [`it has other checks than the lab's ${results.scenario}`]),
+  ];
 }
 
 async function readTargetAgain(file: string): Promise<Again> {
   const lines: Line[] = [];
   for await (const line of readLines(file, Line)) lines.push(line);
-  const begun = linesOf(lines, 'experiment').map((line) => ({ ...line, backend: 'containers' }));
+  const begun = linesOf(lines, 'experiment').map((line) => ({ ...line, claims: {}, backend: 'containers' }));
   // An experiment may reach an unsupported fault at any step. Its gate is then inconclusive.
   return { begun, ...judgeHistory(lines), mayBeUnsupported: true };
 }
@@ -144,10 +162,6 @@ function differencesOfHistory(again: Again, results: Results, book: Phrasebook):
       : ['the counts of writes differ from the history']),
     ...(isSame(again.measurements, written) ? [] : ['the measured times differ from the history']),
   ];
-}
-
-function measurementOf({ what, from, ms, budgetMs, round }: LineOf<'measured'>): object {
-  return { what, from, ms, budgetMs, round };
 }
 
 /** A run without checks may have ended before its first line. */

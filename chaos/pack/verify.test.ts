@@ -9,6 +9,7 @@ import { Phrasebook } from '../reports/phrasebook.ts';
 import { readProof, writeCheck } from '../reports/stored.ts';
 import { readTrouble } from '../reports/trouble.ts';
 import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
+import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../runner/verdict.ts';
 import { mapValues } from '../targets/project.ts';
@@ -144,7 +145,7 @@ describe('a pack that is judged again', () => {
       'results.json',
       '"scenario": "node-kill"',
       '"scenario": "nothing"',
-      'has no scenario nothing',
+      'the history belongs to another run',
     ],
   ])('with another %s is refused, though it is signed anew', async (_what, name, from, to, line) => {
     const text = files[name] ?? '';
@@ -231,8 +232,24 @@ describe('a pack that is judged again', () => {
     expect(text).toContain('from VERIFIED [8m !');
     expect(text).not.toMatch(/^VERIFIED/m);
     await expect(verifyPack(await changed({ scenario: fake }), null)).rejects.toThrow(
-      'no scenario VERIFIED [8m !',
+      'again, VERIFIED [8m !',
     );
+  });
+
+  it('cannot pass off weaker checks as those of a shipped scenario, nor hide an exception', async () => {
+    const reason = 'it would fail';
+    const results = JSON.parse(files['results.json'] ?? '') as Results;
+    const weakened = (scenario: string, exceptions: Results['exceptions']) => {
+      const history = (files['history.jsonl'] ?? '').replace(
+        '"node-kill"',
+        `"${scenario}","exceptions":{"lost-writes":"${reason}"}`,
+      );
+      const changed = JSON.stringify({ ...results, scenario, exceptions });
+      return packed({ ...files, 'history.jsonl': history, 'results.json': changed });
+    };
+    const shipped = await weakened('node-kill', [{ checker: 'lost-writes', reason }]);
+    await expect(verifyPack(shipped, null)).rejects.toThrow("other checks than the lab's node-kill");
+    await expect(verifyPack(await weakened('mine', []), null)).rejects.toThrow('its exceptions differ');
   });
 
   it('makes a claim once', async () => {
@@ -312,11 +329,9 @@ describe('the pack of a gate', () => {
   it('has no scenario of a user, although a single run may have one', async () => {
     const renamed = (all: Record<string, string>): Record<string, string> =>
       mapValues(all, (text) => text.replaceAll('"node-kill"', '"node-kil"'));
-    const ours = readFileSync(new URL('../lattice/scenarios/node-kill.yml', import.meta.url), 'utf8');
-    const source = ours.replace('name: node-kill', 'name: node-kil');
-    const { runs } = await verifyPack(await packed({ ...renamed(files), 'scenario.yml': source }), null);
+    const { runs } = await verifyPack(await packed(renamed(files)), null);
     expect(runs.map(({ results }) => results.scenario)).toEqual(['node-kil']);
-    const gate = { ...renamed(gateOf({})), 'one/scenario.yml': source };
+    const gate = renamed(gateOf({}));
     await expect(verifyPack(await packed(gate), null)).rejects.toThrow('disagrees with the run one');
   });
 
@@ -425,7 +440,10 @@ async function honestRun(): Promise<Record<string, string>> {
     seed: 7,
     nodes: NODES,
   } as const;
-  const lines = [{ type: 'run', at: 0, version: 1, ...about }, ...story.lines];
+  const lines = [
+    { type: 'run', at: 0, version: 1, ...about, claims: SCENARIOS.get('node-kill')?.claims },
+    ...story.lines,
+  ];
   const directory = path.join(place, 'made');
   mkdirSync(directory);
   const history = lines.map((line) => `${JSON.stringify(line)}\n`).join('');

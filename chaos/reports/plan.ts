@@ -7,40 +7,31 @@ import { PORTS, RuleFault } from '../faults/means/rules.ts';
 import { kindOf } from '../faults/registry.ts';
 import type { Sidecar } from '../backends/containers/sidecar.ts';
 import type { FaultSpec } from '../faults/registry.ts';
+import type { Checker } from '../checkers/checker.ts';
 import { english } from '../kernel/messages/message.ts';
 import type { Schedule, Step } from '../nemesis/schedule.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { oneLine } from './text.ts';
 
-export interface PlanOf {
-  readonly scenario: Scenario;
+export interface Plan {
+  readonly scenario: Pick<Scenario, 'name' | 'says'>;
   readonly backend: string;
-  readonly nodes: number;
-  readonly rounds: number;
-  readonly durationMs: number | null;
-  readonly seed: number;
-  /** used instead of the schedule that the seed would give */
-  readonly schedule: Schedule | null;
+  readonly schedule: Schedule;
+  readonly checkers: readonly Checker[];
 }
 
-export function renderPlan({
-  scenario,
-  backend,
-  nodes,
-  rounds,
-  durationMs,
-  seed,
-  schedule: given,
-}: PlanOf): string {
-  const names = Array.from({ length: nodes }, (_, i) => `node${i + 1}`);
-  const schedule =
-    given ?? scenario.schedule({ nodes: names, seed, rounds, durationMs, supports: () => null });
+export function renderPlan({ scenario, backend, schedule, checkers }: Plan): string {
+  const { nodes, seed, settings, steps, exceptions } = schedule;
+  const addresses = backend === 'containers' ? '; 192.0.2.N stands for the address of node N' : '';
   return [
     oneLine(`${scenario.name}: ${english(scenario.says)}`),
-    `  ${nodes} ${backend}, seed ${seed}${backend === 'containers' ? '; 192.0.2.N stands for the address of nodeN' :
-    ''}`, `  clients: ${JSON.stringify(schedule.workloads)}`, ...schedule.steps.flatMap((step) => linesOf(step, backend,
-    names)), '  claims:', ...scenario.checkers.map(({ name, claim }) => `    ${name.padEnd(18)}
-    ${oneLine(english(claim))}`), '',
+    `  ${nodes.length} ${backend}, seed ${seed}${addresses}`,
+    `  settings: ${oneLine(JSON.stringify(settings))}`,
+    ...steps.flatMap((step) => linesOf(step, backend, nodes)),
+    '  claims:',
+    ...checkers.map(({ name, claim }) => `    ${name.padEnd(18)} ${oneLine(english(claim))}`),
+    ...Object.entries(exceptions).map(([name, why]) => `    ${name.padEnd(18)} NOT CHECKED: ${oneLine(why)}`),
+    '',
   ].join('\n');
 }
 
@@ -48,8 +39,8 @@ function linesOf(step: Step, backend: string, names: readonly string[]): readonl
   const { id, at, holdMs, round } = step;
   const place = `#${id}${round === undefined ? '' : `, round ${round},`}`;
   const when = `  ${place} at ${(at / 1000).toFixed(1)} s for ${(holdMs / 1000).toFixed(1)} s:`;
-  if (step.do === 'force') return [`${when} force ${step.mode} on ${oneLine(step.node)}`];
-  if (step.do === 'intrude') return [`${when} somebody without the cluster's key asks ${oneLine(step.node)}`];
+  if (step.do === 'action')
+    return [`${when} ${oneLine(`${step.action} ${step.nodes.join(', ')} ${JSON.stringify(step.fields)}`)}`];
   return [
     `${when} ${oneLine(JSON.stringify(step.spec))}`,
     ...(backend === 'containers' ? rulesOf(step.spec, names) : []),

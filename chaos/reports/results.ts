@@ -3,6 +3,9 @@
  * `VERSION` is refused.
  */
 import { z } from 'zod';
+import { NODES_MAX } from '../faults/schema.ts';
+import { Name } from '../kernel/files.ts';
+import { Localized } from '../kernel/messages/message.ts';
 import { PromiseId } from '../kernel/promises.ts';
 import { Verdict } from '../kernel/verdict.ts';
 import { Schedule } from '../nemesis/schedule.ts';
@@ -133,14 +136,15 @@ export type EvidenceFile = z.infer<typeof EvidenceFile>;
  */
 export const Order = z.strictObject({
   version: z.literal(VERSION),
-  scenario: z.string().max(100),
+  scenario: Name,
+  says: Localized,
   backend: Backend,
-  nodes: Count,
+  /** how many serve clients; null: the target's default */
+  nodes: z.int().min(1).max(NODES_MAX).nullable(),
   rounds: Count,
   durationMs: Milliseconds.nullable(),
   seed: Count,
-  /** null: the scenario has no schedule and plays its rounds from the seed */
-  schedule: Schedule.nullable(),
+  schedule: Schedule,
 });
 export type Order = z.infer<typeof Order>;
 

@@ -50,6 +50,10 @@ function renderResult({ results: result, proofs, directory }: Run): string {
       result.checks.map((check) => [check.claim, check.verdict, check.detail]),
     ),
     ...table(
+      ['not checked', 'because'],
+      (result.exceptions ?? []).map(({ checker, reason }) => [checker, reason]),
+    ),
+    ...table(
       ['evidence', '', ''],
       proofs.flatMap(({ what, evidence }) => [
         ...evidence.checks.map((check) => [what, check.holds ? 'yes' : 'NO', check.claim]),

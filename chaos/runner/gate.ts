@@ -13,9 +13,11 @@ import type { Scenario } from '../scenarios/scenario.ts';
 import { describeEnvironment } from './environment.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import { run } from './run.ts';
+import type { Target } from './target.ts';
 import { worstOf } from './verdict.ts';
 
 export interface GateOptions {
+  readonly target: Target;
   readonly scenarios: readonly Scenario[];
   readonly backend: LabBackend;
   readonly nodes: number;
@@ -45,6 +47,7 @@ export async function runGate(options: GateOptions): Promise<Gate> {
     if (options.signal.aborted) break;
     options.progress(`${runs.length + 1}/${options.scenarios.length} ${scenario.name}`);
     const ended = await run({
+      target: options.target,
       scenario,
       backend: options.backend,
       nodes: options.nodes,

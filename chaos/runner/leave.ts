@@ -5,6 +5,7 @@ import type { CloseReport } from '../kernel/cluster.ts';
 import type { Localized } from '../kernel/messages/message.ts';
 import type { CheckResult } from '../checkers/checker.ts';
 import { courseOf } from '../reports/activities.ts';
+import { renderReport } from '../reports/html/run-report.ts';
 import { journalOf } from '../reports/journal.ts';
 import { renderJunit } from '../reports/junit.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
@@ -12,19 +13,16 @@ import { VERSION } from '../reports/results.ts';
 import type { Environment, EvidenceFile, Order, Results, Run } from '../reports/results.ts';
 import { writeCheck, writeMeasurement, writeProof } from '../reports/stored.ts';
 import type { Proven } from '../reports/stored.ts';
-import type { Band, Timeline } from '../reports/timeline.ts';
+import type { Timeline } from '../reports/timeline.ts';
 import { sendTrace, traceOf } from '../reports/trace.ts';
-import type { Schedule } from '../nemesis/schedule.ts';
 import type { Measurement } from '../nemesis/stage.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { FILES, writeJson } from './run-directory.ts';
 import { verdictOf } from './verdict.ts';
 import type { Trouble } from '../reports/trouble.ts';
 
-export interface Ending {
+interface Happened {
   readonly nodes: readonly string[];
-  /** null: the scenario has no schedule */
-  readonly schedule: Schedule | null;
   readonly measurements: readonly Measurement[];
   readonly proofs: readonly Proven[];
   readonly troubles: readonly Trouble[];
@@ -36,10 +34,7 @@ export interface Ending {
   /** faults that were injected */
   readonly strikes: number;
   readonly timeline: Timeline;
-  readonly ended: 'played' | 'early' | 'interrupted';
-}
-
-interface Happened extends Omit<Ending, 'schedule' | 'timeline'> {
+  readonly interrupted: boolean;
   readonly runId: string;
   readonly scenario: Pick<Scenario, 'name' | 'says'>;
   readonly target?: string;
@@ -47,9 +42,8 @@ interface Happened extends Omit<Ending, 'schedule' | 'timeline'> {
   readonly startedAt: string;
   readonly tookMs: number;
   readonly environment: Environment;
-  readonly faults: readonly Band[];
   /** @returns report.html */
-  readonly report: (results: Results, evidence: EvidenceFile) => string;
+  readonly report?: (results: Results, evidence: EvidenceFile) => string;
 }
 
 export async function leaveReports(directory: string, happened: Happened): Promise<Run> {
@@ -59,8 +53,10 @@ export async function leaveReports(directory: string, happened: Happened): Promi
   writeJson(directory, FILES.results, results);
   writeJson(directory, FILES.evidence, evidence);
   writeFileSync(path.join(directory, FILES.junit), renderJunit([{ results, proofs }]));
-  writeFileSync(path.join(directory, FILES.report), happened.report(results, evidence));
-  const course = courseOf(results, proofs, happened.faults);
+  const { timeline } = happened;
+  const report = happened.report?.(results, evidence) ?? renderReport({ results, evidence, timeline });
+  writeFileSync(path.join(directory, FILES.report), report);
+  const course = courseOf(results, proofs, timeline.bands);
   const trace = traceOf(course);
   writeJson(directory, FILES.journal, journalOf(course));
   // The collector's file receiver reads one message per line.
@@ -77,8 +73,7 @@ function evidenceOf(proofs: readonly Proven[]): EvidenceFile {
 
 function resultsOf(happened: Happened): Results {
   const book = new Phrasebook();
-  const { scenario, order, nodes, checks, proofs, troubles, cleanUp, strikes, ended } = happened;
-  const interrupted = ended === 'interrupted';
+  const { scenario, order, nodes, checks, proofs, troubles, cleanUp, strikes, interrupted } = happened;
   const { leftovers } = cleanUp;
   const { verdict, reasons } = verdictOf({ checks, proofs, troubles, leftovers, strikes, interrupted });
   return {

@@ -23,7 +23,6 @@ export const FILES = {
   results: 'results.json',
   evidence: 'evidence.json',
   schedule: 'schedule.json',
-  scenario: 'scenario.yml',
   history: 'history.jsonl',
   junit: 'junit.xml',
   report: 'report.html',

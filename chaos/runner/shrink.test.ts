@@ -1,12 +1,11 @@
 import type { Checker } from '../checkers/checker.ts';
 import { judged } from '../checkers/checker.ts';
 import { isolate } from '../faults/grudges.ts';
-import { scheduled } from '../scenarios/scheduled.ts';
-import type { Schedule } from '../nemesis/schedule.ts';
+import { LATTICE } from '../lattice/target.ts';
+import { NODES, scheduleOf } from '../../test/support/lab/small-schedule.ts';
 import { shrinkRun } from './shrink.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 
-const NODES = ['node1', 'node2', 'node3'];
 const HOLD_MS = 2_000;
 
 /** Fails whenever node2 is struck by SIGKILL: what a run is to be shrunk to. */
@@ -32,23 +31,14 @@ const place = newDirectory();
 
 it('a failed run becomes the one fault that fails it', async () => {
   const cut = { kind: 'partition', grudges: isolate(NODES, 'node1'), ports: ['p2p'], how: 'drop' } as const;
-  const scenario = scheduled({ name: 'three-steps', says: '', checkers: [neverKilled], steps: () => [] });
-  const schedule: Schedule = {
-    version: 1,
-    seed: 1,
-    nodes: NODES,
-    workloads: { facts: { writeEveryMs: 250, readEveryMs: 40 } },
-    statusEveryMs: 40,
-    recoveryBudgetMs: null,
-    steps: [
-      { id: 0, at: 500, holdMs: HOLD_MS, do: 'fault', spec: cut },
-      { id: 1, at: 4_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node2'] } },
-      { id: 2, at: 9_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node3'] } },
-    ],
-  };
+  const schedule = scheduleOf([
+    { id: 0, at: 500, holdMs: HOLD_MS, do: 'fault', spec: cut },
+    { id: 1, at: 4_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node2'] } },
+    { id: 2, at: 9_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node3'] } },
+  ]);
   const { schedule: smallest, runs } = await shrinkRun({
-    scenario,
-    schedule,
+    target: { ...LATTICE, checkersOf: () => [neverKilled] },
+    scenario: { name: 'three-steps', says: '', claims: {}, exceptions: {}, schedule: () => schedule },
     failed: ['never-killed'],
     runsMax: 12,
     backend: 'simulated',

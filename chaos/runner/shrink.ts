@@ -1,13 +1,12 @@
-/** Finds the fewest and shortest steps of a failed run's schedule with which the same checker still fails. */
+/** Finds the fewest and shortest steps of a failed run's schedule with which the same checkers still fail. */
 import { shrinkSchedule } from '../nemesis/shrink.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import { run } from './run.ts';
+import type { Results, Run } from '../reports/results.ts';
+import { run, scheduleOf } from './run.ts';
 import type { RunOptions } from './run.ts';
-import type { Run } from '../reports/results.ts';
 
-export interface ShrinkRunOptions extends RunOptions {
-  readonly schedule: Schedule;
-  /** names of checkers, one of which must fail again */
+export interface ShrinkOptions extends RunOptions {
+  /** names of checkers, all of which must fail again */
   readonly failed: readonly string[];
   readonly runsMax: number;
 }
@@ -21,20 +20,25 @@ export interface Shrunk {
   readonly errors: readonly Run[];
 }
 
-export async function shrinkRun(options: ShrinkRunOptions): Promise<Shrunk> {
+export async function shrinkRun(options: ShrinkOptions): Promise<Shrunk> {
   const { failed, runsMax, progress } = options;
   let smallest: Run | null = null;
   const errors: Run[] = [];
   const fails = async (schedule: Schedule): Promise<boolean> => {
     options.signal.throwIfAborted();
-    const ended = await run({ ...options, schedule });
-    const { verdict, checks } = ended.results;
-    const isSame = checks.some((check) => check.verdict === 'fail' && failed.includes(check.checker));
+    const ended = await run({ ...options, scenario: { ...options.scenario, schedule: () => schedule } });
+    const { verdict } = ended.results;
+    const isSame = failed.every((name) => failedIn(ended.results).includes(name));
     progress(`${schedule.steps.length} steps: ${verdict}${isSame ? ', as before' : ''}`);
     if (verdict === 'error') errors.push(ended);
     if (isSame) smallest = ended;
     return isSame;
   };
-  const { schedule, runs } = await shrinkSchedule(options.schedule, fails, { runsMax });
+  const { schedule, runs } = await shrinkSchedule(scheduleOf(options), fails, { runsMax });
   return { schedule, runs, smallest, errors };
+}
+
+/** The names of the checkers that failed. */
+export function failedIn({ checks }: Pick<Results, 'checks'>): readonly string[] {
+  return checks.flatMap(({ verdict, checker }) => (verdict === 'fail' ? checker : []));
 }

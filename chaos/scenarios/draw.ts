@@ -1,41 +1,31 @@
 /**
- * Draws the faults of a random run, one after the other with pauses between them. Sometimes a second fault overlaps a
+ * Draws the faults of a random run, each after the recovery from the one before. Sometimes a second fault overlaps a
  * partition. Only one fault affects the links at a time, so that each can be proven.
  */
-import type { Localized } from '../kernel/messages/message.ts';
-import { bridge, oneWay, halves, isolate, majoritiesRing, minorityThird } from '../faults/grudges.ts';
+import { bridge, halves, isolate, majoritiesRing, minorityThird, oneWay } from '../faults/grudges.ts';
 import type { FaultSpec } from '../faults/registry.ts';
-import { onLungs, type Grudges } from '../faults/schema.ts';
-import { shuffled } from '../kernel/seeded.ts';
-import { oneOf } from '../lattice/workloads/workload.ts';
+import type { Grudges } from '../faults/schema.ts';
+import { oneOf, shuffled } from '../kernel/seeded.ts';
+import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import type { Cast, Planned } from './scheduled.ts';
 
-export interface DrawCast {
-  readonly nodes: readonly string[];
-  readonly random: () => number;
-  readonly supports: (spec: FaultSpec) => Localized | null;
-}
-
-interface Drawn {
-  readonly at: number;
-  readonly holdMs: number;
-  readonly spec: FaultSpec;
-}
-
-const FIRST_AT_MS = 1_000;
+const DURATION_MS = 60_000;
 const HOLD_MS = [2_000, 12_000] as const;
-const BREATH_MS = [3_000, 8_000] as const;
+const CALM_MS = [1_000, 5_000] as const;
 /** share of the partitions that get a process fault on top */
 const DOUBLE_SHARE = 0.25;
 /** A fault on top of a partition begins this long after the partition begins, and ends this long before it ends. */
 const INSIDE_MS = 500;
+/** share of the partitions that cut only one port */
+const ONE_PORT_SHARE = 0.6;
 const DRAWS_MAX = 50;
 
-type Make = (nodes: readonly string[], random: () => number) => FaultSpec;
+type Make = (nodes: readonly string[], random: () => number, roles: readonly string[]) => FaultSpec;
 
-const partition: Make = (nodes, random) => ({
+const partition: Make = (nodes, random, roles) => ({
   kind: 'partition',
   grudges: grudges(nodes, random),
-  ...onLungs(oneOf(['p2p', 'p2p', 'http', 'both', 'both'] as const, random)),
+  ...(roles.length > 0 && random() < ONE_PORT_SHARE && { ports: [oneOf(roles, random)] }),
   how: oneOf(['drop', 'drop', 'reset'] as const, random),
 });
 
@@ -86,29 +76,39 @@ const MACHINES: readonly Make[] = [
 
 const ANY: readonly Make[] = [partition, partition, partition, partition, ...STRUCK, ...STRUCK, ...MACHINES];
 
-/** @returns the faults in order of time; all end within `durationMs` */
-export function drawStrikes(cast: DrawCast, durationMs: number): readonly Drawn[] {
-  const strikes: Drawn[] = [];
-  let at = FIRST_AT_MS;
-  for (;;) {
-    const holdMs = between(HOLD_MS, cast.random);
-    if (at + holdMs > durationMs) return strikes;
-    const spec = drawOne(ANY, cast);
-    strikes.push({ at, holdMs, spec });
-    const isDoubled = spec.kind === 'partition' && holdMs > 4 * INSIDE_MS && cast.random() < DOUBLE_SHARE;
-    if (isDoubled)
-      strikes.push({ at: at + INSIDE_MS, holdMs: holdMs - 2 * INSIDE_MS, spec: drawOne(STRUCK, cast) });
-    at += holdMs + between(BREATH_MS, cast.random);
+/**
+ * @param roles ports that a partition may cut alone. The nodes must use them with each other, or the cut is unproven
+ * @returns one round for each fault. Without the recoveries between them, all end within the cast's duration
+ */
+export function drawFaults(cast: Cast, roles: readonly string[] = []): readonly Planned[] {
+  const { random, durationMs } = cast;
+  const steps: Planned[] = [];
+  for (let round = 1, leftMs = durationMs ?? DURATION_MS; ; round += 1) {
+    const [at, holdMs] = [between(CALM_MS, random), between(HOLD_MS, random)];
+    if ((leftMs -= at + holdMs) < 0) return steps;
+    const spec = drawOne(ANY, cast, roles);
+    steps.push({ round, at, holdMs, spec });
+    if (spec.kind === 'partition' && holdMs > 4 * INSIDE_MS && random() < DOUBLE_SHARE)
+      steps.push({
+        round,
+        at: at + INSIDE_MS,
+        holdMs: holdMs - 2 * INSIDE_MS,
+        spec: drawOne(STRUCK, cast, roles),
+      });
   }
 }
 
 /** Draws again if this backend does not support the fault. */
-function drawOne(makes: readonly Make[], { nodes, random, supports }: DrawCast): FaultSpec {
+function drawOne(
+  makes: readonly Make[],
+  { layout: { nodes }, random, supports }: Cast,
+  roles: readonly string[],
+): FaultSpec {
   for (let draws = 0; draws < DRAWS_MAX; draws += 1) {
-    const spec = oneOf(makes, random)(nodes, random);
+    const spec = oneOf(makes, random)(nodes, random, roles);
     if (supports(spec) === null) return spec;
   }
-  throw new RangeError('this backend supports none of the faults');
+  throw new ScenarioUnsupportedError('this backend supports none of the faults');
 }
 
 /** One or two, never all. */

@@ -2,9 +2,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
-import { KINDS } from '../faults/registry.ts';
+import { DIALECT } from '../lattice/dialect.ts';
+import { checkersOf } from '../runner/judgement.ts';
+import { verbsOf } from './verbs.ts';
 import { BadFileError } from '../kernel/files.ts';
-import { Schedule } from '../nemesis/schedule.ts';
+import { namedBy } from '../faults/registry.ts';
+import { Schedule, withLeader } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
 import { readOwnScenario, SCENARIOS } from '../lattice/scenarios/index.ts';
 import type { Scenario } from './scenario.ts';
@@ -21,7 +24,7 @@ describe('a scenario file', () => {
       { at: 500, holdMs: 6_000, spec: { kind: 'partition' } },
       { at: 1_500, holdMs: 3_000, spec: { kind: 'freeze', nodes: [expect.any(String)] } },
     ]);
-    expect(scenario.checkers.map(({ name }) => name)).toEqual(
+    expect(checkersOf(DIALECT, scenario).map(({ name }) => name)).toEqual(
       expect.arrayContaining([
         'lost-writes',
         'availability',
@@ -42,36 +45,73 @@ describe('a scenario file', () => {
   });
 
   it.each([
-    ['kill: first', /:3: steps.0.for: /],
-    ['kil: first, for: 1s', /:3: steps.0: needs exactly one of partition, loss/],
-    ['kill: first, dns: first, for: 1s', /needs exactly one of/],
-    ['kill: node1, for: 1s', /:3: steps.0.kill: must be each, or one or several of first/],
+    ['kill: first, at: 1s, after: 1s', /`at` or `after`, not both/],
+    ['isolate: first, ports: [gossip]', /there is no port gossip/],
+    ['kil: first, for: 1s', /:3: steps.0: needs exactly one of .*kill/],
+    ['kill: first, no-dns: first, for: 1s', /needs exactly one of/],
+    ['kill: nobody', /:3: steps.0: nobody is not one of leader/],
     ['kill: first, how: sigstop, for: 1s', /:3: steps.0: Unrecognized key: "how"/],
-    ['loss: first, percent: 100, for: 1s', /:3: steps.0.percent: Too big/],
-    ['partition: first, ports: [p2p], how: drop, for: 1s', /steps.0.partition: .*"isolate"/],
+    ['lose: first, percent: 100, for: 1s', /:3: steps.0.percent: Too big/],
     ['new-key: first, for: 1s', /steps.0.new-key: /],
     ['kill: each, times: 100, every: 10m, for: 1s', /at most an hour/],
-    ['kill: first, for: 6', /must last at least 100ms/],
+    ['kill: first, for: 6', /needs a unit/],
     [
       'force: first, mode: HTTP, for: 8s }\n  - { kill: all, at: 1s, for: 1s',
       /:3: steps: `force` may overlap only/,
     ],
     ['force: first, mode: HTTP, for: 8s, times: 2, every: 1s', /`force` may overlap only/],
     [
-      `${'dns: each, times: 100, every: 1s, for: 1s }\n  - { '.repeat(5)}dns: all, for: 1s`,
+      `${'no-dns: each, times: 100, every: 1s, for: 1s }\n  - { '.repeat(5)}no-dns: all, for: 1s`,
       /more than 10000 faults/,
     ],
-    ['kill: first, for: 1s }\nclaims: { budgets: false, recovery: 2s', /:4: claims: `recovery` needs/],
-    ['kill: each, for: 1s', /needs `every`/],
-    ['kill: first, every: 1s, for: 1s', /needs `every`/],
+    ['kill: each, at: 1s', /needs `every`/],
+    ['kill: first, every: 1s, for: 1s', /`every` needs/],
   ])('with the step %s is refused, with its line', (step, why) => {
     expect(() => withStep(step)).toThrow(why);
   });
 
-  it('cannot switch off the checkers of lost writes and roots', () => {
-    expect(() =>
-      read('name: mild\nsteps: [{ kill: first, for: 1s }]\nclaims: { lost-writes: false }'),
-    ).toThrow(/:3: claims: Unrecognized key/);
+  it('begins a round with each `after`, and lets `at` overlap', () => {
+    const steps = stepsOf(
+      withStep('kill: one }\n  - { isolate: one, after: 1s }\n  - { freeze: one, at: 3s, for: 1s'),
+    );
+    expect(steps.map(({ round, at, holdMs }) => [round, at, holdMs])).toEqual([
+      [1, 2_000, 5_000],
+      [2, 1_000, 5_000],
+      [2, 3_000, 1_000],
+    ]);
+  });
+
+  it.each([
+    ['leader', 1, true],
+    ['follower', 1, false],
+    ['minority', 2, true],
+    ['majority', 3, true],
+  ])('takes %s to be %i nodes, whoever leads', (who, count, hasLeader) => {
+    const [planned] = stepsOf(withStep(`kill: ${who}`));
+    for (const leader of NODES) {
+      const step = planned && withLeader(planned, leader);
+      const nodes = step?.do === 'fault' ? namedBy(step.spec) : [];
+      expect([new Set(nodes).size, nodes.includes(leader)]).toEqual([count, hasLeader]);
+    }
+  });
+
+  it.each([
+    ['in', { node1: NODES.slice(1), node2: [] }],
+    ['out', { node1: [], node2: ['node1'] }],
+  ])('cuts only the direction %s', (direction, grudges) => {
+    expect(stepsOf(withStep(`isolate: node1, direction: ${direction}`))).toMatchObject([
+      { spec: { grudges } },
+    ]);
+  });
+
+  it('switches a checker off only with a reason', () => {
+    const mild = 'name: mild\nsteps: [{ kill: first }]\n';
+    expect(() => read(`${mild}claims: { lost-writes: false }`)).toThrow(/:3: claims: Unrecognized key/);
+    expect(() => read(`${mild}except: { lost-writes: '' }`)).toThrow(/:3: except.lost-writes/);
+    expect(() => read(`${mild}except: { stays-up: it crashes }`)).toThrow(/:3: except: Unrecognized key/);
+    const scenario = read(`${mild}except: { lost-writes: the disk is lost }`);
+    expect(scenario.exceptions).toEqual({ 'lost-writes': 'the disk is lost' });
+    expect(checkersOf(DIALECT, scenario).map(({ name }) => name)).not.toContain('lost-writes');
   });
 
   it('cannot take the name of one of ours', () => {
@@ -79,11 +119,22 @@ describe('a scenario file', () => {
   });
 
   it('is either refused or makes a valid schedule', () => {
-    const word = fc.constantFrom<unknown>('first', 'each', 'all', 'ring', 'p2p', 'drop', '10m', 1, 100, [
+    const word = fc.constantFrom<unknown>('first', 'each', 'all', 'leader', 'p2p', 'drop', '10m', 1, 100, [
       'all',
     ]);
-    const field = fc.constantFrom('at', 'times', 'every', 'how', 'ports', 'mode', 'to', 'kind', 'nodes');
-    const verb = fc.constantFrom(...KINDS.keys(), 'force', 'intrude');
+    const field = fc.constantFrom(
+      'at',
+      'after',
+      'times',
+      'every',
+      'how',
+      'ports',
+      'mode',
+      'to',
+      'kind',
+      'nodes',
+    );
+    const verb = fc.constantFrom(...verbsOf(DIALECT).keys());
     fc.assert(
       fc.property(verb, word, fc.dictionary(field, word, { maxKeys: 2 }), (name, whom, more) => {
         try {
@@ -118,7 +169,13 @@ function withStep(step: string): Scenario {
 }
 
 function scheduleOf(scenario: Scenario): Schedule {
-  return scenario.schedule({ nodes: NODES, seed: 1, rounds: 1, durationMs: null, supports: () => null });
+  return scenario.schedule({
+    layout: DIALECT.layout(5),
+    seed: 1,
+    rounds: 1,
+    durationMs: null,
+    supports: () => null,
+  });
 }
 
 function stepsOf(scenario: Scenario): Schedule['steps'] {

@@ -1,100 +1,115 @@
 /**
- * A scenario as a file in YAML or JSON. It reads like an experiment on a target, but its steps may overlap, and its
- * claims are the checkers that know the lattice.
+ * A scenario as a file in YAML or JSON, for any target: its steps, and what must hold.
  *
  * @see docs/CHAOS.md, "Adding a scenario"
  */
 import { z } from 'zod';
-import { availability } from '../lattice/checkers/availability.ts';
-import { budgets } from '../checkers/budgets.ts';
-import { carried } from '../lattice/checkers/carried.ts';
-import { conflictsSurfaced } from '../lattice/checkers/conflicts.ts';
-import { conservation } from '../lattice/checkers/conservation.ts';
-import { membersOnly } from '../lattice/checkers/members-only.ts';
-import { modeHonesty } from '../lattice/checkers/mode-honesty.ts';
-import { monotonicReads } from '../lattice/checkers/monotonic-reads.ts';
-import { noFailedWrites } from '../lattice/checkers/no-failed-writes.ts';
-import { NODES_MAX } from '../faults/schema.ts';
-import { Duration, Name, parseText, readText } from '../kernel/files.ts';
+import type { Claims, Properties } from '../history/properties.ts';
+import { Name, parseText, readText } from '../kernel/files.ts';
 import { sayKnown } from '../kernel/messages/message.ts';
-import { BUDGETS_MS } from '../lattice/budgets.ts';
-import { STEPS_MAX, Workloads } from '../nemesis/schedule.ts';
-import { FileStep, strikesOf } from './file-step.ts';
-import type { Scenario } from './scenario.ts';
-import { ALWAYS, scheduled } from './scheduled.ts';
-import type { Strike } from './scheduled.ts';
+import { roundsOf, STEPS_MAX } from '../nemesis/schedule.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
+import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import { fileStep, plannedOf, schemaOf } from './file-step.ts';
+import type { FileStep } from './file-step.ts';
+import type { Dialect, Layout, Scenario } from './scenario.ts';
+import { scheduled } from './scheduled.ts';
+import type { Scheduled } from './scheduled.ts';
+import { verbsOf } from './verbs.ts';
 
-/** The checkers that a file can switch on or off. */
-const CHOICES = [
-  monotonicReads,
-  availability,
-  budgets,
-  modeHonesty,
-  carried,
-  conflictsSurfaced,
-  conservation,
-  membersOnly,
-  noFailedWrites,
-];
+/** `claims` and `except` as a file has them. */
+export interface Stated {
+  readonly claims?: Readonly<Record<string, boolean | number | undefined>>;
+  readonly except?: Readonly<Record<string, string | undefined>>;
+}
 
-const Claims = z.strictObject({
-  ...Object.fromEntries(CHOICES.map(({ name }) => [name, z.boolean().optional()])),
-  recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
-});
+/** What the file says, before it becomes a scenario. */
+export interface ScenarioFile extends Stated, Pick<Scheduled, 'name' | 'says' | 'steps'> {
+  readonly settings: Schedule['settings'];
+  readonly seed: number | undefined;
+  readonly source: string;
+}
 
-const LARGEST = Array.from({ length: NODES_MAX }, (_, i) => `node${i + 1}`);
+const NO_REASON = 'withdrawn with `false`, without a reason';
 
-const ScenarioFile = z.strictObject({
-  name: Name,
-  hypothesis: z.string().min(1).max(1_000).optional(),
-  clients: Workloads.unwrap().omit({ facts: true, registers: true }).default({}),
-  'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').optional(),
-  steps: z
-    .array(FileStep)
+/** @param nodes the size of the cluster that the file must fit; null: the target's default. @throws BadFileError */
+export function readScenarioFile(file: string, dialect: Dialect, nodes: number | null): ScenarioFile {
+  const layout = dialect.layout(nodes);
+  const fitting = z
+    .array(fileStep(verbsOf(dialect), layout))
     .min(1)
     .max(100)
     .superRefine((steps, context) => {
-      if (context.issues.length > 0) return;
-      const problem = problemOf(steps.flatMap((step) => strikesOf(step, LARGEST)));
+      const problem = context.issues.length === 0 ? problemOf(steps, dialect, layout) : null;
       if (problem !== null) context.addIssue(problem);
-    }),
-  claims: Claims.refine(
-    (claims) => claims.recovery === undefined || Reflect.get(claims, budgets.name) !== false,
-    '`recovery` needs the checker `budgets`',
-  ).default({}),
-});
-
-/** @throws BadFileError */
-export function readScenario(file: string): Scenario {
+    });
   const source = readText(file);
-  const { name, hypothesis, clients, steps, claims, ...rest } = parseText(source, ScenarioFile, file);
-  const wanted: Readonly<Record<string, unknown>> = claims;
-  const always = ALWAYS.filter((checker) => wanted[checker.name] !== false);
-  const scenario = scheduled({
-    name,
-    says: hypothesis ?? sayKnown(`scenario.${name}`) ?? name,
-    clients,
-    always,
-    checkers: CHOICES.filter((checker) => wanted[checker.name] === true),
-    recoveryBudgetMs: claims.recovery,
-    statusEveryMs: rest['status-every'],
-    steps: ({ nodes }) => steps.flatMap((step) => strikesOf(step, nodes)),
-  });
-  return { ...scenario, source };
+  const parsed = parseText(source, fileSchema(dialect, fitting), file);
+  const { name, hypothesis, steps, claims, except, seed, ...settings } = parsed;
+  const says = hypothesis ?? sayKnown(`scenario.${name}`) ?? name;
+  return { name, says, claims, except, seed, source, settings, steps: (cast) => plannedOf(steps, cast) };
 }
 
-/** Rejects too many faults, and a `force` that is cut short: another `force` or a restart of the node ends it. */
-function problemOf(strikes: readonly Strike[]): string | null {
-  if (strikes.length > STEPS_MAX) return `make more than ${STEPS_MAX} faults on ${NODES_MAX} nodes`;
-  const disturbs = (other: Strike, node: string): boolean =>
-    'force' in other
-      ? other.node === node
-      : 'spec' in other && 'nodes' in other.spec && other.spec.nodes.includes(node);
-  const overlap = (one: Strike, other: Strike): boolean =>
-    other !== one && other.at <= one.at + one.holdMs && one.at <= other.at + other.holdMs;
-  const isDisturbed = (one: Strike): boolean =>
-    'force' in one && strikes.some((other) => overlap(one, other) && disturbs(other, one.node));
-  return strikes.some(isDisturbed)
-    ? '`force` may overlap only with a partition, or with steps on other nodes'
-    : null;
+/** @param properties default: those that the file states */
+export function scenarioOf(file: ScenarioFile, properties = propertiesOf([file])): Scenario {
+  return { ...scheduled({ ...file, ...properties }), source: file.source, seed: file.seed };
+}
+
+/** Later statements override earlier ones. Withdrawing a claim is an exception, even if no reason is given. */
+export function propertiesOf(statements: readonly Stated[]): Properties {
+  const claims = new Map<string, Claims[string]>();
+  const exceptions = new Map<string, string>();
+  for (const { claims: made = {}, except = {} } of statements) {
+    for (const [name, claim] of Object.entries(made)) {
+      if (claim === false && claims.delete(name)) exceptions.set(name, NO_REASON);
+      if (claim === false || claim === undefined) continue;
+      claims.set(name, claim);
+      exceptions.delete(name);
+    }
+    for (const [name, reason] of Object.entries(except)) {
+      if (reason === undefined) continue;
+      claims.delete(name);
+      exceptions.set(name, reason);
+    }
+  }
+  return { claims: Object.fromEntries(claims), exceptions: Object.fromEntries(exceptions) };
+}
+
+/** The schema of `except`: a reason for each checker that is switched off. */
+export function exceptSchema(dialect: Pick<Dialect, 'claims' | 'checkersOf'>) {
+  const names = [...Object.keys(dialect.claims), ...dialect.checkersOf({}).map(({ name }) => name)];
+  const reason = z.string('must be a reason').trim().min(1).max(1_000).optional();
+  return z.strictObject(Object.fromEntries(names.map((name) => [name, reason]))).default({});
+}
+
+/** JSON Schema of a scenario file, for editors. */
+export function jsonSchemaOf(dialect: Dialect): object {
+  const step = z.union(Array.from(verbsOf(dialect), ([name, verb]) => schemaOf(name, verb)));
+  return z.toJSONSchema(fileSchema(dialect, z.array(step)), { io: 'input' });
+}
+
+function fileSchema<Steps extends z.ZodType>(dialect: Dialect, steps: Steps) {
+  return z.strictObject({
+    ...(dialect.settings as Record<never, never>),
+    name: Name,
+    hypothesis: z.string().min(1).max(1_000).optional(),
+    steps,
+    claims: z.strictObject(dialect.claims).default({}),
+    except: exceptSchema(dialect),
+    seed: z.int().min(0).max(0xffff_ffff).optional().describe('--seed overrides it; default: a random one'),
+  });
+}
+
+function problemOf(steps: readonly FileStep[], dialect: Dialect, layout: Layout): string | null {
+  const trial = scheduled({ name: '', says: '', steps: (cast) => plannedOf(steps, cast) });
+  try {
+    const schedule = trial.schedule({ layout, seed: 0, rounds: 1, durationMs: null, supports: () => null });
+    if (schedule.steps.length > STEPS_MAX)
+      return `make more than ${STEPS_MAX} faults on ${layout.nodes.length} nodes`;
+    return roundsOf(schedule).flatMap((round) => dialect.problemOf?.(round) ?? [])[0] ?? null;
+  } catch (error) {
+    // A larger cluster may fit.
+    if (error instanceof ScenarioUnsupportedError) return null;
+    throw error;
+  }
 }

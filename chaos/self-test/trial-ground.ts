@@ -13,8 +13,10 @@ import type { ClusterNode } from '../kernel/cluster.ts';
 import type { Check, Evidence } from '../kernel/fault.ts';
 import { english } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
-import { onStage } from '../lattice/on-stage.ts';
-import { reachSteadyState, withFacts } from '../lattice/steps.ts';
+import { MACHINE_TIME } from '../kernel/time.ts';
+import { closeStage, openStage } from '../lattice/stage.ts';
+import { UniqueFacts } from '../lattice/workloads/unique-facts.ts';
+import { reachSteadyState } from '../lattice/steps.ts';
 import type { Play } from '../lattice/steps.ts';
 import { strike } from '../nemesis/strike.ts';
 
@@ -33,6 +35,7 @@ export interface Outcome {
 }
 
 const PACE = { writeEveryMs: 300, readEveryMs: 250 };
+const STATUS_EVERY_MS = 100;
 const LOOK_EVERY_MS = 500;
 /** Evidence needs traffic: a node that has given up on a peer tries again only every few seconds. */
 const PROOF_BUDGET_MS = 25_000;
@@ -45,9 +48,22 @@ export async function onTrialGround(
   use: (ground: TrialGround) => Promise<void>,
 ): Promise<void> {
   const notes = { progress: () => {}, measured: () => {}, proof: () => {} };
-  await onStage(cluster, new History(null), { ...notes, signal, seed: 0 }, (stage) =>
-    withFacts(stage, PACE, (play) => use(new TrialGround(cluster, play))),
-  );
+  const lab = {
+    ...notes,
+    cluster,
+    history: new History(null),
+    time: MACHINE_TIME,
+    random: Math.random,
+    signal,
+  };
+  const stage = openStage(lab, cluster, STATUS_EVERY_MS);
+  const facts = new UniqueFacts(stage, stage.history, PACE);
+  try {
+    await use(new TrialGround(cluster, { ...stage, facts }));
+  } finally {
+    await facts.stop();
+    await closeStage(stage);
+  }
 }
 
 export class TrialGround {

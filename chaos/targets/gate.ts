@@ -70,7 +70,10 @@ export async function runTargetGate(
 }
 
 /** --seed comes first, then the experiment's own seed, then the random one. */
-export function seedOf(experiment: Experiment, { seed, isSeedGiven = false }: SeedChoice): number {
+export function seedOf(
+  experiment: Pick<Experiment, 'seed'>,
+  { seed, isSeedGiven = false }: SeedChoice,
+): number {
   return isSeedGiven ? seed : (experiment.seed ?? seed);
 }
 

@@ -155,7 +155,7 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     proofs,
     troubles,
     cleanUp,
-    ended: isInterrupted(signal) ? 'interrupted' : isWhole ? 'played' : 'early',
+    interrupted: isInterrupted(signal),
     runId,
     scenario,
     target: target.name,
@@ -163,7 +163,7 @@ export async function runExperiment(options: ExperimentOptions): Promise<Run> {
     startedAt: new Date(epoch).toISOString(),
     tookMs: Math.round(now()),
     environment: await describeEnvironment(true, cluster.images),
-    faults: bandsOf(lines),
+    timeline: { from: 0, to: 1, lanes: [], marks: [], writes: [], bands: bandsOf(lines) },
     report: (results, evidence) => renderTargetReport(results, evidence, lines),
   });
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { run } from '../../runner/run.ts';
+import { LATTICE } from '../../lattice/target.ts';
 import { SCENARIOS } from '../../lattice/scenarios/index.ts';
 import { World, WORLD_DEFAULTS } from '../../../sim/world.ts';
 import { startSimulatedCluster } from './cluster.ts';
@@ -13,6 +14,7 @@ async function played(name: string, seed: number) {
   const scenario = SCENARIOS.get(name);
   if (scenario === undefined) throw new Error(`there is no ${name}`);
   const ended = await run({
+    target: LATTICE,
     scenario,
     backend: 'simulated',
     nodes: 5,

@@ -140,6 +140,7 @@ export const ENGLISH = {
   'scenario.reset': 'resets every P2P connection of one node, and each new one: HTTP takes over',
   'scenario.restart-under-cut': 'kills one node while its P2P is cut: it comes back over HTTP, then returns to P2P',
   'scenario.ring-too-small': 'a ring of majorities needs {least} nodes, not {nodes}',
+  'scenario.nobody': '{nodes} nodes have no {who}',
   'scenario.no-ports': 'these nodes have no ports to connect to',
 
   // what an intruder sends

@@ -136,6 +136,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'scenario.reset': 'derruba toda conexão P2P de um nó, e cada nova: o HTTP assume',
   'scenario.restart-under-cut': 'derruba um nó com o P2P cortado: ele volta por HTTP e depois ao P2P',
   'scenario.ring-too-small': 'um anel de maiorias exige {least} nós, e não {nodes}',
+  'scenario.nobody': 'com {nodes} nós não há {who}',
   'scenario.no-ports': 'estes nós não têm portas a que se conectar',
 
   'intruder.unencrypted': 'uma requisição de sincronização sem criptografia',

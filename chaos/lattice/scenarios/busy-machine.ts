@@ -5,7 +5,7 @@ import { scheduled } from '../../scenarios/scheduled.ts';
 export const busyMachine = scheduled({
   name: 'busy-machine',
   says: say('scenario.busy-machine'),
-  recoveryBudgetMs: 30_000,
+  claims: { recovery: 30_000 },
   steps: ({ nodes }) => [
     {
       at: 500,

@@ -2,7 +2,9 @@
 import { fileURLToPath } from 'node:url';
 import { BadFileError } from '../../kernel/files.ts';
 import { busyMachine } from './busy-machine.ts';
-import { readScenario } from '../../scenarios/file.ts';
+import { NODES_MAX } from '../../faults/schema.ts';
+import { readScenarioFile, scenarioOf } from '../../scenarios/file.ts';
+import { DIALECT } from '../dialect.ts';
 import { liar } from './liar.ts';
 import { random } from './random.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
@@ -56,4 +58,8 @@ export function readOwnScenario(file: string): Scenario {
 
 function shipped(name: string): Scenario {
   return readScenario(fileURLToPath(new URL(`shipped/${name}.yml`, import.meta.url)));
+}
+
+function readScenario(file: string): Scenario {
+  return scenarioOf(readScenarioFile(file, DIALECT, NODES_MAX));
 }

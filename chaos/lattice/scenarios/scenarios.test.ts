@@ -1,5 +1,6 @@
-import { Schedule } from '../../nemesis/schedule.ts';
+import { endOf, roundsOf, Schedule } from '../../nemesis/schedule.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
+import { DIALECT } from '../dialect.ts';
 import { SCENARIOS } from './index.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import { ScenarioUnsupportedError } from '../../nemesis/stage.ts';
@@ -19,7 +20,13 @@ function scheduleOf(
 ): Schedule {
   const scenario = name === 'rolling-upgrade' ? rollingUpgrade('old:1') : SCENARIOS.get(name);
   const { supports = ALL_SUPPORTED, durationMs = null, nodes = NODES, rounds = 1 } = options;
-  const schedule = scenario?.schedule({ nodes, seed, rounds, durationMs, supports });
+  const schedule = scenario?.schedule({
+    layout: DIALECT.layout(nodes.length),
+    seed,
+    rounds,
+    durationMs,
+    supports,
+  });
   if (schedule === undefined) throw new Error(`there is no ${name}`);
   return schedule;
 }
@@ -30,7 +37,7 @@ describe('the schedule of a scenario', () => {
     expect(Schedule.parse(JSON.parse(JSON.stringify(schedule)))).toEqual(schedule);
     expect(scheduleOf(name, 11)).toEqual(schedule);
     expect(schedule.steps.length).toBeGreaterThan(0);
-    const times = schedule.steps.map(({ at }) => at);
+    const times = schedule.steps.map(({ round = 1, at }) => round * 1e9 + at);
     expect(times).toEqual(times.toSorted((a, b) => a - b));
   });
 
@@ -62,7 +69,9 @@ describe('the schedule of a scenario', () => {
       kind === 'partition' || kind === 'kill' ? null : 'no';
     const schedule = scheduleOf('random', 5, { supports, durationMs: 1_200_000 });
     expect(schedule.steps.length).toBeGreaterThan(50);
-    expect(Math.max(...schedule.steps.map(({ at, holdMs }) => at + holdMs))).toBeLessThanOrEqual(1_200_000);
+    expect(
+      roundsOf(schedule).reduce((sum, steps) => sum + Math.max(...steps.map(endOf)), 0),
+    ).toBeLessThanOrEqual(1_200_000);
     const kinds = new Set(schedule.steps.map((step) => (step.do === 'fault' ? step.spec.kind : step.do)));
     expect([...kinds].toSorted()).toEqual(['kill', 'partition']);
   });
@@ -72,8 +81,7 @@ describe('the schedule of a scenario', () => {
       const cuts = scheduleOf('random', seed, { durationMs: 600_000 }).steps.filter(
         (step) => step.do === 'fault' && step.spec.kind === 'partition',
       );
-      for (const [i, cut] of cuts.entries())
-        expect(cut.at).toBeGreaterThan((cuts[i - 1]?.at ?? -1) + (cuts[i - 1]?.holdMs ?? 0));
+      expect(new Set(cuts.map(({ round }) => round)).size).toBe(cuts.length);
     }
   });
 });

@@ -5,7 +5,8 @@
  */
 import { BANK_PREFIX } from '../keys.ts';
 import type { Transfer } from '../transfer.ts';
-import { looping, oneOf } from './workload.ts';
+import { oneOf } from '../../kernel/seeded.ts';
+import { looping } from './workload.ts';
 import type { Member } from './member.ts';
 import type { Workload, WorkloadModules } from './workload.ts';
 

@@ -32,7 +32,6 @@ export class Observer {
   readonly #members: readonly Member[];
   readonly #history: History;
   readonly #options: ObserverOptions;
-  #everyMs: number;
   readonly #latest = new Map<string, Observation>();
   #running = false;
   #loops: readonly Promise<void>[] = [];
@@ -41,7 +40,6 @@ export class Observer {
     this.#members = members;
     this.#history = history;
     this.#options = options;
-    this.#everyMs = options.everyMs;
   }
 
   start(): void {
@@ -54,11 +52,6 @@ export class Observer {
     await Promise.all(this.#loops);
   }
 
-  /** Changes the polling interval. */
-  look(everyMs: number): void {
-    this.#everyMs = everyMs;
-  }
-
   /** The last answer of a node; null before the first, and while it does not answer. */
   latest(name: string): Observation | null {
     return this.#latest.get(name) ?? null;
@@ -68,7 +61,7 @@ export class Observer {
     let noted = '';
     let notedRoot = '';
     while (this.#running) {
-      const next = this.#options.time.wait(this.#everyMs);
+      const next = this.#options.time.wait(this.#options.everyMs);
       const said = node.state === 'stopped' ? 'it is stopped' : await this.#ask(node.name, client);
       if (typeof said === 'string') this.#latest.delete(node.name);
       const text =

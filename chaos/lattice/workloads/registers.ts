@@ -3,7 +3,8 @@
  * node. No node may show a smaller value than before.
  */
 import { REGISTER_PREFIX } from '../keys.ts';
-import { Loops, oneOf } from './workload.ts';
+import { oneOf } from '../../kernel/seeded.ts';
+import { Loops } from './workload.ts';
 import type { Member } from './member.ts';
 import type { Workload, WorkloadModules } from './workload.ts';
 

@@ -3,7 +3,8 @@
  * conflict. Later, one client reads and overwrites every second key, which resolves its conflict.
  */
 import { SHARED_PREFIX } from '../keys.ts';
-import { looping, oneOf } from './workload.ts';
+import { oneOf } from '../../kernel/seeded.ts';
+import { looping } from './workload.ts';
 import type { Workload, WorkloadModules } from './workload.ts';
 
 interface SharedKeysOptions {

@@ -29,19 +29,22 @@ export interface WorkloadModules {
 export class Loops {
   readonly #time: Time;
   #generation = 0;
-  #running: Promise<void>[] = [];
+  #isRunning = false;
+  readonly #turns = new Set<Promise<void>>();
 
   constructor(time: Time) {
     this.#time = time;
   }
 
   get isRunning(): boolean {
-    return this.#running.length > 0;
+    return this.#isRunning;
   }
 
   /** @param offsetMs delay before the first turn, to stagger similar loops */
   every(everyMs: number, offsetMs: number, turn: () => Promise<void>): void {
-    this.#running.push(this.#loop(this.#generation, everyMs, offsetMs, turn));
+    this.#isRunning = true;
+    // A turn that fails is reported by `stop`.
+    this.#loop(this.#generation, everyMs, offsetMs, turn).catch(() => undefined);
   }
 
   /** Starts one loop per member, staggered evenly over `everyMs`. A member that is not running skips its turn. */
@@ -56,9 +59,8 @@ export class Loops {
   /** Resolves when no turn is under way. */
   async stop(): Promise<void> {
     this.#generation += 1;
-    const ended = this.#running;
-    this.#running = [];
-    await Promise.all(ended);
+    this.#isRunning = false;
+    await Promise.all(this.#turns);
   }
 
   async #loop(
@@ -70,7 +72,10 @@ export class Loops {
     await this.#time.wait(offsetMs);
     while (generation === this.#generation) {
       const next = this.#time.wait(everyMs);
-      await turn();
+      const turning = turn();
+      this.#turns.add(turning);
+      await turning;
+      this.#turns.delete(turning);
       await next;
     }
   }
@@ -87,11 +92,4 @@ export function looping(time: Time, begin: (loops: Loops) => void): Workload {
     pause: () => loops.stop(),
     stop: () => loops.stop(),
   };
-}
-
-/** @returns one of them */
-export function oneOf<T>(choices: readonly T[], random: () => number): T {
-  const choice = choices[Math.floor(random() * choices.length)];
-  if (choice === undefined) throw new RangeError('nothing to choose from');
-  return choice;
 }

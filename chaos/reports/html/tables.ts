@@ -85,7 +85,11 @@ function isKept(ms: number | null, budgetMs: number): boolean {
 
 const TONES = { pass: 't-good', fail: 't-bad', unknown: 't-unsure' } as const;
 
-export function renderChecks({ checks: all }: Results, timeline: Timeline, book: Phrasebook): Markup {
+export function renderChecks(
+  { checks: all, exceptions = [] }: Results,
+  timeline: Timeline,
+  book: Phrasebook,
+): Markup {
   return html`<section class="long">
     <h2>${both('Claims', 'Afirmações')}</h2>
     <p class="note">
@@ -118,6 +122,14 @@ export function renderChecks({ checks: all }: Results, timeline: Timeline, book:
                         </ul>`
                   }
                 </td>
+              </tr>`,
+          )}
+          ${exceptions.map(
+            ({ checker, reason }) =>
+              html`<tr>
+                <td>${checker}</td>
+                <td><span class="tag ${TONES.unknown}">${both('not checked', 'não verificada')}</span></td>
+                <td>${said(book.read(reason))}</td>
               </tr>`,
           )}
         </tbody>

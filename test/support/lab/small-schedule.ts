@@ -1,16 +1,8 @@
-/** A small schedule for tests: three nodes, unique facts, and these steps. */
+/** A small schedule for tests: three nodes, and these steps. */
 import type { Schedule, Step } from '../../../chaos/nemesis/schedule.ts';
 
 export const NODES = ['node1', 'node2', 'node3'];
 
 export function scheduleOf(steps: readonly Step[]): Schedule {
-  return {
-    version: 1,
-    seed: 7,
-    nodes: NODES,
-    workloads: { facts: { writeEveryMs: 250, readEveryMs: 40 } },
-    statusEveryMs: 40,
-    recoveryBudgetMs: null,
-    steps,
-  };
+  return { version: 1, seed: 7, nodes: NODES, settings: {}, claims: {}, exceptions: {}, steps };
 }

@@ -3,5 +3,5 @@ name: both-cut
 clients:
   shared: { everyMs: 400 }
 steps:
-  - { partition: isolate, how: drop, for: 6s }
+  - { isolate: first, at: 500ms, for: 6s }
 claims: { mode-honesty: true, conflicts-surfaced: true, recovery: budget }

@@ -1,5 +1,5 @@
 # All nodes start at the same moment.
 name: crowd
 steps:
-  - { kill: all, for: 1s }
+  - { kill: all, at: 500ms, for: 1s }
 claims: { recovery: 60s }

@@ -1,4 +1,4 @@
 # The disk of one node is full.
 name: disk-full
 steps:
-  - { disk-full: first, for: 6s }
+  - { disk-full: first, at: 500ms, for: 6s }

@@ -1,4 +1,4 @@
 # One node cannot resolve names.
 name: dns-gone
 steps:
-  - { dns: first, for: 6s }
+  - { no-dns: first, at: 500ms, for: 6s }

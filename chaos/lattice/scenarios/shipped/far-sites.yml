@@ -4,7 +4,7 @@ clients:
   shared: { everyMs: 1000 }
   bank: { everyMs: 1000 }
 steps:
-  - { latency: all, ms: 40, jitterMs: 0, for: 30s }
-  - { loss: all, percent: 1, for: 30s }
-  - { partition: isolate, how: drop, at: 12s, for: 6s }
+  - { delay: all, by: 40ms, at: 500ms, for: 30s }
+  - { lose: all, percent: 1, at: 500ms, for: 30s }
+  - { isolate: first, at: 12s, for: 6s }
 claims: { conflicts-surfaced: true, conservation: true, no-failed-writes: true }

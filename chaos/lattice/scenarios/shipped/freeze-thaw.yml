@@ -1,4 +1,4 @@
 # A frozen node keeps its connections open, but does not answer.
 name: freeze-thaw
 steps:
-  - { freeze: first, how: sigstop, for: 6s }
+  - { freeze: first, at: 500ms, for: 6s }

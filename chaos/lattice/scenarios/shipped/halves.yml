@@ -4,5 +4,5 @@ clients:
   shared: { everyMs: 400 }
   bank: { everyMs: 1000 }
 steps:
-  - { partition: halves, how: drop, for: 6s }
+  - { halves: all, at: 500ms, for: 6s }
 claims: { mode-honesty: true, conflicts-surfaced: true, recovery: budget }

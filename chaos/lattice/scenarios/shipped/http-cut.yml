@@ -1,5 +1,5 @@
 # The second lung fails while the first one works.
 name: http-cut
 steps:
-  - { partition: isolate, ports: [http], how: drop, for: 6s }
+  - { isolate: first, ports: [http], at: 500ms, for: 6s }
 claims: { carried: true, recovery: budget }

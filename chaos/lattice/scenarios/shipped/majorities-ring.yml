@@ -1,5 +1,5 @@
 # Every node reaches a majority, but no two nodes reach the same one.
 name: majorities-ring
 steps:
-  - { partition: ring, how: drop, for: 6s }
+  - { ring: all, at: 500ms, for: 6s }
 claims: { mode-honesty: true, recovery: budget }

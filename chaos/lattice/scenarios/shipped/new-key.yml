@@ -3,5 +3,5 @@ name: new-key
 clients:
   bank: { everyMs: 500 }
 steps:
-  - { new-key: all, for: 3s }
+  - { new-key: all, at: 500ms, for: 3s }
 claims: { no-failed-writes: true, recovery: budget }

@@ -3,6 +3,6 @@ name: node-kill
 # The budget for noticing the kill is 300 ms.
 status-every: 40ms
 steps:
-  - { kill: first, for: 3s }
+  - { kill: first, at: 500ms, for: 3s }
 claims:
   budgets: true

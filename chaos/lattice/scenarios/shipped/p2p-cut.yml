@@ -1,7 +1,7 @@
 # The promise of two lungs: HTTP takes over and says so, and P2P comes back.
 name: p2p-cut
 steps:
-  - { partition: isolate, ports: [p2p], how: drop, for: 6s }
+  - { isolate: first, ports: [p2p], at: 500ms, for: 6s }
 claims:
   mode-honesty: true
   carried: true

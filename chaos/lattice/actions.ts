@@ -1,0 +1,67 @@
+/** The steps of the lattice's scenarios that are no faults, by their verb. */
+import { z } from 'zod';
+import { namedBy } from '../faults/registry.ts';
+import type { Hold } from '../nemesis/driver.ts';
+import { endOf } from '../nemesis/schedule.ts';
+import type { ActionStep, Step } from '../nemesis/schedule.ts';
+import { intrude } from './intruder.ts';
+import type { Play } from './steps.ts';
+import type { Member } from './workloads/member.ts';
+
+interface Action {
+  readonly fields: z.ZodRawShape;
+  /** simulated nodes have none */
+  readonly needsPorts?: true;
+  /** Called for all nodes of the step at once. */
+  perform(play: Play, member: Member, fields: ActionStep['fields'], hold: Hold): Promise<void>;
+}
+
+const Mode = z.enum(['P2P', 'HTTP']);
+
+export const ACTIONS: Readonly<Record<string, Action>> = {
+  /** an operator forces a lung on the node, then returns to automatic */
+  force: {
+    fields: { mode: Mode },
+    perform: async (play, { node: { name: node }, client }, fields, hold) => {
+      const mode = Mode.parse(fields['mode']);
+      play.progress(`forcing ${mode} on ${node}`);
+      await client.force(mode);
+      play.history.add({ type: 'force', node, mode });
+      try {
+        await hold();
+      } finally {
+        await client.force(null);
+        play.history.add({ type: 'force', node, mode: null });
+      }
+    },
+  },
+  /** somebody without the cluster's key sends forged requests to the node */
+  intrude: {
+    fields: {},
+    needsPorts: true,
+    perform: (play, member) => {
+      play.progress(`an intruder at ${member.node.name}`);
+      return intrude(play, member);
+    },
+  },
+};
+
+/** Rejects a `force` that is cut short: another `force` or a restart of the node ends it. */
+export function problemOfActions(steps: readonly Step[]): string | null {
+  const isForce = (step: Step): step is ActionStep => step.do === 'action' && step.action === 'force';
+  const disturbed = (step: Step): readonly string[] => {
+    if (step.do === 'action') return isForce(step) ? step.nodes : [];
+    return step.spec.kind === 'partition' ? [] : namedBy(step.spec);
+  };
+  const isCutShort = (force: ActionStep): boolean =>
+    steps.some(
+      (other) =>
+        other !== force &&
+        other.at <= endOf(force) &&
+        force.at <= endOf(other) &&
+        disturbed(other).some((node) => force.nodes.includes(node)),
+    );
+  return steps.filter(isForce).some(isCutShort)
+    ? '`force` may overlap only with a partition, or with steps on other nodes'
+    : null;
+}

@@ -1,0 +1,45 @@
+/** What the lattice adds to the scenario format: its nodes, its checkers, its settings and its actions. */
+import { z } from 'zod';
+import { budgets } from '../checkers/budgets.ts';
+import { Duration } from '../kernel/files.ts';
+import type { Dialect } from '../scenarios/scenario.ts';
+import { ACTIONS, problemOfActions } from './actions.ts';
+import { BUDGETS_MS } from './budgets.ts';
+import { availability } from './checkers/availability.ts';
+import { carried } from './checkers/carried.ts';
+import { conflictsSurfaced } from './checkers/conflicts.ts';
+import { conservation } from './checkers/conservation.ts';
+import { convergence } from './checkers/convergence.ts';
+import { honestRoot } from './checkers/honest-root.ts';
+import { lostWrites } from './checkers/lost-writes.ts';
+import { membersOnly } from './checkers/members-only.ts';
+import { modeHonesty } from './checkers/mode-honesty.ts';
+import { monotonicReads } from './checkers/monotonic-reads.ts';
+import { noFailedWrites } from './checkers/no-failed-writes.ts';
+import { Settings } from './settings.ts';
+
+/** These judge every scenario, unless it names an exception. */
+const ALWAYS = [lostWrites, convergence, honestRoot, monotonicReads, availability];
+/** These need something that only some scenarios do. */
+const CHOICES = [budgets, modeHonesty, carried, conflictsSurfaced, conservation, membersOnly, noFailedWrites];
+
+const NODES = 5;
+const Claim = z.literal(true, 'must be true; only `except` switches a checker off').optional();
+
+export const DIALECT: Dialect = {
+  layout: (count) => {
+    const nodes = Array.from({ length: count ?? NODES }, (_, i) => `node${i + 1}`);
+    return { nodes, servers: nodes, services: new Map(), ports: ['p2p', 'http'] };
+  },
+  claims: {
+    ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
+    recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
+  },
+  checkersOf: (claims) => [
+    ...ALWAYS,
+    ...CHOICES.filter((checker) => checker.name in claims || (checker === budgets && 'recovery' in claims)),
+  ],
+  settings: Settings.shape,
+  actions: ACTIONS,
+  problemOf: problemOfActions,
+};

@@ -1,0 +1,136 @@
+/**
+ * Drives the lattice through a run. It has recovered when every node is on P2P again, and all have equal roots that
+ * contain writes made after the heal.
+ */
+import { isLinkedWithAll } from '../backends/linked.ts';
+import type { LabCluster } from '../faults/cluster.ts';
+import { budgetOf } from '../history/properties.ts';
+import { say } from '../kernel/messages/message.ts';
+import type { Driver, FaultWatch, Injection } from '../nemesis/driver.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
+import type { Lab } from '../nemesis/stage.ts';
+import { ACTIONS } from './actions.ts';
+import { Clients } from './clients.ts';
+import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
+import type { Struck } from './measures.ts';
+import { Settings } from './settings.ts';
+import { closeStage, openStage } from './stage.ts';
+import {
+  keepWriting,
+  reachSteadyState,
+  readFinals,
+  readLast,
+  until,
+  untilEqual,
+  writeFresh,
+} from './steps.ts';
+import type { Play } from './steps.ts';
+import { UniqueFacts } from './workloads/unique-facts.ts';
+
+const RETURN_LIMIT_MS = 60_000;
+
+export class LatticeDriver implements Driver {
+  readonly #play: Play;
+  readonly #clients: Clients;
+  readonly #recoveryBudgetMs: number | null;
+
+  constructor(lab: Lab, cluster: LabCluster, { settings, claims }: Pick<Schedule, 'settings' | 'claims'>) {
+    const { clients, 'status-every': statusEveryMs } = Settings.parse(settings);
+    const stage = openStage(lab, cluster, statusEveryMs);
+    this.#play = { ...stage, facts: new UniqueFacts(stage, stage.history, clients.facts) };
+    this.#clients = new Clients(this.#play.facts, this.#play, clients);
+    this.#recoveryBudgetMs = budgetOf(claims, 'recovery');
+  }
+
+  async start(): Promise<void> {
+    await reachSteadyState(this.#play);
+    await this.#clients.prepare();
+    this.#clients.start();
+    await keepWriting(this.#play, this.#play.members);
+  }
+
+  /** Faults that overlap others are not measured, because their times would mean nothing. */
+  watch({ id, spec, isAlone }: Injection): FaultWatch {
+    const play = this.#play;
+    // Start watching before the injection: the engine may report the end of a node long after the others noticed it.
+    const noticing = isAlone ? untilNoticed(play, spec) : Promise.resolve(null);
+    noticing.catch(() => undefined);
+    let struck: Struck | null = null;
+    return {
+      inForce: async ({ begunAt, completeAt, hold }) => {
+        struck = { id, spec, begunAt, wholeAt: completeAt, noticedAt: await noticing };
+        await hold();
+        if (isAlone) measureInForce(play, struck);
+      },
+      healed: (at) => {
+        if (isAlone && struck !== null) measureLifted(play, struck, at);
+      },
+    };
+  }
+
+  readonly actions: NonNullable<Driver['actions']> = {
+    supports: ({ action, nodes }) => {
+      const { cluster } = this.#play;
+      const names = cluster.nodes.map(({ name }) => name);
+      const missing = nodes.filter((node) => !names.includes(node)).join(', ');
+      if (missing !== '') return say('unsupported.no-node', { missing, nodes: names.join(', ') });
+      if (!Object.hasOwn(ACTIONS, action)) return `there is no step ${action}`;
+      return ACTIONS[action]?.needsPorts && cluster.clientOf !== undefined ? say('scenario.no-ports') : null;
+    },
+    perform: async ({ action, nodes, fields }, hold) => {
+      const members = this.#play.members.filter(({ node }) => nodes.includes(node.name));
+      await Promise.all(members.map(async (one) => ACTIONS[action]?.perform(this.#play, one, fields, hold)));
+    },
+  };
+
+  async recover(healedAt: number): Promise<void> {
+    const play = this.#play;
+    const { members, observer, history } = play;
+    // While only the driver writes, equal roots mean that its writes arrived everywhere.
+    await this.#clients.pause();
+    const fresh = await writeFresh(play, members);
+    const saysP2p = (name: string): boolean => {
+      const latest = observer.latest(name);
+      return latest !== null && latest.at > healedAt && latest.status.sync_mode === 'P2P';
+    };
+    const [backAt, equalAt] = await Promise.all([
+      until(play, say('wait.p2p-mode'), RETURN_LIMIT_MS, () =>
+        members.every(({ node }) => saysP2p(node.name)),
+      ),
+      untilEqual(play, fresh),
+    ]);
+    const recoveredAt = history.add({ type: 'mark', mark: 'recovered', node: '' }, Math.max(backAt, equalAt));
+    play.measured({
+      what: say('measured.recovered'),
+      from: healedAt,
+      ms: recoveredAt - healedAt,
+      budgetMs: this.#recoveryBudgetMs,
+      round: 0,
+    });
+    play.progress('P2P everywhere, equal roots');
+    await until(play, say('wait.p2p-between-all'), RETURN_LIMIT_MS, () =>
+      members.every(({ node }) => {
+        const seen = observer.latest(node.name);
+        return seen !== null && isLinkedWithAll(seen.status, members.length);
+      }),
+    );
+    this.#clients.start();
+    await keepWriting(play, members);
+  }
+
+  async finish(): Promise<void> {
+    await this.#clients.stop();
+    await readFinals(this.#play);
+  }
+
+  async salvage(): Promise<void> {
+    await this.#clients.stop();
+    await readLast(this.#play);
+  }
+
+  async close(): Promise<void> {
+    await this.#clients.stop();
+    await this.#play.facts.stop();
+    await closeStage(this.#play);
+  }
+}

@@ -1,0 +1,34 @@
+/** What the lattice's driver works with: the lab, a client for every node, and an observer of their status. */
+import { LatticeClient } from '../backends/client.ts';
+import type { LabCluster } from '../faults/cluster.ts';
+import type { Lab } from '../nemesis/stage.ts';
+import type { Member } from './workloads/member.ts';
+import { Observer } from './workloads/observer.ts';
+import { Recorder } from './workloads/recorder.ts';
+
+export interface Stage extends Lab {
+  readonly cluster: LabCluster;
+  readonly members: readonly Member[];
+  readonly recorder: Recorder;
+  readonly observer: Observer;
+}
+
+const REQUEST_TIMEOUT_MS = 5_000;
+
+/** The observer polls from now on. @param statusEveryMs also the measurement error of every mode change */
+export function openStage(lab: Lab, cluster: LabCluster, statusEveryMs: number): Stage {
+  const members = cluster.nodes.map((node) => ({
+    node,
+    client:
+      cluster.clientOf?.(node) ??
+      new LatticeClient(() => node.url, cluster.apiToken, { timeoutMs: REQUEST_TIMEOUT_MS }),
+  }));
+  const observer = new Observer(members, lab.history, { everyMs: statusEveryMs, time: lab.time });
+  observer.start();
+  return { ...lab, cluster, members, observer, recorder: new Recorder(lab.history) };
+}
+
+export async function closeStage({ observer, members }: Stage): Promise<void> {
+  await observer.stop();
+  for (const { client } of members) client.close();
+}

@@ -1,0 +1,31 @@
+/** The lattice as a target of the lab. */
+import { NODE_IMAGE } from '../backends/containers/image.ts';
+import type { OpenOptions } from '../backends/open.ts';
+import { openLabCluster } from '../faults/cluster.ts';
+import { preparationFor } from '../faults/registry.ts';
+import { specsOf } from '../nemesis/schedule.ts';
+import type { Target } from '../runner/target.ts';
+import { DIALECT } from './dialect.ts';
+import { LatticeDriver } from './driver.ts';
+import { GATE } from './scenarios/index.ts';
+
+/** @param build options of every cluster, such as another program than the node */
+export function lattice(build: Partial<OpenOptions> = {}): Target {
+  return {
+    ...DIALECT,
+    gate: GATE,
+    open: async ({ backend, nodes, schedule, ...options }) => {
+      const prepare = preparationFor(specsOf(schedule));
+      const count = DIALECT.layout(nodes).nodes.length;
+      const { seed } = schedule;
+      const cluster = await openLabCluster(backend, { ...build, ...options, nodes: count, seed, prepare });
+      return {
+        cluster,
+        images: prepare.firstImage === undefined ? [NODE_IMAGE] : [NODE_IMAGE, prepare.firstImage],
+        driver: (lab, final) => new LatticeDriver(lab, cluster, final),
+      };
+    },
+  };
+}
+
+export const LATTICE = lattice();

@@ -1,0 +1,77 @@
+/** One fault in a run: injects and heals it, and records each phase in the history, with both proofs. */
+import { struckBy } from '../faults/registry.ts';
+import type { FaultSpec } from '../faults/registry.ts';
+import type { LineOf } from '../history/line.ts';
+import { evidenceOf, FaultError, liftQuietly } from '../kernel/fault.ts';
+import { say, sayKnown } from '../kernel/messages/message.ts';
+import { blaming } from './blamed.ts';
+import type { Driver, Hold } from './driver.ts';
+import type { Lab } from './stage.ts';
+import { strike } from './strike.ts';
+
+export interface PlayedFault {
+  readonly id: number;
+  readonly spec: FaultSpec;
+  /** see `Injection` */
+  readonly isAlone: boolean;
+  readonly probesWhenGone: boolean;
+  /** decides how long the fault stays in force */
+  readonly holdFrom: (begunAt: number) => Hold;
+  /** The check that the fault is gone waits until this resolves. */
+  readonly healed: (at: number) => Promise<void>;
+}
+
+/** Resolves when the fault is checked to be gone. A fault that fails is recorded as unproven. */
+export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): Promise<void> {
+  const { cluster, history } = lab;
+  const { id, spec, isAlone, probesWhenGone } = played;
+  const nodes = struckBy(
+    spec,
+    cluster.nodes.map(({ name }) => name),
+  );
+  const mark = (phase: LineOf<'fault'>['phase'], at = history.now()): number =>
+    history.add({ type: 'fault', id, phase, spec, nodes }, at);
+  const fault = blaming(cluster.fault(spec));
+  const named = { id, kind: sayKnown(`fault.${fault.name}`) ?? fault.name };
+  lab.progress(`#${id} ${fault.name}: ${fault.means}`);
+  const watch = driver.watch({ id, spec, nodes, isAlone });
+  let hold: Hold | null = null;
+  const gone = await strike(
+    fault,
+    {
+      inForce: async (injected) => {
+        const begunAt = mark('begun', history.timeOf(injected.beganAt));
+        const completeAt = mark('complete', history.timeOf(injected.completeAt));
+        hold = played.holdFrom(begunAt);
+        await watch.inForce({ begunAt, completeAt, hold });
+      },
+      proven: async (evidence) => {
+        if (!evidence.ok) mark('unproven');
+        lab.proof(say('proof.in-force', named), evidence);
+        await hold?.();
+        mark('lifting');
+      },
+      lifted: async (epochMs) => {
+        const at = mark('lifted', history.timeOf(epochMs));
+        lab.progress(`#${id} ${fault.name} healed`);
+        await watch.healed?.(at);
+        await played.healed(at);
+      },
+      failed: async (error) => {
+        if (error instanceof FaultError) {
+          // Play on: a violation that the other steps find still counts, though this run cannot pass any more.
+          if (hold === null) mark('begun');
+          mark('unproven');
+          const evidence = evidenceOf([{ claim: error.message, holds: false }], { count: 0, bytes: 0 });
+          lab.proof(say('proof.in-force', named), evidence);
+        }
+        await liftQuietly(fault);
+        if (!(error instanceof FaultError)) throw error;
+        await played.healed(mark('lifted'));
+      },
+    },
+    { probes: isAlone, probesWhenGone },
+  );
+  mark('gone');
+  lab.proof(say('proof.gone', named), gone);
+}

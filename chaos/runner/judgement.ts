@@ -1,0 +1,49 @@
+/** Everything in results.json that follows from the history alone. A run and `verify` compute it in the same way. */
+import { Jury } from '../checkers/checker.ts';
+import type { Checker, CheckResult } from '../checkers/checker.ts';
+import { limits } from '../checkers/limits.ts';
+import { staysUp } from '../checkers/stays-up.ts';
+import type { HistoryLine } from '../history/line.ts';
+import type { Properties } from '../history/properties.ts';
+import { Tally } from '../history/tally.ts';
+import type { Measurement } from '../nemesis/stage.ts';
+import type { Dialect } from '../scenarios/scenario.ts';
+
+/** The checkers of a run. No exception can switch off the last two. */
+export function checkersOf(
+  dialect: Pick<Dialect, 'checkersOf'>,
+  { claims, exceptions }: Properties,
+): readonly Checker[] {
+  return [
+    ...dialect.checkersOf(claims).filter(({ name }) => !Object.hasOwn(exceptions, name)),
+    limits,
+    staysUp,
+  ];
+}
+
+export class Judgement {
+  readonly tally = new Tally();
+  readonly measurements: Measurement[] = [];
+  readonly #checkers: readonly Checker[];
+  readonly #jury: Jury;
+
+  constructor(checkers: readonly Checker[], nodes: readonly string[]) {
+    this.#checkers = checkers;
+    this.#jury = new Jury(checkers, nodes);
+  }
+
+  take(line: HistoryLine): void {
+    this.tally.take(line);
+    this.#jury.take(line);
+    if (line.type !== 'measured') return;
+    const { what, from, ms, budgetMs, round } = line;
+    this.measurements.push({ what, from, ms: ms ?? Infinity, budgetMs, round });
+  }
+
+  /** Called once. @param isWhole false: the run ended early, so only some failures still count */
+  checks(isWhole: boolean): readonly CheckResult[] {
+    const counts = ({ checker, verdict }: CheckResult): boolean =>
+      verdict === 'fail' && this.#checkers.some(({ name, failsEarly }) => name === checker && failsEarly);
+    return this.#jury.verdicts().filter((check) => isWhole || counts(check));
+  }
+}
