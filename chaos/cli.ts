@@ -34,6 +34,11 @@ const OPTIONS = {
   plan: new Option('--plan', 'print the steps and the exact rules, and run nothing'),
   strictTiming: new Option('--strict-timing', 'fail on any missed time budget'),
   quick: new Option('--quick', 'only the few scenarios that every change must pass'),
+  failFast: new Option('--fail-fast', 'stop at the first scenario that keeps the gate from passing'),
+  allowSkip: new Option(
+    '--allow-skip <scenarios...>',
+    'when CI is set, the gate passes only if all unsupported scenarios are named here',
+  ),
   runs: whole('--runs <n>', 'maximum number of runs', 1, 200).default(20),
   only: new Option('--only <text>', 'only those with this text in their name'),
   weakened: new Option('--weakened', 'remove the defence from the nodes; each attack must then do harm'),
@@ -56,11 +61,16 @@ const OPTIONS = {
 
 /** The values of the options, by the names in `OPTIONS`. */
 type Given = Readonly<
-  { results: string; key: string; rounds: number; runs: number; cluster?: LabBackend } & Partial<
-    Record<'nodes' | 'duration' | 'seed', number>
-  > &
+  {
+    results: string;
+    key: string;
+    rounds: number;
+    runs: number;
+    cluster?: LabBackend;
+    allowSkip?: string[];
+  } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
     Partial<Record<'target' | 'from' | 'only' | 'out' | 'trust' | 'tsa' | 'tsaCert', string>> &
-    Partial<Record<'plan' | 'strictTiming' | 'quick' | 'weakened' | 'wholeGate' | 'force', true>>
+    Partial<Record<'plan' | 'strictTiming' | 'quick' | 'failFast' | 'weakened' | 'wholeGate' | 'force', true>>
 >;
 
 interface Definition {
@@ -76,13 +86,16 @@ const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'plan', 'stri
 const COMMANDS: Readonly<Record<string, Definition>> = {
   gate: {
     says: 'run all scenarios of the resilience gate (default command)',
-    options: [...OF_A_RUN, 'quick'],
-    read: (given, _, seed) =>
-      onTarget('target-gate', given, seed) ?? {
+    options: [...OF_A_RUN, 'quick', 'failFast', 'allowSkip'],
+    read: ({ failFast, allowSkip, ...given }, _, seed) => ({
+      ...(onTarget('target-gate', given, seed) ?? {
         command: 'gate',
         ...runOf(given, seed),
         quick: given.quick === true,
-      },
+      }),
+      failFast,
+      allowSkip,
+    }),
   },
   'run [scenario]': {
     says: 'run one scenario, by its name or file',

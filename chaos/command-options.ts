@@ -1,6 +1,7 @@
 /** What the commands of the lab are given, once cli.ts has checked the command line. */
 import type { AdversariesOptions } from './adversaries/command.ts';
 import type { LabBackend } from './kernel/cluster.ts';
+import type { GateChoices } from './runner/gate.ts';
 
 export type Command =
   | RunCommand
@@ -42,7 +43,7 @@ export interface RunCommand {
   readonly strictTiming?: boolean;
 }
 
-export interface GateCommand {
+export interface GateCommand extends GateChoices {
   readonly command: 'gate';
   readonly backend: LabBackend;
   readonly nodes: number;
@@ -109,7 +110,7 @@ export interface CountersignCommand {
 }
 
 /** `gate`, `run` or `mutants` with `--target`. */
-export interface TargetCommand {
+export interface TargetCommand extends GateChoices {
   readonly command: 'target-gate' | 'target-run' | 'target-mutants';
   readonly target: string;
   /** its name in the target's gate, or its file; null: none was named */

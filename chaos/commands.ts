@@ -1,5 +1,4 @@
 /** Performs each command and returns its exit code. */
-import { appendFileSync } from 'node:fs';
 import path from 'node:path';
 import { performAdversaries } from './adversaries/command.ts';
 import { MUTANTS } from './mutants/mutants.ts';
@@ -21,9 +20,8 @@ import { renderPlan } from './reports/plan.ts';
 import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
 import type { Results } from './reports/results.ts';
-import { renderSummary } from './reports/summary.ts';
-import { oneLine, renderGate, told, toldShrunk } from './reports/text.ts';
-import { runGate } from './runner/gate.ts';
+import { oneLine, told, toldShrunk } from './reports/text.ts';
+import { runGate, seedOf } from './runner/gate.ts';
 import { checkersOf } from './runner/judgement.ts';
 import { findRun, newRunId, readOrder, readResults } from './runner/run-directory.ts';
 import { run, scheduleOf } from './runner/run.ts';
@@ -31,13 +29,13 @@ import type { RunOptions } from './runner/run.ts';
 import { failedIn, shrinkRun } from './runner/shrink.ts';
 import { english } from './kernel/messages/message.ts';
 import { IS_PACKAGED } from './kernel/program.ts';
+import { PromiseId } from './kernel/promises.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './lattice/scenarios/index.ts';
 import { LATTICE } from './lattice/target.ts';
 import { random } from './lattice/scenarios/random.ts';
 import { rollingUpgrade } from './lattice/scenarios/rolling-upgrade.ts';
 import type { Scenario } from './scenarios/scenario.ts';
-import { seedOf } from './targets/gate.ts';
 import * as targets from './targets/commands.ts';
 
 /** Commands that build or start the lattice's node. */
@@ -113,27 +111,27 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
 }
 
 async function performGate(command: GateCommand, signal: AbortSignal): Promise<number> {
-  const scenarios = GATE.filter(({ quick }) => quick || !command.quick).map(({ scenario }) => scenario);
+  const { chosen = [], others = [] } = Object.groupBy(LATTICE.gate, ({ quick }) =>
+    quick === true || !command.quick ? 'chosen' : 'others',
+  );
+  const common = { ...command, target: LATTICE, rounds: 1, durationMs: null, signal };
   if (command.plan) {
-    for (const scenario of scenarios)
-      printPlan({ ...command, target: LATTICE, scenario, rounds: 1, durationMs: null });
+    for (const { scenario } of chosen) printPlan({ ...common, scenario });
     return 0;
   }
-  const progress = new Progress(process.stdout, process.env);
-  const gate = await runGate({
+  const { results } = await runGate({
     ...command,
-    target: LATTICE,
-    scenarios,
+    entries: chosen.map(({ scenario, breaks }) => ({
+      name: scenario.name,
+      breaks,
+      run: (place) => run({ ...common, ...place, scenario }),
+    })),
+    leftOut: others.map(({ scenario }) => scenario.name),
+    properties: PromiseId.options,
     resultsIn: path.resolve(command.results),
     signal,
-    progress: (line) => progress.step(line),
-    ended: ({ results }) => progress.ended(results),
   });
-  progress.release();
-  process.stdout.write(renderGate(gate));
-  const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
-  if (summary !== '') appendFileSync(summary, renderSummary(gate.results));
-  return EXIT_CODES[gate.results.verdict];
+  return EXIT_CODES[results.verdict];
 }
 
 async function performRun(command: RunCommand, signal: AbortSignal): Promise<number> {

@@ -9,6 +9,7 @@ import { scheduleOf } from '../test/support/lab/small-schedule.ts';
 import { sampleResults } from '../test/support/lab/sample-results.ts';
 import { hasOpenssl } from '../test/support/throw-away-ca.ts';
 import { startTimeStampAuthority } from '../test/support/time-stamp-authority.ts';
+import { GATE } from './lattice/scenarios/index.ts';
 
 const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
 const LIMIT_MS = 120_000;
@@ -28,7 +29,9 @@ describe('npm run chaos', () => {
     expect(gate.output).not.toContain('\u001b');
     const latest = path.join(place, 'chaos-results', 'latest');
     expect(readdirSync(latest)).toEqual(expect.arrayContaining(['junit.xml', 'report.html', 'results.json']));
-    expect(readFileSync(path.join(place, 'summary.md'), 'utf8')).toContain('✅ PASS: 5 simulated, seed 3');
+    expect(readFileSync(path.join(place, 'summary.md'), 'utf8')).toContain(
+      'passed on 5 simulated nodes, seed 3',
+    );
   });
 
   it(
@@ -56,8 +59,9 @@ describe('npm run chaos', () => {
     'ends verify and countersign as inconclusive if a gate has passed with runs that ended early',
     async () => {
       // The simulator cannot play some scenarios of the whole gate. A packer could hide a failed run among them.
-      const whole = await chaos('--cluster', 'simulated', '--seed', '3', '--results', 'whole');
-      expect(whole).toMatchObject({ code: 0, output: expect.stringContaining('UNSUPPORTED') });
+      const skips = ['--allow-skip', ...GATE.map(({ scenario }) => scenario.name)];
+      const whole = await chaos('--cluster', 'simulated', '--seed', '3', '--results', 'whole', ...skips);
+      expect(whole).toMatchObject({ code: 0, output: expect.stringContaining('verdict: PASS (partial') });
       const packed = await chaos('pack', 'whole/latest', '--out', 'whole.tar.gz');
       const trust = ['--trust', /[0-9a-f]{64}/.exec(packed.output)?.[0] ?? ''];
       const inconclusive = {

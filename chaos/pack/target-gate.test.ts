@@ -1,12 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { GateResults } from '../reports/results.ts';
+import type { GateResults, Run } from '../reports/results.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
+import { runGate } from '../runner/gate.ts';
 import { leaveReports } from '../runner/leave.ts';
 import { FILES, writeJson } from '../runner/run-directory.ts';
-import { worstOf } from '../runner/verdict.ts';
-import { comparedWith, resultsOf } from '../targets/gate.ts';
-import type { Tried } from '../targets/gate.ts';
 import type { Line } from '../targets/history.ts';
 import { judgeHistory } from '../targets/judges/jury.ts';
 import { loadKey } from './key.ts';
@@ -18,6 +16,13 @@ import { newDirectory } from '../../test/support/directory.ts';
 
 const { startedAt, environment: machine } = sampleResults();
 const environment = { ...machine, engine: 'Docker' };
+
+const { jest } = import.meta;
+beforeEach(() => {
+  jest.replaceProperty(process, 'env', { ...process.env, GITHUB_STEP_SUMMARY: '' });
+  jest.spyOn(process.stdout, 'write').mockReturnValue(true);
+});
+afterEach(() => jest.restoreAllMocks());
 
 describe('the pack of the gate of a target', () => {
   it('passes with a claim that breaks as known, and says so', async () => {
@@ -42,6 +47,14 @@ describe('the pack of the gate of a target', () => {
   it.each([
     ['a better verdict', () => ({ verdict: 'pass' }), 'the verdict of its runs is fail'],
     ['more nodes than any run', () => ({ nodes: 20 }), 'says 20 nodes, and a run has 1'],
+    [
+      'a failed run marked as repeated',
+      ({ runs }: GateResults) => ({
+        verdict: 'pass',
+        runs: runs.map((run) => ({ ...run, ...(run.verdict === 'fail' && { isRepeated: true }) })),
+      }),
+      'the run crash does not count, but must',
+    ],
     ['another target', () => ({ target: 'etcd' }), 'disagrees with the run calm'],
     [
       'a failed run counted as passed',
@@ -59,7 +72,7 @@ describe('the pack of the gate of a target', () => {
 describe('the pack of an experiment', () => {
   it.each(['halves', 'etcd/calm', 'db/calm on 5 containers  PASS'])('named %j is refused', async (name) => {
     const directory = path.join(newDirectory(), 'calm');
-    const { results } = (await experiment(directory, [], [], name)).run;
+    const { results } = await experiment(directory, [], name);
     await expect(verifiedPack(directory, { ...results, run: 'calm' })).rejects.toThrow(
       'not named as an experiment of db',
     );
@@ -74,14 +87,20 @@ describe('the pack of an experiment', () => {
 
 /** Two experiments with seeds of their own. In the second one, a node crashes. */
 async function verifiedGate(breaks: readonly string[], forge = (_honest: GateResults): object => ({})) {
-  const directory = newDirectory();
-  const tried = [
-    await experiment(path.join(directory, 'calm'), [], []),
-    await experiment(path.join(directory, 'crash'), [{ type: 'death', node: 'db-1', at: 5 }], breaks),
-  ];
-  const verdict = worstOf(tried.map((one) => one.verdict));
-  const honest = resultsOf({ tried, verdict, directory }, { target: 'db', seed: 1, startedAt, environment });
-  const gate = { ...honest, ...forge(honest) };
+  const entry = (name: string, lines: readonly Line[]) => ({
+    name,
+    run: ({ resultsIn }: { readonly resultsIn: string }) => experiment(path.join(resultsIn, name), lines),
+  });
+  const { directory, results } = await runGate({
+    target: 'db',
+    backend: 'processes',
+    seed: 1,
+    properties: [],
+    entries: [entry('calm', []), { ...entry('crash', [{ type: 'death', node: 'db-1', at: 5 }]), breaks }],
+    resultsIn: newDirectory(),
+    signal: new AbortController().signal,
+  });
+  const gate = { ...results, backend: 'containers' as const, environment, ...forge(results) };
   writeJson(directory, FILES.results, gate);
   return verifiedPack(directory, { ...gate, run: gate.gateId });
 }
@@ -95,9 +114,8 @@ async function verifiedPack(directory: string, packed: Parameters<typeof writePa
 async function experiment(
   directory: string,
   more: readonly Line[],
-  breaks: readonly string[],
   name = `db/${path.basename(directory)}`,
-): Promise<Tried> {
+): Promise<Run> {
   const runId = path.basename(directory);
   const [seed, nodes] = [runId.length, ['db-1']];
   const lines: readonly Line[] = [
@@ -109,7 +127,7 @@ async function experiment(
     path.join(directory, FILES.history),
     lines.map((line) => `${JSON.stringify(line)}\n`).join(''),
   );
-  const run = await leaveReports(directory, {
+  return leaveReports(directory, {
     ...judgeHistory(lines),
     runId,
     nodes,
@@ -126,5 +144,4 @@ async function experiment(
     environment,
     report: () => '',
   });
-  return { run, breaks, ...comparedWith(breaks, run) };
 }

@@ -307,8 +307,9 @@ describe('the pack of a gate', () => {
       tookMs,
       verdict,
       runs: [{ ...one, ...change }, ...more],
+      allowedSkips: [],
+      notRun: [],
       environment,
-      messages: [],
     };
     return { 'results.json': JSON.stringify(gate), ...below('one') };
   }

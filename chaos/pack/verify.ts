@@ -11,9 +11,8 @@ import { errorMessage } from '../kernel/error-message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import type { GateResults, Known, Results } from '../reports/results.ts';
 import { GATE, SCENARIOS } from '../lattice/scenarios/index.ts';
-import { FILES, readEvidence, readGate } from '../runner/run-directory.ts';
-import { worstOf } from '../runner/verdict.ts';
-import { comparedWith } from '../targets/gate.ts';
+import { FILES, readGate } from '../runner/run-directory.ts';
+import { comparedWith, verdictOfGate } from '../runner/verdict.ts';
 import { envelopeFileOf, readAttestation } from './attestation.ts';
 import type { Attestation } from './attestation.ts';
 import { judgeAgain } from './judge-again.ts';
@@ -117,31 +116,29 @@ async function judgeGate(
   if (missing !== undefined) throw new PackRefusedError(`the run ${missing} is not in it`);
   checkOnce(wanted);
   const judgements: Judged[] = [];
-  for (const { known, ...one } of gate.runs) {
+  for (const [i, { known, isRepeated, ...one }] of gate.runs.entries()) {
     const place = path.join(directory, one.directory);
     const judgement = same(await judgeAgain(place), one.verdict);
     const { results } = judgement;
-    if (
-      !isDeepStrictEqual(toldByGate(results, one.directory), one) ||
-      !belongsTo(gate, results, known, place)
-    )
+    if (!isDeepStrictEqual(toldByGate(results, one.directory), one) || !belongsTo(gate, results, known))
       throw new PackRefusedError(`the gate disagrees with the run ${one.directory}`);
     if (!hasSourceOf(gate, results))
       throw new PackRefusedError(`the gate and its run ${one.directory} name different sources`);
+    const isRepeatable =
+      (known ?? one).verdict === 'inconclusive' && gate.runs[i + 1]?.scenario === one.scenario;
+    if (isRepeated && !isRepeatable)
+      throw new PackRefusedError(`the run ${one.directory} does not count, but must`);
     judgements.push({ ...judgement, known });
   }
   const runs = judgements.map(({ results }) => results);
   checkOnce(runs.map(({ runId }) => runId));
   checkNodes(gate, runs);
-  const worst =
-    gate.verdict === 'interrupted'
-      ? 'interrupted'
-      : worstOf(judgements.map(({ results, known }) => (known ?? results).verdict));
+  const worst = gate.verdict === 'interrupted' ? 'interrupted' : verdictOfGate(gate);
   if (gate.verdict !== worst || manifest.verdict !== worst)
     throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
   // A target may list one experiment several times, and only its own file says which ones make up its gate.
   if (gate.target !== undefined) return { runs: judgements, missing: [], isWholeGate: false };
-  const played = runs.map(({ scenario }) => scenario);
+  const played = gate.runs.flatMap(({ scenario, isRepeated }) => (isRepeated ? [] : scenario));
   checkOnce(played);
   const all = GATE.map(({ scenario }) => scenario.name);
   const lacking = all.filter((name) => !played.includes(name));
@@ -154,18 +151,12 @@ function checkOnce(names: readonly string[]): void {
 }
 
 /** A target's experiment may have its own seed. It passes if it broke exactly the claims it is known to break. */
-function belongsTo(
-  gate: GateResults,
-  results: Results,
-  known: Known | undefined,
-  directory: string,
-): boolean {
+function belongsTo(gate: GateResults, results: Results, known: Known | undefined): boolean {
   if (results.backend !== gate.backend || results.target !== gate.target) return false;
   // A user's scenario chooses its own checkers, so it cannot be part of our gate.
   if (gate.target === undefined)
     return known === undefined && results.seed === gate.seed && SCENARIOS.has(results.scenario);
-  const { proofs } = readEvidence(directory);
-  return known !== undefined && comparedWith(known.breaks, { results, proofs }).verdict === known.verdict;
+  return known === undefined || comparedWith(known.breaks, results).verdict === known.verdict;
 }
 
 /** A gate notes its source at its end. Files may have been edited by then, so a dirty gate may have clean runs. */

@@ -1,4 +1,5 @@
 /** Results as JUnit XML for CI systems: one suite per run, one case per claim and per check of a fault. */
+import type { Gate } from './gate.ts';
 import { Phrasebook } from './phrasebook.ts';
 import type { Proof, Results } from './results.ts';
 import { readTrouble } from './trouble.ts';
@@ -6,6 +7,24 @@ import { readTrouble } from './trouble.ts';
 export interface Judged {
   readonly results: Results;
   readonly proofs: readonly Proof[];
+  /** a second attempt counts instead, so what this one left open is only skipped */
+  readonly isRepeated?: boolean;
+}
+
+/** Each run as it counts for the gate. A check that is known to fail passes if it has failed. */
+export function renderGateJunit({ attempts, results: { allowedSkips } }: Gate): string {
+  const OTHER = { pass: 'fail', fail: 'pass', unknown: 'unknown' } as const;
+  return renderJunit(
+    attempts.map(({ results, breaks, verdict, ...more }) => {
+      const checks = results.checks.map((check) =>
+        breaks.includes(check.checker)
+          ? { ...check, claim: `known to break: ${check.claim}`, verdict: OTHER[check.verdict] }
+          : check,
+      );
+      const isRefused = verdict === 'unsupported' && !allowedSkips.includes(results.scenario);
+      return { ...more, results: { ...results, checks, verdict: isRefused ? 'inconclusive' : verdict } };
+    }),
+  );
 }
 
 export function renderJunit(runs: readonly Judged[]): string {
@@ -33,10 +52,12 @@ interface Suite {
   readonly seconds: number;
 }
 
-function suiteOf({ results, proofs }: Judged): Suite {
-  const name = `${results.scenario} on ${results.backend}`;
+function suiteOf({ results, proofs, isRepeated = false }: Judged): Suite {
+  const name = `${results.scenario} on ${results.backend}${isRepeated ? ', first attempt' : ''}`;
   const found = [...results.checks.map(caseOfCheck), ...proofs.flatMap(casesOfProof)];
-  const cases = [...found, ...casesOfRun(results, found)];
+  const cases = [...found, ...casesOfRun(results, found)].map((one): Case =>
+    isRepeated && one.outcome !== 'passed' ? { ...one, outcome: 'skipped' } : one,
+  );
   const seconds = results.tookMs / 1000;
   const startedAt = results.startedAt.slice(0, 19);
   const text = [
@@ -73,7 +94,7 @@ function casesOfProof({ what, evidence }: Proof): readonly Case[] {
 /** Adds cases for problems outside of any claim, so that a suite is never greener than its verdict. */
 function casesOfRun(results: Results, others: readonly Case[]): readonly Case[] {
   const cases = casesOfLab(results);
-  // CI systems accept skipped cases, but the gate of a target counts a skipped experiment as inconclusive.
+  // CI systems accept skipped cases, but a gate may count a skipped scenario as inconclusive.
   const green: readonly Outcome[] = results.verdict === 'inconclusive' ? ['passed', 'skipped'] : ['passed'];
   const isGreen = [...others, ...cases].every(({ outcome }) => green.includes(outcome));
   return isGreen && results.verdict !== 'pass'

@@ -9,6 +9,7 @@ import { Localized } from '../kernel/messages/message.ts';
 import { PromiseId } from '../kernel/promises.ts';
 import { Verdict } from '../kernel/verdict.ts';
 import { Schedule } from '../nemesis/schedule.ts';
+import type { Message } from '../kernel/messages/message.ts';
 import { Phrases } from './phrasebook.ts';
 
 export const VERSION = 1;
@@ -123,6 +124,15 @@ export function isOfTarget({ target }: Pick<Results, 'target'>): boolean {
   return target !== undefined;
 }
 
+/** @returns why a fault of this run is not proven; null: all are */
+export function whyUnproven({ reasons, messages }: Results): Message | null {
+  const codes = ['reason.no-evidence', 'reason.check-failed', 'reason.proofs'];
+  return (
+    messages.find(({ text, message }) => codes.includes(message.code) && reasons.includes(text))?.message ??
+    null
+  );
+}
+
 export const EvidenceFile = z.strictObject({
   version: z.literal(VERSION),
   proofs: z.array(Proof).max(100_000).readonly(),
@@ -150,7 +160,7 @@ export type Order = z.infer<typeof Order>;
 
 export const GATE_VERSION = 1;
 
-/** In the gate of a target: the claims that an experiment is known to break. It passes if exactly these broke. */
+/** The checkers that are known to fail in a scenario. It passes the gate if exactly these failed. */
 const Known = z.strictObject({ breaks: z.array(z.string().max(100)).max(100).readonly(), verdict: Verdict });
 export type Known = z.infer<typeof Known>;
 
@@ -176,13 +186,17 @@ export const GateResults = z.strictObject({
         tookMs: Milliseconds,
         acknowledged: Count,
         known: Known.optional(),
+        /** it was inconclusive, and the next run counts instead */
+        isRepeated: z.literal(true).optional(),
       }),
     )
     .max(1_000)
     .readonly(),
+  /** unsupported scenarios that do not keep the gate from passing */
+  allowedSkips: Texts,
+  /** scenarios that were left out, by --quick or because the gate stopped early */
+  notRun: Texts,
   environment: Environment,
-  /** missing in the gate of a target */
-  messages: Phrases.optional(),
 });
 export type GateResults = z.infer<typeof GateResults>;
 

@@ -1,37 +1,36 @@
 /** The gate in Markdown, for the summary page that a CI job may write ($GITHUB_STEP_SUMMARY). */
-import type { Verdict } from '../kernel/verdict.ts';
-import type { GateResults } from './results.ts';
+import { english } from '../kernel/messages/message.ts';
+import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
+import type { Cell, Gate, Table } from './gate.ts';
 
-const SIGNS: Readonly<Record<Verdict, string>> = {
-  pass: '✅',
-  fail: '❌',
-  inconclusive: '⚠️',
-  unsupported: '➖',
-  error: '⚠️',
-  interrupted: '⚠️',
-};
-
-export function renderSummary(gate: GateResults): string {
-  const { verdict, nodes, backend, seed, tookMs, runs, environment } = gate;
+export function renderSummary(gate: Gate): string {
+  const { verdict, target, environment } = gate.results;
+  const sign = verdict === 'pass' ? '✅' : verdict === 'fail' ? '❌' : '⚠️';
   return [
-    `## ${SIGNS[verdict]} ${verdict.toUpperCase()}: ${nodes} ${backend}, seed ${seed}`,
+    `## ${sign} ${target === undefined ? '' : `${plain(target)}: `}${plain(verdictLineOf(gate))}`,
     '',
-    '| scenario | verdict | acknowledged | took | reasons |',
-    '|---|---|---:|---:|---|',
-    ...runs.map((run) =>
-      [
-        `| ${plain(run.scenario)}`,
-        `${SIGNS[run.verdict]} ${run.verdict}`,
-        run.acknowledged,
-        `${(run.tookMs / 1000).toFixed(1)} s`,
-        `${run.reasons.slice(0, 3).map(plain).join('<br>')} |`,
-      ].join(' | '),
+    `${english(totalOf(gate))}, on ${plain(environment.cpu)}, ${plain(environment.kernel)}.`,
+    '',
+    ...tablesOf(gate).flatMap(linesOf),
+  ].join('\n');
+}
+
+function linesOf({ title, note, head, rows }: Table): readonly string[] {
+  const line = (cells: readonly Cell[]): string =>
+    `| ${cells.map(({ text }) => plain(english(text))).join(' | ')} |`;
+  return [
+    `### ${english(title)}`,
+    '',
+    line(head),
+    `|${'---|'.repeat(head.length)}`,
+    ...rows.map(line),
+    '',
+    ...(note === undefined ? [] : [english(note), '']),
+    ...head.flatMap(({ text, means }) =>
+      means === undefined ? [] : `- ${english(text)}: ${english(means)}`,
     ),
     '',
-    `${Math.round(tookMs / 1000)} s on ${plain(environment.cpu)}, ${plain(environment.kernel)}.`,
-    `Repeat: \`npm run chaos -- --cluster ${backend} --seed ${seed}\``,
-    '',
-  ].join('\n');
+  ];
 }
 
 /** Text that cannot end its table cell or become markup. */

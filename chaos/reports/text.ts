@@ -1,6 +1,9 @@
 /** Results as plain text, for a terminal or a CI log. */
+import { english } from '../kernel/messages/message.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import type { GateResults, Results, Run } from './results.ts';
+import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
+import type { Cell, Gate } from './gate.ts';
+import type { Results, Run } from './results.ts';
 
 /** Prints the result of a run. @returns its exit code */
 export function told(run: Run): number {
@@ -108,38 +111,21 @@ export function prefixed(prefix: string, text: string): string {
     .join('\n');
 }
 
-/** The runs of a gate as one table, and its verdict. */
-export function renderGate({
-  results,
-  directory,
-}: {
-  readonly results: GateResults;
-  readonly directory: string;
-}): string {
+/** The tables of a gate, and its verdict. */
+export function renderGate(gate: Gate): string {
+  const texts = (cells: readonly Cell[]): readonly string[] => cells.map(({ text }) => english(text));
   const lines = [
     '',
-    ...table(
-      ['scenario', 'verdict', 'took', 'acknowledged', 'first reason'],
-      results.runs.map((run) => [
-        run.scenario,
-        run.verdict.toUpperCase(),
-        `${(run.tookMs / 1000).toFixed(1)} s`,
-        String(run.acknowledged),
-        (run.reasons[0] ?? '').split('\n')[0] ?? '',
-      ]),
-    ),
-    [
-      `${count(results, 'pass')} of ${results.runs.length} scenarios passed on ${results.nodes} ${results.backend}`,
-      `${count(results, 'unsupported')} not supported here`,
-      `seed ${results.seed}`,
-      `${Math.round(results.tookMs / 1000)} s`,
-    ].join(', '),
-    `report: ${directory}`,
-    `verdict: ${results.verdict.toUpperCase()}`,
+    ...tablesOf(gate).flatMap(({ title, note, head, rows }) => [
+      `${english(title)}${note === undefined ? '' : ` (${english(note)})`}`,
+      ...head.flatMap(({ text, means }) =>
+        means === undefined ? [] : `  ${english(text)}: ${english(means)}`,
+      ),
+      ...table(texts(head), rows.map(texts)),
+    ]),
+    english(totalOf(gate)),
+    `report: ${gate.directory}`,
+    `verdict: ${verdictLineOf(gate)}`,
   ];
   return `${lines.join('\n')}\n`;
-}
-
-function count({ runs }: GateResults, verdict: Results['verdict']): number {
-  return runs.filter((run) => run.verdict === verdict).length;
 }

@@ -1,84 +1,131 @@
 /**
- * The gate runs every scenario that must pass, one after the other, each on a new cluster. Its verdict is the worst of
- * all. Scenarios that this machine does not support are reported, and never count as passed.
+ * The gate of a target runs every scenario that must pass, one after the other, each on a new cluster. An inconclusive
+ * run is repeated once, and both attempts are reported. A run that has failed is never repeated.
  */
-import { writeFileSync } from 'node:fs';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { LabBackend } from '../kernel/cluster.ts';
+import { isInterrupted } from '../kernel/interrupt.ts';
+import { english } from '../kernel/messages/message.ts';
+import type { Attempt, Gate } from '../reports/gate.ts';
 import { renderGateReport } from '../reports/html/gate-report.ts';
-import { renderJunit } from '../reports/junit.ts';
-import { GATE_VERSION, toldByGate, type Run } from '../reports/results.ts';
-import type { GateResults } from '../reports/results.ts';
-import type { Scenario } from '../scenarios/scenario.ts';
+import { renderGateJunit } from '../reports/junit.ts';
+import { Progress } from '../reports/progress.ts';
+import { GATE_VERSION, toldByGate } from '../reports/results.ts';
+import type { GateResults, Run } from '../reports/results.ts';
+import { renderSummary } from '../reports/summary.ts';
+import { renderGate } from '../reports/text.ts';
 import { describeEnvironment } from './environment.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
-import { run } from './run.ts';
-import type { Target } from './target.ts';
-import { worstOf } from './verdict.ts';
+import { comparedWith, verdictOfGate } from './verdict.ts';
 
-export interface GateOptions {
-  readonly target: Target;
-  readonly scenarios: readonly Scenario[];
-  readonly backend: LabBackend;
-  readonly nodes: number;
-  readonly seed: number;
-  /** see `RunOptions` */
-  readonly strictTiming?: boolean;
+export interface GateChoices {
+  /** When `CI` is set, only these scenarios may be unsupported. */
+  readonly allowSkip?: readonly string[] | undefined;
+  /** stop at the first scenario that keeps the gate from passing */
+  readonly failFast?: boolean | undefined;
+}
+
+export interface GateOptions extends GateChoices, Pick<GateResults, 'target' | 'backend' | 'seed'> {
+  readonly entries: readonly Entry[];
+  /** the columns of its table: promises, or the names of checkers */
+  readonly properties: readonly string[];
+  /** scenarios of the whole gate that are not among the entries */
+  readonly leftOut?: readonly string[];
   readonly resultsIn: string;
   readonly signal: AbortSignal;
-  readonly progress: (line: string) => void;
-  /** called after each scenario */
-  readonly ended: (run: Run) => void;
 }
 
-export interface Gate {
-  readonly results: GateResults;
-  readonly runs: readonly Run[];
-  readonly directory: string;
+interface Entry {
+  readonly name: string;
+  /** checkers that are known to fail */
+  readonly breaks?: readonly string[] | undefined;
+  readonly run: (place: {
+    readonly resultsIn: string;
+    readonly progress: (line: string) => void;
+  }) => Promise<Run>;
 }
 
+/** Shows its progress and its tables, and writes its reports. @throws what a run throws */
 export async function runGate(options: GateOptions): Promise<Gate> {
-  const startedAt = new Date();
-  const clock = performance.now();
-  const gateId = `gate-${newRunId()}`;
+  const { target, entries, allowSkip = [], signal } = options;
+  const [startedAt, clock] = [new Date().toISOString(), performance.now()];
+  const gateId = `${target ?? 'gate'}-${newRunId()}`;
   const directory = makeRunDirectory(options.resultsIn, gateId);
-  const runs: Run[] = [];
-  for (const scenario of options.scenarios) {
-    if (options.signal.aborted) break;
-    options.progress(`${runs.length + 1}/${options.scenarios.length} ${scenario.name}`);
-    const ended = await run({
-      target: options.target,
-      scenario,
-      backend: options.backend,
-      nodes: options.nodes,
-      seed: options.seed,
-      strictTiming: options.strictTiming ?? false,
-      rounds: 1,
-      durationMs: null,
-      resultsIn: directory,
-      signal: options.signal,
-      progress: (line) => options.progress(`${scenario.name}: ${line}`),
-    });
-    runs.push(ended);
-    options.ended(ended);
+  const progress = new Progress(process.stdout, process.env);
+  const attempts: Attempt[] = [];
+  const allowedSkips: string[] = [];
+  let done = 0;
+  for (const entry of entries) {
+    if (signal.aborted) break;
+    progress.step(`${(done += 1)}/${entries.length} ${entry.name}`);
+    let last = await attempt(entry, directory, progress);
+    if (last.verdict === 'inconclusive' && !signal.aborted) {
+      attempts.push({ ...last, isRepeated: true });
+      progress.step(`${entry.name} was inconclusive: second and last attempt`);
+      last = await attempt(entry, directory, progress);
+    }
+    attempts.push(last);
+    // Nobody reads the output of a green CI job.
+    const mayBeSkipped = (process.env['CI'] ?? '') === '' || allowSkip.includes(entry.name);
+    if (last.verdict === 'unsupported' && mayBeSkipped) allowedSkips.push(last.results.scenario);
+    else if (last.verdict !== 'pass' && options.failFast === true) break;
   }
+  progress.release();
+  const runs = attempts.map(({ results, directory: place, breaks, verdict, isRepeated }) => ({
+    ...toldByGate(results, path.basename(place)),
+    ...(breaks.length > 0 && { known: { breaks, verdict } }),
+    ...(isRepeated && { isRepeated }),
+  }));
+  const stopped = isInterrupted(signal) ? 'interrupted' : 'error';
   const results: GateResults = {
     version: GATE_VERSION,
     gateId,
+    ...(target !== undefined && { target }),
     backend: options.backend,
-    nodes: options.nodes,
+    nodes: Math.max(0, ...attempts.map((one) => one.results.nodes.length)),
     seed: options.seed,
-    startedAt: startedAt.toISOString(),
+    startedAt,
     tookMs: Math.round(performance.now() - clock),
-    verdict: options.signal.aborted ? 'interrupted' : worstOf(runs.map((one) => one.results.verdict)),
-    runs: runs.map((one) => toldByGate(one.results, path.basename(one.directory))),
-    environment: await describeEnvironment(options.backend === 'containers'),
-    messages: runs.flatMap(({ results: { reasons, messages } }) =>
-      messages.filter(({ text }) => reasons.includes(text)),
-    ),
+    verdict: signal.aborted ? stopped : verdictOfGate({ runs, allowedSkips }),
+    runs,
+    allowedSkips,
+    notRun: [...entries.slice(done).map(({ name }) => name), ...(options.leftOut ?? [])],
+    environment: await describeEnvironment(options.backend === 'containers', []),
   };
-  writeJson(directory, FILES.results, results);
-  writeFileSync(path.join(directory, FILES.junit), renderJunit(runs));
-  writeFileSync(path.join(directory, FILES.report), renderGateReport(results));
-  return { results, runs, directory };
+  return report({ results, attempts, properties: options.properties, directory });
+}
+
+async function attempt(
+  { name, breaks = [], run }: Entry,
+  resultsIn: string,
+  progress: Progress,
+): Promise<Attempt> {
+  const ended = await run({ resultsIn, progress: (line) => progress.step(`${name}: ${line}`) });
+  const { verdict, reasons } = comparedWith(breaks, ended.results);
+  progress.ended({ ...ended.results, verdict, reasons: reasons.map(english) });
+  return { ...ended, breaks, verdict, reasons, isRepeated: false };
+}
+
+function report(gate: Gate): Gate {
+  writeJson(gate.directory, FILES.results, gate.results);
+  writeFileSync(path.join(gate.directory, FILES.junit), renderGateJunit(gate));
+  writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate));
+  process.stdout.write(renderGate(gate));
+  const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
+  if (summary !== '') appendFileSync(summary, renderSummary(gate));
+  return gate;
+}
+
+export interface SeedChoice {
+  readonly seed: number;
+  /** it comes from --seed; default false */
+  readonly isSeedGiven?: boolean;
+}
+
+/** --seed comes first, then the scenario's own seed, then the random one. */
+export function seedOf(
+  scenario: { readonly seed?: number | undefined },
+  { seed, isSeedGiven = false }: SeedChoice,
+): number {
+  return isSeedGiven ? seed : (scenario.seed ?? seed);
 }

@@ -6,6 +6,10 @@ import type { CheckResult } from '../checkers/checker.ts';
 import { say } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
+import { Phrasebook } from '../reports/phrasebook.ts';
+import { whyUnproven } from '../reports/results.ts';
+import type { GateResults, Results } from '../reports/results.ts';
+import { readCheck } from '../reports/stored.ts';
 import type { Proven } from '../reports/stored.ts';
 import type { Trouble, TroubleKind } from '../reports/trouble.ts';
 
@@ -30,12 +34,10 @@ export function verdictOf(findings: Findings): {
   if (interrupted) return { verdict: 'interrupted', reasons: left };
 
   const errors = [...of('harness'), ...left];
-  const broken = checks
-    .filter(({ verdict }) => verdict === 'fail')
-    .flatMap((check) => [reasonOf(check), ...check.violations.map(({ what }) => what)]);
+  const broken = checks.filter(({ verdict }) => verdict === 'fail').flatMap(reasonsOfCheck);
   const unproven = [
     ...of('inconclusive'),
-    ...checks.filter(({ verdict }) => verdict === 'unknown').map(reasonOf),
+    ...checks.filter(({ verdict }) => verdict === 'unknown').flatMap(reasonsOfCheck),
     ...unprovenOf(findings),
     ...(checks.length === 0 ? [say('reason.nothing-checked')] : []),
   ];
@@ -48,12 +50,15 @@ export function verdictOf(findings: Findings): {
 }
 
 /** Why the faults are not proven; empty: they are. */
-export function unprovenOf(findings: Pick<Findings, 'strikes' | 'proofs'>): readonly Localized[] {
+function unprovenOf(findings: Pick<Findings, 'strikes' | 'proofs'>): readonly Localized[] {
   return [...findings.proofs.flatMap(unprovenBy), ...missingProofs(findings)];
 }
 
-function reasonOf({ claim, detail }: CheckResult): Localized {
-  return say('reason.check', { claim, detail });
+function reasonsOfCheck({ claim, detail, verdict, violations }: CheckResult): readonly Localized[] {
+  return [
+    say('reason.check', { claim, detail }),
+    ...(verdict === 'fail' ? violations.map(({ what }) => what) : []),
+  ];
 }
 
 function unprovenBy({ what, evidence: { checks } }: Proven): readonly Localized[] {
@@ -65,6 +70,38 @@ function unprovenBy({ what, evidence: { checks } }: Proven): readonly Localized[
 function missingProofs({ strikes, proofs }: Pick<Findings, 'strikes' | 'proofs'>): readonly Localized[] {
   const needed = 2 * strikes;
   return proofs.length >= needed ? [] : [say('reason.proofs', { strikes, needed, count: proofs.length })];
+}
+
+/** How a run counts for a gate. @param breaks the checkers that are known to fail: exactly these must */
+export function comparedWith(breaks: readonly string[], results: Results): ReturnType<typeof verdictOf> {
+  const { verdict, checks, troubles } = results;
+  const book = new Phrasebook(results.messages);
+  const read = (texts: readonly string[]): readonly Localized[] => texts.map((text) => book.read(text));
+  if (breaks.length === 0 || (verdict !== 'pass' && verdict !== 'fail'))
+    return { verdict, reasons: read(results.reasons) };
+  const reasonsOf = (those: typeof checks): readonly Localized[] =>
+    those.flatMap((check) => reasonsOfCheck(readCheck(check, book)));
+  const failed = checks.filter((check) => check.verdict === 'fail');
+  const surprises = failed.filter(({ checker }) => !breaks.includes(checker));
+  if (surprises.length > 0) return { verdict: 'fail', reasons: reasonsOf(surprises) };
+  const open = [...read(troubles), ...reasonsOf(checks.filter((check) => check.verdict === 'unknown'))];
+  const unproven = whyUnproven(results);
+  if (unproven !== null) open.push(unproven);
+  if (open.length > 0) return { verdict: 'inconclusive', reasons: open };
+  const held = breaks.filter((name) => !failed.some(({ checker }) => checker === name));
+  const reasons = held.map((checker) => say('reason.held', { checker }));
+  return { verdict: held.length > 0 ? 'fail' : 'pass', reasons };
+}
+
+/** A repeated run does not count, and an unsupported one is inconclusive unless it may be skipped. */
+export function verdictOfGate({ runs, allowedSkips }: Pick<GateResults, 'runs' | 'allowedSkips'>): Verdict {
+  const counted = runs.filter(({ isRepeated }) => isRepeated !== true);
+  return worstOf(
+    counted.map((run) => {
+      const { verdict } = run.known ?? run;
+      return verdict === 'unsupported' && !allowedSkips.includes(run.scenario) ? 'inconclusive' : verdict;
+    }),
+  );
 }
 
 const FROM_WORST = [

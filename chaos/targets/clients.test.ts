@@ -10,11 +10,9 @@ import type { Adapter } from './adapter-types.ts';
 import { adapterOf, Operations } from './adapter.ts';
 import { Clients } from './clients.ts';
 import type { Server } from './clients.ts';
-import { comparedWith } from './gate.ts';
 import type { Line } from './history.ts';
 import { judgeHistory } from './judges/jury.ts';
 import { ask, Probe } from './probe.ts';
-import { sampleResults } from '../../test/support/lab/sample-results.ts';
 
 const ADAPTER = adapterOf(
   Operations.parse({
@@ -246,36 +244,5 @@ describe('a probe', () => {
     await expect(ADAPTER.read({ ...call, key: '503' })).rejects.toThrow('503');
     await once(server.close(), 'close');
     expect(await ADAPTER.write({ ...call, key: '200' }, 'v')).toBe(false);
-  });
-});
-
-describe('the gate of a target', () => {
-  it('is not green if an experiment cannot run here', () => {
-    const results = { ...sampleResults(), verdict: 'unsupported' } as const;
-    expect(comparedWith([], { results, proofs: [] }).verdict).toBe('inconclusive');
-  });
-
-  it.each([
-    ['pass', 'what is known to break breaks', 'fail', ['x'], [true, true]],
-    ['fail', 'something else breaks', 'fail', [], [true, true]],
-    ['fail', 'what is known to break holds', 'pass', ['x'], [true, true]],
-    ['inconclusive', 'it breaks as known, but the fault did not bite', 'fail', ['x'], [false, true]],
-    ['inconclusive', 'it breaks as known, but a proof is missing', 'fail', ['x'], [true]],
-  ] as const)('says %s when %s', (wanted, _name, verdict, breaks, holding) => {
-    const checks = [{ checker: 'x', claim: '', verdict, detail: '', violations: [] }];
-    // `ok` is only a summary, which a packer could change.
-    const proofs = holding.map((holds) => ({
-      what: '',
-      at: 0,
-      evidence: { ok: true, checks: [{ claim: '', holds }], dropped: 0, droppedBytes: 0 },
-    }));
-    const {
-      measurements: [measured],
-      ...sample
-    } = sampleResults();
-    const measurements = measured === undefined ? [] : [measured, measured];
-    expect(
-      comparedWith(breaks, { results: { ...sample, measurements, verdict, checks }, proofs }).verdict,
-    ).toBe(wanted);
   });
 });

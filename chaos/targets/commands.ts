@@ -1,20 +1,22 @@
 /** The commands of the lab that concern targets. Each returns its exit code. */
-import { appendFileSync, existsSync, globSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
 import { UsageError } from '../../sim/usage-error.ts';
 import { PROGRAM } from '../kernel/program.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
+import type { Gate } from '../reports/gate.ts';
 import type { Run } from '../reports/results.ts';
 import { oneLine, printLabErrors, table, told, toldShrunk } from '../reports/text.ts';
+import { runGate, seedOf } from '../runner/gate.ts';
+import type { GateChoices, SeedChoice } from '../runner/gate.ts';
 import { newRunId } from '../runner/run-directory.ts';
 import { worstOf } from '../runner/verdict.ts';
 import { connectEngine } from '../backends/containers/engine.ts';
 import { inspectImage } from '../backends/containers/image.ts';
 import { mutantsOf } from './mutants.ts';
-import { Experiment } from './experiment.ts';
-import { renderTargetGate, runTargetGate, seedOf, type SeedChoice } from './gate.ts';
+import { ClaimName, Experiment } from './experiment.ts';
 import { writePeers } from './peers.ts';
 import type { Peer } from './peers.ts';
 import { copyOf, readProject } from './project.ts';
@@ -34,15 +36,27 @@ type Chosen = Common & Pick<ExperimentOptions, 'nodes'> & SeedChoice;
 const PEERS_SHRINK_RUNS = 6;
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
-export async function performTargetGate(file: string, options: Chosen): Promise<number> {
+export async function performTargetGate(file: string, options: Chosen & GateChoices): Promise<number> {
   const target = await readTarget(file);
   if (target.gate.length === 0) throw new UsageError(`${file} has no gate; use run with an experiment`);
-  const gate = await runTargetGate({ ...options, target });
-  const text = renderTargetGate(gate);
-  console.log(text);
-  const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
-  if (summary !== '') appendFileSync(summary, `## ${target.name}\n\n\`\`\`${text}\n\`\`\`\n`);
-  return EXIT_CODES[gate.verdict];
+  return EXIT_CODES[(await gateOf(target, options)).results.verdict];
+}
+
+function gateOf(target: Target, options: Chosen & GateChoices): Promise<Gate> {
+  return runGate({
+    ...options,
+    target: target.name,
+    backend: 'containers',
+    properties: [...ClaimName.options, 'stays-up'],
+    entries: target.gate.map(({ experiment, nodes, breaks }) => ({
+      name: experiment.name,
+      breaks,
+      run: (place) => {
+        const chosen = { nodes: options.nodes ?? nodes, seed: seedOf(experiment, options) };
+        return runExperiment({ ...options, ...place, ...chosen, target, experiment });
+      },
+    })),
+  });
 }
 
 /** @param name an experiment of the target's gate, or a file; null: the first of the gate */
@@ -123,11 +137,11 @@ export async function performPeers(out: string, options: Chosen): Promise<number
   for (const file of globSync('targets/*/target.yml', { cwd: ROOT }).toSorted()) {
     const target = await readTarget(path.join(ROOT, file));
     const progress = (line: string): void => options.progress(`${target.name}/${line}`);
-    const gate = await runTargetGate({ ...options, target, progress });
-    console.log(renderTargetGate(gate));
+    const gate = await gateOf(target, options);
+    const tried = gate.attempts.filter(({ isRepeated }) => !isRepeated);
     if (options.signal.aborted) return EXIT_CODES.interrupted;
     const shrunk: string[] = [];
-    for (const { run } of gate.tried) {
+    for (const run of tried) {
       const failed = run.results.checks.flatMap(({ verdict, checker }) =>
         verdict === 'fail' ? checker : [],
       );
@@ -138,7 +152,7 @@ export async function performPeers(out: string, options: Chosen): Promise<number
       labErrors.push(...errors);
     }
     if (options.signal.aborted) return EXIT_CODES.interrupted;
-    peers.push({ name: target.name, ...gate, shrunk });
+    peers.push({ name: target.name, tried, verdict: gate.results.verdict, shrunk });
   }
   await writePeers(out, peers);
   console.log(`wrote ${out}`);

@@ -3,10 +3,11 @@ import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import path from 'node:path';
 import { readLines } from '../history/read.ts';
+import type { Verdict } from '../kernel/verdict.ts';
+import type { Attempt } from '../reports/gate.ts';
 import type { Results, Run } from '../reports/results.ts';
 import { FILES, readResults } from '../runner/run-directory.ts';
 import { faultOf } from './experiment.ts';
-import type { TargetGate, Tried } from './gate.ts';
 import { Line, linesOf } from './history.ts';
 import { readExperimentOrder } from './run.ts';
 
@@ -16,8 +17,10 @@ const SHARED = ['kill', 'freeze', 'minority', 'majority', 'power-cut'];
 /** The directory beside the page that has the reports. */
 const REPORTS = 'peers';
 
-export interface Peer extends TargetGate {
+export interface Peer {
   readonly name: string;
+  readonly tried: readonly Attempt[];
+  readonly verdict: Verdict;
   /** for each experiment that broke a claim: the directory of the smallest run that breaks the same claims */
   readonly shrunk: readonly string[];
 }
@@ -36,7 +39,7 @@ export async function writePeers(file: string, peers: readonly Peer[]): Promise<
 async function renderPeers(peers: readonly Peer[]): Promise<string> {
   const [first] = peers.flatMap(({ tried }) => tried);
   if (first === undefined) throw new RangeError('nothing was run');
-  const { environment, startedAt, seed } = first.run.results;
+  const { environment, startedAt, seed } = first.results;
   const costs = peers.map(async ({ name, tried }) => [
     name,
     ...(await costOf(runOf(name, 'minority', tried))),
@@ -82,7 +85,7 @@ async function renderPeers(peers: readonly Peer[]): Promise<string> {
 }
 
 function sectionOf({ name, tried, shrunk }: Peer): readonly string[] {
-  const rows = tried.map(({ run: { results, directory }, verdict }) => {
+  const rows = tried.map(({ results, directory, verdict }) => {
     const claims = (wanted: string): string =>
       results.checks.flatMap((check) => (check.verdict === wanted ? check.checker : [])).join(', ') || '–';
     const recovery = Math.max(...results.measurements.slice(1).map(({ ms }) => ms ?? Infinity));
@@ -105,7 +108,7 @@ function sectionOf({ name, tried, shrunk }: Peer): readonly string[] {
   return [
     `## ${name}`,
     '',
-    `\`npm run chaos -- --target targets/${name}/target.yml --seed ${tried[0]?.run.results.seed}\``,
+    `\`npm run chaos -- --target targets/${name}/target.yml --seed ${tried[0]?.results.seed}\``,
     'repeats these runs, and writes a report for each.',
     '',
     ...tableOf(['experiment', 'schedule', 'writes', 'recovery', 'held', 'broken'], rows),
@@ -123,8 +126,8 @@ function reportOf({ scenario }: Results): string {
   return `${REPORTS}/${scenario.replace('/', '-')}.html`;
 }
 
-function runOf(name: string, experiment: string, tried: readonly Tried[]): Run | undefined {
-  return tried.find(({ run }) => run.results.scenario === `${name}/${experiment}`)?.run;
+function runOf(name: string, experiment: string, tried: readonly Run[]): Run | undefined {
+  return tried.find(({ results }) => results.scenario === `${name}/${experiment}`);
 }
 
 async function costOf(run: Run | undefined): Promise<readonly string[]> {

@@ -26,7 +26,7 @@ describe('the catalogues', () => {
     const used = new Set([...source.matchAll(/'([a-z0-9-]+\.[a-z0-9-]+)'/g)].map(([, code]) => code));
     // `mark.${line.mark}`: any code of this form.
     const forms = [...source.matchAll(/`([a-z0-9-]+\.[^`\s]*\$\{[^`]*)`/g)].map(
-      ([, form = '']) => new RegExp(`^${form.replaceAll(/\$\{[^}]*\}/g, '[a-z0-9-]+')}$`),
+      ([, form = '']) => new RegExp(`^${form.replaceAll(/\$\{[^}]*\}/g, '[A-Za-z0-9-]+')}$`),
     );
     expect(CODES.filter((code) => !used.has(code) && !forms.some((form) => form.test(code)))).toEqual([]);
   });

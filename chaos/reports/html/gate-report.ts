@@ -1,86 +1,71 @@
-/** The page of a gate: its verdict, and a row per scenario with a link to the scenario's report. */
-import { Phrasebook } from '../phrasebook.ts';
-import type { GateResults } from '../results.ts';
+/** The page of a gate: its verdict and its tables, with links to the reports of its runs. */
+import path from 'node:path';
+import { remarksOf, tablesOf, totalOf } from '../gate.ts';
+import type { Cell, Gate, Table } from '../gate.ts';
+import { both, said, VERDICT_SENTENCES, VERDICT_WORDS } from './bilingual.ts';
 import { environmentFacts } from './environment.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { LANGUAGES, renderPage } from './page.ts';
-import { both, said, VERDICT_SENTENCES, VERDICT_WORDS, BACKEND_WORDS } from './bilingual.ts';
 
-const TONES = {
-  pass: 't-good',
-  fail: 't-bad',
-  inconclusive: 't-unsure',
-  unsupported: 't-unsure',
-  error: 't-unsure',
-  interrupted: 't-unsure',
-} as const;
-
-export function renderGateReport(gate: GateResults): string {
-  const { verdict, backend, nodes, seed, startedAt, gateId, runs, tookMs } = gate;
-  const book = new Phrasebook(gate.messages);
-  const passed = runs.filter((run) => run.verdict === 'pass').length;
-  const unsupported = runs.filter((run) => run.verdict === 'unsupported').length;
+export function renderGateReport(gate: Gate): string {
+  const { verdict, target = 'Aethel Lattice', startedAt, gateId, environment } = gate.results;
   return renderPage(
     `gate: ${verdict}`,
     html`<header class="top">
         <div>
-          <div class="brand">Aethel Lattice · ${both('resilience gate', 'teste de resiliência')}</div>
-          <h1>${both('All resilience scenarios', 'Todos os cenários de resiliência')}</h1>
-          <p class="soft">
-            ${nodes} ${BACKEND_WORDS[backend]} · ${both('seed', 'semente')} <code>${seed}</code> ·
-            ${startedAt.slice(0, 19).replace('T', ' ')} UTC · <code>${gateId}</code>
-          </p>
+          <div class="brand">${target}</div>
+          <h1>${both('Resilience gate', 'Teste de resiliência')}</h1>
+          <p class="soft">${startedAt.slice(0, 19).replace('T', ' ')} UTC · <code>${gateId}</code></p>
         </div>
         ${LANGUAGES}
       </header>
       <div class="verdict v-${verdict}">
         <strong>${VERDICT_WORDS[verdict]}</strong>
         <div>
-          ${VERDICT_SENTENCES[verdict]}
-          ${both(
-            `${passed} of ${runs.length} scenarios passed, in ${Math.round(tookMs / 1000)} s.`,
-            `${passed} de ${runs.length} cenários aprovados, em ${Math.round(tookMs / 1000)} s.`,
-          )}
-          ${
-            unsupported > 0
-              ? both(`${unsupported} cannot run here.`, `${unsupported} não podem ser executados aqui.`)
-              : null
-          }
+          ${VERDICT_SENTENCES[verdict]} ${said(totalOf(gate))}.
+          ${remarksOf(gate).map((remark) => html`<div class="t-unsure">${said(remark)}</div>`)}
         </div>
       </div>
-      <section class="long">
-        <h2>${both('Scenarios', 'Cenários')}</h2>
-        <div class="wide">
-          <table>
-            <thead>
-              <tr>
-                <th>${both('scenario', 'cenário')}</th>
-                <th>${both('verdict', 'veredito')}</th>
-                <th class="number">${both('writes acknowledged', 'escritas confirmadas')}</th>
-                <th class="number">${both('took', 'levou')}</th>
-                <th>${both('reasons', 'motivos')}</th>
-              </tr>
-            </thead>
-            <tbody>
-              ${runs.map((run) => row(run, book))}
-            </tbody>
-          </table>
-        </div>
-      </section>
+      ${tablesOf(gate).map(section)}
       <section>
         <h2>${both('Environment', 'Ambiente')}</h2>
-        <dl class="facts">${environmentFacts(gate.environment)}</dl>
+        <dl class="facts">${environmentFacts(environment)}</dl>
       </section>`,
   );
 }
 
-function row(run: GateResults['runs'][number], book: Phrasebook): Markup {
-  return html`<tr>
-    <td><a href="${encodeURIComponent(run.directory)}/report.html">${run.scenario}</a></td>
-    <td><span class="tag ${TONES[run.verdict]}">${VERDICT_WORDS[run.verdict]}</span></td>
-    <td class="number">${run.acknowledged}</td>
-    <td class="number">${(run.tookMs / 1000).toFixed(1)} s</td>
-    <td>${run.reasons.slice(0, 2).map((reason) => html`<div>${said(book.read(reason))}</div>`)}</td>
-  </tr>`;
+function section({ title, note, head, rows }: Table): Markup {
+  const kinds = head.map(({ means }) => (means === undefined ? '' : 'property'));
+  const heading = ({ text, means }: Cell, i: number): Markup =>
+    html`<th class="${kinds[i] ?? ''}">
+      ${said(text)}${means === undefined ? null : html`<small>${said(means)}</small>`}
+    </th>`;
+  const cell = ({ text, tone, run }: Cell, i: number): Markup => {
+    const link =
+      run &&
+      html`<a href="${encodeURIComponent(path.basename(run.directory))}/report.html">${said(text)}</a>`;
+    return html`<td class="${kinds[i] ?? ''} t-${tone ?? 'none'}">${link ?? said(text)}</td>`;
+  };
+  return html`<section class="long gate">
+    <h2>${said(title)}</h2>
+    ${note === undefined ? null : html`<p class="note">${said(note)}</p>`}
+    <div class="wide">
+      <table>
+        <thead>
+          <tr>
+            ${head.map(heading)}
+          </tr>
+        </thead>
+        <tbody>
+          ${rows.map(
+            (row) =>
+              html`<tr>
+                ${row.map(cell)}
+              </tr>`,
+          )}
+        </tbody>
+      </table>
+    </div>
+  </section>`;
 }
