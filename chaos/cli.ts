@@ -32,7 +32,7 @@ const OPTIONS = {
   seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
   results: new Option('--results <directory>', 'for reports').default('chaos-results'),
   plan: new Option('--plan', 'print the steps and the exact rules, and run nothing'),
-  strictTiming: new Option('--strict-timing', 'fail on any missed time budget'),
+  strictTiming: new Option('--strict-timing', 'enforce the time budgets on real nodes, over 20 rounds'),
   quick: new Option('--quick', 'only the few scenarios that every change must pass'),
   failFast: new Option('--fail-fast', 'stop at the first scenario that keeps the gate from passing'),
   allowSkip: new Option(

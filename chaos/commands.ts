@@ -32,6 +32,7 @@ import { IS_PACKAGED } from './kernel/program.ts';
 import { PromiseId } from './kernel/promises.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './lattice/scenarios/index.ts';
+import { budgets, STRICT_SAMPLES } from './lattice/checkers/budgets.ts';
 import { LATTICE } from './lattice/target.ts';
 import { random } from './lattice/scenarios/random.ts';
 import { rollingUpgrade } from './lattice/scenarios/rolling-upgrade.ts';
@@ -114,9 +115,10 @@ async function performGate(command: GateCommand, signal: AbortSignal): Promise<n
   const { chosen = [], others = [] } = Object.groupBy(LATTICE.gate, ({ quick }) =>
     quick === true || !command.quick ? 'chosen' : 'others',
   );
-  const common = { ...command, target: LATTICE, rounds: 1, durationMs: null, signal };
+  const common = { ...command, target: LATTICE, durationMs: null, signal };
   if (command.plan) {
-    for (const { scenario } of chosen) printPlan({ ...common, scenario });
+    for (const { scenario } of chosen)
+      printPlan({ ...common, scenario, rounds: roundsOf(scenario, command) });
     return 0;
   }
   const { results } = await runGate({
@@ -124,7 +126,7 @@ async function performGate(command: GateCommand, signal: AbortSignal): Promise<n
     entries: chosen.map(({ scenario, breaks }) => ({
       name: scenario.name,
       breaks,
-      run: (place) => run({ ...common, ...place, scenario }),
+      run: (place) => run({ ...common, ...place, scenario, rounds: roundsOf(scenario, command) }),
     })),
     leftOut: others.map(({ scenario }) => scenario.name),
     properties: PromiseId.options,
@@ -144,8 +146,15 @@ async function performRun(command: RunCommand, signal: AbortSignal): Promise<num
     target: LATTICE,
     scenario,
     seed: seedOf(scenario, command),
+    rounds: Math.max(command.rounds, roundsOf(scenario, command)),
   };
   return command.plan ? printPlan(options) : told(await run(options));
+}
+
+/** Strict timing needs many samples, and a round gives at least one of each time. The simulator is always exact. */
+function roundsOf(scenario: Scenario, { strictTiming, backend }: GateCommand | RunCommand): number {
+  const hasBudgets = checkersOf(LATTICE, scenario).includes(budgets);
+  return strictTiming === true && backend !== 'simulated' && hasBudgets ? STRICT_SAMPLES : 1;
 }
 
 function printPlan(options: Omit<RunOptions, 'resultsIn' | 'signal' | 'progress'>): number {

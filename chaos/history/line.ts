@@ -162,8 +162,8 @@ export const HistoryLine = z.discriminatedUnion('type', [
       what: Localized,
       ms: ms.nullable(),
       budgetMs: ms.nullable(),
-      /** the run fails beyond this multiple of the budget; absent: 1 */
-      tolerance: z.number().min(1).max(10).optional(),
+      /** real nodes must meet this budget, and not only its generous limit */
+      isStrict: z.literal(true).optional(),
       round: z.int().min(0),
     })
     .readonly(),

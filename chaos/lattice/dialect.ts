@@ -1,6 +1,6 @@
 /** What the lattice adds to the scenario format: its nodes, its checkers, its settings and its actions. */
 import { z } from 'zod';
-import { budgets } from '../checkers/budgets.ts';
+import { budgets } from './checkers/budgets.ts';
 import { Duration } from '../kernel/files.ts';
 import type { Dialect } from '../scenarios/scenario.ts';
 import { ACTIONS, problemOfActions } from './actions.ts';

@@ -44,12 +44,9 @@ export interface RunOptions {
   readonly resultsIn: string;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
-  /** real nodes must meet every budget exactly, as simulated ones always do */
+  /** real nodes must meet their budgets, and not only the generous limits */
   readonly strictTiming?: boolean;
 }
-
-/** A real node fails beyond this multiple of a budget. Sound ones took up to 1.5 times beside a busy core. */
-const TOLERANCE = 3;
 
 /** The engine may report the end of a container later than the node's first failed answer. */
 const DEATH_TOLD_MS = 2_000;
@@ -182,7 +179,7 @@ class Running {
   }
 
   #measured(measurement: Measurement): void {
-    const { backend, strictTiming, progress } = this.#options;
+    const { strictTiming = false, progress } = this.#options;
     const { ms, what, from, budgetMs, round } = measurement;
     // The new state appeared before its supposed cause, so there is no time to measure.
     if (ms < 0) {
@@ -191,8 +188,8 @@ class Running {
       if (budgetMs !== null) this.#history.add({ type: 'unmeasured', from, what, why, budgetMs, round });
       return;
     }
-    const tolerance = strictTiming || backend === 'simulated' ? 1 : TOLERANCE;
-    this.#history.add({ type: 'measured', ...measurement, tolerance, ms: Number.isFinite(ms) ? ms : null });
+    const strict = strictTiming && { isStrict: true as const };
+    this.#history.add({ type: 'measured', ...measurement, ...strict, ms: Number.isFinite(ms) ? ms : null });
   }
 
   /** Records why the run ended before its end: either the system is to blame, or there is a trouble. */

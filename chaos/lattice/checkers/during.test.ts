@@ -4,7 +4,6 @@ import type { FaultSpec } from '../../faults/registry.ts';
 import { onLungs, type Lungs } from '../../faults/schema.ts';
 import type { HistoryLine } from '../../history/line.ts';
 import { availability } from './availability.ts';
-import { budgets } from '../../checkers/budgets.ts';
 import { carried } from './carried.ts';
 import { conflictsSurfaced } from './conflicts.ts';
 import { modeHonesty } from './mode-honesty.ts';
@@ -511,72 +510,5 @@ describe('availability', () => {
 
   it('is not known of a few operations', () => {
     expect(judge(availability, cutOff().lines).verdict).toBe('unknown');
-  });
-});
-
-describe('budgets', () => {
-  const measured = (ms: number | null) =>
-    ({ type: 'measured', at: 3_000, from: 1_000, what: 'failover', ms, budgetMs: 1_500, round: 1 }) as const;
-  const lag = (at: number, loopMs: number) => ({ type: 'lag', at, loopMs, stalledMs: null }) as const;
-
-  it('are met', () => {
-    expect(judge(budgets, [measured(1_500)]).verdict).toBe('pass');
-  });
-
-  it('count a miss within the tolerance, and fail beyond it', () => {
-    const tolerant = (ms: number | null) => judge(budgets, [{ ...measured(ms), tolerance: 3 }]);
-    expect(tolerant(4_500)).toMatchObject({ verdict: 'pass', detail: '0 of 1 budgets met' });
-    for (const ms of [4_501, 15_000, null]) expect(tolerant(ms).verdict).toBe('fail');
-  });
-
-  it('fail where one is missed, or never comes to an end', () => {
-    expect(judge(budgets, [measured(1_501), lag(2_000, 5)]).verdict).toBe('fail');
-    expect(judge(budgets, [measured(1_000), measured(null)]).verdict).toBe('fail');
-  });
-
-  it('are not known where the lab itself was held up meanwhile', () => {
-    const held = judge(budgets, [measured(1_501), lag(2_000, 400)]);
-    expect(held.verdict).toBe('unknown');
-    expect(held.violations).toHaveLength(1);
-    expect(judge(budgets, [measured(1_501), lag(500, 400), lag(9_000, 400)]).verdict).toBe('fail');
-  });
-
-  it('are not known where something waited for a processor all the time', () => {
-    const stalled = (at: number, stalledMs: number) => ({ type: 'lag', at, loopMs: 0, stalledMs }) as const;
-    expect(judge(budgets, [measured(1_501), stalled(2_000, 980), stalled(3_000, 1_000)]).verdict).toBe(
-      'unknown',
-    );
-    expect(judge(budgets, [measured(1_501), stalled(2_000, 980), stalled(3_000, 400)]).verdict).toBe('fail');
-  });
-
-  it('are not known where the disk held up the lab itself for as long as they were missed by', () => {
-    const held = (at: number, flushMs: number) =>
-      ({ type: 'lag', at, loopMs: 0, stalledMs: null, flushMs }) as const;
-    const late = judge(budgets, [measured(1_700), held(2_000, 210)]);
-    expect(late.verdict).toBe('unknown');
-    expect(late.detail).toContain('disk 210 ms late');
-    expect(judge(budgets, [measured(1_700), held(2_000, 190)]).verdict).toBe('fail');
-    expect(judge(budgets, [measured(1_510), held(2_000, 90)]).verdict).toBe('fail');
-    expect(judge(budgets, [measured(1_700), held(9_000, 210)]).verdict).toBe('fail');
-  });
-
-  it('are not known where one could not be measured, and fail where another is missed', () => {
-    const open = {
-      type: 'unmeasured',
-      at: 3_000,
-      from: 1_000,
-      what: 'failover',
-      why: 'it was so before',
-      budgetMs: 1_500,
-      round: 2,
-    } as const;
-    const known = judge(budgets, [measured(1_000), open]);
-    expect(known.verdict).toBe('unknown');
-    expect(known.detail).toBe('1 of 1 budgets met; not measured: failover (it was so before)');
-    expect(judge(budgets, [measured(1_501), open, lag(2_000, 5)]).verdict).toBe('fail');
-  });
-
-  it('are not known where nothing was measured', () => {
-    expect(judge(budgets, [lag(1_000, 1)]).verdict).toBe('unknown');
   });
 });

@@ -14,11 +14,10 @@ const ROWS_MAX = 400;
 
 const ABOUT_BUDGETS = html`<p class="note">
   ${both(
-    `Budgets are 99th percentiles on a quiet machine. A scenario that checks them fails beyond three times a budget,
-        unless the machine was too busy to judge. In the simulator and with --strict-timing, any miss fails.`,
-    `As metas são percentis 99 em uma máquina sem outra carga. Um cenário que as verifica é reprovado acima do triplo
-        de uma meta, salvo se a máquina estava ocupada demais para julgar. No simulador e com --strict-timing,
-        qualquer excesso reprova.`,
+    `Budgets are 99th percentiles on a quiet machine. In the simulator, any miss fails. Real nodes fail only beyond a
+        generous limit, or with --strict-timing if more than one sample in 20 misses.`,
+    `As metas são percentis 99 em uma máquina sem outra carga. No simulador, qualquer excesso reprova. Nós reais só são
+        reprovados acima de um limite generoso, ou com --strict-timing se mais de uma amostra em 20 exceder a meta.`,
   )}
 </p>`;
 
