@@ -217,7 +217,9 @@ function secondsSince(startedAt: number): number {
 
 /** What the first of these nodes has stored. */
 async function entriesOf([node]: readonly FleetNode[]): Promise<ReadonlyMap<string, unknown>> {
-  return (await node?.client.entries())?.entries ?? new Map();
+  const entries = new Map<string, unknown>();
+  for await (const { key, value } of node?.client.store().list() ?? []) entries.set(key, value);
+  return entries;
 }
 
 function statusesOf(nodes: readonly FleetNode[]): Promise<readonly (StatusResponse | null)[]> {

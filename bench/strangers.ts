@@ -116,8 +116,9 @@ async function run({ n, say, note }: RunOptions): Promise<readonly Row[]> {
 async function fill(port: number): Promise<void> {
   const client = clientOf(port);
   for (let from = 0; from < ENTRIES; from += 10) {
-    const written = await client.batch(Array.from({ length: 10 }, (_, i) => [`large ${from + i}`, VALUE]));
-    if (written.outcome !== 'ok') throw new Error(`not written: ${written.reason}`);
+    await client
+      .store()
+      .batch(Array.from({ length: 10 }, (_, i) => ({ key: `large ${from + i}`, value: VALUE })));
   }
   client.close();
 }

@@ -8,6 +8,7 @@ import type {
   Beacon,
   Effect,
   Input,
+  Precondition,
   TimerName,
   WriteEntry,
   WriteOutcome,
@@ -302,10 +303,11 @@ export class Host implements ExchangeMachine, HttpMachine {
     entries: readonly WriteEntry[],
     acknowledged: (outcome: WriteOutcome) => void,
     acks: AckDemand | null = null,
+    precondition: Precondition | null = null,
   ): void {
     const request = this.#next++;
     this.#writes.set(request, acknowledged);
-    const writes = [{ request, entries, precondition: null, acks }];
+    const writes = [{ request, entries, precondition, acks }];
     this.receive(() => this.step({ type: 'write', writes }));
   }
 

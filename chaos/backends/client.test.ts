@@ -74,30 +74,17 @@ describe('a read', () => {
     broken.closeAllConnections();
   });
 
-  it('walks through all pages of the entries', async () => {
-    const page = (keys: readonly string[], next: string | null) => ({
-      success: true,
-      merkle_root: ROOT,
-      state_size: 3,
-      entries: keys.map((key) => ({
-        key,
-        value: key,
-        version: 'v',
-        author: 'a',
-        timestamp: 1,
-        conflict: false,
-        siblings: [],
-      })),
-      count: keys.length,
-      next_cursor: next,
+  it('tells of each failed try of the public client, but not of the notice of a node that is cut off', async () => {
+    const refusal = (slug: string) => json(503, { type: `urn:aethel:problem:${slug}`, accepted: false });
+    const answers = [refusal('cut-off'), refusal('starting'), json(200, { success: true, version: 'v' })];
+    const server = await answering((response) => {
+      if (answers.length === 3) response.setHeader('Aethel-Cut-Off', 'true');
+      answers.shift()?.(response);
     });
-    const pages = [page(['a', 'b'], 'b'), page(['c'], null)];
-    const server = await answering((response) => json(200, pages.shift())(response));
-    const client = clientOf(server);
-    const { root, entries } = await client.entries();
-    expect(root).toBe(ROOT);
-    expect([...entries.keys()]).toEqual(['a', 'b', 'c']);
-    client.close();
+    const failures: number[] = [];
+    const store = clientOf(server).store({ onFailedTry: (status) => failures.push(status) });
+    expect(await store.put('k', 1)).toMatchObject({ version: 'v' });
+    expect(failures).toEqual([503]);
     server.close();
   });
 });

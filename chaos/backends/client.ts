@@ -1,15 +1,13 @@
 /**
- * A client for the HTTP API of one node. It checks answers against the node's own schemas. A write ends as `ok`, `fail`
- * (certainly not done) or `info` (unknown: no answer, a broken one, or a 5xx).
+ * The lab's access to one node. `store()` is the public client. The rest is what that one lacks: the node's status and
+ * signed data, requests that are not repeated, and requests that are wrong on purpose.
  */
 import http from 'node:http';
-import { text } from 'node:stream/consumers';
-import axios from 'axios';
-import type { AxiosInstance, AxiosResponse } from 'axios';
-import { jsonOrText } from '../kernel/json.ts';
-import { decodeRecord } from '../../node/protocol/state/record.ts';
+import { buffer } from 'node:stream/consumers';
+import type { z } from 'zod';
+import { LatticeClient as PublicClient } from '../../client/index.ts';
+import type { Change, Entry, Range, Sibling } from '../../client/index.ts';
 import {
-  BatchResponse,
   EntriesResponse,
   EntryResponse,
   KeysResponse,
@@ -17,82 +15,144 @@ import {
   StateResponse,
   StatusResponse,
   SwitchResponse,
-  WriteResponse,
 } from '../../node/http/schemas.ts';
+import { BackupReader } from '../../node/protocol/backup/format.ts';
+import { pathOf } from '../../node/protocol/state/merkle.ts';
+import type { SignedRecord } from '../../node/protocol/state/record.ts';
+import { errorMessage } from '../kernel/error-message.ts';
+import { jsonOrText } from '../kernel/json.ts';
 
-export type WriteResult =
-  | { readonly outcome: 'ok'; readonly root: string; readonly version: string }
-  | NotWritten;
-
-/** `versions` in the order of the entries */
-export type BatchResult =
-  | { readonly outcome: 'ok'; readonly root: string; readonly versions: readonly string[] }
-  | NotWritten;
-
-interface NotWritten {
-  readonly outcome: 'fail' | 'info';
-  readonly reason: string;
+export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | 'conflict'> {
+  readonly siblings?: readonly Sibling<unknown>[];
 }
 
-export type FoundEntry = Pick<EntryResponse, 'value' | 'version' | 'conflict' | 'siblings'>;
+/** The calls of the public client that every backend has. They throw LatticeError. */
+export interface Store extends Pick<PublicClient, 'put' | 'delete' | 'batch' | 'deletePrefix'> {
+  get(key: string): Promise<FoundEntry | null>;
+  list(range?: Range): AsyncIterable<Entry<unknown> & FoundEntry>;
+}
+
+export interface StoreOptions {
+  /** entries on a page of a listing; default: the node's */
+  readonly pageSize?: number;
+  /** called for each try that had no answer (status 0) or a 5xx, which the client may repeat */
+  readonly onFailedTry?: (status: number) => void;
+}
 
 /** What workloads need of one node: over HTTP, or directly in the simulated backend. */
 export interface NodeClient {
-  /** @throws NodeUnreachableError */
-  status(): Promise<StatusResponse>;
-  /** @param ifMatch write only if the key is at this version */
-  put(key: string, value: unknown, ifMatch?: string): Promise<WriteResult>;
-  /** all of them or none */
-  batch(entries: readonly (readonly [key: string, value: unknown])[]): Promise<BatchResult>;
-  /** @returns null where the node does not have the key. @throws NodeUnreachableError */
-  get(key: string): Promise<FoundEntry | null>;
-  /** One page of the keys with this prefix that follow `after`, in order. @throws NodeUnreachableError */
-  keys(prefix: string, after: string): Promise<readonly string[]>;
-  /** The id of the winning record of a key on this node. @throws NodeUnreachableError */
-  winnerOf(key: string): Promise<string>;
-  /**
-   * Entries in key order, page by page. @param after where to begin; null: at the first. @throws NodeUnreachableError
-   */
-  pages(after: string | null): AsyncIterable<EntriesResponse>;
-  /** The entries that the cluster keeps for itself, page by page. @throws NodeUnreachableError */
-  reservedPages(): AsyncIterable<EntriesResponse>;
-  /** Whether its root covers deletes that are not purged yet. @throws NodeUnreachableError */
-  hasTombstones(): Promise<boolean>;
-  /** null returns to automatic. @throws NodeUnreachableError */
-  force(mode: 'P2P' | 'HTTP' | null): Promise<void>;
+  /** A new client. */
+  store(options?: StoreOptions): Store;
+  /** null: the node has no HTTP */
+  readonly http: HttpCalls | null;
   close(): void;
+
+  // Each of these makes one try, and throws NodeUnreachableError.
+  status(): Promise<StatusResponse>;
+  /** null returns to automatic */
+  force(mode: 'P2P' | 'HTTP' | null): Promise<void>;
+  /** For polling. @returns null where the node does not have the key */
+  get(key: string): Promise<FoundEntry | null>;
+  /** For polling: one page of the keys with this prefix that follow `after`. */
+  keys(prefix: string, after: string): Promise<readonly string[]>;
+  prove(key: string): Promise<{ readonly entry: FoundEntry | null; readonly proof: unknown }>;
+  /** Its root, from each answer that has it. */
+  roots(): Promise<readonly string[]>;
+  /** All live records of one moment, and what the node has signed of them. */
+  backup(): Promise<{
+    readonly root: string;
+    readonly size: number;
+    readonly records: readonly SignedRecord[];
+  }>;
 }
 
-/** The node gave no usable answer to a read. */
+export interface HttpCalls {
+  /** whether writes need a token */
+  readonly hasToken: boolean;
+  watch(prefix: string, signal: AbortSignal): AsyncIterable<Change>;
+  /** @throws NodeUnreachableError */
+  send(request: RawRequest): Promise<Answer>;
+}
+
+export interface RawRequest {
+  readonly path: string;
+  /** default: POST with a body, else GET */
+  readonly method?: string;
+  readonly body?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+interface Answer {
+  readonly path: string;
+  readonly status: number;
+  /** Content-Type */
+  readonly type: string;
+  /** parsed JSON, text, or the bytes of a backup */
+  readonly data: unknown;
+}
+
+/** `fail`: certainly not done. `info`: no answer, or a 5xx. */
+export interface WriteResult {
+  readonly outcome: 'ok' | 'fail' | 'info';
+  readonly reason: string;
+}
+
+/** The node gave no usable answer. */
 export class NodeUnreachableError extends Error {
   readonly code = 'node_unreachable';
 }
 
+const STATE = '/api/lattice/state';
 const STARTING = 'urn:aethel:problem:starting';
-const PAGE = 500;
-/** More pages than any run here writes; a cursor that never ends must not hang the lab. */
-const PAGES_MAX = 10_000;
+/** The public client has a fixed endpoint, but a restart may change the node's address. */
+const ENDPOINT = 'http://node';
 
-export class LatticeClient implements NodeClient {
+export class LatticeClient implements NodeClient, HttpCalls {
+  readonly http = this;
   readonly #url: () => string;
-  readonly #http: AxiosInstance;
-  readonly #headers: Readonly<Record<string, string>>;
+  readonly #token: string | null;
   readonly #timeoutMs: number;
   readonly #agent = new http.Agent({ keepAlive: true, maxSockets: 64 });
 
   /** @param url read for every call, because a restart may change it */
   constructor(url: () => string, apiToken: string | null, options: { readonly timeoutMs: number }) {
     this.#url = url;
-    this.#headers = apiToken === null ? {} : { authorization: `Bearer ${apiToken}` };
+    this.#token = apiToken;
     this.#timeoutMs = options.timeoutMs;
-    this.#http = axios.create({
-      httpAgent: this.#agent,
-      proxy: false,
-      timeout: options.timeoutMs,
-      maxRedirects: 0,
-      validateStatus: () => true,
-      headers: this.#headers,
+  }
+
+  get hasToken(): boolean {
+    return this.#token !== null;
+  }
+
+  /** It keeps no session: the node must show a client's own writes without being told of them. */
+  store({ pageSize, onFailedTry }: StoreOptions = {}): PublicClient {
+    return new PublicClient({
+      endpoints: ENDPOINT,
+      ...(this.#token !== null && { token: this.#token }),
+      tryMs: this.#timeoutMs,
+      callMs: this.#timeoutMs,
+      sessionMs: 0,
+      fetch: async (input, init) => {
+        const { pathname, search, searchParams } = new URL(input instanceof Request ? input.url : input);
+        const limit = pageSize !== undefined && searchParams.has('entries') ? `&limit=${pageSize}` : '';
+        try {
+          const response = await fetch(this.#url() + pathname + search + limit, init);
+          // A node that is cut off says so first, and serves when the client asks again.
+          const isNotice =
+            response.headers.has('Aethel-Cut-Off') && new Headers(init?.headers).has('Aethel-Require');
+          if (response.status >= 500 && !isNotice) onFailedTry?.(response.status);
+          return response;
+        } catch (error) {
+          onFailedTry?.(0);
+          throw error;
+        }
+      },
     });
+  }
+
+  watch(prefix: string, signal: AbortSignal): AsyncIterable<Change> {
+    return this.store().watch({ prefix, signal });
   }
 
   /** The node's process is up; it may still be starting. */
@@ -105,201 +165,136 @@ export class LatticeClient implements NodeClient {
     return this.#isFine('/api/lattice/p2p/status');
   }
 
-  /** @throws NodeUnreachableError */
   async status(): Promise<StatusResponse> {
-    return parsed(StatusResponse, await this.#get('/api/lattice/p2p/status'));
+    return parsed(StatusResponse, await this.send({ path: '/api/lattice/p2p/status' }));
   }
 
-  /** Its wall clock, ms since the epoch. @throws NodeUnreachableError */
+  async force(mode: 'P2P' | 'HTTP' | null): Promise<void> {
+    const path = `/api/lattice/sync/switch?mode=${mode?.toLowerCase() ?? 'auto'}`;
+    parsed(SwitchResponse, await this.send({ path, method: 'POST' }));
+  }
+
+  async signedRoot(): Promise<StateResponse> {
+    return parsed(StateResponse, await this.send({ path: STATE }));
+  }
+
+  /** Its wall clock, ms since the epoch. */
   async time(): Promise<number> {
-    return parsed(StateResponse, await this.#get('/api/lattice/state')).timestamp;
+    return (await this.signedRoot()).timestamp;
   }
 
-  async put(key: string, value: unknown, ifMatch?: string): Promise<WriteResult> {
-    const headers = ifMatch === undefined ? {} : { 'if-match': `"${ifMatch}"` };
-    const response = await this.#write(() => this.#http.put(this.#keyUrl(key), { value }, { headers }));
-    if ('outcome' in response) return response;
-    const written = WriteResponse.safeParse(response.data);
-    if (!isSuccess(response) || !written.success) return notWritten(response);
-    return { outcome: 'ok', root: written.data.merkle_root, version: written.data.version };
+  /** One try: tells whether the node takes a write now. */
+  async put(key: string, value: unknown): Promise<WriteResult> {
+    try {
+      const { status, data } = await this.send({
+        path: keyPath(key),
+        method: 'PUT',
+        body: JSON.stringify({ value }),
+      });
+      if (Reflect.get(Object(data), 'success') === true) return { outcome: 'ok', reason: '' };
+      const problem = Problem.safeParse(data).data;
+      // A starting node has no state yet, so it cannot have written.
+      const isUntouched = (status >= 400 && status < 500) || problem?.type === STARTING;
+      return {
+        outcome: isUntouched ? 'fail' : 'info',
+        reason: `${status} ${problem?.detail ?? 'without problem+json'}`,
+      };
+    } catch (error) {
+      const reason = errorMessage(error);
+      return { outcome: reason.endsWith('ECONNREFUSED') ? 'fail' : 'info', reason };
+    }
   }
 
-  async batch(entries: readonly (readonly [key: string, value: unknown])[]): Promise<BatchResult> {
-    const body = { entries: entries.map(([key, value]) => ({ key, value })) };
-    const response = await this.#write(() => this.#http.post(`${this.#url()}/api/lattice/state`, body));
-    if ('outcome' in response) return response;
-    const written = BatchResponse.safeParse(response.data);
-    if (!isSuccess(response) || !written.success) return notWritten(response);
-    const versions = new Map(written.data.entries.map((entry) => [entry.key, entry.version]));
-    return {
-      outcome: 'ok',
-      root: written.data.merkle_root,
-      versions: entries.map(([key]) => versions.get(key) ?? ''),
-    };
-  }
-
-  /**
-   * With the siblings of its value. @returns null where the node does not have the key. @throws NodeUnreachableError
-   */
   async get(key: string): Promise<EntryResponse | null> {
-    const response = await this.#get(`/api/lattice/state/${encodeURIComponent(key)}`);
-    return response.status === 404 ? null : parsed(EntryResponse, response);
+    return entryIn(await this.send({ path: keyPath(key) }));
   }
 
   async keys(prefix: string, after: string): Promise<readonly string[]> {
     const range = `prefix=${encodeURIComponent(prefix)}&after=${encodeURIComponent(after)}`;
-    const listed = await this.#get(`/api/lattice/state?entries=1&keys=1&limit=${PAGE}&${range}`);
-    return parsed(KeysResponse, listed).keys ?? [];
-  }
-
-  /** The root as the node signs it. @throws NodeUnreachableError */
-  async signedRoot(): Promise<StateResponse> {
-    return parsed(StateResponse, await this.#get('/api/lattice/state'));
-  }
-
-  async winnerOf(key: string): Promise<string> {
-    const { proof } = parsed(
-      EntryResponse,
-      await this.#get(`/api/lattice/state/${encodeURIComponent(key)}?proof=1`),
+    return (
+      parsed(KeysResponse, await this.send({ path: `${STATE}?entries=1&keys=1&limit=500&${range}` })).keys ??
+      []
     );
-    const [winner] = proof?.records ?? [];
-    if (winner === undefined) throw new NodeUnreachableError(`${key}: a proof without a record`);
+  }
+
+  async prove(key: string): ReturnType<NodeClient['prove']> {
+    const answer = await this.send({ path: `${keyPath(key)}?proof=1` });
+    return { entry: entryIn(answer), proof: Reflect.get(Object(answer.data), 'proof') ?? null };
+  }
+
+  async roots(): Promise<readonly string[]> {
+    const page = parsed(EntriesResponse, await this.send({ path: `${STATE}?entries=1&limit=1` }));
+    return [page, await this.signedRoot(), await this.status()].map(({ merkle_root: root }) => root);
+  }
+
+  async backup(): ReturnType<NodeClient['backup']> {
+    const { status, data } = await this.send({ path: '/api/lattice/backup' });
+    if (!(data instanceof Buffer)) throw new NodeUnreachableError(`no backup: ${status}`);
+    let records: SignedRecord[] = [];
     try {
-      return decodeRecord(Buffer.from(winner, 'base64')).id;
+      for (const part of new BackupReader().push(data)) {
+        if (part.type === 'records') records.push(...part.records);
+        if (part.type === 'anew') records = records.filter(({ key }) => !part.paths.includes(pathOf(key)));
+        if (part.type === 'end')
+          return {
+            ...part.note,
+            records: [...new Map(records.map((record) => [record.id, record])).values()],
+          };
+      }
     } catch (error) {
-      throw new NodeUnreachableError(`${key}: a proof with a broken record`, { cause: error });
+      throw new NodeUnreachableError(`a broken backup: ${errorMessage(error)}`, { cause: error });
     }
+    throw new NodeUnreachableError('a backup without an end');
   }
 
-  async *pages(after: string | null): AsyncGenerator<EntriesResponse, void, undefined> {
-    yield* this.#pagesFrom(await this.page(after), '');
-  }
-
-  async *reservedPages(): AsyncGenerator<EntriesResponse, void, undefined> {
-    yield* this.#pagesFrom(await this.#listed('&reserved=1'), '&reserved=1');
-  }
-
-  async hasTombstones(): Promise<boolean> {
-    const { data } = await this.#get('/metrics');
-    return typeof data === 'string' && /^aethel_state_tombstones(\{.*\})? [1-9]/m.test(data);
-  }
-
-  /** Every entry, and the root that the last page named. @throws NodeUnreachableError */
-  async entries(): Promise<{ readonly root: string; readonly entries: ReadonlyMap<string, unknown> }> {
-    const entries = new Map<string, unknown>();
-    let root = '';
-    for await (const page of this.pages(null)) {
-      root = page.merkle_root;
-      for (const entry of page.entries) entries.set(entry.key, entry.value);
-    }
-    return { root, entries };
-  }
-
-  async force(mode: 'P2P' | 'HTTP' | null): Promise<void> {
-    const word = mode === null ? 'auto' : mode.toLowerCase();
-    const url = `${this.#url()}/api/lattice/sync/switch?mode=${word}`;
+  /** Uses node:http, because fetch takes three times the processor time. The lab polls a hundred times a second. */
+  async send({
+    path,
+    body,
+    method = body === undefined ? 'GET' : 'POST',
+    ...request
+  }: RawRequest): Promise<Answer> {
+    const headers = {
+      ...(this.#token !== null && { authorization: `Bearer ${this.#token}` }),
+      ...(body !== undefined && { 'content-type': 'application/json' }),
+      ...request.headers,
+    };
     try {
-      const { status, data } = await this.#http.post<unknown>(url);
-      parsed(SwitchResponse, { status, data, path: url });
+      const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+        const options = { method, headers, agent: this.#agent, timeout: this.#timeoutMs };
+        const sent = http.request(this.#url() + path, options, resolve).on('error', reject);
+        sent.on('timeout', () => sent.destroy(new Error('ECONNABORTED'))).end(body);
+      });
+      const [type = '', bytes] = [response.headers['content-type'], await buffer(response)];
+      const data = type.includes('backup') ? bytes : jsonOrText(bytes.toString());
+      return { path, status: response.statusCode ?? 0, type, data };
     } catch (error) {
-      throw new NodeUnreachableError(`switch: ${messageOf(error)}`, { cause: error });
+      const reason = (error as NodeJS.ErrnoException).code ?? errorMessage(error);
+      throw new NodeUnreachableError(`${path}: ${reason}`, { cause: error });
     }
-  }
-
-  /** The entries after this key, in key order. @throws NodeUnreachableError */
-  async page(after: string | null): Promise<EntriesResponse> {
-    return this.#listed(after === null ? '' : `&after=${encodeURIComponent(after)}`);
   }
 
   close(): void {
     this.#agent.destroy();
   }
 
-  async *#pagesFrom(first: EntriesResponse, more: string): AsyncGenerator<EntriesResponse, void, undefined> {
-    let answer = first;
-    for (let page = 0; page < PAGES_MAX; page += 1) {
-      yield answer;
-      if (answer.next_cursor === null) return;
-      answer = await this.#listed(`${more}&cursor=${answer.next_cursor}`);
-    }
-    throw new NodeUnreachableError(`the entries of ${this.#url()} never end`);
-  }
-
-  async #listed(more: string): Promise<EntriesResponse> {
-    return parsed(EntriesResponse, await this.#get(`/api/lattice/state?entries=1&limit=${PAGE}${more}`));
-  }
-
-  #keyUrl(key: string): string {
-    return `${this.#url()}/api/lattice/state/${encodeURIComponent(key)}`;
-  }
-
-  async #write(request: () => Promise<AxiosResponse<unknown>>): Promise<AxiosResponse<unknown> | NotWritten> {
-    try {
-      return await request();
-    } catch (error) {
-      // If the connection was refused, the request was never sent. Any other failure may have come after the write.
-      const refused = axios.isAxiosError(error) && error.code === 'ECONNREFUSED';
-      return { outcome: refused ? 'fail' : 'info', reason: messageOf(error) };
-    }
-  }
-
   async #isFine(path: string): Promise<boolean> {
-    try {
-      return (await this.#get(path)).status === 200;
-    } catch {
-      return false;
-    }
-  }
-
-  /** Bypasses axios, which takes three times the processor time. The lab reads hundreds of times a second. */
-  async #get(path: string): Promise<Answer> {
-    try {
-      const options = { agent: this.#agent, headers: this.#headers, timeout: this.#timeoutMs };
-      const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-        const request = http.get(`${this.#url()}${path}`, options, resolve).on('error', reject);
-        request.on('timeout', () => request.destroy(new Error('ECONNABORTED')));
-      });
-      return { status: response.statusCode ?? 0, data: jsonOrText(await text(response)), path };
-    } catch (error) {
-      throw new NodeUnreachableError(`${path}: ${messageOf(error)}`, { cause: error });
-    }
+    return (await this.send({ path }).catch(() => null))?.status === 200;
   }
 }
 
-function isSuccess({ status }: AxiosResponse<unknown>): boolean {
-  return status >= 200 && status < 300;
+function keyPath(key: string): string {
+  return `${STATE}/${encodeURIComponent(key)}`;
 }
 
-function notWritten({ status, data }: AxiosResponse<unknown>): NotWritten {
-  const problem = Problem.safeParse(data);
-  const reason = `${status} ${problem.success ? problem.data.detail : 'without problem+json'}`;
-  // A starting node has no state yet, so it cannot have written.
-  const isUntouched = (status >= 400 && status < 500) || (problem.success && problem.data.type === STARTING);
-  return { outcome: isUntouched ? 'fail' : 'info', reason };
+function entryIn(answer: Answer): EntryResponse | null {
+  return answer.status === 404 ? null : parsed(EntryResponse, answer);
 }
 
-interface Schema<T> {
-  safeParse(
-    data: unknown,
-  ): { readonly success: true; readonly data: T } | { readonly success: false; readonly error: Error };
-}
-
-interface Answer {
-  readonly path: string;
-  readonly status: number;
-  readonly data: unknown;
-}
-
-function parsed<T>(schema: Schema<T>, response: Answer): T {
-  if (response.status !== 200) throw new NodeUnreachableError(`${response.path}: ${response.status}`);
-  const result = schema.safeParse(response.data);
-  if (!result.success) {
-    throw new NodeUnreachableError(`${response.path}: does not match the schema: ${result.error.message}`);
-  }
+function parsed<T>(schema: z.ZodType<T>, { path, status, data }: Answer): T {
+  if (status !== 200) throw new NodeUnreachableError(`${path}: ${status}`);
+  const result = schema.safeParse(data);
+  if (!result.success)
+    throw new NodeUnreachableError(`${path}: does not match the schema: ${result.error.message}`);
   return result.data;
-}
-
-function messageOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  return (error as NodeJS.ErrnoException).code ?? error.message;
 }

@@ -16,8 +16,13 @@ export interface Checker {
   readonly promises?: readonly PromiseId[];
   /** its failure counts even if the run ended early; other checkers need a complete history */
   readonly failsEarly?: true;
-  begin(nodes: readonly string[]): Judge;
+  /** it judges what simulated nodes do not have, and gives no result there */
+  readonly needsRealNodes?: boolean;
+  begin(nodes: readonly string[], share: Share): Judge;
 }
+
+/** Returns the one object of this class that all checkers of a run use. It gets every line before they do. */
+export type Share = <T extends Pick<Judge, 'take'>>(kind: new (nodes: readonly string[]) => T) => T;
 
 export interface Judge {
   take(line: HistoryLine): void;
@@ -86,17 +91,26 @@ export function sometimes(finding: Finding, ...conditions: readonly Condition[])
 /** Gives every line to several checkers, and collects their findings. */
 export class Jury {
   readonly #judges: readonly { readonly checker: Checker; readonly judge: Judge }[];
+  readonly #shared = new Map<unknown, Pick<Judge, 'take'>>();
+  #isSimulated = false;
 
   constructor(checkers: readonly Checker[], nodes: readonly string[]) {
-    this.#judges = checkers.map((checker) => ({ checker, judge: checker.begin(nodes) }));
+    const share: Share = (kind) => {
+      if (!this.#shared.has(kind)) this.#shared.set(kind, new kind(nodes));
+      return this.#shared.get(kind) as InstanceType<typeof kind>;
+    };
+    this.#judges = checkers.map((checker) => ({ checker, judge: checker.begin(nodes, share) }));
   }
 
   take(line: HistoryLine): void {
+    if (line.type === 'run') this.#isSimulated = line.backend === 'simulated';
+    for (const shared of this.#shared.values()) shared.take(line);
     for (const { judge } of this.#judges) judge.take(line);
   }
 
   verdicts(): readonly CheckResult[] {
-    return this.#judges.map(({ checker: { name, claim, promises }, judge }) => ({
+    const able = this.#judges.filter(({ checker }) => !this.#isSimulated || checker.needsRealNodes !== true);
+    return able.map(({ checker: { name, claim, promises }, judge }) => ({
       checker: name,
       claim,
       ...(promises !== undefined && { promises }),

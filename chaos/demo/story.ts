@@ -152,7 +152,8 @@ async function judgeTheEnd(stage: Stage, writer: ClusterNode): Promise<void> {
 async function missingWrites(stage: Stage): Promise<readonly string[]> {
   const missing: string[] = [];
   for (const node of stage.cluster.nodes) {
-    const { entries } = await stage.clients.to(node).entries();
+    const entries = new Map<string, unknown>();
+    for await (const { key, value } of stage.clients.to(node).store().list()) entries.set(key, value);
     for (const [key, value] of stage.ledger.acknowledged) {
       if (JSON.stringify(entries.get(key)) !== value) missing.push(stage.words.missing(node.name, key));
     }

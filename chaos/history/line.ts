@@ -24,68 +24,109 @@ const node = z.string().max(100);
 const key = z.string().max(512);
 const version = z.string().max(200);
 const text = z.string().max(20_000);
-const value = z.unknown();
 const ms = z.number().min(0).max(MS_MAX);
 const mode = z.enum(['P2P', 'HTTP', 'NONE']);
 const forced = z.enum(['P2P', 'HTTP']).nullable();
 
-/** A value that lost a conflict and is kept beside the winner. */
-const Sibling = z.strictObject({ version, value }).readonly();
-const siblings = z.array(Sibling).max(1_000).readonly();
-const Found = z.strictObject({ value, version, conflict: z.boolean(), siblings }).readonly();
+/** Stands for a value. No two writes have the same; a delete has null instead. */
+const label = z.string().max(100);
+const labels = z.array(label.nullable()).max(ENTRIES_MAX).readonly();
+const keys = z.array(key).max(ENTRIES_MAX).readonly();
+const pairs = <T extends z.ZodType>(what: T) =>
+  z
+    .array(z.tuple([key, what]).readonly())
+    .max(ENTRIES_MAX)
+    .readonly();
+
+/** `values`: the winner and its siblings; empty: the key has no value */
+const found = { values: labels, conflict: z.boolean() };
+const Found = z.strictObject(found).readonly();
+export type Found = z.infer<typeof Found>;
+
+/** A key in the end: its live records, the winner first, and how a listing shows it. */
+const FinalEntry = z
+  .strictObject({
+    key,
+    /** `expiry`: a value that expires, or the tombstone of one */
+    records: z
+      .array(
+        z
+          .strictObject({ id: version, value: label.nullable(), expiry: z.literal(true).optional() })
+          .readonly(),
+      )
+      .max(ENTRIES_MAX)
+      .readonly(),
+    listed: z
+      .array(z.strictObject({ ...found, version }).readonly())
+      .max(2)
+      .readonly(),
+  })
+  .readonly();
+export type FinalEntry = z.infer<typeof FinalEntry>;
 
 const started = { type: z.literal('invoke'), at, op, node };
 const Invoke = z.discriminatedUnion('f', [
-  /** `knew`: the versions that the client had read of this key; if present, the write replaces only these */
   z
     .strictObject({
       ...started,
       f: z.literal('write'),
       key,
-      value,
-      knew: z.array(version).max(1_000).readonly().optional(),
+      value: label.nullable(),
+      ttlMs: z.int().positive().optional(),
+      w: z.enum(['majority', 'all']).optional(),
+      /** a condition: the key has the version of this write; null: it has no value */
+      expects: label.nullable().optional(),
+      /** what is wrong with the request, on purpose */
+      invalid: label.optional(),
     })
     .readonly(),
+  /** `prefix`: the client deletes by this prefix, and `entries` are the keys that it has written there */
   z
     .strictObject({
       ...started,
       f: z.literal('batch'),
-      entries: z
-        .array(z.tuple([key, value]).readonly())
-        .max(ENTRIES_MAX)
-        .readonly(),
+      entries: pairs(label.nullable()),
+      prefix: key.optional(),
     })
     .readonly(),
   z.strictObject({ ...started, f: z.literal('read'), key }).readonly(),
-  /** all accounts of the bank, from all transfers that the node has */
-  z.strictObject({ ...started, f: z.literal('balances') }).readonly(),
+  z.strictObject({ ...started, f: z.literal('prove'), key }).readonly(),
+  /** `keys`: all that were written in the range, in the order of the listing */
+  z.strictObject({ ...started, f: z.literal('list'), keys }).readonly(),
+  /** Begins with the write of the last key, a marker, and ends with the event of that write. */
+  z.strictObject({ ...started, f: z.literal('watch'), keys, openedAt: at }).readonly(),
 ]);
 
-const ended = { at, op, node };
+const ended = {
+  at,
+  op,
+  node,
+  /** a try had no answer, or a 5xx */
+  retried: z.literal(true).optional(),
+  /** when the first and the last of several 5xx came */
+  refused: z.tuple([at, at]).readonly().optional(),
+};
+/** `status`: of the HTTP answer; 0: there was none */
+const undone = { ...ended, reason: text, status: z.int().min(0).max(999).optional() };
 const done = { type: z.literal('ok'), ...ended };
 const Ok = z.discriminatedUnion('f', [
-  z.strictObject({ ...done, f: z.literal('write'), version }).readonly(),
-  /** in the order of the batch's entries */
+  z.strictObject({ ...done, f: z.literal('write'), acks: z.number() }).readonly(),
+  z.strictObject({ ...done, f: z.literal('batch') }).readonly(),
+  z.strictObject({ ...done, f: z.literal('read'), found: Found }).readonly(),
+  /** `signer`: the node's id */
   z
-    .strictObject({ ...done, f: z.literal('batch'), versions: z.array(version).max(ENTRIES_MAX).readonly() })
+    .strictObject({ ...done, f: z.literal('prove'), found: Found, proof: z.unknown(), signer: node })
     .readonly(),
-  z.strictObject({ ...done, f: z.literal('read'), found: Found.nullable() }).readonly(),
-  z
-    .strictObject({
-      ...done,
-      f: z.literal('balances'),
-      transfers: z.int().min(0),
-      balances: z.record(z.string().max(100), z.number()),
-    })
-    .readonly(),
+  z.strictObject({ ...done, f: z.literal('list'), listed: pairs(Found) }).readonly(),
+  /** `events`: since the last snapshot began. `liveAt`: when that snapshot was complete */
+  z.strictObject({ ...done, f: z.literal('watch'), events: pairs(label.nullable()), liveAt: at }).readonly(),
 ]);
 
 /**
- * steady: the cluster is healthy and the workloads run · healed: the last fault is lifted · fresh: a write (key)
- * acknowledged after the heal, which the final state must contain · recovered: all nodes in P2P with equal roots and
- * the fresh writes
+ * steady: the cluster is healthy and the workloads run · healed: the last fault is lifted · recovered: it serves as
+ * before · converged: the clients have stopped, and all nodes have one root
  */
-const Mark = z.enum(['steady', 'healed', 'fresh', 'recovered']);
+const Mark = z.enum(['steady', 'healed', 'recovered', 'converged']);
 
 export const HistoryLine = z.discriminatedUnion('type', [
   z
@@ -105,9 +146,9 @@ export const HistoryLine = z.discriminatedUnion('type', [
   Invoke,
   Ok,
   /** certainly not done */
-  z.strictObject({ type: z.literal('fail'), ...ended, reason: text }).readonly(),
+  z.strictObject({ type: z.literal('fail'), ...undone }).readonly(),
   /** nobody knows whether it was done */
-  z.strictObject({ type: z.literal('info'), ...ended, reason: text }).readonly(),
+  z.strictObject({ type: z.literal('info'), ...undone }).readonly(),
   /** the key was readable on this node for the first time */
   z.strictObject({ type: z.literal('seen'), at, node, key }).readonly(),
   /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */
@@ -152,7 +193,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
     .readonly(),
   /** the operator forces a lung, or returns to automatic (null) */
   z.strictObject({ type: z.literal('force'), at, node, mode: forced }).readonly(),
-  z.strictObject({ type: z.literal('mark'), at, mark: Mark, node, key: key.optional() }).readonly(),
+  z.strictObject({ type: z.literal('mark'), at, mark: Mark, node }).readonly(),
   /** `ms` null: it never happened; `budgetMs` null: no budget. `from`: when it began */
   z
     .strictObject({
@@ -197,33 +238,13 @@ export const HistoryLine = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('died'), at, node, exitCode: z.int().nullable(), said: text }).readonly(),
   /** a step exceeded its hard time limit, and the scenario ended here */
   z.strictObject({ type: z.literal('limit'), at, what: Localized, limitMs: ms, seen: Localized }).readonly(),
-  /**
-   * One page of a node's final state; a `final` line follows the last page. `id`: the winning record. `version`: the
-   * same as `id`, or for a conflict a hash over all its records.
-   */
+  /** One page of a node's final state; a `final` line follows the last page. */
   z
     .strictObject({
       type: z.literal('entries'),
       at,
       node,
-      entries: z
-        .array(
-          z.strictObject({ key, value, version, id: version, conflict: z.boolean(), siblings }).readonly(),
-        )
-        .max(ENTRIES_MAX)
-        .readonly(),
-    })
-    .readonly(),
-  /** entries that the cluster keeps for itself; the root covers them, too */
-  z
-    .strictObject({
-      type: z.literal('reserved'),
-      at,
-      node,
-      entries: z
-        .array(z.strictObject({ key, id: version }).readonly())
-        .max(ENTRIES_MAX)
-        .readonly(),
+      entries: z.array(FinalEntry).max(ENTRIES_MAX).readonly(),
     })
     .readonly(),
   z
@@ -231,9 +252,13 @@ export const HistoryLine = z.discriminatedUnion('type', [
       type: z.literal('final'),
       at,
       node,
+      /** the root and the number of keys that the node has signed together with its records */
       root: z.string().max(64),
-      /** number of keys, as the node reports it */
       size: z.int().min(0),
+      /** the root in its other answers */
+      told: z.array(z.string().max(64)).max(10).readonly(),
+      /** false: its root changed while it was read */
+      isSteady: z.boolean(),
     })
     .readonly(),
 ]);

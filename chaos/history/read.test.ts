@@ -34,9 +34,9 @@ describe('a history', () => {
       op: history.nextOp(),
       node: 'a',
       key: 'ç\n"',
-      value: { x: [null, 1] },
+      value: 'v1',
     });
-    history.add({ type: 'ok', f: 'write', op: 1, node: 'a', version: 'v' });
+    history.add({ type: 'ok', f: 'write', op: 1, node: 'a', acks: 1 });
     history.add(
       { type: 'fault', id: 0, phase: 'begun', spec: { kind: 'kill', nodes: ['a'] }, nodes: ['a'] },
       12.34,

@@ -10,7 +10,7 @@ export const BUDGETS_MS = {
   failover: 1_500,
   /** until a new write is readable on the other nodes, whatever happens to one lung */
   unseen: 1_000,
-  /** a cut is lifted → P2P everywhere, and equal roots that contain new writes */
+  /** a cut is lifted → P2P everywhere, and a new write of every node is readable on all */
   recovery: 2_000,
   /** a node is killed → all others count it as gone */
   noticed: 300,

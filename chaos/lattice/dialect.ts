@@ -7,21 +7,19 @@ import { ACTIONS, problemOfActions } from './actions.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import { availability } from './checkers/availability.ts';
 import { carried } from './checkers/carried.ts';
-import { conflictsSurfaced } from './checkers/conflicts.ts';
-import { conservation } from './checkers/conservation.ts';
 import { convergence } from './checkers/convergence.ts';
 import { honestRoot } from './checkers/honest-root.ts';
-import { lostWrites } from './checkers/lost-writes.ts';
 import { membersOnly } from './checkers/members-only.ts';
 import { modeHonesty } from './checkers/mode-honesty.ts';
-import { monotonicReads } from './checkers/monotonic-reads.ts';
 import { noFailedWrites } from './checkers/no-failed-writes.ts';
+import { proofs } from './checkers/proofs.ts';
+import { MODEL_CHECKERS } from './model/checkers.ts';
 import { Settings } from './settings.ts';
 
 /** These judge every scenario, unless it names an exception. */
-const ALWAYS = [lostWrites, convergence, honestRoot, monotonicReads, availability];
+const ALWAYS = [...MODEL_CHECKERS, convergence, honestRoot, proofs, availability];
 /** These need something that only some scenarios do. */
-const CHOICES = [budgets, modeHonesty, carried, conflictsSurfaced, conservation, membersOnly, noFailedWrites];
+const CHOICES = [budgets, modeHonesty, carried, membersOnly, noFailedWrites];
 
 const NODES = 5;
 const Claim = z.literal(true, 'must be true; only `except` switches a checker off').optional();

@@ -1,6 +1,6 @@
 /**
- * Drives the lattice through a run. It has recovered when every node is on P2P again, and all have equal roots that
- * contain writes made after the heal.
+ * Drives the lattice through a run. It has recovered when every node is on P2P again, and shows a write that each
+ * node took after the heal. The clients never pause, so roots are compared only at the end.
  */
 import { isLinkedWithAll } from '../backends/linked.ts';
 import type { LabCluster } from '../faults/cluster.ts';
@@ -10,7 +10,7 @@ import type { Driver, FaultWatch, Injection } from '../nemesis/driver.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import type { Lab } from '../nemesis/stage.ts';
 import { ACTIONS } from './actions.ts';
-import { Clients } from './clients.ts';
+import { Clients } from './workloads/clients.ts';
 import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
 import type { Struck } from './measures.ts';
 import { Settings } from './settings.ts';
@@ -21,7 +21,7 @@ import {
   readFinals,
   readLast,
   until,
-  untilEqual,
+  untilSeen,
   writeFresh,
 } from './steps.ts';
 import type { Play } from './steps.ts';
@@ -37,15 +37,14 @@ export class LatticeDriver implements Driver {
   constructor(lab: Lab, cluster: LabCluster, { settings, claims }: Pick<Schedule, 'settings' | 'claims'>) {
     const { clients, 'status-every': statusEveryMs } = Settings.parse(settings);
     const stage = openStage(lab, cluster, statusEveryMs);
-    this.#play = { ...stage, facts: new UniqueFacts(stage, stage.history, clients.facts) };
-    this.#clients = new Clients(this.#play.facts, this.#play, clients);
+    this.#play = { ...stage, facts: new UniqueFacts(stage, clients.facts) };
+    this.#clients = new Clients(stage, this.#play.facts, clients);
     this.#recoveryBudgetMs = budgetOf(claims, 'recovery');
   }
 
   async start(): Promise<void> {
     await reachSteadyState(this.#play);
-    await this.#clients.prepare();
-    this.#clients.start();
+    await this.#clients.start();
     await keepWriting(this.#play, this.#play.members);
   }
 
@@ -86,20 +85,18 @@ export class LatticeDriver implements Driver {
   async recover(healedAt: number): Promise<void> {
     const play = this.#play;
     const { members, observer, history } = play;
-    // While only the driver writes, equal roots mean that its writes arrived everywhere.
-    await this.#clients.pause();
     const fresh = await writeFresh(play, members);
     const saysP2p = (name: string): boolean => {
       const latest = observer.latest(name);
       return latest !== null && latest.at > healedAt && latest.status.sync_mode === 'P2P';
     };
-    const [backAt, equalAt] = await Promise.all([
+    const [backAt, seenAt] = await Promise.all([
       until(play, say('wait.p2p-mode'), RETURN_LIMIT_MS, () =>
         members.every(({ node }) => saysP2p(node.name)),
       ),
-      untilEqual(play, fresh),
+      untilSeen(play, fresh),
     ]);
-    const recoveredAt = history.add({ type: 'mark', mark: 'recovered', node: '' }, Math.max(backAt, equalAt));
+    const recoveredAt = history.add({ type: 'mark', mark: 'recovered', node: '' }, Math.max(backAt, seenAt));
     play.measured({
       what: say('measured.recovered'),
       from: healedAt,
@@ -107,14 +104,13 @@ export class LatticeDriver implements Driver {
       budgetMs: this.#recoveryBudgetMs,
       round: 0,
     });
-    play.progress('P2P everywhere, equal roots');
+    play.progress('P2P and new writes everywhere');
     await until(play, say('wait.p2p-between-all'), RETURN_LIMIT_MS, () =>
       members.every(({ node }) => {
         const seen = observer.latest(node.name);
         return seen !== null && isLinkedWithAll(seen.status, members.length);
       }),
     );
-    this.#clients.start();
     await keepWriting(play, members);
   }
 

@@ -1,10 +1,25 @@
-/** Key prefixes of the workloads. A checker uses them to find its writes in a history. */
+/** What the clients and the checkers agree on: prefixes of keys, and the values that stand for labels. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Json } from '../../client/index.ts';
 
 /** unique facts: each is written once and looked for on every other node */
 export const FACT_PREFIX = 'fact/';
-/** registers that count upwards, each written by one client */
-export const REGISTER_PREFIX = 'register/';
-/** keys that several nodes write at the same time */
-export const SHARED_PREFIX = 'shared/';
-/** transfers between accounts */
-export const BANK_PREFIX = 'bank/';
+/** all values with a time-to-live */
+export const EXPIRY_PREFIX = 'expiry/';
+/** Entries on a page of a client's listing: so few that short listings have several pages. */
+export const PAGE_SIZE = 3;
+/** A label with this ending stands for a large value. */
+export const LARGE = '+';
+
+/** Each write has a label of its own. The history has only the label; the node gets this value. */
+export function valueOf(label: string): Json {
+  if (!label.endsWith(LARGE)) return label;
+  return { label, text: `${label} é😀"\\`.repeat(400), others: [-1.5e-7, null, true, {}] };
+}
+
+/** For a value that no label stands for, a text that is no label. */
+export function labelOf(value: unknown): string {
+  const label: unknown = typeof value === 'string' ? value : Reflect.get(Object(value), 'label');
+  const isWhole = typeof label === 'string' && label.length <= 80 && isDeepStrictEqual(value, valueOf(label));
+  return isWhole ? label : `?${String(JSON.stringify(value)).slice(0, 80)}`;
+}

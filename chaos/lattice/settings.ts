@@ -5,15 +5,13 @@ import { Duration } from '../kernel/files.ts';
 const everyMs = z.number().min(10).max(86_400_000);
 const pace = z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly();
 
-/**
- * Which workloads run on every node, and how often. An absent one does not run. The default is 20 facts and 5 register
- * writes a second on five nodes: a third of what two slow cores carry beside the lab.
- */
-export const Workloads = z.strictObject({
-  facts: pace.default({ writeEveryMs: 250, readEveryMs: 40 }),
-  registers: pace.default({ writeEveryMs: 1_000, readEveryMs: 250 }),
-  bank: z.strictObject({ everyMs }).readonly().optional(),
-  shared: z.strictObject({ everyMs }).readonly().optional(),
+/** How fast the clients are. By default five nodes get about 25 writes a second: a third of what two slow cores carry. */
+const Workloads = z.strictObject({
+  /** on every node */
+  facts: pace.default({ writeEveryMs: 400, readEveryMs: 40 }),
+  /** between the starts of two scripts, in the whole cluster */
+  scriptEveryMs: everyMs.default(200),
+  /** batches of new keys on every node, which make the state large; absent: none */
   bulk: z
     .strictObject({ everyMs, size: z.int().min(1).max(1_000) })
     .readonly()

@@ -13,7 +13,8 @@ export interface Stage extends Lab {
   readonly observer: Observer;
 }
 
-const REQUEST_TIMEOUT_MS = 5_000;
+/** Above the limit of an answer, so that a slow node does not look like a silent one. */
+const REQUEST_TIMEOUT_MS = 10_000;
 
 /** The observer polls from now on. @param statusEveryMs also the measurement error of every mode change */
 export function openStage(lab: Lab, cluster: LabCluster, statusEveryMs: number): Stage {

@@ -149,6 +149,86 @@ export const MUTANTS: readonly Mutant[] = [
     scenario: 'intruder',
     caughtBy: ['members-only'],
   },
+  {
+    name: 'ignores w=',
+    edits: [{ point: 'members-needed', code: () => 'const need = 1;' }],
+    scenario: 'node-kill',
+    caughtBy: ['write-acks'],
+  },
+  {
+    name: 'does not replicate deletes',
+    edits: [{ point: 'admit-each', code: (it) => `${it} if (record.value === null) continue;` }],
+    scenario: 'node-kill',
+    caughtBy: ['deletes'],
+  },
+  {
+    name: 'ignores conditions',
+    edits: [{ point: 'check-condition', code: () => 'if (true) return null;' }],
+    scenario: 'node-kill',
+    caughtBy: ['conditions'],
+  },
+  {
+    name: 'never ends a time-to-live',
+    edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = 0;' }],
+    scenario: 'node-kill',
+    caughtBy: ['expiry'],
+  },
+  {
+    name: 'ends a time-to-live early',
+    edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = Math.min(step.wallMs, agreed) + 900;' }],
+    scenario: 'node-kill',
+    caughtBy: ['expiry'],
+  },
+  {
+    name: 'writes half of a batch',
+    edits: [
+      { point: 'read-batch', code: () => 'const entries = readBatch(json).filter((_, i) => i % 2 === 0);' },
+    ],
+    scenario: 'node-kill',
+    caughtBy: ['batches'],
+  },
+  {
+    name: 'skips a key between two pages',
+    edits: [
+      {
+        point: 'page-of-entries',
+        code: () => `
+          const { entries: more, next } = await api.entries(listed, limit + 1, pages.bytesMax);
+          const entries = more.slice(0, limit);`,
+      },
+    ],
+    scenario: 'node-kill',
+    caughtBy: ['listing'],
+  },
+  {
+    name: 'tells no watch of deletes',
+    edits: [
+      {
+        point: 'is-unchanged',
+        code: () => 'if (seen.version === versionOf(before) || seen.version === null) return;',
+      },
+    ],
+    scenario: 'node-kill',
+    caughtBy: ['watch'],
+  },
+  {
+    name: 'leaves tombstones out of proofs',
+    edits: [
+      {
+        point: 'records-of-proof',
+        code: () =>
+          'const records = view === null || view.winner.value === null ? [] : [view.winner, ...view.siblings];',
+      },
+    ],
+    scenario: 'node-kill',
+    caughtBy: ['proofs'],
+  },
+  {
+    name: 'accepts two times of expiry',
+    edits: [{ point: 'one-expiry', code: () => '' }],
+    scenario: 'node-kill',
+    caughtBy: ['bad-input'],
+  },
 ];
 
 export function mutantNamed(name: string): Mutant | null {

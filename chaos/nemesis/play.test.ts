@@ -2,7 +2,7 @@ import { english } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
 import { Jury } from '../checkers/checker.ts';
 import { limits } from '../checkers/limits.ts';
-import { lostWrites } from '../lattice/checkers/lost-writes.ts';
+import { honestRoot } from '../lattice/checkers/honest-root.ts';
 import { startSimulatedCluster } from '../backends/simulated/cluster.ts';
 import { NodeStartError } from '../kernel/cluster.ts';
 import { breakable } from '../faults/cluster.ts';
@@ -91,7 +91,7 @@ describe('a schedule is played', () => {
       'fault 1, killed: in effect: true',
       'fault 1, killed: gone: true',
     ]);
-    const jury = new Jury([lostWrites, limits], NODES);
+    const jury = new Jury([honestRoot, limits], NODES);
     for (const line of lines) jury.take(line);
     expect(jury.verdicts().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
   });

@@ -432,8 +432,7 @@ async function honestRun(): Promise<Record<string, string>> {
   story.write('a', 200, 'fact/a/00000001', 'one');
   story.write('b', 300, 'fact/b/00000002', 'two');
   story.seen('b', 320, 'fact/a/00000001');
-  story.state.delete('fact/b/00000002');
-  story.finish(9_000);
+  story.finish(9_000, { 'fact/a/00000001': ['one'] });
   const about = {
     runId: 'run-1',
     scenario: 'node-kill',

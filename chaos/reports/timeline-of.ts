@@ -76,8 +76,7 @@ export class TimelineOf {
         this.#marks.push({ at: line.at, label: forced(line.mode), node: line.node });
         return;
       case 'mark':
-        if (line.mark !== 'fresh')
-          this.#marks.push({ at: line.at, label: say(`mark.${line.mark}`), node: line.node });
+        this.#marks.push({ at: line.at, label: say(`mark.${line.mark}`), node: line.node });
         return;
       case 'died':
         this.#marks.push({ at: line.at, label: say('mark.crashed'), node: line.node });
@@ -90,7 +89,6 @@ export class TimelineOf {
       case 'unmeasured':
       case 'lag':
       case 'entries':
-      case 'reserved':
       case 'intrusion':
       case 'final':
         return;

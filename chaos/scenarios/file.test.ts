@@ -25,13 +25,7 @@ describe('a scenario file', () => {
       { at: 1_500, holdMs: 3_000, spec: { kind: 'freeze', nodes: [expect.any(String)] } },
     ]);
     expect(checkersOf(DIALECT, scenario).map(({ name }) => name)).toEqual(
-      expect.arrayContaining([
-        'lost-writes',
-        'availability',
-        'budgets',
-        'conflicts-surfaced',
-        'conservation',
-      ]),
+      expect.arrayContaining(['lost-writes', 'availability', 'budgets', 'conflicts-surfaced']),
     );
   });
 

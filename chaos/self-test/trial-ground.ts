@@ -57,7 +57,7 @@ export async function onTrialGround(
     signal,
   };
   const stage = openStage(lab, cluster, STATUS_EVERY_MS);
-  const facts = new UniqueFacts(stage, stage.history, PACE);
+  const facts = new UniqueFacts(stage, PACE);
   try {
     await use(new TrialGround(cluster, { ...stage, facts }));
   } finally {
@@ -134,7 +134,7 @@ export class TrialGround {
   /** P2P between all nodes and equal roots; then clients write again. */
   async #settle(): Promise<void> {
     const { facts } = this.#play;
-    await facts.pause();
+    await facts.stopWriting();
     await reachSteadyState(this.#play);
     facts.start();
   }

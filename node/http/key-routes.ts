@@ -113,6 +113,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       const acks = ackDemandOf(context, request);
       assertUnconditional(request);
       return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
+        // mutation point: read-batch
         const entries = readBatch(json);
         for (const { key } of entries) assertCovered(writable, key);
         return answerOnce(response, entries, () => writeBatch(request, entries, acks));
@@ -242,6 +243,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
   /** The value is stored as compact JSON text. @param given a part of `json` */
   function entryOf(key: string, json: ExactJson, given: PutRequest): WriteEntry {
     const { ttl_ms: ttlMs, expires_at: expiresAt } = given;
+    // mutation point: one-expiry
     if (ttlMs !== undefined && expiresAt !== undefined)
       throw new HttpProblem('bad-request', 'Body: give ttl_ms or expires_at, not both.');
     const value = json.textOf(given.value);

@@ -73,6 +73,7 @@ export async function sendPage(
       const { keys, next } = await api.keys(listed, limit);
       return { count: keys.length, next, text: `,"keys":${JSON.stringify(keys)}` };
     }
+    // mutation point: page-of-entries
     const { entries, next } = await api.entries(listed, limit, pages.bytesMax);
     return { count: entries.length, next, text: `,"entries":[${entries.map(entryText).join(',')}]` };
   }

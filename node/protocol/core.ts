@@ -274,6 +274,7 @@ export class Core implements ReadView {
   /** @returns null if the write is refused; the writer has then been answered */
   #accept(write: WriteRequest): WaitingWrite | null {
     const { request, precondition, acks } = write;
+    // mutation point: members-needed
     const need = acks === null ? 1 : needOf(acks.need, this.#roster.count);
     const entries = (): readonly WriteEntry[] => this.#expiries.dated(this.#roster.entriesOf(write));
     const result =

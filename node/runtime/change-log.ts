@@ -122,6 +122,7 @@ export class ChangeLog {
 
   #compare(key: string, before: Parameters<typeof versionOf>[0]): void {
     const seen = this.#modules.durable(key);
+    // mutation point: is-unchanged
     if (seen.version === versionOf(before)) return;
     const isExpired = seen.view !== null && isExpiry(seen.view.winner);
     const change: Change = { key, entry: seen.version === null ? null : entryOf(seen), isExpired };

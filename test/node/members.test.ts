@@ -1,4 +1,5 @@
 /** P6: without the cluster's key a peer can neither read nor write through either lung. */
+import { EntriesResponse } from '../../node/http/schemas.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import type { RecordId } from '../../node/protocol/ids.ts';
@@ -97,8 +98,12 @@ async function until(claim: () => Promise<boolean>): Promise<void> {
 /** The root of everything that the node lists: clients' entries, and the certificates of its members. */
 async function rootOfAll(client: LatticeClient): Promise<string> {
   const trie = new MerkleTrie();
-  for (const pages of [client.pages(null), client.reservedPages()])
-    for await (const { entries } of pages)
-      for (const { key, version } of entries) trie.set(pathOf(key), [version as RecordId]);
+  for (const reserved of ['0', '1']) {
+    const { data } = await client.send({
+      path: `/api/lattice/state?entries=1&limit=1000&reserved=${reserved}`,
+    });
+    for (const { key, version } of EntriesResponse.parse(data).entries)
+      trie.set(pathOf(key), [version as RecordId]);
+  }
   return trie.root();
 }

@@ -1,31 +1,38 @@
 /**
  * A client of a simulated node. It asks the protocol's core directly and answers as the node's HTTP API would, after
- * the same delay.
+ * the same delay. The public client cannot run here, because it uses the machine's clock.
  */
-import type {
-  EntriesResponse,
-  EntryResponse,
-  LinkStatusResponse,
-  StatusResponse,
-} from '../../../node/http/schemas.ts';
-import type { WriteOutcome } from '../../../node/protocol/border.ts';
+import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
+import type { Entry, Json, PutOptions, Range, WrittenBatch } from '../../../client/index.ts';
+import type { LinkStatusResponse, StatusResponse } from '../../../node/http/schemas.ts';
+import type { WriteEntry, WriteOutcome } from '../../../node/protocol/border.ts';
 import type { LinkHealth } from '../../../node/protocol/contact/detector.ts';
+import type { ReadView, StateView } from '../../../node/protocol/read-view.ts';
+import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../../node/protocol/state/key-range.ts';
+import { contenders } from '../../../node/protocol/state/key-view.ts';
+import { proofDocument, signRoot } from '../../../node/protocol/state/proof-document.ts';
 import type { SignedRecord } from '../../../node/protocol/state/record.ts';
-import type { KeyView } from '../../../node/protocol/state/key-view.ts';
 import type { Host } from '../../../sim/host.ts';
 import { NodeUnreachableError } from '../client.ts';
-import type { BatchResult, NodeClient, WriteResult } from '../client.ts';
+import type { FoundEntry, NodeClient, Store } from '../client.ts';
 import type { VirtualTime } from './time.ts';
 
 /** Round trip on loopback, in ms. A guess; it is constant so that runs are deterministic. */
 const ROUND_TRIP_MS = 1;
-/** The same timeout as the lab's client for real nodes. */
+/** A node shows only what is on its disk. By this time, the sync under way and the next one have ended. */
+const DURABLE_MS = 3;
 const TIMEOUT_MS = 5_000;
-const PAGE = 500;
+/** How soon a client notices that its node was killed. */
+const RESET_MS = 100;
 
-type Written = Extract<WriteOutcome, { readonly ok: true }>;
+const ANY_VALUE = { ifNoneMatch: '*' } as const;
+/** The statuses of refusals that the model reads; all others are 503. */
+const STATUSES: Readonly<Record<string, number>> = { precondition: 412, 'not-found': 404, acks: 504 };
+
+type Listed = Entry & FoundEntry;
 
 export class SimulatedClient implements NodeClient {
+  readonly http = null;
   readonly #name: string;
   readonly #host: Host;
   readonly #time: VirtualTime;
@@ -37,7 +44,7 @@ export class SimulatedClient implements NodeClient {
   }
 
   async status(): Promise<StatusResponse> {
-    const core = await this.#core();
+    const core = await this.#ask<ReadView>((done) => done(this.#host.core));
     const { mode, forced, since, lastSwitch } = core.mode();
     const now = this.#time.now();
     const peers = core.peers();
@@ -74,134 +81,144 @@ export class SimulatedClient implements NodeClient {
     };
   }
 
-  async put(key: string, value: unknown, ifMatch?: string): Promise<WriteResult> {
-    const written = await this.#write([[key, value]], ifMatch ?? null);
-    if (typeof written === 'string') return { outcome: outcomeOf(written), reason: written };
-    const [one] = written.written;
-    return { outcome: 'ok', root: this.#host.core.state.root(), version: one?.version ?? '' };
+  store(): Store {
+    const list = (range: Range): Promise<Listed[]> => this.#read((state) => entriesIn(state, range));
+    const write = async (entry: WriteEntry, options?: PutOptions) => {
+      const { entries, ...written } = await this.#write([entry], options);
+      return { key: entry.key, version: entries[0]?.version ?? '', ...written };
+    };
+    return {
+      get: (key) => this.get(key),
+      async *list(range = {}) {
+        yield* await list(range);
+      },
+      put: (key, value, options?: PutOptions) => {
+        const ttlMs = options?.ttlMs;
+        return write({ key, value: JSON.stringify(value), ...(ttlMs !== undefined && { ttlMs }) }, options);
+      },
+      delete: (key) => write({ key, value: null }),
+      batch: (entries) =>
+        this.#write(
+          entries.map((one) => ({ key: one.key, value: 'value' in one ? JSON.stringify(one.value) : null })),
+        ),
+      deletePrefix: async (prefix) => {
+        const entries = (await list({ prefix })).map(({ key }): WriteEntry => ({
+          key,
+          value: null,
+          skipsAbsent: true,
+        }));
+        return (await this.#write(entries)).entries.length;
+      },
+    };
   }
 
-  async batch(entries: readonly (readonly [key: string, value: unknown])[]): Promise<BatchResult> {
-    const written = await this.#write(entries, null);
-    if (typeof written === 'string') return { outcome: outcomeOf(written), reason: written };
-    const versions = written.written.map(({ version }) => version);
-    return { outcome: 'ok', root: this.#host.core.state.root(), versions };
+  get(key: string): Promise<FoundEntry | null> {
+    return this.#read((state) => entryOf(state, key));
   }
 
-  async get(key: string): Promise<EntryResponse | null> {
-    const { state } = await this.#core();
-    const view = state.get(key);
-    if (view === null || view.winner.value === null) return null;
-    return { success: true, ...entryOf(view, state.versionOf(key)) };
+  keys(prefix: string, after: string): Promise<readonly string[]> {
+    return this.#read((state) => [...state.keysIn(inBoth(keysWithPrefix(prefix), keysBehind(after)))]);
   }
 
-  async keys(prefix: string, after: string): Promise<readonly string[]> {
-    const views = (await this.#core()).state.entriesAfter(after, PAGE);
-    return views.map(({ winner }) => winner.key).filter((key) => key.startsWith(prefix));
+  prove(key: string): ReturnType<NodeClient['prove']> {
+    const host = this.#host;
+    return this.#read((state) => {
+      const signed = signRoot(state.root(), host.wallMs(), {
+        id: host.id,
+        sign: (bytes) => host.signAs(bytes),
+      });
+      return { entry: entryOf(state, key), proof: proofDocument(state, key, signed) };
+    });
   }
 
-  async winnerOf(key: string): Promise<string> {
-    const view = (await this.#core()).state.get(key);
-    if (view === null) throw new NodeUnreachableError(`${this.#name} does not have ${key}`);
-    return view.winner.id;
+  roots(): Promise<readonly string[]> {
+    return this.#read((state) => [state.root()]);
   }
 
-  pages(after: string | null): AsyncGenerator<EntriesResponse, void, undefined> {
-    return this.#pages(after, false);
+  backup(): ReturnType<NodeClient['backup']> {
+    return this.#read((state) => {
+      const keys = [...state.keysIn(), ...state.keysIn(ALL_KEYS, { areReserved: true })];
+      return { root: state.root(), size: state.size(), records: keys.flatMap((key) => state.live(key)) };
+    });
   }
 
-  /** Simulated nodes stop without notice, so they have none to delete. */
-  async hasTombstones(): Promise<boolean> {
-    return false;
-  }
-
-  reservedPages(): AsyncGenerator<EntriesResponse, void, undefined> {
-    return this.#pages(null, true);
-  }
-
-  async *#pages(
-    after: string | null,
-    areReserved: boolean,
-  ): AsyncGenerator<EntriesResponse, void, undefined> {
-    let cursor = after;
-    do {
-      const { state } = await this.#core();
-      const views = state.entriesAfter(cursor, PAGE, areReserved);
-      cursor = views.length < PAGE ? null : (views.at(-1)?.winner.key ?? null);
-      yield {
-        success: true,
-        merkle_root: state.root(),
-        state_size: state.size(),
-        entries: views.map((view) => entryOf(view, state.versionOf(view.winner.key))),
-        count: views.length,
-        next_cursor: cursor,
-      };
-    } while (cursor !== null);
-  }
-
-  async force(mode: 'P2P' | 'HTTP' | null): Promise<void> {
-    await this.#core();
-    this.#host.force(mode);
+  force(mode: 'P2P' | 'HTTP' | null): Promise<void> {
+    return this.#ask((done) => done(this.#host.force(mode)));
   }
 
   close(): void {}
 
-  /** Throws if the node is down, or if it is frozen and still frozen after the client's timeout. */
-  async #core(): Promise<Host['core']> {
-    await this.#time.wait(ROUND_TRIP_MS);
-    if (this.#host.isStalled) await this.#time.wait(TIMEOUT_MS);
-    if (!this.#host.isUp || this.#host.isStalled)
-      throw new NodeUnreachableError(`${this.#name} does not answer`);
-    return this.#host.core;
-  }
-
-  /** @returns what was written, or why the write failed or its outcome is unknown */
-  async #write(
-    entries: readonly (readonly [key: string, value: unknown])[],
-    ifMatch: string | null,
-  ): Promise<Written | string> {
-    await this.#time.wait(ROUND_TRIP_MS);
-    if (!this.#host.isUp) return REFUSED;
-    const { state } = this.#host.core;
-    const [first] = entries;
-    if (ifMatch !== null && first !== undefined && state.versionOf(first[0]) !== ifMatch)
-      return `${REFUSED}: another version is here`;
-    // A host that is killed meanwhile never answers.
-    const outcome = await this.#time.within<WriteOutcome>(TIMEOUT_MS, (done) => {
-      this.#host.write(
-        entries.map(([key, value]) => ({ key, value: JSON.stringify(value) })),
-        done,
-      );
+  #read<T>(read: (state: StateView) => T): Promise<T> {
+    return this.#ask((done) => {
+      const found = read(this.#host.core.state);
+      this.#host.later(DURABLE_MS, () => done(found));
     });
-    if (outcome === null) return 'no answer in time';
-    return outcome.ok ? outcome : `${REFUSED}: ${outcome.reason}`;
   }
-}
 
-/** A reason with this prefix means that the write was certainly not done. */
-const REFUSED = 'refused';
+  async #write(entries: readonly WriteEntry[], options: PutOptions = {}): Promise<WrittenBatch> {
+    const { w, timeoutMs = TIMEOUT_MS, ifMatch, ifNoneMatch } = options;
+    const acks = w === 'majority' || w === 'all' ? ({ need: w, timeoutMs } as const) : null;
+    const condition = ifMatch !== undefined ? { ifMatch: [ifMatch] } : ifNoneMatch === '*' ? ANY_VALUE : null;
+    if (!this.#host.isUp) throw new LatticeError(`${this.#name} is down`, 0);
+    // Until then, the node does not know how many members there are.
+    if (acks !== null && this.#host.core.initialSync !== 'done') throw new LatticeError('catching up', 503);
+    const outcome = await this.#ask<WriteOutcome>((done) =>
+      this.#host.write(entries, done, acks, condition),
+    ).catch((error: unknown) => {
+      throw error instanceof NodeUnreachableError ? new UnknownOutcomeError(error.message, 0) : error;
+    });
+    if (outcome.ok)
+      return { entries: outcome.written, acks: outcome.acks, merkle_root: this.#host.core.state.root() };
+    throw new LatticeError(outcome.reason, STATUSES[outcome.reason] ?? 503, {
+      accepted: outcome.reason === 'acks',
+    });
+  }
 
-function outcomeOf(reason: string): 'fail' | 'info' {
-  return reason.startsWith(REFUSED) ? 'fail' : 'info';
+  /** A frozen node acts when it thaws, even if the client has given up by then. @throws NodeUnreachableError */
+  async #ask<T>(act: (done: (answer: T) => void) => void): Promise<T> {
+    const [host, time] = [this.#host, this.#time];
+    await time.wait(ROUND_TRIP_MS);
+    const { life } = host;
+    const answer = time.happening<[T]>((done) => host.receive(() => act((value) => done([value]))));
+    answer.catch(() => undefined);
+    for (let ms = 0; ms < TIMEOUT_MS && host.isUp && host.life === life; ms += RESET_MS) {
+      const answered = await Promise.race([answer, time.wait(RESET_MS)]);
+      if (answered !== undefined) return answered[0];
+    }
+    throw new NodeUnreachableError(`${this.#name} does not answer`);
+  }
 }
 
 function linkOf({ state, heardAt, rttMs }: LinkHealth, now: number): LinkStatusResponse {
   return { state, last_heard_ms: heardAt === null ? null : Math.max(0, now - heardAt), rtt_ms: rttMs };
 }
 
-function entryOf({ winner, siblings }: KeyView, version: string | null): EntriesResponse['entries'][number] {
+function entriesIn(state: StateView, { prefix = '', start, end, reverse = false }: Range): Listed[] {
+  const [from = null, to = null] = [start, end].map((key) => (key === undefined ? null : Buffer.from(key)));
+  const keys = state.keysIn(inBoth(keysWithPrefix(prefix), { from, to }), { isReverse: reverse });
+  return [...keys].flatMap((key) => entryOf(state, key) ?? []);
+}
+
+function entryOf(state: StateView, key: string): Listed | null {
+  const [winner, ...siblings] = contenders(state.live(key));
+  const version = state.versionOf(key);
+  if (winner === undefined || version === null) return null;
+  const { expiresAt } = winner;
+  const expiry = expiresAt === undefined ? {} : { expires_at: expiresAt };
   return {
-    key: winner.key,
+    key,
     ...shownOf(winner),
-    version: version ?? winner.id,
+    ...expiry,
+    version,
     conflict: siblings.length > 0,
-    siblings: siblings.map((record) => ({ ...shownOf(record), deleted: record.value === null })),
+    siblings: siblings.map(shownOf),
   };
 }
 
 function shownOf({ value, id, dot, stamp }: SignedRecord) {
   return {
-    value: value === null ? null : (JSON.parse(value) as unknown),
+    value: JSON.parse(value ?? 'null') as Json,
+    deleted: value === null,
     version: id,
     author: dot.author,
     timestamp: stamp.wallMs,

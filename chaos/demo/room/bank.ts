@@ -278,19 +278,15 @@ class Reader {
   }
 
   async #readTransfers(client: LatticeClient): Promise<void> {
-    for await (const { entries } of client.pages(keyOf(this.#complete))) {
-      for (const { key, value } of entries) {
-        if (!key.startsWith(TRANSFER_PREFIX)) return;
-        const fact = TransferFact.safeParse(value);
-        if (fact.success) this.#transfers.set(Number(key.slice(TRANSFER_PREFIX.length)), fact.data);
-      }
+    const range = { prefix: TRANSFER_PREFIX, start: keyOf(this.#complete + 1) };
+    for await (const { key, value } of client.store({ pageSize: 500 }).list(range)) {
+      const fact = TransferFact.safeParse(value);
+      if (fact.success) this.#transfers.set(Number(key.slice(TRANSFER_PREFIX.length)), fact.data);
     }
   }
 
   async #readAccounts(client: LatticeClient): Promise<void> {
-    const { entries } = await client.page(ACCOUNT_PREFIX);
-    for (const { key, value } of entries) {
-      if (!key.startsWith(ACCOUNT_PREFIX)) return;
+    for await (const { key, value } of client.store().list({ prefix: ACCOUNT_PREFIX })) {
       const fact = AccountFact.safeParse(value);
       if (fact.success) this.#issued.set(key.slice(ACCOUNT_PREFIX.length), fact.data.issued);
     }

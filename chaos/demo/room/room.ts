@@ -11,7 +11,7 @@ import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
 import type { StatusSnapshot } from '../../../dashboard/view.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
-import type { FoundEntry } from '../../backends/client.ts';
+import type { EntryResponse } from '../../../node/http/schemas.ts';
 import { Clients } from '../clients.ts';
 import { pause, until } from '../patience.ts';
 import { watchCluster } from '../watch.ts';
@@ -243,7 +243,7 @@ export class Room {
   }
 
   /** @returns null if the node lacks the key or does not answer */
-  #entryOn(node: ClusterNode, key: string): Promise<FoundEntry | null> {
+  #entryOn(node: ClusterNode, key: string): Promise<EntryResponse | null> {
     return this.#clients
       .to(node)
       .get(key)

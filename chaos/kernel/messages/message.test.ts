@@ -37,30 +37,28 @@ describe('the catalogues', () => {
 });
 
 describe('a message', () => {
-  const lost = say('lost-writes.lost', { key: 'fact/7', node: 'node2' });
+  const lost = say('model.silent', { key: 'fact/7', node: 'node2' });
 
   it('is worded in the language of its reader', () => {
-    expect(inWords(lost, 'en')).toBe('fact/7 was acknowledged, but is missing on node2');
-    expect(inWords(lost, 'pt')).toBe('fact/7 foi confirmada, mas falta em node2');
+    expect(inWords(lost, 'en')).toBe('a watch on node2 never had the write of fact/7');
+    expect(inWords(lost, 'pt')).toBe('um watch em node2 nunca recebeu a escrita de fact/7');
   });
 
   it('may be a part of another one, alone or in a list', () => {
     const why = say('reason.check', { claim: say('claim.lost-writes'), detail: [lost, 'ENOSPC'] });
     expect(inWords(why, 'pt')).toBe(
-      'nenhuma escrita confirmada se perde: fact/7 foi confirmada, mas falta em node2; ENOSPC',
+      'nenhuma escrita confirmada se perde: um watch em node2 nunca recebeu a escrita de fact/7; ENOSPC',
     );
   });
 
   it('needs every parameter, and no other', () => {
     // @ts-expect-error: `node` is missing
-    say('lost-writes.lost', { key: 'fact/7' });
+    say('model.silent', { key: 'fact/7' });
     // @ts-expect-error: there is no `nodes`
-    say('lost-writes.lost', { key: 'fact/7', node: 'node2', nodes: 3 });
+    say('model.silent', { key: 'fact/7', node: 'node2', nodes: 3 });
     // @ts-expect-error: there is no such code
     say('lost-writes.found', {});
-    expect(inWords({ code: 'lost-writes.lost', params: {} }, 'en')).toBe(
-      ' was acknowledged, but is missing on ',
-    );
+    expect(inWords({ code: 'model.silent', params: {} }, 'en')).toBe('a watch on  never had the write of ');
   });
 
   it('puts parameters in as they are, whatever they look like', () => {

@@ -1,18 +1,16 @@
 /**
- * P8: a root means something. The checker recomputes each node's final root from the entries that the node lists, with
- * the protocol's own trie. A root that does not match is wrong even if all nodes report the same one.
+ * P8: a root means something. The checker computes each node's final root from its live records, tombstones included.
+ * The node must sign that root, report it everywhere, and list exactly those records.
  *
- * The trie also holds tombstones, which no listing shows. So the final reads wait until they are purged.
+ * The hashes follow docs/PROTOCOL.md and use none of the node's code, which would hide its own bugs.
  */
-import type { HistoryLine } from '../../history/line.ts';
+import { hash } from 'node:crypto';
+import { isReserved } from '../../../node/protocol/state/reserved.ts';
+import { judged, sometimes } from '../../checkers/checker.ts';
+import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.ts';
+import type { FinalEntry, HistoryLine, LineOf } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Message } from '../../kernel/messages/message.ts';
-import type { RecordId } from '../../../node/protocol/ids.ts';
-import { pathOf } from '../../../node/protocol/state/merkle.ts';
-import { MerkleTrie } from '../../../node/protocol/state/memory/merkle-trie.ts';
-import { judged, unknown } from '../../checkers/checker.ts';
-import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.ts';
-import { versionOf } from './operations.ts';
 
 export const honestRoot: Checker = {
   name: 'honest-root',
@@ -21,68 +19,88 @@ export const honestRoot: Checker = {
   begin: (nodes) => new HonestRoot(nodes),
 };
 
-const RECORD_ID = /^[0-9a-f]{64}$/;
+const BUCKET_MAX = 16;
+const DIGITS = '0123456789abcdef';
 
 class HonestRoot implements Judge {
-  readonly #nodes: readonly string[];
-  readonly #read = new Set<string>();
+  readonly #unread: Set<string>;
   readonly #violations: Violation[] = [];
-  #trie = new MerkleTrie();
+  /** of the node that is being read: the entries of its trie in hex, its keys with a value, and those listed wrongly */
+  #leaves: string[] = [];
+  #size = 0;
+  #unlisted: string[] = [];
   #keys = 0;
-  /** reserved entries in the trie; the node does not count them in its size */
-  #reserved = 0;
 
   constructor(nodes: readonly string[]) {
-    this.#nodes = nodes;
+    this.#unread = new Set(nodes);
   }
 
   take(line: HistoryLine): void {
-    if (line.type === 'reserved') {
-      for (const { key, id } of line.entries) this.#trie.set(pathOf(key), [id as RecordId]);
-      this.#reserved += line.entries.length;
-    }
-    if (line.type === 'entries') {
-      for (const { key, version, id: shown, siblings } of line.entries) {
-        const ids = [shown, ...siblings.map((sibling) => sibling.version)];
-        if (versionOf(ids) !== version)
-          this.#object(say('honest-root.version', { node: line.node, key }), line);
-        const strange = ids.find((id) => !RECORD_ID.test(id));
-        if (strange === undefined) this.#trie.set(pathOf(key), ids as RecordId[]);
-        else this.#object(say('honest-root.no-record', { node: line.node, key, version: strange }), line);
-      }
-    }
-    if (line.type !== 'final') return;
-    this.#read.add(line.node);
-    const root = this.#trie.root();
-    if (root !== line.root)
-      this.#object(
-        say('honest-root.other', {
-          node: line.node,
-          told: line.root.slice(0, 12),
-          keys: this.#trie.size - this.#reserved,
-          root: root.slice(0, 12),
-        }),
-        line,
-      );
-    const listed = this.#trie.size - this.#reserved;
-    if (listed !== line.size)
-      this.#object(say('honest-root.size', { node: line.node, told: line.size, listed }), line);
-    this.#keys = Math.max(this.#keys, listed);
-    this.#trie = new MerkleTrie();
-    this.#reserved = 0;
+    if (line.type === 'entries') for (const entry of line.entries) this.#add(entry);
+    if (line.type === 'final') this.#judge(line);
   }
 
   verdict(): Finding {
-    const unread = this.#nodes.filter((node) => !this.#read.has(node));
-    if (unread.length > 0) return unknown(say('checked.unread', { nodes: unread.join(', ') }));
-    if (this.#keys === 0 && this.#violations.length === 0) return unknown(say('honest-root.empty'));
-    return judged(
-      this.#violations,
-      say('honest-root.matches', { keys: this.#keys, nodes: this.#nodes.length }),
+    return sometimes(
+      judged(this.#violations, say('honest-root.matches', { keys: this.#keys })),
+      [this.#unread.size === 0, say('checked.unread', { nodes: [...this.#unread].join(', ') })],
+      [this.#keys > 0, say('trial.write')],
     );
   }
 
-  #object(what: Message, { at, node }: { readonly at: number; readonly node: string }): void {
-    this.#violations.push({ what, at, node });
+  #add({ key, records, listed }: FinalEntry): void {
+    if (records.length > 0)
+      this.#leaves.push(
+        leafOf(
+          key,
+          records.map(({ id }) => id),
+        ),
+      );
+    // The tombstone of an expiry takes no part in a conflict.
+    const shown = records.filter(({ value, expiry }) => value !== null || expiry !== true);
+    const hasValue = !isReserved(key) && typeof shown[0]?.value === 'string';
+    if (hasValue) this.#size += 1;
+    const wanted = hasValue ? [[shown.map(({ value }) => value), shown.length > 1, versionOf(shown)]] : [];
+    const found = listed.map(({ values, conflict, version }) => [values, conflict, version]);
+    if (JSON.stringify(found) !== JSON.stringify(wanted)) this.#unlisted.push(key);
   }
+
+  #judge({ node, at, root, size, told, isSteady }: LineOf<'final'>): void {
+    const object = (what: Message): void => void this.#violations.push({ what, at, node });
+    const computed = digestOf(this.#leaves.toSorted(), 0);
+    // Answers from different moments cannot be compared.
+    const other = [root, ...(isSteady ? told : [])].find((one) => one !== computed);
+    if (other !== undefined) object(say('honest-root.other', { node, told: other, root: computed }));
+    if (size !== this.#size) object(say('honest-root.size', { node, told: size, count: this.#size }));
+    if (isSteady) {
+      for (const key of this.#unlisted.slice(0, 100)) object(say('honest-root.listed', { node, key }));
+      this.#unread.delete(node);
+    }
+    this.#keys = Math.max(this.#keys, this.#leaves.length);
+    [this.#leaves, this.#size, this.#unlisted] = [[], 0, []];
+  }
+}
+
+function leafOf(key: string, ids: readonly string[]): string {
+  const count = ids.length.toString(16).padStart(4, '0');
+  return hash('sha256', `aethel/path/v1\0${key}`, 'hex') + count + ids.toSorted().join('');
+}
+
+/** @param leaves sorted, with the same first `depth` digits */
+function digestOf(leaves: readonly string[], depth: number): string {
+  const childOf = (digit: string): string =>
+    digestOf(
+      leaves.filter((leaf) => leaf[depth] === digit),
+      depth + 1,
+    );
+  // Only a key that is there many times can reach the last digit.
+  const isBucket = leaves.length <= BUCKET_MAX || depth === 64;
+  const text = isBucket ? `00${leaves.join('')}` : `01${Array.from(DIGITS, childOf).join('')}`;
+  return hash('sha256', Buffer.from(text, 'hex'), 'hex');
+}
+
+/** The id of the only record, or a hash over all ids of a conflict. */
+function versionOf(records: FinalEntry['records']): string | undefined {
+  const ids = records.map(({ id }) => id).toSorted();
+  return ids.length === 1 ? ids[0] : hash('sha256', `aethel/version/v1\0${ids.join('')}`, 'hex');
 }

@@ -1,6 +1,6 @@
 /**
  * P6: only members take part. Every node answers 401 or 403 to requests without the cluster's key. Records that an
- * intruder offered would show up in the lost-writes checker, as keys that nobody wrote.
+ * intruder offered would show up in no-invented-values, as keys that nobody wrote.
  */
 import type { HistoryLine } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';

@@ -4,8 +4,8 @@ import { judge } from '../../../test/support/lab/judge.ts';
 
 const WRITES: readonly HistoryLine[] = Array.from({ length: 20 }, (_, i) => i + 1).flatMap(
   (op): readonly HistoryLine[] => [
-    { type: 'invoke', f: 'write', at: op, op, node: 'a', key: `k${op}`, value: op },
-    { type: 'ok', f: 'write', at: op + 1, op, node: 'a', version: 'f'.repeat(64) },
+    { type: 'invoke', f: 'write', at: op, op, node: 'a', key: `k${op}`, value: `v${op}` },
+    { type: 'ok', f: 'write', at: op + 1, op, node: 'a', acks: 1 },
   ],
 );
 
@@ -18,7 +18,7 @@ describe('writes that may not fail', () => {
   it.each(['fail', 'info'] as const)('fail the run when one ends as %s, with its node and reason', (type) => {
     const lines: readonly HistoryLine[] = [
       ...WRITES,
-      { type: 'invoke', f: 'batch', at: 50, op: 50, node: 'b', entries: [['k', 1]] },
+      { type: 'invoke', f: 'batch', at: 50, op: 50, node: 'b', entries: [['k', 'v']] },
       { type, at: 60, op: 50, node: 'b', reason: '503 no lung' },
     ];
     const { verdict, violations } = judge(noFailedWrites, lines);

@@ -1,8 +1,12 @@
-/** Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. */
+/**
+ * Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. Refusals that the model
+ * judges do not count, nor writes that need other members.
+ */
 import type { HistoryLine } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { judged, unknown } from '../../checkers/checker.ts';
 import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.ts';
+import { Writes } from './operations.ts';
 
 export const noFailedWrites: Checker = {
   name: 'no-failed-writes',
@@ -13,24 +17,18 @@ export const noFailedWrites: Checker = {
 const WRITES_MIN = 10;
 
 class NoFailedWrites implements Judge {
-  /** node by operation */
-  readonly #underWay = new Map<number, string>();
+  readonly #writes = new Writes();
   readonly #failed: Violation[] = [];
   #succeeded = 0;
 
   take(line: HistoryLine): void {
-    if (line.type === 'invoke') {
-      if (line.f === 'write' || line.f === 'batch') this.#underWay.set(line.op, line.node);
-      return;
-    }
-    if (line.type !== 'ok' && line.type !== 'fail' && line.type !== 'info') return;
-    const node = this.#underWay.get(line.op);
-    if (node === undefined) return;
-    this.#underWay.delete(line.op);
-    if (line.type === 'ok') this.#succeeded += 1;
-    else
+    const [write] = this.#writes.take(line);
+    if (write === undefined) return;
+    const { node, outcome, call } = write;
+    if (outcome === 'ok') this.#succeeded += 1;
+    else if (call.w === undefined && call.invalid === undefined && call.status !== 404 && call.status !== 412)
       this.#failed.push({
-        what: say('no-failed-writes.failed', { node, reason: line.reason }),
+        what: say('no-failed-writes.failed', { node, reason: call.reason ?? '' }),
         at: line.at,
         node,
       });

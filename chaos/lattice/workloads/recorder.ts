@@ -1,134 +1,182 @@
-/** Performs client operations and records each one when it starts and when its outcome is known. */
-import { BANK_PREFIX } from '../keys.ts';
-import { asTransfer, book } from '../transfer.ts';
-import type { BatchResult, FoundEntry, NodeClient, WriteResult } from '../../backends/client.ts';
+/** Performs operations with the public client, and records each one when it starts and when its outcome is known. */
+import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
+import type { Range } from '../../../client/index.ts';
 import { NodeUnreachableError } from '../../backends/client.ts';
-import type { History } from '../../history/history.ts';
+import type { FoundEntry, Store } from '../../backends/client.ts';
+import type { Happening, History } from '../../history/history.ts';
+import type { Found } from '../../history/line.ts';
+import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';
 import type { Member } from './member.ts';
 
-/** When the request was sent and when the answer arrived, on the history's clock. */
-export interface Took {
+export interface WriteOptions {
+  readonly ttlMs?: number;
+  readonly w?: 'majority' | 'all';
+  /** write only over this earlier write; null: only if the key has no value */
+  readonly over?: Written | null;
+}
+
+/** An acknowledged write. Times are on the history's clock. */
+export interface Written {
+  readonly label: string;
+  readonly version: string;
   readonly invokedAt: number;
   readonly endedAt: number;
 }
 
+/** Why there is no result: `fail` is certainly not done, `info` is unknown. */
+export type NotDone = 'fail' | 'info';
+
+/** The longest wait for the members of `w`. */
+const ACKS_MS = 3_000;
+
+type Part<T extends Happening['type'], H = Extract<Happening, { readonly type: T }>> = H extends unknown
+  ? Omit<H, 'type' | 'op' | 'node'>
+  : never;
+
+/** One of a node's clients. It makes one call at a time. */
+interface Client {
+  readonly store: Store;
+  /** the tries of this call that had no answer (status 0), or a 5xx */
+  readonly failures: { readonly at: number; readonly status: number }[];
+}
+
 export class Recorder {
   readonly #history: History;
+  readonly #idle = new Map<Member, Client[]>();
+  #labels = 0;
 
   constructor(history: History) {
     this.#history = history;
   }
 
-  /** @param knew versions read earlier on this node; the first is sent as If-Match, and the write replaces all */
-  async write(
-    { node: { name }, client }: Member,
-    key: string,
-    value: unknown,
-    knew?: readonly string[],
-  ): Promise<WriteResult & Took> {
-    const op = this.#history.nextOp();
-    const asked = { op, node: name, f: 'write', key, value } as const;
-    const invokedAt = this.#history.add({
-      type: 'invoke',
-      ...asked,
-      ...(knew === undefined ? {} : { knew }),
+  /** A label that no other write has. */
+  label(): string {
+    this.#labels += 1;
+    return `v${this.#labels}`;
+  }
+
+  async put(member: Member, key: string, options: WriteOptions = {}, label = this.label()) {
+    const { over, ...plain } = options;
+    const expects = over === undefined ? {} : { expects: over?.label ?? null };
+    const condition =
+      over === undefined ? {} : over === null ? { ifNoneMatch: '*' } : { ifMatch: over.version };
+    const invokedAt = this.#history.now();
+    const version = await this.#call(
+      member,
+      { f: 'write', key, value: label, ...plain, ...expects },
+      async ({ store }) => {
+        const wait = plain.w === undefined ? {} : { timeoutMs: ACKS_MS };
+        const written = await store.put(key, valueOf(label), { ...plain, ...condition, ...wait });
+        return [{ f: 'write', acks: written.acks }, { version: written.version }];
+      },
+    );
+    if (typeof version === 'string') return version;
+    return { label, ...version, invokedAt, endedAt: this.#history.now() } satisfies Written;
+  }
+
+  delete(member: Member, key: string): Promise<true | NotDone> {
+    return this.#call(member, { f: 'write', key, value: null }, async ({ store, failures }) => {
+      const written = await store.delete(key);
+      if (written !== null) return [{ f: 'write', acks: written.acks }, true];
+      // An earlier try may have deleted it.
+      throw new (failures.length > 0 ? UnknownOutcomeError : LatticeError)('The key has no value.', 404);
     });
-    const result = await client.put(key, value, knew?.[0]);
-    const endedAt =
-      result.outcome === 'ok'
-        ? this.#history.add({ type: 'ok', f: 'write', op, node: name, version: result.version })
-        : this.#not(op, name, result);
-    return { ...result, invokedAt, endedAt };
   }
 
-  async batch(
-    { node: { name }, client }: Member,
-    entries: readonly (readonly [key: string, value: unknown])[],
-  ): Promise<BatchResult> {
-    const op = this.#history.nextOp();
-    this.#history.add({ type: 'invoke', f: 'batch', op, node: name, entries });
-    const result = await client.batch(entries);
-    if (result.outcome === 'ok')
-      this.#history.add({ type: 'ok', f: 'batch', op, node: name, versions: result.versions });
-    else this.#not(op, name, result);
-    return result;
-  }
-
-  /** @returns undefined when the node gave no answer */
-  async read({ node: { name }, client }: Member, key: string): Promise<FoundEntry | null | undefined> {
-    const op = this.#history.nextOp();
-    this.#history.add({ type: 'invoke', f: 'read', op, node: name, key });
-    const found = await answered(client.get(key));
-    if (found instanceof NodeUnreachableError) {
-      this.#not(op, name, { outcome: 'fail', reason: found.message });
-      return undefined;
-    }
-    this.#history.add({ type: 'ok', f: 'read', op, node: name, found: found === null ? null : shown(found) });
-    return found;
-  }
-
-  /** All accounts, from all transfers that this node has. @returns null when it gave no answer */
-  async balances({ node: { name }, client }: Member): Promise<ReadonlyMap<string, number> | null> {
-    const op = this.#history.nextOp();
-    this.#history.add({ type: 'invoke', f: 'balances', op, node: name });
-    const found = await answered(addUp(client));
-    if (found instanceof NodeUnreachableError) {
-      this.#not(op, name, { outcome: 'fail', reason: found.message });
-      return null;
-    }
-    const { transfers, balances } = found;
-    this.#history.add({
-      type: 'ok',
-      f: 'balances',
-      op,
-      node: name,
-      transfers,
-      balances: Object.fromEntries(balances),
+  /** Writes these keys and deletes those, all or none. */
+  batch(member: Member, keys: readonly string[], deleted: readonly string[] = []): Promise<true | NotDone> {
+    const entries = [
+      ...keys.map((key) => [key, this.label()] as const),
+      ...deleted.map((key) => [key, null] as const),
+    ];
+    return this.#call(member, { f: 'batch', entries }, async ({ store }) => {
+      await store.batch(
+        entries.map(([key, label]) =>
+          label === null ? { key, delete: true } : { key, value: valueOf(label) },
+        ),
+      );
+      return [{ f: 'batch' }, true];
     });
-    return balances;
   }
 
-  #not(
-    op: number,
-    node: string,
-    { outcome, reason }: { readonly outcome: 'fail' | 'info'; readonly reason: string },
-  ): number {
-    return this.#history.add({ type: outcome, op, node, reason });
+  /** @param keys all that were written under the prefix */
+  deletePrefix(member: Member, prefix: string, keys: readonly string[]): Promise<true | NotDone> {
+    const entries = keys.map((key) => [key, null] as const);
+    return this.#call(member, { f: 'batch', entries, prefix }, async ({ store }) => {
+      await store.deletePrefix(prefix);
+      return [{ f: 'batch' }, true];
+    });
   }
-}
 
-/** Returns a NodeUnreachableError instead of throwing it. Any other error is a bug of the lab. */
-async function answered<T>(answer: Promise<T>): Promise<T | NodeUnreachableError> {
-  try {
-    return await answer;
-  } catch (error) {
-    if (error instanceof NodeUnreachableError) return error;
-    throw error;
+  get(member: Member, key: string): Promise<Found | NotDone> {
+    return this.#call(member, { f: 'read', key }, async ({ store }) => {
+      const found = foundOf(await store.get(key));
+      return [{ f: 'read', found }, found];
+    });
   }
-}
 
-function shown({ value, version, conflict, siblings }: FoundEntry) {
-  return {
-    value,
-    version,
-    conflict,
-    siblings: siblings.map((sibling) => ({ version: sibling.version, value: sibling.value })),
-  };
-}
+  /** @param keys all that were written in the range, in the order in which it lists them */
+  list(member: Member, range: Range, keys: readonly string[]): Promise<true | NotDone> {
+    return this.#call(member, { f: 'list', keys }, async ({ store }) => {
+      const listed: [string, Found][] = [];
+      // One entry too many shows the fault, and a listing that never ends must not hang the lab.
+      for await (const entry of store.list(range))
+        if (listed.push([entry.key, foundOf(entry)]) > keys.length) break;
+      return [{ f: 'list', listed }, true];
+    });
+  }
 
-async function addUp(
-  client: NodeClient,
-): Promise<{ readonly transfers: number; readonly balances: Map<string, number> }> {
-  const balances = new Map<string, number>();
-  let transfers = 0;
-  for await (const { entries } of client.pages(BANK_PREFIX)) {
-    for (const { key, value } of entries) {
-      if (!key.startsWith(BANK_PREFIX)) return { transfers, balances };
-      const transfer = asTransfer(value);
-      if (transfer === null) continue;
-      book(balances, transfer);
-      transfers += 1;
+  prove(member: Member, key: string): Promise<true | NotDone> {
+    return this.#call(member, { f: 'prove', key }, async () => {
+      const { entry, proof } = await member.client.prove(key);
+      const { peer_id: signer } = await member.client.status();
+      return [{ f: 'prove', found: foundOf(entry), proof, signer }, true];
+    });
+  }
+
+  /** @param act returns what the history gets, and what the caller gets */
+  async #call<T>(
+    member: Member,
+    invoke: Part<'invoke'>,
+    act: (client: Client) => Promise<readonly [Part<'ok'>, T]>,
+  ): Promise<T | NotDone> {
+    const idle = this.#idle.get(member) ?? [];
+    this.#idle.set(member, idle);
+    const client = idle.pop() ?? this.#connect(member);
+    const which = { op: this.#history.nextOp(), node: member.node.name };
+    this.#history.add({ type: 'invoke', ...which, ...invoke });
+    try {
+      const [ok, result] = await act(client);
+      this.#history.add({ type: 'ok', ...which, ...ok, ...triesOf(client) });
+      return result;
+    } catch (error) {
+      if (!(error instanceof LatticeError || error instanceof NodeUnreachableError)) throw error;
+      const { status, problem } = error instanceof LatticeError ? error : { status: 0, problem: {} };
+      const type =
+        error instanceof UnknownOutcomeError || Reflect.get(problem, 'accepted') === true ? 'info' : 'fail';
+      this.#history.add({ type, ...which, reason: error.message.slice(0, 300), status, ...triesOf(client) });
+      return type;
+    } finally {
+      client.failures.length = 0;
+      idle.push(client);
     }
   }
-  return { transfers, balances };
+
+  #connect({ client }: Member): Client {
+    const failures: Client['failures'] = [];
+    const onFailedTry = (status: number): void => void failures.push({ at: this.#history.now(), status });
+    return { store: client.store({ pageSize: PAGE_SIZE, onFailedTry }), failures };
+  }
+}
+
+export function foundOf(entry: FoundEntry | null): Found {
+  if (entry === null) return { values: [], conflict: false };
+  const siblings = (entry.siblings ?? []).map(({ deleted, value }) => (deleted ? null : labelOf(value)));
+  return { values: [labelOf(entry.value), ...siblings], conflict: entry.conflict };
+}
+
+function triesOf({ failures }: Client): { retried?: true; refused?: readonly [number, number] } {
+  if (failures.length === 0) return {};
+  const times = failures.filter(({ status }) => status > 0).map(({ at }) => at);
+  return { retried: true, ...(times.length > 1 && { refused: [Math.min(...times), Math.max(...times)] }) };
 }

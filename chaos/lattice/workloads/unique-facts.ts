@@ -7,10 +7,12 @@
  */
 import { FACT_PREFIX } from '../keys.ts';
 import { poll } from '../../kernel/poll.ts';
-import type { History } from '../../history/history.ts';
+import { oneOf } from '../../kernel/seeded.ts';
+import { kindOf } from '../../faults/registry.ts';
 import { Loops } from './workload.ts';
 import type { Member } from './member.ts';
-import type { Workload, WorkloadModules } from './workload.ts';
+import type { WriteOptions } from './recorder.ts';
+import type { WorkloadModules } from './workload.ts';
 
 export interface UniqueFactsOptions {
   /** between two writes to one node; a message costs each node 2–4 ms of CPU, which adds up on a small machine */
@@ -30,6 +32,8 @@ export interface Fact {
 
 interface GrowingFact extends Fact {
   readonly seenAt: Map<string, number>;
+  /** only its own node is known to have had it */
+  readonly isLocal: boolean;
 }
 
 /** A write that is unseen for this long has missed every budget, so its exact time matters less. */
@@ -39,22 +43,26 @@ const OVERDUE_PAUSES = 3;
 /** Fewer unseen writes are read one by one: a listing costs a node as much as several reads. */
 const LISTED_MIN = 12;
 
-export class UniqueFacts implements Workload {
+export class UniqueFacts {
   readonly #modules: WorkloadModules;
-  readonly #history: History;
   readonly #options: UniqueFactsOptions;
   readonly #factsByWriter = new Map<string, GrowingFact[]>();
-  readonly #writing: Loops;
+  readonly #loops: Loops;
+  /** by node: when a fault last destroyed its state */
+  readonly #destroyedAt = new Map<string, number>();
   #count = 0;
   #isWatching = false;
   #watchers: readonly Promise<void>[] = [];
 
-  constructor(modules: WorkloadModules, history: History, options: UniqueFactsOptions) {
+  constructor(modules: WorkloadModules, options: UniqueFactsOptions) {
     this.#modules = modules;
-    this.#history = history;
     this.#options = options;
-    this.#writing = new Loops(modules.time);
+    this.#loops = new Loops(modules.time);
     for (const { node } of modules.members) this.#factsByWriter.set(node.name, []);
+    modules.history.listen((line) => {
+      if (line.type === 'fault' && line.phase === 'begun' && kindOf(line.spec).destroysState === true)
+        for (const node of line.nodes) this.#destroyedAt.set(node, modules.history.now());
+    });
   }
 
   /** all acknowledged so far, in the order of acknowledgement per writer */
@@ -66,13 +74,11 @@ export class UniqueFacts implements Workload {
     return this.#factsByWriter.get(writer) ?? [];
   }
 
-  async prepare(): Promise<void> {}
-
   start(): void {
     const { members } = this.#modules;
     const { writeEveryMs } = this.#options;
-    if (!this.#writing.isRunning)
-      this.#writing.everyMember(members, writeEveryMs, (member) => this.writeOne(member));
+    this.#loops.everyMember(members, writeEveryMs, (member) => this.writeOne(member));
+    this.#loops.everyMember(members, writeEveryMs, (member) => this.#readAgain(member));
     if (this.#isWatching) return;
     this.#isWatching = true;
     this.#watchers = members.flatMap((reader) =>
@@ -80,26 +86,39 @@ export class UniqueFacts implements Workload {
     );
   }
 
-  pause(): Promise<void> {
-    return this.#writing.stop();
+  /** Ends the writes and recorded reads, but goes on looking for the facts. */
+  stopWriting(): Promise<void> {
+    return this.#loops.stop();
   }
 
   async stop(): Promise<void> {
     this.#isWatching = false;
-    await Promise.all([this.pause(), ...this.#watchers]);
+    await Promise.all([this.#loops.stop(), ...this.#watchers]);
   }
 
   /** Writes once, outside the regular pace. @returns null when it was not acknowledged */
-  async writeOne(member: Member): Promise<Fact | null> {
-    const { name } = member.node;
+  async writeOne(member: Member, options: Pick<WriteOptions, 'w'> = {}): Promise<Fact | null> {
+    const { name: node } = member.node;
     this.#count += 1;
-    const key = `${prefixOf(name)}${String(this.#count).padStart(8, '0')}`;
-    const written = await this.#modules.recorder.write(member, key, `${name}#${this.#count}`);
-    if (written.outcome !== 'ok') return null;
-    const { invokedAt, endedAt } = written;
-    const fact: GrowingFact = { key, node: name, invokedAt, ackedAt: endedAt, seenAt: new Map() };
-    this.#factsByWriter.get(name)?.push(fact);
+    const key = `${prefixOf(node)}${String(this.#count).padStart(8, '0')}`;
+    const written = await this.#modules.recorder.put(member, key, options);
+    if (typeof written === 'string') return null;
+    const { invokedAt, endedAt: ackedAt } = written;
+    const fact = { key, node, invokedAt, ackedAt, seenAt: new Map(), isLocal: options.w === undefined };
+    this.#factsByWriter.get(node)?.push(fact);
     return fact;
+  }
+
+  /** Reads the latest fact of some node that this node has shown. A crash would lose such a fact first. */
+  async #readAgain(member: Member): Promise<void> {
+    const { members, random, recorder } = this.#modules;
+    const { name } = member.node;
+    const writer = random() < 0.5 ? name : oneOf(members, random).node.name;
+    const fact = this.factsOf(writer).findLast(({ seenAt }) => writer === name || seenAt.has(name));
+    // A node that has lost its state may refuse to answer about a key until it has it again.
+    const shownAt = fact?.seenAt.get(name) ?? fact?.ackedAt ?? -Infinity;
+    if (fact !== undefined && shownAt > (this.#destroyedAt.get(name) ?? -Infinity))
+      await recorder.get(member, fact.key);
   }
 
   /** Polls one node for the facts of one writer, in their order. */
@@ -109,14 +128,20 @@ export class UniqueFacts implements Workload {
     while (this.#isWatching) {
       const readable = node.state === 'running' ? await readableOf(client, facts.slice(next)) : [];
       for (const { seenAt, key } of readable)
-        seenAt.set(node.name, this.#history.add({ type: 'seen', node: node.name, key }));
+        seenAt.set(node.name, this.#modules.history.add({ type: 'seen', node: node.name, key }));
       next += readable.length;
-      if (readable.length === 0) await this.#modules.time.wait(this.#pauseMs(facts[next]));
+      if (readable.length > 0) continue;
+      if (node.state === 'running' && this.#mayBeLost(facts[next])) next += 1;
+      else await this.#modules.time.wait(this.#pauseMs(facts[next]));
     }
   }
 
+  #mayBeLost(fact: GrowingFact | undefined): boolean {
+    return fact?.isLocal === true && fact.invokedAt < (this.#destroyedAt.get(fact.node) ?? -Infinity);
+  }
+
   #pauseMs(unseen: Fact | undefined): number {
-    const isOverdue = unseen !== undefined && this.#history.now() - unseen.ackedAt > OVERDUE_MS;
+    const isOverdue = unseen !== undefined && this.#modules.history.now() - unseen.ackedAt > OVERDUE_MS;
     return this.#options.readEveryMs * (isOverdue ? OVERDUE_PAUSES : 1);
   }
 

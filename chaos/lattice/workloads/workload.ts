@@ -2,47 +2,34 @@
  * A workload: clients that keep sending requests to every node, and record each request and its outcome in the history.
  * It judges nothing.
  */
+import type { History } from '../../history/history.ts';
 import type { Time } from '../../kernel/time.ts';
 import type { Member } from './member.ts';
 import type { Recorder } from './recorder.ts';
 
-export interface Workload {
-  /** Creates the initial data. Throws if that fails. */
-  prepare(): Promise<void>;
-  /** Begins, or goes on after a pause. */
-  start(): void;
-  /** Stops writing; resolves when every write has its outcome. */
-  pause(): Promise<void>;
-  /** Ends everything, reads as well; resolves when every operation has its outcome. */
-  stop(): Promise<void>;
-}
-
 export interface WorkloadModules {
   readonly members: readonly Member[];
+  readonly history: History;
   readonly recorder: Recorder;
   readonly time: Time;
   /** 0 ≤ x < 1, from the run's seed */
   readonly random: () => number;
+  /** aborted when the run is interrupted */
+  readonly signal: AbortSignal;
 }
 
 /** The loops that a workload is made of. Each loop repeats one action, and its turns never overlap. */
 export class Loops {
   readonly #time: Time;
   #generation = 0;
-  #isRunning = false;
   readonly #turns = new Set<Promise<void>>();
 
   constructor(time: Time) {
     this.#time = time;
   }
 
-  get isRunning(): boolean {
-    return this.#isRunning;
-  }
-
   /** @param offsetMs delay before the first turn, to stagger similar loops */
   every(everyMs: number, offsetMs: number, turn: () => Promise<void>): void {
-    this.#isRunning = true;
     // A turn that fails is reported by `stop`.
     this.#loop(this.#generation, everyMs, offsetMs, turn).catch(() => undefined);
   }
@@ -59,7 +46,6 @@ export class Loops {
   /** Resolves when no turn is under way. */
   async stop(): Promise<void> {
     this.#generation += 1;
-    this.#isRunning = false;
     await Promise.all(this.#turns);
   }
 
@@ -79,17 +65,4 @@ export class Loops {
       await next;
     }
   }
-}
-
-/** A workload that consists only of loops. @param begin starts its loops, at the start and after each pause */
-export function looping(time: Time, begin: (loops: Loops) => void): Workload {
-  const loops = new Loops(time);
-  return {
-    prepare: async () => {},
-    start: () => {
-      if (!loops.isRunning) begin(loops);
-    },
-    pause: () => loops.stop(),
-    stop: () => loops.stop(),
-  };
 }

@@ -32,7 +32,7 @@ describe('report.html', () => {
 
   it('leads from a violation to its moment', () => {
     expect(report()).toContain(
-      'data-at="2000"><span lang="en">fact/node1/00000001 was acknowledged, but is missing on node2</span>',
+      'data-at="2000"><span lang="en">node2 has a delete of fact/node1/00000001 that no client made</span>',
     );
   });
 

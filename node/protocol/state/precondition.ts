@@ -30,6 +30,7 @@ export function mismatchOf(
   if (precondition === null || first === undefined) return null;
   const live = liveOf(first.key);
   const version = versionOf(live);
+  // mutation point: check-condition
   if (isFulfilled(precondition, version)) return null;
   return { ok: false, reason: 'precondition', version, winner: winnerOf(live) };
 }

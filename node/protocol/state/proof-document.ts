@@ -90,6 +90,7 @@ export function signRoot(root: Digest, timestamp: number, identity: Signer): Sig
 export function proofDocument(source: ProofSource, key: string, signed: SignedRoot): ProofDocument {
   if (source.trie.root() !== signed.root) throw new RangeError('the signed root is not the present one');
   const view = source.get(key);
+  // mutation point: records-of-proof
   const records = view === null ? [] : [view.winner, ...view.siblings];
   return {
     version: DOCUMENT_VERSION,

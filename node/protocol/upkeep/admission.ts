@@ -50,6 +50,7 @@ export class Admission {
     const fresh: SignedRecord[] = [];
     const covered: number[] = [];
     let refused = 0;
+    // mutation point: admit-each
     for (const [position, record] of records.entries()) {
       if (!isInPlace(record)) {
         refused += 1;

@@ -52,6 +52,7 @@ export class Expiries {
     this.#ableSince = agreed === null ? null : (this.#ableSince ?? step.now);
     if (agreed === null) return [];
     // A clock that is ahead expires nothing early.
+    // mutation point: time-of-expiry
     const nowMs = Math.min(step.wallMs, agreed);
     const waitMs = this.#turn() * EXPIRY_TURN_MS;
     // After a start much may be overdue, and all members would expire all of it at once.

@@ -1,6 +1,7 @@
 /** One checker's finding on a made-up history, in English. */
 import type { HistoryLine } from '../../../chaos/history/line.ts';
 import { english } from '../../../chaos/kernel/messages/message.ts';
+import { Jury } from '../../../chaos/checkers/checker.ts';
 import type { Checker, Finding } from '../../../chaos/checkers/checker.ts';
 
 interface Told extends Pick<Finding, 'verdict' | 'numbers'> {
@@ -17,11 +18,14 @@ export function judge(
   lines: readonly HistoryLine[],
   nodes: readonly string[] = ['a', 'b', 'c'],
 ): Told {
-  const one = checker.begin(nodes);
-  for (const line of lines) one.take(line);
-  const { detail, violations, ...rest } = one.verdict();
+  const jury = new Jury([checker], nodes);
+  for (const line of lines) jury.take(line);
+  const [finding] = jury.verdicts();
+  if (finding === undefined) throw new Error(`${checker.name} gives no result`);
+  const { verdict, detail, violations, numbers } = finding;
   return {
-    ...rest,
+    verdict,
+    ...(numbers !== undefined && { numbers }),
     detail: english(detail),
     violations: violations.map(({ what, at, node }) => ({ text: english(what), at, node })),
   };

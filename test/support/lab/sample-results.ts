@@ -31,7 +31,7 @@ export function sampleResults(): Results {
         detail: '1 against it; 40 acknowledged',
         violations: [
           {
-            text: 'fact/node1/00000001 was acknowledged, but is missing on node2',
+            text: 'node2 has a delete of fact/node1/00000001 that no client made',
             at: 12_000,
             node: 'node2',
           },
@@ -58,8 +58,8 @@ export function sampleResults(): Results {
     messages: [
       { text: 'no acknowledged write is lost', message: say('claim.lost-writes') },
       {
-        text: 'fact/node1/00000001 was acknowledged, but is missing on node2',
-        message: say('lost-writes.lost', { key: 'fact/node1/00000001', node: 'node2' }),
+        text: 'node2 has a delete of fact/node1/00000001 that no client made',
+        message: say('model.undeleted', { key: 'fact/node1/00000001', node: 'node2' }),
       },
     ],
     environment: {

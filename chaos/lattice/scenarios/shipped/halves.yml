@@ -1,8 +1,5 @@
-# Both halves of the cluster write the same keys, and move money.
+# Both halves of the cluster write the same keys.
 name: halves
-clients:
-  shared: { everyMs: 400 }
-  bank: { everyMs: 1000 }
 steps:
   - { halves: all, at: 500ms, for: 6s }
-claims: { mode-honesty: true, conflicts-surfaced: true, recovery: budget }
+claims: { mode-honesty: true, recovery: budget }

@@ -1,7 +1,5 @@
 # An operator changes the key of the cluster.
 name: new-key
-clients:
-  bank: { everyMs: 500 }
 steps:
   - { new-key: all, at: 500ms, for: 3s }
 claims: { no-failed-writes: true, recovery: budget }

@@ -1,0 +1,43 @@
+/**
+ * P8: for every key there is a proof that a third party can check offline. Each proof in the history must lead to a
+ * root that its node has signed, and must prove what the node answered.
+ */
+import { verifyDocument } from '../../../node/protocol/state/proof-document.ts';
+import type { NodeId } from '../../../node/protocol/ids.ts';
+import { judged, sometimes } from '../../checkers/checker.ts';
+import type { Checker, Violation } from '../../checkers/checker.ts';
+import { jsonOrText } from '../../kernel/json.ts';
+import { say } from '../../kernel/messages/message.ts';
+import { labelOf } from '../keys.ts';
+
+export const proofs: Checker = {
+  name: 'proofs',
+  claim: say('claim.proofs'),
+  promises: ['P8'],
+  begin: () => {
+    const asked = new Map<number, string>();
+    const violations: Violation[] = [];
+    const counts = { present: 0, absent: 0 };
+    return {
+      take(line) {
+        if (line.type === 'invoke' && line.f === 'prove') asked.set(line.op, line.key);
+        if (line.type !== 'ok' || line.f !== 'prove') return;
+        const { at, node, found, op } = line;
+        const key = asked.get(op) ?? '';
+        const proven = verifyDocument(line.proof, line.signer as NodeId);
+        const value = proven.ok ? (proven.winner?.value ?? null) : null;
+        const label = value === null ? undefined : labelOf(jsonOrText(value));
+        if (proven.ok && proven.key === key && label === found.values[0])
+          counts[value === null ? 'absent' : 'present'] += 1;
+        else if (proven.ok) violations.push({ what: say('proofs.other', { node, key }), at, node });
+        else violations.push({ what: say('proofs.invalid', { node, key, reason: proven.reason }), at, node });
+      },
+      verdict: () =>
+        sometimes(
+          judged(violations, say('proofs.verified', counts)),
+          [counts.present > 0, say('trial.presence')],
+          [counts.absent > 0, say('trial.absence')],
+        ),
+    };
+  },
+};
