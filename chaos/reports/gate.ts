@@ -207,7 +207,7 @@ function timesOf(counted: readonly Attempt[]): Table {
 
 /** The same measurement on another node, or after another fault, is one more sample of it. */
 function withoutNames(what: Localized): Localized {
-  return typeof what === 'string' ? what : { ...what, params: { ...what.params, node: 'N', id: 'N' } };
+  return typeof what === 'string' ? what : { ...what, params: { ...what.params, node: say('gate.a-node'), id: 'N' } };
 }
 
 function meaningOf(id: string, attempts: readonly Attempt[]): Localized {

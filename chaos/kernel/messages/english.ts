@@ -178,6 +178,7 @@ export const ENGLISH = {
   'gate.budget': 'budget',
   'gate.met': 'met',
   'gate.never': 'never',
+  'gate.a-node': 'a node',
 
   // what the scenarios do
   'scenario.both-cut': 'isolates one node: it reports NONE, still accepts writes, and every conflict is reported',

@@ -176,6 +176,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'gate.budget': 'meta',
   'gate.met': 'cumprida',
   'gate.never': 'nunca',
+  'gate.a-node': 'um nó',
 
   'scenario.both-cut': 'isola um nó: ele informa NONE, ainda aceita escritas, e todo conflito é informado',
   'scenario.bridge': 'divide os nós em duas metades com um nó em comum: as escritas ainda passam',

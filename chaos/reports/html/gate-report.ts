@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { remarksOf, tablesOf, totalOf } from '../gate.ts';
 import type { Cell, Gate, Table } from '../gate.ts';
-import { both, said, VERDICT_SENTENCES, VERDICT_WORDS } from './bilingual.ts';
+import { both, said, VERDICT_WORDS } from './bilingual.ts';
 import { environmentFacts } from './environment.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
@@ -23,7 +23,7 @@ export function renderGateReport(gate: Gate): string {
       <div class="verdict v-${verdict}">
         <strong>${VERDICT_WORDS[verdict]}</strong>
         <div>
-          ${VERDICT_SENTENCES[verdict]} ${said(totalOf(gate))}.
+          ${said(totalOf(gate))}.
           ${remarksOf(gate).map((remark) => html`<div class="t-unsure">${said(remark)}</div>`)}
         </div>
       </div>
