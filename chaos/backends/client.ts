@@ -27,7 +27,10 @@ export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | '
 }
 
 /** The calls of the public client that every backend has. They throw LatticeError. */
-export interface Store extends Pick<PublicClient, 'put' | 'delete' | 'batch' | 'deletePrefix'> {
+export interface Store extends Pick<
+  PublicClient,
+  'put' | 'delete' | 'batch' | 'deletePrefix' | 'count' | 'keys'
+> {
   get(key: string): Promise<FoundEntry | null>;
   list(range?: Range): AsyncIterable<Entry<unknown> & FoundEntry>;
 }
@@ -135,7 +138,9 @@ export class LatticeClient implements NodeClient, HttpCalls {
       sessionMs: 0,
       fetch: async (input, init) => {
         const { pathname, search, searchParams } = new URL(input instanceof Request ? input.url : input);
-        const limit = pageSize !== undefined && searchParams.has('entries') ? `&limit=${pageSize}` : '';
+        const isListing =
+          searchParams.has('entries') && !searchParams.has('keys') && !searchParams.has('count');
+        const limit = pageSize !== undefined && isListing ? `&limit=${pageSize}` : '';
         try {
           const response = await fetch(this.#url() + pathname + search + limit, init);
           // A node that is cut off says so first, and serves when the client asks again.

@@ -64,6 +64,7 @@ const FinalEntry = z
   .readonly();
 export type FinalEntry = z.infer<typeof FinalEntry>;
 
+const w = z.enum(['majority', 'all']).optional();
 const started = { type: z.literal('invoke'), at, op, node };
 const Invoke = z.discriminatedUnion('f', [
   z
@@ -73,7 +74,7 @@ const Invoke = z.discriminatedUnion('f', [
       key,
       value: label.nullable(),
       ttlMs: z.int().positive().optional(),
-      w: z.enum(['majority', 'all']).optional(),
+      w,
       /** a condition: the key has the version of this write; null: it has no value */
       expects: label.nullable().optional(),
       /** what is wrong with the request, on purpose */
@@ -87,6 +88,7 @@ const Invoke = z.discriminatedUnion('f', [
       f: z.literal('batch'),
       entries: pairs(label.nullable()),
       prefix: key.optional(),
+      w,
     })
     .readonly(),
   z.strictObject({ ...started, f: z.literal('read'), key }).readonly(),
@@ -111,7 +113,7 @@ const undone = { ...ended, reason: text, status: z.int().min(0).max(999).optiona
 const done = { type: z.literal('ok'), ...ended };
 const Ok = z.discriminatedUnion('f', [
   z.strictObject({ ...done, f: z.literal('write'), acks: z.number() }).readonly(),
-  z.strictObject({ ...done, f: z.literal('batch') }).readonly(),
+  z.strictObject({ ...done, f: z.literal('batch'), acks: z.number().optional() }).readonly(),
   z.strictObject({ ...done, f: z.literal('read'), found: Found }).readonly(),
   /** `signer`: the node's id */
   z
@@ -257,6 +259,8 @@ export const HistoryLine = z.discriminatedUnion('type', [
       size: z.int().min(0),
       /** the root in its other answers */
       told: z.array(z.string().max(64)).max(10).readonly(),
+      /** how many keys its other listings have */
+      counts: z.array(z.number()).max(10).readonly(),
       /** false: its root changed while it was read */
       isSteady: z.boolean(),
     })

@@ -68,18 +68,22 @@ async function stateOf(client: NodeClient) {
 }
 
 async function listingOf(client: NodeClient) {
+  const store = client.store({ pageSize: PAGE });
   for (let left = TRIES; ; left -= 1) {
     const before = await client.roots();
     const listed = new Map<string, FinalEntry['listed']>();
-    for await (const entry of client.store({ pageSize: PAGE }).list()) {
+    for await (const entry of store.list()) {
       const earlier = listed.get(entry.key) ?? [];
       listed.set(entry.key, [...earlier, { ...foundOf(entry), version: entry.version }]);
       // The listing is wrong, and may never end.
       if (earlier.length > 0) break;
     }
+    const keys = new Set<string>();
+    for await (const key of store.keys()) if (keys.size === keys.add(key).size) break;
+    const counts = [keys.size, await store.count()];
     const told = await client.roots();
     const isSteady = before.join() === told.join();
-    if (isSteady || left === 1) return { listed, told, isSteady };
+    if (isSteady || left === 1) return { listed, counts, told, isSteady };
   }
 }
 

@@ -89,6 +89,10 @@ export class SimulatedClient implements NodeClient {
     };
     return {
       get: (key) => this.get(key),
+      count: async () => (await list({})).length,
+      async *keys() {
+        for (const { key } of await list({})) yield key;
+      },
       async *list(range = {}) {
         yield* await list(range);
       },
@@ -96,10 +100,11 @@ export class SimulatedClient implements NodeClient {
         const ttlMs = options?.ttlMs;
         return write({ key, value: JSON.stringify(value), ...(ttlMs !== undefined && { ttlMs }) }, options);
       },
-      delete: (key) => write({ key, value: null }),
-      batch: (entries) =>
+      delete: (key, options?: PutOptions) => write({ key, value: null }, options),
+      batch: (entries, options?: PutOptions) =>
         this.#write(
           entries.map((one) => ({ key: one.key, value: 'value' in one ? JSON.stringify(one.value) : null })),
+          options,
         ),
       deletePrefix: async (prefix) => {
         const entries = (await list({ prefix })).map(({ key }): WriteEntry => ({

@@ -68,6 +68,8 @@ export const ENGLISH = {
   'model.accepted': '{node} accepted a write of {key} that it had to refuse',
   'model.rejected': '{node} refused a write of {key} that it had to accept',
   'model.bad-input': '{node} answered {status}, and no 4xx problem, to: {what}',
+  'model.crashed': '{node} crashed on: {what}',
+  'model.winner': '{node} shows a sibling of {key} as the winner',
   'model.acks': '{node} acknowledged {key} with w={w}, but at most {count} members had it',
   'model.overdue': '{node} still has {key}, {ms} ms after its time-to-live',
   'proofs.verified': '{present} proofs of presence and {absent} of absence verified',

@@ -67,6 +67,8 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'model.accepted': '{node} aceitou uma escrita de {key} que devia recusar',
   'model.rejected': '{node} recusou uma escrita de {key} que devia aceitar',
   'model.bad-input': '{node} respondeu {status}, e não um problema 4xx, a: {what}',
+  'model.crashed': '{node} caiu ao receber: {what}',
+  'model.winner': '{node} mostra um irmão de {key} como vencedor',
   'model.acks': '{node} confirmou {key} com w={w}, mas no máximo {count} membros a tinham',
   'model.overdue': '{node} ainda tem {key}, {ms} ms depois de seu tempo de vida',
   'proofs.verified': '{present} provas de presença e {absent} de ausência verificadas',

@@ -65,13 +65,14 @@ class HonestRoot implements Judge {
     if (JSON.stringify(found) !== JSON.stringify(wanted)) this.#unlisted.push(key);
   }
 
-  #judge({ node, at, root, size, told, isSteady }: LineOf<'final'>): void {
+  #judge({ node, at, root, size, told, counts, isSteady }: LineOf<'final'>): void {
     const object = (what: Message): void => void this.#violations.push({ what, at, node });
     const computed = digestOf(this.#leaves.toSorted(), 0);
     // Answers from different moments cannot be compared.
     const other = [root, ...(isSteady ? told : [])].find((one) => one !== computed);
     if (other !== undefined) object(say('honest-root.other', { node, told: other, root: computed }));
-    if (size !== this.#size) object(say('honest-root.size', { node, told: size, count: this.#size }));
+    const wrong = [size, ...(isSteady ? counts : [])].find((count) => count !== this.#size);
+    if (wrong !== undefined) object(say('honest-root.size', { node, told: wrong, count: this.#size }));
     if (isSteady) {
       for (const key of this.#unlisted.slice(0, 100)) object(say('honest-root.listed', { node, key }));
       this.#unread.delete(node);

@@ -113,6 +113,28 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
       )
     ),
   ],
+  [
+    'conflicts-surfaced',
+    'a replaced value stays as a sibling',
+    (s) => (s.write('a', 100, 'k', 2), s.read('b', 200, 'k', ['2', '1'])),
+  ],
+  [
+    'conflicts-surfaced',
+    'a node lists another winner',
+    (s) => {
+      const records = ['3', '2'].map((value) => ({ id: value, value }));
+      const listed = [{ values: ['2', '3'], conflict: true, version: '' }];
+      s.lines.push({ type: 'entries', at: END, node: 'a', entries: [{ key: 'k', records, listed }] });
+    },
+  ],
+  [
+    'bad-input',
+    'bad input crashes the node',
+    (s) => {
+      s.write('a', 100, 'k', 2, { invalid: 'w=0' }, UNKNOWN);
+      s.lines.push({ type: 'died', at: 200, node: 'a', exitCode: 1, said: '' });
+    },
+  ],
   ['no-invented-values', 'a key that nobody wrote', (s) => s.finish(END, { k: ['1'], x: ['2'] })],
   ['no-invented-values', 'a value that nobody wrote', (s) => s.read('b', 100, 'k', ['2'])],
   ['no-invented-values', 'a delete that nobody made', (s) => s.finish(END, { k: [null, '1'] })],

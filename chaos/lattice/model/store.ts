@@ -20,6 +20,8 @@ import type { Property, Trial } from './properties.ts';
 
 /** Each member has had its turn to end a value by then (ADR 59). */
 const EXPIRY_LIMIT_MS = 10_000;
+/** The engine may report the end of a node this much later. */
+const DEATH_TOLD_MS = 5_000;
 const VIOLATIONS_MAX = 1_000;
 
 type Invoke = LineOf<'invoke'>;
@@ -37,6 +39,7 @@ export class StoreModel {
   readonly #writes = new Writes();
   readonly #open = new Map<number, Invoke>();
   readonly #keys = new Map<string, KeyModel>();
+  readonly #deaths: LineOf<'died'>[] = [];
   /** batches of puts */
   readonly #batches: (readonly Write[])[] = [];
   /** checks of whole answers, for when all faults are known */
@@ -54,6 +57,7 @@ export class StoreModel {
     this.#windows.take(line);
     this.#wrote(this.#writes.take(line));
     if (line.type === 'invoke') this.#open.set(line.op, line);
+    if (line.type === 'died') this.#deaths.push(line);
     if (isEnd(line)) this.#ended(line);
     if (line.type === 'seen') {
       const model = this.#keys.get(line.key);
@@ -186,7 +190,12 @@ export class StoreModel {
     };
 
     if (invalid !== undefined) {
+      const hasCrashed = this.#deaths.some(
+        (one) => one.node === node && one.at > invokedAt && one.at < invokedAt + DEATH_TOLD_MS,
+      );
       if (outcome === 'fail') this.#tried('bad-input');
+      else if (status === 0 && hasCrashed)
+        this.#object('bad-input', say('model.crashed', { node, what: invalid }), place);
       else if (status > 0 && status <= 500 && !faults.isDisturbed(node, invokedAt, invokedAt))
         this.#object('bad-input', say('model.bad-input', { node, status, what: invalid }), place);
     } else if (outcome === 'ok') {
@@ -227,7 +236,7 @@ export class StoreModel {
       this.#object('write-acks', say('model.acks', { node, key, w, count }), { node, at });
   }
 
-  #takeFinal({ key, records }: FinalEntry, place: LineOf<'entries'>): void {
+  #takeFinal({ key, records, listed }: FinalEntry, place: LineOf<'entries'>): void {
     if (isReserved(key) || key.startsWith(TRIAL_KEYS)) return;
     this.judge();
     const isDeleted = records.some(({ value, expiry }) => value === null && expiry !== true);
@@ -236,6 +245,13 @@ export class StoreModel {
       !this.#modelOf(key).writes.some(({ value, outcome }) => value === null && outcome !== 'fail')
     )
       this.#object('no-invented-values', say('model.undeleted', { node: place.node, key }), place);
+    const [winner, ...losers] = records.map(({ value }) => value);
+    if (
+      listed.some(
+        ({ values: [first, ...rest] }) => losers.includes(first ?? null) && rest.includes(winner ?? null),
+      )
+    )
+      this.#object('conflicts-surfaced', say('model.winner', { node: place.node, key }), place);
     this.#modelOf(key);
     this.#final.set(
       key,
@@ -316,7 +332,9 @@ function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
   const isMissing = anomaly.kind === 'missing';
   if (isPromised === true) return 'write-acks';
   if (read.via !== 'final' && faults.hasRestarted(read.node, invokedAt, read.endedAt)) return 'lost-writes';
-  if (isMissing && anomaly.isConflict) return 'conflicts-surfaced';
+  // A value is shown beside the write that had to resolve the conflict.
+  const isUnresolved = !isMissing && write.value !== null && read.values.includes(write.value);
+  if (isUnresolved || (isMissing && anomaly.isConflict)) return 'conflicts-surfaced';
   if (isMissing && hasTtl(write)) return 'expiry';
   if (read.via === 'list') return 'listing';
   if (read.via === 'watch') return 'watch';

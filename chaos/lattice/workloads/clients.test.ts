@@ -81,7 +81,7 @@ describe('the root', () => {
         withEntries((entries) => entries.map((entry) => ({ ...entry, listed: [] }))),
       ),
     ).toMatch(/^node2 lists/);
-    expect(detailOf(honestRoot, (line) => (line.type === 'final' ? { ...line, size: 1 } : line))).toMatch(
+    expect(detailOf(honestRoot, (line) => (line.type === 'final' ? { ...line, counts: [1] } : line))).toMatch(
       /reports 1 keys/,
     );
   });

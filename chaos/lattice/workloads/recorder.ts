@@ -1,6 +1,6 @@
 /** Performs operations with the public client, and records each one when it starts and when its outcome is known. */
 import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
-import type { Range } from '../../../client/index.ts';
+import type { PutOptions, Range } from '../../../client/index.ts';
 import { NodeUnreachableError } from '../../backends/client.ts';
 import type { FoundEntry, Store } from '../../backends/client.ts';
 import type { Happening, History } from '../../history/history.ts';
@@ -13,6 +13,11 @@ export interface WriteOptions {
   readonly w?: 'majority' | 'all';
   /** write only over this earlier write; null: only if the key has no value */
   readonly over?: Written | null;
+}
+
+export interface BatchOptions extends Pick<WriteOptions, 'w'> {
+  /** keys that it deletes too */
+  readonly deleted?: readonly string[];
 }
 
 /** An acknowledged write. Times are on the history's clock. */
@@ -56,46 +61,49 @@ export class Recorder {
   }
 
   async put(member: Member, key: string, options: WriteOptions = {}, label = this.label()) {
-    const { over, ...plain } = options;
-    const expects = over === undefined ? {} : { expects: over?.label ?? null };
-    const condition =
-      over === undefined ? {} : over === null ? { ifNoneMatch: '*' } : { ifMatch: over.version };
     const invokedAt = this.#history.now();
-    const version = await this.#call(
+    const written = await this.#call(
       member,
-      { f: 'write', key, value: label, ...plain, ...expects },
+      { f: 'write', key, value: label, ...recorded(options) },
       async ({ store }) => {
-        const wait = plain.w === undefined ? {} : { timeoutMs: ACKS_MS };
-        const written = await store.put(key, valueOf(label), { ...plain, ...condition, ...wait });
-        return [{ f: 'write', acks: written.acks }, { version: written.version }];
+        const { acks, version } = await store.put(key, valueOf(label), sent(options));
+        return [{ f: 'write', acks }, { version }];
       },
     );
-    if (typeof version === 'string') return version;
-    return { label, ...version, invokedAt, endedAt: this.#history.now() } satisfies Written;
+    if (typeof written === 'string') return written;
+    return { label, ...written, invokedAt, endedAt: this.#history.now() } satisfies Written;
   }
 
-  delete(member: Member, key: string): Promise<true | NotDone> {
-    return this.#call(member, { f: 'write', key, value: null }, async ({ store, failures }) => {
-      const written = await store.delete(key);
-      if (written !== null) return [{ f: 'write', acks: written.acks }, true];
-      // An earlier try may have deleted it.
-      throw new (failures.length > 0 ? UnknownOutcomeError : LatticeError)('The key has no value.', 404);
-    });
+  delete(member: Member, key: string, options: WriteOptions = {}): Promise<true | NotDone> {
+    return this.#call(
+      member,
+      { f: 'write', key, value: null, ...recorded(options) },
+      async ({ store, failures }) => {
+        const written = await store.delete(key, sent(options));
+        if (written !== null) return [{ f: 'write', acks: written.acks }, true];
+        // An earlier try may have deleted it.
+        throw new (failures.length > 0 ? UnknownOutcomeError : LatticeError)('The key has no value.', 404);
+      },
+    );
   }
 
-  /** Writes these keys and deletes those, all or none. */
-  batch(member: Member, keys: readonly string[], deleted: readonly string[] = []): Promise<true | NotDone> {
+  batch(
+    member: Member,
+    keys: readonly string[],
+    { deleted = [], ...options }: BatchOptions = {},
+  ): Promise<true | NotDone> {
     const entries = [
       ...keys.map((key) => [key, this.label()] as const),
       ...deleted.map((key) => [key, null] as const),
     ];
-    return this.#call(member, { f: 'batch', entries }, async ({ store }) => {
-      await store.batch(
+    return this.#call(member, { f: 'batch', entries, ...options }, async ({ store }) => {
+      const { acks } = await store.batch(
         entries.map(([key, label]) =>
           label === null ? { key, delete: true } : { key, value: valueOf(label) },
         ),
+        sent(options),
       );
-      return [{ f: 'batch' }, true];
+      return [{ f: 'batch', acks }, true];
     });
   }
 
@@ -173,6 +181,16 @@ export function foundOf(entry: FoundEntry | null): Found {
   if (entry === null) return { values: [], conflict: false };
   const siblings = (entry.siblings ?? []).map(({ deleted, value }) => (deleted ? null : labelOf(value)));
   return { values: [labelOf(entry.value), ...siblings], conflict: entry.conflict };
+}
+
+function recorded({ over, ...plain }: WriteOptions) {
+  return { ...plain, ...(over !== undefined && { expects: over?.label ?? null }) };
+}
+
+function sent({ over, ...plain }: WriteOptions): PutOptions {
+  const condition =
+    over === undefined ? {} : over === null ? { ifNoneMatch: '*' } : { ifMatch: over.version };
+  return { ...plain, ...condition, ...(plain.w !== undefined && { timeoutMs: ACKS_MS }) };
 }
 
 function triesOf({ failures }: Client): { retried?: true; refused?: readonly [number, number] } {

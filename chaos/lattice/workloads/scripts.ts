@@ -51,6 +51,9 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
   async 'all/'(run) {
     await run.put(run.here, run.key(), { w: 'all' });
     await run.together(run.nodes.map((node) => run.get(node, run.key())));
+    await run.batch(run.here, [run.key('other')], { deleted: [run.key()], w: 'all' });
+    await run.get(run.there, run.key());
+    await run.delete(run.there, run.key('other'), { w: 'all' });
   },
 
   /** The second is refused: it deletes a key that has no value. Three keys fit on one page, which shows one moment. */
@@ -58,7 +61,7 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
     const { here, prefix } = run;
     const keys = ['a', 'b', 'c'].map((name) => run.key(name));
     const [first] = await run.together([run.batch(here, keys), run.list(here, { prefix }, keys)]);
-    await run.batch(here, [run.key('d')], [run.key('e')]);
+    await run.batch(here, [run.key('d')], { deleted: [run.key('e')] });
     await run.pause();
     await run.list(here, { prefix, end: run.key('d') }, keys);
     await run.get(here, run.key('d'));
@@ -91,6 +94,7 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
     await run.pause();
     await run.together([run.tryPut(here, run.key(), { over }), run.tryPut(here, run.key(), { over })]);
     await run.tryPut(here, run.key(), { over: null });
+    await run.delete(here, run.key(), { over });
     await run.get(here, run.key());
   },
 

@@ -5,7 +5,7 @@
 import type { Range } from '../../../client/index.ts';
 import { shuffled } from '../../kernel/seeded.ts';
 import type { Member } from './member.ts';
-import type { NotDone, WriteOptions, Written } from './recorder.ts';
+import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';
 import type { WorkloadModules } from './workload.ts';
 
 /** Ends a run early. The checkers judge what it has done so far. */
@@ -73,12 +73,12 @@ export class Session {
     return this.#write(member, () => this.modules.recorder.put(member, key, options, label));
   }
 
-  delete(member: Member, key: string): Promise<true | 'fail'> {
-    return this.#write(member, () => this.modules.recorder.delete(member, key));
+  delete(member: Member, key: string, options?: WriteOptions): Promise<true | 'fail'> {
+    return this.#write(member, () => this.modules.recorder.delete(member, key, options));
   }
 
-  batch(member: Member, keys: readonly string[], deleted?: readonly string[]): Promise<true | 'fail'> {
-    return this.#write(member, () => this.modules.recorder.batch(member, keys, deleted));
+  batch(member: Member, keys: readonly string[], options?: BatchOptions): Promise<true | 'fail'> {
+    return this.#write(member, () => this.modules.recorder.batch(member, keys, options));
   }
 
   deletePrefix(member: Member, prefix: string, keys: readonly string[]): Promise<true | 'fail'> {

@@ -70,7 +70,16 @@ export class Story {
     }));
     for (const node of nodes) {
       this.lines.push({ type: 'entries', at, node, entries });
-      this.lines.push({ type: 'final', at, node, root: 'root', size: 0, told: [], isSteady: true });
+      this.lines.push({
+        type: 'final',
+        at,
+        node,
+        root: 'root',
+        size: 0,
+        told: [],
+        counts: [],
+        isSteady: true,
+      });
     }
   }
 
