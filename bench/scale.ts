@@ -7,7 +7,7 @@ import { quantile } from '../chaos/checkers/quantile.ts';
 import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { poll } from '../chaos/kernel/poll.ts';
 import { isLinkedWithAll } from '../chaos/backends/linked.ts';
-import { startAll } from '../chaos/backends/start-all.ts';
+import { allOrFirstError } from '../chaos/kernel/settle.ts';
 import type { StatusResponse } from '../node/http/schemas.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { bytesIn } from './proc.ts';
@@ -114,7 +114,7 @@ async function join(stage: Stage): Promise<readonly Row[]> {
   const startedAt = performance.now();
   for (let at = 0; at < fleet.nodes.length; at += wave) {
     const started = fleet.nodes.slice(0, at + wave);
-    await startAll(started.slice(at));
+    await allOrFirstError(started.slice(at).map((node) => node.start()));
     await unite(stage, started, started.length);
     say(`${started.length} nodes are linked after ${Math.round(secondsSince(startedAt))} s`);
   }
@@ -158,7 +158,7 @@ async function kill(stage: Stage): Promise<readonly Row[]> {
   const survivors = row('killed, last write → one root of the others', await unite(stage, majority), 's');
   const startedAt = performance.now();
   for (let at = 0; at < minority.length; at += wave) {
-    await startAll(minority.slice(at, at + wave));
+    await allOrFirstError(minority.slice(at, at + wave).map((node) => node.start()));
     await unite(stage, [...majority, ...minority.slice(0, at + wave)]);
   }
   return [survivors, row('started again → all linked, one root', secondsSince(startedAt), 's')];

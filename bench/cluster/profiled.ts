@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { startContainerCluster } from '../../chaos/backends/containers/cluster.ts';
+import { startContainerCluster } from '../../chaos/backends/containers/lattice.ts';
 import { bundleNode, endNodes, imageSettings, untilUnited } from '../bundled-nodes.ts';
 import { threadCpuMsIn, threadCpuMsOf } from '../proc.ts';
 import { contenderAt, START_LIMIT_MS, startAethel } from './aethel.ts';
@@ -46,10 +46,16 @@ export const inContainers: ProfiledWorld = async (signal, use) => {
   // The image has the same bundle, so the local source maps fit.
   bundleNode();
   const runId = `profile-${randomBytes(4).toString('hex')}`;
-  const env = { ...profilingInto('/var/lib/aethel'), AETHEL_LOG_LEVEL: 'error' };
+  const env = { AETHEL_LOG_LEVEL: 'error' };
   const cluster = await startContainerCluster({ nodes: SERVERS, runId, env, signal });
   try {
     const { nodes, apiToken: token } = cluster;
+    // The nodes share a volume, so each needs a directory of its own for its profile.
+    for (const node of nodes) {
+      await node.stop();
+      await node.recreate({ env: profilingInto(node.stateDirectory) });
+      await node.start();
+    }
     const places = nodes.map(({ url }) => ({ http: Number(new URL(url).port) }));
     if (!(await untilUnited(places, START_LIMIT_MS, signal)))
       throw new Error('our nodes did not find each other');

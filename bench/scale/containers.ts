@@ -4,8 +4,8 @@ import { breakable } from '../../chaos/faults/cluster.ts';
 import { split } from '../../chaos/faults/grudges.ts';
 import { hold } from '../../chaos/nemesis/hold.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
-import { startContainerCluster } from '../../chaos/backends/containers/cluster.ts';
-import type { ContainerNode } from '../../chaos/backends/containers/node.ts';
+import { startContainerCluster } from '../../chaos/backends/containers/lattice.ts';
+import type { LatticeNode } from '../../chaos/backends/containers/lattice-node.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 
 /** Probes between all pairs would cost more than the nodes. The suite checks the effect of the cut itself. */
@@ -14,9 +14,9 @@ const NODE_STATUS = 'cat "$(grep -l MainThread /proc/[0-9]*/status | head -n 1)"
 
 export async function startContainers({ nodes: count, minority, env, signal }: FleetOptions): Promise<Fleet> {
   const runId = `scale-${randomBytes(4).toString('hex')}`;
-  const cluster = breakable(await startContainerCluster({ nodes: 0, runId, env, signal }));
+  const cluster = breakable(await startContainerCluster({ nodes: 1, runId, env, signal }));
   const nodes = Array.from({ length: count }, (_, i): FleetNode => {
-    const node = (): ContainerNode => {
+    const node = (): LatticeNode => {
       const made = cluster.nodes[i];
       if (made === undefined) throw new RangeError(`node ${i + 1} was not started`);
       return made;

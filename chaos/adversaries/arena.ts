@@ -3,7 +3,7 @@ import axios from 'axios';
 import type { LieName } from '../../sim/lies/table.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { poll } from '../kernel/poll.ts';
-import type { ContainerSite } from '../backends/containers/cluster.ts';
+import type { ContainerSite } from '../backends/containers/lattice.ts';
 import type { LabNode } from '../backends/lab-node.ts';
 import type { ProcessSite } from '../backends/processes/cluster.ts';
 import type { Guest } from '../backends/site.ts';

@@ -19,6 +19,9 @@ export type Answer = 'answered' | 'silent' | 'refused';
 /** A healthy node may take this long to answer if the machine is busy. */
 export const ANSWER_LIMIT_MS = 5_000;
 
+/** A node that starts on a busy machine answers after seconds. */
+export const START_ANSWER_LIMIT_MS = 20_000;
+
 /** @returns whether the node at this address answers `/health` */
 export async function answers(url: string): Promise<boolean> {
   return (await ask(url, ANSWER_LIMIT_MS)) === 'answered';
@@ -40,6 +43,15 @@ export async function ask(url: string, limitMs: number): Promise<Answer> {
 /** Its current time; null if it does not answer */
 export async function timeOf(node: Asked): Promise<number | null> {
   return asking(node, (client) => client.time()).catch(() => null);
+}
+
+/** The slot of the shared volume that holds its state; null: it has a directory of its own. */
+export async function slotOf({ url, apiToken }: Asked): Promise<number | null> {
+  const response = await fetch(`${url}/api/lattice/p2p/status`, {
+    headers: apiToken === null ? {} : { authorization: `Bearer ${apiToken}` },
+    signal: AbortSignal.timeout(START_ANSWER_LIMIT_MS),
+  });
+  return ((await response.json()) as { readonly slot?: number | null }).slot ?? null;
 }
 
 /** @param characters how large the value is */

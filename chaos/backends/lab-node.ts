@@ -2,9 +2,27 @@
  * What faults can do to a real node besides killing, stopping and freezing it. Processes and containers each have their
  * own way.
  */
-import type { ClusterNode } from '../kernel/cluster.ts';
+import type { ClusterNode, NodeState } from '../kernel/cluster.ts';
+import type { Answer } from './ask-node.ts';
 
-export interface LabNode extends ClusterNode {
+/** What faults of a whole process need. Any container can do this. */
+export interface Process extends Pick<ClusterNode, 'name' | 'state' | 'kill' | 'stop' | 'freeze' | 'thaw'> {
+  start(): Promise<{ readonly launchedAt: number }>;
+  status(): Promise<ProcessStatus>;
+  /** How its port reacts to a request; null: the lab has no request for it now. */
+  ask(limitMs: number): Promise<Answer | null>;
+  /** Waits while a restart policy is bringing it back. */
+  awaitRestart?(): Promise<void>;
+}
+
+/** As the engine or the operating system reports it. */
+export interface ProcessStatus {
+  readonly state: NodeState;
+  /** differs for each start; null: it does not run */
+  readonly life: string | null;
+}
+
+export interface LabNode extends ClusterNode, Omit<Process, keyof ClusterNode> {
   /** when its process was created, ms since the epoch */
   readonly launchedAt: number;
   /** Kills it and starts it again at another address. @returns both addresses */

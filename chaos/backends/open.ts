@@ -3,7 +3,7 @@
  * second.
  */
 import type { ClusterOptions, LabBackend, Backend } from '../kernel/cluster.ts';
-import type { ContainerSite } from './containers/cluster.ts';
+import type { ContainerSite } from './containers/lattice.ts';
 import type { ProcessSite } from './processes/cluster.ts';
 import type { SimulatedSite } from './simulated/cluster.ts';
 
@@ -28,7 +28,7 @@ export async function openSite(
 ): Promise<AnySite> {
   switch (backend) {
     case 'containers':
-      return (await import('./containers/cluster.ts')).startContainerCluster(options);
+      return (await import('./containers/lattice.ts')).startContainerCluster(options);
     case 'processes':
       return (await import('./processes/cluster.ts')).startProcessCluster(options);
     case 'simulated':

@@ -1,5 +1,7 @@
-/** Where nodes in containers listen and how they find each other, as docker-compose.yml has it. */
+/** The service of the nodes in docker-compose.yml, and where they listen. */
+export const LATTICE_SERVICE = 'node';
 export const HTTP_PORT = 8000;
 export const P2P_PORT = 9000;
-/** All nodes are found by this name; each of them looks it up. */
-export const DISCOVERY_NAME = 'node';
+export const LATTICE_PORTS: Readonly<Record<string, number>> = { p2p: P2P_PORT, http: HTTP_PORT };
+/** While P2P works, nodes may send nothing to each other over HTTP for ten seconds. */
+export const IDLE_PORTS: readonly string[] = ['http'];

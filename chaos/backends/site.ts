@@ -21,10 +21,10 @@ export interface Site extends Machines {
 /** A step of changing the cluster's key, as the node's command `key` names it. */
 export type KeyStep = 'add' | 'use' | 'remove';
 
-/** A member with a program of its own instead of the node's. */
+/** A member with a program or settings of its own. */
 export interface Guest {
-  /** a module, from the project's root */
-  readonly program: string;
+  /** a module, from the project's root; default: the node's own */
+  readonly program?: string;
   readonly env: Readonly<Record<string, string>>;
 }
 
@@ -35,12 +35,14 @@ export interface Equipment {
   /** for each need, why it is missing; null: it is there */
   readonly lacks: Readonly<Record<Need, Localized | null>>;
   readonly hasImage: (name: string) => boolean;
-  /** Compose manages the nodes, so only faults that leave the containers unchanged are possible. */
-  readonly isAdopted: boolean;
+  readonly portRoles: readonly string[];
+  /** A target's project, or one that somebody else started. Only the faults for any project are possible. */
+  readonly isForeign: boolean;
 }
 
 export const FULLY_EQUIPPED: Equipment = {
   lacks: { clocks: null, smallDisks: null, powerCuts: null },
   hasImage: () => false,
-  isAdopted: false,
+  portRoles: ['p2p', 'http'],
+  isForeign: false,
 };

@@ -1,10 +1,8 @@
 /** Watches a node start from outside: first it answers `/health`, later its API serves. */
 import { LatticeClient } from './client.ts';
+import { START_ANSWER_LIMIT_MS } from './ask-node.ts';
 import { poll } from '../kernel/poll.ts';
 import type { StartReport } from '../kernel/cluster.ts';
-
-/** A starved node answers after seconds. With a short limit, every request would time out. */
-const ANSWER_LIMIT_MS = 20_000;
 
 export interface StartWatch {
   readonly url: () => string;
@@ -19,7 +17,7 @@ export interface StartWatch {
 export async function watchStart(
   watch: StartWatch,
 ): Promise<Omit<StartReport, 'launchedAt'> | string | null> {
-  const client = new LatticeClient(watch.url, null, { timeoutMs: ANSWER_LIMIT_MS });
+  const client = new LatticeClient(watch.url, null, { timeoutMs: START_ANSWER_LIMIT_MS });
   let answersAt: number | null = null;
   try {
     return await poll(async () => {
@@ -33,8 +31,8 @@ export async function watchStart(
 }
 
 /**
- * How often and how long to poll a starting container in a cluster of this size. Each poll calls the engine, and nodes
- * that start together share the processors.
+ * How often and how long to poll a starting container in a cluster of this size. Nodes that start together share
+ * the processors.
  */
 export function patienceAmong(nodes: number): Pick<StartWatch, 'everyMs' | 'budgetMs'> {
   return nodes <= 20 ? { everyMs: 20, budgetMs: 60_000 } : { everyMs: 2_000, budgetMs: 12_000 * nodes };

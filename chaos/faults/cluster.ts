@@ -4,6 +4,7 @@ import { FaultUnsupportedError } from '../kernel/fault.ts';
 import type { Fault } from '../kernel/fault.ts';
 import { english, say } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
+import type { ComposeCluster } from '../backends/containers/cluster.ts';
 import { openSite } from '../backends/open.ts';
 import type { AnySite, OpenOptions } from '../backends/open.ts';
 import type { Equipment, Site } from '../backends/site.ts';
@@ -35,7 +36,9 @@ export async function openLabCluster(
 }
 
 /** Adds `supports` and `fault` to the site object, in place. */
-export function breakable<S extends AnySite>(site: S): S & Breakable {
+export function breakable<S extends AnySite | ComposeCluster>(given: S): S & Breakable {
+  // Another project is foreign, so it gets only the faults that need nothing of the lattice.
+  const site = given as AnySite;
   const supports = (spec: FaultSpec): Localized | null => whyNotHere(spec, site);
   const fault = (spec: FaultSpec): Fault => {
     const reason = supports(spec);
@@ -43,7 +46,7 @@ export function breakable<S extends AnySite>(site: S): S & Breakable {
       throw new FaultUnsupportedError(`${spec.kind} is not supported here: ${english(reason)}`);
     return faultOn(spec, site);
   };
-  return Object.assign(site, { supports, fault });
+  return Object.assign(given, { supports, fault });
 }
 
 function faultOn(spec: FaultSpec, site: AnySite): Fault {
@@ -55,12 +58,16 @@ function faultOn(spec: FaultSpec, site: AnySite): Fault {
   throw new FaultUnsupportedError(spec.kind);
 }
 
-function whyNotHere(spec: FaultSpec, { backend, nodes, equipment }: Site): Localized | null {
+function whyNotHere(spec: FaultSpec, site: AnySite): Localized | null {
+  const { backend, nodes, equipment } = site;
   const names = nodes.map(({ name }) => name);
   const missing = namedBy(spec).filter((name) => !names.includes(name));
   if (missing.length > 0)
     return say('unsupported.no-node', { missing: missing.join(', '), nodes: names.join(', ') });
-  return whyNot(spec, backend, equipment);
+  const reason = whyNot(spec, backend, equipment);
+  const { containers } = kindOf(spec).backends;
+  if (reason !== null || site.backend !== 'containers' || 'code' in containers) return reason;
+  return containers.rules?.(spec, equipment).whyNot?.(site.rules.running) ?? null;
 }
 
 /** @returns null if this backend supports the fault with this equipment, else why not */
@@ -69,6 +76,9 @@ export function whyNot(spec: FaultSpec, backend: LabBackend, equipment: Equipmen
   const way = backends[backend];
   if (way === null) return say('unsupported.simulated', { kind: spec.kind });
   if ('code' in way) return way;
-  if (equipment.isAdopted && !('onAdopted' in way)) return say('unsupported.adopted');
+  if (equipment.isForeign && !('anyProject' in way && way.anyProject === true))
+    return say('unsupported.foreign', { kind: spec.kind });
+  const role = ('ports' in spec ? spec.ports : undefined)?.find((one) => !equipment.portRoles.includes(one));
+  if (role !== undefined) return say('unsupported.no-port', { role, roles: equipment.portRoles.join(', ') });
   return way.whyNot?.(spec, equipment) ?? (needs === undefined ? null : equipment.lacks[needs]);
 }

@@ -5,7 +5,7 @@
 import type { z } from 'zod';
 import type { Fault } from '../kernel/fault.ts';
 import type { Message } from '../kernel/messages/message.ts';
-import type { ContainerSite } from '../backends/containers/cluster.ts';
+import type { ContainerSite } from '../backends/containers/lattice.ts';
 import type { Block } from '../backends/containers/nft.ts';
 import type { ProcessSite } from '../backends/processes/cluster.ts';
 import type { SimulatedSite } from '../backends/simulated/cluster.ts';
@@ -77,10 +77,10 @@ export type MakeBase = (spec: {
 }) => Fault;
 
 export interface ContainerWay<Spec> extends Way<Spec, ContainerSite> {
-  /** also possible on containers that compose manages */
-  readonly onAdopted?: true;
+  /** It works on any compose project: `make` uses only what every `ComposeCluster` and its nodes have. */
+  readonly anyProject?: true;
   /** the nftables rules, if the fault is made of rules */
-  rules?(spec: Spec): Ruling;
+  rules?(spec: Spec, equipment: Equipment): Ruling;
   /** one rule of each sort that it loads, so that the doctor can test whether the kernel accepts them */
   readonly tries?: readonly Block[];
 }

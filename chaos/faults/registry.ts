@@ -9,6 +9,7 @@ import { bandwidth } from './kinds/bandwidth.ts';
 import { clock } from './kinds/clock.ts';
 import { corrupt } from './kinds/corrupt.ts';
 import { cpuHog } from './kinds/cpu-hog.ts';
+import { crash } from './kinds/crash.ts';
 import { diskFull } from './kinds/disk-full.ts';
 import { dns } from './kinds/dns.ts';
 import { freeze } from './kinds/freeze.ts';
@@ -32,6 +33,7 @@ const REGISTRY = [
   bandwidth,
   kill,
   stop,
+  crash,
   freeze,
   restart,
   restartElsewhere,
@@ -75,7 +77,7 @@ export function kindOf({ kind }: Pick<FaultSpec, 'kind'>): Breaking<FaultSpec> {
 /** All nodes that the fault names, in its order. */
 export function namedBy(spec: FaultSpec): readonly string[] {
   if ('grudges' in spec)
-    return [...new Set(Object.entries(spec.grudges).flatMap(([node, others]) => [node, ...others]))];
+    return [...new Set([...Object.entries(spec.grudges).flat(2), ...(spec.isolated ?? [])])];
   return 'nodes' in spec ? spec.nodes : [];
 }
 

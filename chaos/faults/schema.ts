@@ -23,7 +23,7 @@ export const ports = z
   .optional()
   .describe('only the ports with these roles; default: all');
 
-interface OnPorts {
+export interface OnPorts {
   readonly ports?: readonly string[] | undefined;
 }
 

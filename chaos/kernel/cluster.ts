@@ -101,6 +101,8 @@ export interface ClusterOptions {
   /** 1–20 */
   readonly nodes: number;
   readonly runId: string;
+  /** containers: the directory with docker-compose.yml and the node's source; default: this repository */
+  readonly checkout?: string | undefined;
   /** default: no preparation */
   readonly prepare?: Preparation;
   /** called with one line for each slow step */

@@ -1,5 +1,5 @@
 /** The lattice as a target of the lab. */
-import { NODE_IMAGE } from '../backends/containers/image.ts';
+import { nodeImageOf } from '../backends/containers/image.ts';
 import type { OpenOptions } from '../backends/open.ts';
 import { openLabCluster } from '../faults/cluster.ts';
 import { preparationFor } from '../faults/registry.ts';
@@ -21,7 +21,7 @@ export function lattice(build: Partial<OpenOptions> = {}): Target {
       const cluster = await openLabCluster(backend, { ...build, ...options, nodes: count, seed, prepare });
       return {
         cluster,
-        images: prepare.firstImage === undefined ? [NODE_IMAGE] : [NODE_IMAGE, prepare.firstImage],
+        images: [nodeImageOf(build.checkout), prepare.firstImage].filter((image) => image !== undefined),
         driver: (lab, final) => new LatticeDriver(lab, cluster, final),
       };
     },

@@ -3,7 +3,9 @@
  * known once nodes have started; documentation addresses (RFC 5737) stand in for them.
  */
 import { NetworkRules } from '../backends/containers/network-rules.ts';
-import { PORTS, RuleFault } from '../faults/means/rules.ts';
+import { LATTICE_PORTS, LATTICE_SERVICE } from '../backends/ports.ts';
+import { FULLY_EQUIPPED } from '../backends/site.ts';
+import { RuleFault } from '../faults/means/rules.ts';
 import { kindOf } from '../faults/registry.ts';
 import type { Sidecar } from '../backends/containers/sidecar.ts';
 import type { FaultSpec } from '../faults/registry.ts';
@@ -49,14 +51,15 @@ function linesOf(step: Step, backend: string, names: readonly string[]): readonl
 
 function rulesOf(spec: FaultSpec, names: readonly string[]): readonly string[] {
   const { containers } = kindOf(spec).backends;
-  const ruling = 'code' in containers ? undefined : containers.rules?.(spec);
+  const ruling = 'code' in containers ? undefined : containers.rules?.(spec, FULLY_EQUIPPED);
   if (ruling === undefined) return [];
   const nodes = names.map((name, i) => ({
     name,
     state: 'running',
     address: `192.0.2.${i + 1}`,
-    ports: PORTS.both,
-    inside: asksNobody,
+    serviceName: LATTICE_SERVICE,
+    ports: LATTICE_PORTS,
+    execute: asksNobody,
     get sidecar(): Sidecar {
       return asksNobody();
     },

@@ -93,7 +93,7 @@ export class TrialGround {
     return this.#tryWith(spec, async () => {
       const engine = await connectEngine();
       const before = victim.url;
-      await engine.container.dockerode.getContainer(`aethel-lab-${runId}-${victim.name}`).restart({ t: 5 });
+      await engine.container.dockerode.getContainer(`aethel-lab-${runId}-node-1`).restart({ t: 5 });
       // The published port changes with every start.
       await poll(async () => ([null, before].includes(urlOf(victim)) ? null : true), {
         everyMs: 50,

@@ -1,4 +1,4 @@
-/** Faults of a target's processes and disks. The evidence is what the engine and the kernel report. */
+/** Faults of a target's disks. The evidence is what the engine and the kernel report. */
 import { onEach } from '../faults/means/together.ts';
 import { evidenceOf, FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
 import type { Check, Fault } from '../kernel/fault.ts';
@@ -10,73 +10,11 @@ import type { TargetNode } from './node.ts';
 
 type Struck = readonly TargetNode[];
 
-/** The exit code of a process that SIGKILL ended. */
-const KILLED = 137;
-/** Far longer than a healthy node needs to answer. */
-const SILENT_MS = 500;
-
-export function kill(struck: Struck): Fault {
-  return each(struck, (node) => ({
-    name: 'kill',
-    means: `SIGKILL to ${node.name}`,
-    strike: () => node.end('kill'),
-    checks: async () => [await isKilled(node)],
-    mend: () => node.start(),
-  }));
-}
-
-export function stop(struck: Struck): Fault {
-  return each(struck, (node) => ({
-    name: 'restart',
-    means: `the engine stops ${node.name} with its stop signal`,
-    strike: () => node.end('stop'),
-    checks: async () => [areGone(node, !(await node.inspect()).Running)],
-    mend: () => node.start(),
-  }));
-}
-
-/** The lab does not start the node again. The judges check whether the project restarts it. */
-export function crash(struck: Struck): Fault {
-  return each(struck, (node) => {
-    let [at, startedAt] = [0, ''];
-    return {
-      name: 'crash',
-      means: `SIGKILL to ${node.name}, not through the engine, so that its restart policy applies`,
-      strike: async () => {
-        startedAt = (await node.inspect()).StartedAt;
-        return (at = await node.end('crash'));
-      },
-      checks: async () => {
-        const { Running, Restarting, StartedAt } = await node.inspect();
-        return [areGone(node, !Running || Restarting || StartedAt !== startedAt)];
-      },
-      mend: async () => at,
-    };
-  });
-}
-
-export function freeze(struck: Struck, cluster: TargetCluster): Fault {
-  return each(struck, (node) => ({
-    name: 'freeze',
-    means: `the control group freezer stops ${node.name}`,
-    strike: () => node.setFrozen(true),
-    checks: async () => {
-      const { ready } = node.service;
-      const { Paused } = await node.inspect();
-      const stopped = { claim: say('evidence.processes-stopped', { node: node.name }), holds: Paused };
-      if (ready === undefined) return [stopped];
-      const trouble = await cluster.trouble(node, ready, SILENT_MS);
-      return [stopped, { claim: say('evidence.not-ready', { node: node.name }), holds: trouble !== null }];
-    },
-    mend: () => node.setFrozen(false),
-  }));
-}
-
 /** Kills all nodes that use a disk, then cuts the disk's power. */
 export function powerCut(struck: Struck, cluster: TargetCluster): Fault {
   return onEachDisk(struck, cluster, (disk, users, node) => {
     let isLost = false;
-    const killing = kill(users);
+    const killing = cluster.fault({ kind: 'kill', nodes: users.map(({ name }) => name) });
     return {
       name: 'power-loss',
       means: `SIGKILL to ${node}, and the file system shuts down without a flush`,
@@ -132,11 +70,6 @@ interface Blow {
   readonly mended?: () => Promise<readonly Check[]>;
 }
 
-function each(struck: Struck, blowOf: (node: TargetNode) => Blow): Fault {
-  const names = struck.map(({ name }) => name);
-  return onEach(names, struck, (node) => faultOf([node], blowOf(node)));
-}
-
 /** Replicas may share a volume. Then a fault of that disk hits all of them. */
 function onEachDisk(
   struck: Struck,
@@ -182,16 +115,7 @@ function faultOf(nodes: Struck, { name, means, strike, checks, mend, mended }: B
   };
 }
 
-async function isKilled(node: TargetNode): Promise<Check> {
-  const { Running, ExitCode } = await node.inspect();
-  return areGone(node, !Running && ExitCode === KILLED);
-}
-
-function areGone({ name }: TargetNode, holds: boolean): Check {
-  return { claim: say('evidence.processes-gone', { node: name }), holds };
-}
-
 async function runsAgain(node: TargetNode): Promise<Check> {
-  const { Running, Paused } = await node.inspect();
+  const { Running, Paused } = (await node.inspect()).State;
   return { claim: say('evidence.runs-again', { node: node.name }), holds: Running && !Paused };
 }

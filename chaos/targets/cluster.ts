@@ -1,20 +1,23 @@
 /** A copy of a target's compose project, started and removed by the lab. */
 import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import type { CloseReport } from '../kernel/cluster.ts';
-import { labelsOf, listLabelled, removeRun } from '../backends/containers/engine.ts';
-import { watchContainers } from '../backends/containers/events.ts';
+import { ComposeCluster } from '../backends/containers/cluster.ts';
+import type { Replica } from '../backends/containers/cluster.ts';
+import { labelsOf, listLabelled } from '../backends/containers/engine.ts';
 import { localBaseImage } from '../backends/containers/image.ts';
-import { NetworkRules } from '../backends/containers/network-rules.ts';
-import { Guardian } from '../backends/guardian.ts';
+import { FULLY_EQUIPPED } from '../backends/site.ts';
+import type { Equipment } from '../backends/site.ts';
+import { breakable } from '../faults/cluster.ts';
+import type { Breakable } from '../faults/cluster.ts';
 import { diskOf, flushDisk, mountDisk, withDisks } from './disks.ts';
+import type { Death } from '../kernel/cluster.ts';
 import { BadFileError } from '../kernel/files.ts';
 import { MountCopier } from './mount-copier.ts';
 import { withCopiedMounts } from './mounts.ts';
 import { TargetNode } from './node.ts';
 import { ask, isOk } from './probe.ts';
 import type { Probe } from './probe.ts';
-import { compose, copyOf, readProject } from './project.ts';
+import { copyOf, readProject } from './project.ts';
 import type { Project } from './project.ts';
 import { environmentOf, nodeNameOf, servesClients } from './target.ts';
 import type { Target } from './target.ts';
@@ -35,68 +38,57 @@ export interface TargetClusterOptions {
 /** For the lab's own probes, such as readiness. A guess: a busy machine takes a second to run a command. */
 const PROBE_TIMEOUT_MS = 3_000;
 
-export class TargetCluster {
+export class TargetCluster extends ComposeCluster<TargetNode> implements Breakable {
   readonly target: Target;
   /** with `secret`, which is random for each run */
   readonly variables: Variables;
-  readonly rules = new NetworkRules(() => this.#nodes);
-  readonly #engine: ContainerRuntimeClient;
+  readonly equipment: Equipment;
+  declare readonly supports: Breakable['supports'];
+  declare readonly fault: Breakable['fault'];
   readonly #options: TargetClusterOptions;
-  #nodes: readonly TargetNode[] = [];
-  #images: readonly string[] = [];
-  #guardian: Guardian | null = null;
-  #unwatch: () => void = () => undefined;
+  /** Before that, a service may well exit until those that it needs are there. */
+  #isOpen = false;
 
   constructor(engine: ContainerRuntimeClient, target: Target, options: TargetClusterOptions) {
+    super(engine, options.runId);
     this.target = target;
     this.variables = { ...options.variables, secret: randomBytes(24).toString('hex') };
-    this.#engine = engine;
+    const portRoles = [...new Set(Object.values(target.services).flatMap(({ ports }) => Object.keys(ports)))];
+    this.equipment = { ...FULLY_EQUIPPED, portRoles, isForeign: true };
     this.#options = options;
-  }
-
-  get nodes(): readonly TargetNode[] {
-    return this.#nodes;
+    breakable(this);
   }
 
   /** The nodes that clients use. */
   get servers(): readonly TargetNode[] {
-    return this.#nodes.filter(({ service }) => servesClients(service, this.target));
-  }
-
-  /** The names of the images that the nodes run. */
-  get images(): readonly string[] {
-    return this.#images;
+    return this.nodes.filter(({ service }) => servesClients(service, this.target));
   }
 
   /** Call `close` also when this fails. @throws BadFileError */
   async open(): Promise<void> {
-    const { runId, hasDisks, signal, progress } = this.#options;
-    const name = `aethel-lab-${runId}`;
-    const project = await readProject(this.target.compose, name, { env: await this.#environment(), signal });
+    const { hasDisks, signal, progress } = this.#options;
+    const env = await this.#environment();
+    const project = await readProject(this.target.compose, this.project, { env, signal });
     this.#options.onProject(project);
-    const copier = new MountCopier(this.#engine, {
+    const copier = new MountCopier(this.engine, {
       ...this.#options,
       limitMib: this.target['copy-limit-mib'],
     });
-    const isolated = await withCopiedMounts(copyOf(project, this.target, labelsOf(runId)), copier);
-    const input = JSON.stringify(hasDisks ? withDisks(isolated, this.target) : isolated);
-    this.#guardian = Guardian.over('containers', runId);
+    const isolated = await withCopiedMounts(copyOf(project, this.target, labelsOf(this.runId)), copier);
     progress('building and starting the project');
-    // Without -p, COMPOSE_PROJECT_NAME would win over the file's name, and compose would replace the user's project.
-    const copy = ['-p', name, '-f', '-'];
-    await compose([...copy, 'build'], { input, signal });
-    // Not abortable: the engine would go on creating containers after an interrupt, and the clean-up would miss them.
-    await compose([...copy, 'up', '--no-start', '--no-build', '--quiet-pull'], { input });
-    await this.#find(name);
-    for (const disk of this.#disks.keys()) mountDisk(disk);
-    await compose([...copy, 'up', '--detach', '--no-build', '--no-recreate'], { input, signal });
-    this.#unwatch = await watchContainers(this.#engine, runId, (container) => {
-      if (!container.endsWith('-faults'))
-        for (const node of this.#nodes) node.refresh().catch(() => undefined);
+    await this.up({
+      files: [],
+      override: hasDisks ? withDisks(isolated, this.target) : isolated,
+      env,
+      builds: true,
+      beforeStart: async () => {
+        if (hasDisks)
+          for (const node of this.nodes) node.disk = diskOf((await node.inspect()).Mounts, node.service);
+        for (const disk of this.#disks.keys()) mountDisk(disk);
+      },
+      signal,
     });
-    // Wait for all nodes before throwing: nothing may still be starting while the clean-up runs.
-    const found = await Promise.allSettled(this.#nodes.map((node) => node.refresh()));
-    for (const result of found) if (result.status === 'rejected') throw result.reason;
+    this.#isOpen = true;
   }
 
   /** @returns null if the probe is ok, else its answer or why there is none */
@@ -110,16 +102,8 @@ export class TargetCluster {
   }
 
   /** @returns null if the node is ready, else why not */
-  async whyNotReady(node: TargetNode): Promise<string | null> {
-    if (node.state !== 'running') return node.state;
-    if (node.service.ready !== undefined) return this.trouble(node, node.service.ready);
-    const { Health } = await node.inspect();
-    if (Health !== undefined && Health.Status !== 'healthy') return `health check: ${Health.Status}`;
-    // An image may expose ports that nothing listens on, so one open port is enough.
-    const forClients = node.service.ports[this.target.clients.port];
-    const ports = forClients === undefined ? node.ports : [forClients];
-    const reaches = await node.sidecar.probe(ports.map((port) => ({ host: node.address, port })));
-    return ports.length === 0 || reaches.includes('open') ? null : `nobody listens on ${ports.join(', ')}`;
+  whyNotReady(node: TargetNode): Promise<string | null> {
+    return node.whyNotReady();
   }
 
   /** @throws FaultError */
@@ -129,63 +113,42 @@ export class TargetCluster {
 
   /** How many running containers of the project use this disk, nodes or not. */
   async usersOf(disk: string): Promise<number> {
-    const things = await listLabelled(this.#engine, this.#options.runId);
+    const things = await listLabelled(this.engine, this.#options.runId);
     const users = things.filter(({ volumes = [] }) => volumes.includes(disk));
-    const infos = await Promise.all(users.map(({ id }) => this.#engine.container.getById(id).inspect()));
+    const infos = await Promise.all(users.map(({ id }) => this.engine.container.getById(id).inspect()));
     return infos.filter(({ State }) => State.Running).length;
   }
 
-  /** Never throws. */
-  async close(): Promise<CloseReport> {
-    this.#unwatch();
-    this.rules.close();
-    await Promise.allSettled(this.#nodes.map((node) => node.abandon()));
-    return removeRun(this.#engine, this.#options.runId, this.#guardian);
+  protected nodesOf(replicas: readonly Replica[]): TargetNode[] {
+    return Object.entries(this.target.services).flatMap(([serviceName, service]) => {
+      const found = replicas.filter((replica) => replica.serviceName === serviceName);
+      if (found.length !== service.replicas)
+        throw new BadFileError(`compose created ${found.length} of ${serviceName}, not ${service.replicas}`);
+      const onDeath = ({ node }: Death): void => {
+        if (this.#isOpen) this.#options.onDeath(node, service['may-restart'] === true);
+      };
+      return found.map(
+        ({ id, number }) =>
+          new TargetNode(this, service, {
+            id,
+            serviceName,
+            name: nodeNameOf(serviceName, service, number),
+            onDeath,
+          }),
+      );
+    });
   }
 
   /** By directory, the name of a node that uses it. */
   get #disks(): ReadonlyMap<string, string> {
-    return new Map(this.#nodes.flatMap(({ disk, name }) => (disk === null ? [] : [[disk, name] as const])));
+    return new Map(this.nodes.flatMap(({ disk, name }) => (disk === null ? [] : [[disk, name] as const])));
   }
 
   async #environment(): Promise<Readonly<Record<string, string>>> {
-    const base = await localBaseImage(this.#engine);
+    const base = await localBaseImage(this.engine);
     return {
       ...(base !== null && { AETHEL_BASE_IMAGE: base }),
       ...environmentOf(this.target, this.variables),
     };
-  }
-
-  async #find(project: string): Promise<void> {
-    const filters = { label: [`com.docker.compose.project=${project}`] };
-    const listed = await this.#engine.container.dockerode.listContainers({ all: true, filters });
-    const found = Object.entries(this.target.services).flatMap(([serviceName, service]) =>
-      listed
-        .filter(({ Labels }) => Labels['com.docker.compose.service'] === serviceName)
-        .map((container) => ({
-          container,
-          number: Number(container.Labels['com.docker.compose.container-number']),
-        }))
-        .toSorted((a, b) => a.number - b.number)
-        .map(({ container, number }) => ({ container, serviceName, service, number })),
-    );
-    const wanted = Object.values(this.target.services).reduce((sum, { replicas }) => sum + replicas, 0);
-    if (found.length !== wanted)
-      throw new BadFileError(`compose created ${found.length} nodes, not ${wanted}`);
-    this.#images = [...new Set(found.map(({ container }) => container.Image))];
-    this.#nodes = found.map(
-      ({ container, serviceName, service, number }) =>
-        new TargetNode(this.#engine, {
-          name: nodeNameOf(serviceName, service, number),
-          serviceName,
-          service,
-          clientRole: this.target.clients.port,
-          id: container.Id,
-          disk: this.#options.hasDisks ? diskOf(container.Mounts, service) : null,
-          runId: this.#options.runId,
-          onNamespace: (name, since) => this.rules.reassert(name, since),
-          onDeath: (name) => this.#options.onDeath(name, service['may-restart'] === true),
-        }),
-    );
   }
 }

@@ -49,7 +49,7 @@ const Who = z
 /** By a step's verb: the name of the fault in histories and reports, and the fields that such a step may have. */
 const VERBS = {
   kill: { kind: 'kill', takes: [], says: 'SIGKILL; they start again when the fault ends' },
-  stop: { kind: 'restart', takes: [], says: 'as docker stop; they start again when the fault ends' },
+  stop: { kind: 'stop', takes: [], says: 'as docker stop; they start again when the fault ends' },
   crash: { kind: 'crash', takes: [], says: 'SIGKILL; only their restart policy starts them again' },
   freeze: { kind: 'freeze', takes: [], says: 'the freezer of the control group' },
   'power-cut': { kind: 'power-loss', takes: [], says: 'SIGKILL, and their disks lose what was not flushed' },

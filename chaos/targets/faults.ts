@@ -1,34 +1,32 @@
 /** Turns a step of an experiment into a fault: chooses the nodes, and makes the fault of that kind. */
 import { FaultUnsupportedError } from '../kernel/fault.ts';
 import type { Fault } from '../kernel/fault.ts';
-import { crash, fillDisk, freeze, kill, powerCut, stop } from './blows.ts';
+import { split } from '../faults/grudges.ts';
+import { FaultSpec } from '../faults/registry.ts';
+import { fillDisk, powerCut } from './blows.ts';
 import type { TargetCluster } from './cluster.ts';
-import { delay, isolate, lose, noDns } from './cuts.ts';
 import { faultOf } from './experiment.ts';
-import type { Step, Verb } from './experiment.ts';
-import type { TargetNode } from './node.ts';
-
-type Making = (struck: readonly TargetNode[], cluster: TargetCluster, step: Step) => Fault;
-
-const FAULTS: Readonly<Record<Verb, Making>> = {
-  kill,
-  stop,
-  crash,
-  freeze,
-  'power-cut': powerCut,
-  'fill-disk': fillDisk,
-  isolate,
-  lose,
-  delay,
-  'no-dns': noDns,
-};
+import type { Step } from './experiment.ts';
 
 /** Changes nothing yet. @throws FaultUnsupportedError */
-export function faultOn(cluster: TargetCluster, step: Step, names: readonly string[]): Fault {
-  const { verb, who } = faultOf(step);
-  if (names.length === 0) throw new FaultUnsupportedError(`${cluster.servers.length} nodes have no ${who}`);
-  const struck = cluster.nodes.filter(({ name }) => names.includes(name));
-  return FAULTS[verb](struck, cluster, step);
+export function faultOn(cluster: TargetCluster, step: Step, nodes: readonly string[]): Fault {
+  const { verb, kind, who } = faultOf(step);
+  if (nodes.length === 0) throw new FaultUnsupportedError(`${cluster.servers.length} nodes have no ${who}`);
+  const chosen = cluster.nodes.filter(({ name }) => nodes.includes(name));
+  if (verb === 'power-cut') return powerCut(chosen, cluster);
+  if (verb === 'fill-disk') return fillDisk(chosen, cluster);
+  const all = cluster.nodes.map(({ name }) => name);
+  const grudges = split(all, [nodes, all.filter((name) => !nodes.includes(name))]);
+  const { ports, how, percent, by: ms } = step;
+  const fields = {
+    ports,
+    how,
+    percent,
+    ms,
+    ...(verb === 'isolate' ? { grudges, isolated: nodes } : { nodes }),
+  };
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return cluster.fault(FaultSpec.parse({ kind, ...Object.fromEntries(given) }));
 }
 
 interface Named {

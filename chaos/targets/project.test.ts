@@ -46,7 +46,6 @@ describe('the copy of a project', () => {
           image: 'aethel-target/shop-web',
           labels: LABELS,
           deploy: { replicas: 2 },
-          healthcheck: { interval: '2s', retries: 300 },
           ports: [{ target: 80, host_ip: '127.0.0.1' }],
         },
         worker: { image: 'aethel-target/shop-web', labels: LABELS, deploy: { replicas: 1 }, ports: [] },

@@ -3,11 +3,10 @@
  * volumes and ports, and with the labels by which `chaos clean` finds them. It refuses a project whose copy would
  * share something with the machine. That guards against accidents; it is not a sandbox.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import path from 'node:path';
-import { text } from 'node:stream/consumers';
 import { z } from 'zod';
+import { compose } from '../backends/containers/compose.ts';
+import type { ComposeOptions } from '../backends/containers/compose.ts';
 import { BadFileError } from '../kernel/files.ts';
 import { leadsIntoMachine, powersOf } from './powers.ts';
 import type { Target } from './target.ts';
@@ -67,34 +66,6 @@ export const Project = z.looseObject({
 });
 export type Project = z.infer<typeof Project>;
 
-export interface ComposeOptions {
-  /** added to the environment of this process */
-  readonly env?: Readonly<Record<string, string>>;
-  readonly input?: string;
-  /** without it, not even Ctrl-C ends the command */
-  readonly signal?: AbortSignal;
-}
-
-const LINES_KEPT = 20;
-
-/** Runs `docker compose`. @returns what it printed. @throws BadFileError with the last lines of its output */
-export async function compose(args: readonly string[], options: ComposeOptions): Promise<string> {
-  const { env, input = '', signal } = options;
-  const child = spawn('docker', ['compose', ...args], {
-    env: { ...process.env, ...env },
-    signal,
-    detached: signal === undefined,
-  });
-  child.stdin.on('error', () => undefined).end(input);
-  const [output, complaints] = [text(child.stdout), text(child.stderr)];
-  const [code] = (await once(child, 'close').catch((cause: unknown) => {
-    throw new BadFileError(`docker compose: ${(cause as Error).message}`, { cause });
-  })) as [number | null];
-  if (code === 0) return output;
-  const said = `${await output}\n${await complaints}`.trim().split('\n').slice(-LINES_KEPT);
-  throw new BadFileError(`docker compose: ${said.join('\n')}`);
-}
-
 /** @param name of the project; null: the one that compose would choose. @throws BadFileError */
 export async function readProject(
   files: readonly string[],
@@ -105,8 +76,6 @@ export async function readProject(
   return Project.parse(JSON.parse(await compose([...args, 'config', '--format', 'json'], options)));
 }
 
-/** Docker checks every 30 s by default, and a recovery would seem to take that long. */
-const EAGER = { interval: '2s', retries: 300 };
 /** The options of a network that affect only the copy's own bridge. */
 const OWN_BRIDGE =
   /^com\.docker\.network\.(driver\.mtu|bridge\.(enable_icc|enable_ip_masquerade|host_binding_ipv4))$/;
@@ -141,8 +110,6 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
       ...(build !== undefined && { build: building }),
       ...(builder !== undefined && { image: builtAs(builder) }),
       ...(fixed !== undefined && aliased(rest['networks'], fixed)),
-      ...(struck !== undefined &&
-        struck.ready === undefined && { healthcheck: { ...service.healthcheck, ...EAGER } }),
       // Drop the user's labels: with them, a proxy on this machine could send real requests to the copy.
       labels,
       deploy: { ...deploy, replicas: struck?.replicas ?? scale ?? deploy?.replicas ?? 1 },

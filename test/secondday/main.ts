@@ -25,7 +25,6 @@ listens to one replica, and must read no key, value, root, name or id, neither w
 
   --compose-file FILE   instead of docker-compose.yml
   --port N              first of ${2 * PORTS} ports on 127.0.0.1 (default 8440)
-  AETHEL_TAG            tag of aethel/node, built where it is not that of this source
 
 Needs a Docker engine with compose on this machine, and root for kill -9. Removes everything it made, also after Ctrl-C.
 Exit: 0 all claims held · 1 one did not · 2 wrong usage · 3 it could not be tried · 128 + signal.`;

@@ -1,6 +1,6 @@
 /**
  * Part of `npm run test:targets`: small broken projects must get the right verdict from the right checker, and their
- * repaired twins must pass. Each is broken/app.ts, with one defect or with none.
+ * repaired twins must pass. Each is broken/app.ts, alone or behind broken/front.ts, with one defect or with none.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, writeFileSync } from 'node:fs';
@@ -24,6 +24,9 @@ const KEYS = {
   read: { http: 'GET /get/{{key}}', value: '^200 (.+)', missing: '^404' },
   write: { http: 'PUT /set/{{key}}/{{value}}' },
 };
+const FRONT = { compose: [broken('front.yml')] };
+const [WEB, STORE] = [{ ports: { http: 8080 } }, { ports: { store: 8080 } }];
+const HOME = { http: 'GET /home' };
 const NO_RECOVERY = ['fail', 'recovery', 'stays-up'] as const;
 
 const PROJECTS: Readonly<Record<string, Project>> = {
@@ -76,6 +79,40 @@ const PROJECTS: Readonly<Record<string, Project>> = {
       'never-swaps': ['inconclusive', 'linearizable', 'stays-up'],
       'half-transfers': ['fail', 'conservation', 'linearizable-bank'],
     },
+  },
+  'a front with a health check': {
+    target: { ...FRONT, services: { web: WEB, store: STORE }, steady: HOME, claims: { recovery: '30s' } },
+    steps: [{ kill: 'store', for: '2s' }],
+    verdicts: { none: ['pass'], 'never-reconnects': NO_RECOVERY, 'store-never-healthy': ['error'] },
+  },
+  'a front whose store the target does not list': {
+    target: {
+      ...FRONT,
+      clients: { port: 'http', timeout: '5s' },
+      adapter: KEYS,
+      claims: { 'no-lost-writes': true },
+    },
+    steps: [{ isolate: 'web', for: '5s' }],
+    verdicts: { none: ['pass'], 'drops-writes': ['fail', 'no-lost-writes'] },
+  },
+  'a cut of a front': {
+    target: { ...FRONT, steady: HOME },
+    steps: [{ isolate: 'web', for: '1s' }],
+    verdicts: { 'needs-nobody': ['inconclusive'] },
+  },
+  'a front that may restart': {
+    target: {
+      ...FRONT,
+      services: { web: { ...WEB, 'may-restart': true }, store: STORE },
+      steady: HOME,
+      claims: { recovery: '30s' },
+    },
+    steps: [
+      { delay: 'store', by: '2s', for: '8s' },
+      { isolate: 'store', for: '8s' },
+      { isolate: 'web', for: '4s' },
+    ],
+    verdicts: { 'exits-without-store': ['pass'] },
   },
   'an adapter that throws in a callback': {
     target: { 'adapter-module': broken('careless-adapter.ts') },

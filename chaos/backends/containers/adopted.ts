@@ -3,18 +3,14 @@
  * its own, and leaves them as they were. Only the side containers belong to the lab.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { ContainerNode } from './node.ts';
-import type { ContainerSite } from './cluster.ts';
-import { connectEngine, executeIn, listLabelled, removeLabelled } from './engine.ts';
-import { Guardian } from '../guardian.ts';
-import { FAULTS_IMAGE, inspectImage } from './image.ts';
-import { FaultUnsupportedError } from '../../kernel/fault.ts';
-import { poll } from '../../kernel/poll.ts';
 import { BackendUnavailableError } from '../../kernel/cluster.ts';
 import type { CloseReport } from '../../kernel/cluster.ts';
-import { FULLY_EQUIPPED } from '../site.ts';
-import type { Equipment } from '../site.ts';
-import { NetworkRules } from './network-rules.ts';
+import { poll } from '../../kernel/poll.ts';
+import { allOrFirstError } from '../../kernel/settle.ts';
+import { LATTICE_SERVICE } from '../ports.ts';
+import { connectEngine, executeIn, PROJECT_LABEL, SERVICE_LABEL } from './engine.ts';
+import { FAULTS_IMAGE, inspectImage } from './image.ts';
+import { ContainerSite } from './lattice.ts';
 
 export interface ComposeClusterOptions {
   /**
@@ -59,9 +55,9 @@ export async function adoptComposeCluster(options: ComposeClusterOptions): Promi
       `fewer than ${NODES_MIN} nodes of ${project === null ? 'any compose project' : `the compose project ${project}`}`,
       'docker compose … up --scale node=5',
     );
-  const token = await executeIn(engine.container.getById(found[0]?.id ?? ''), TELL_TOKEN);
+  const token = await executeIn(engine.container.getById(found[0] ?? ''), TELL_TOKEN);
   const apiToken = token === '' ? null : token;
-  const cluster = new ComposeCluster(engine, { ...options, project, apiToken }, found);
+  const cluster = new AdoptedSite(engine, { runId: options.runId, nodes: found.length }, apiToken, project);
   try {
     await cluster.open();
   } catch (error) {
@@ -71,18 +67,13 @@ export async function adoptComposeCluster(options: ComposeClusterOptions): Promi
   return cluster;
 }
 
-interface Replica {
-  readonly name: string;
-  readonly id: string;
-}
-
 /** Finds the project that has a service `node` in a network `lattice`, as ours does. Throws if there are several. */
 async function onlyProject(engine: ContainerRuntimeClient): Promise<string | null> {
-  const label = ['com.docker.compose.service=node'];
+  const label = [`${SERVICE_LABEL}=${LATTICE_SERVICE}`];
   const listed = await engine.container.dockerode.listContainers({ filters: { label } });
   const projects = new Set(
     listed.flatMap(({ Labels, NetworkSettings }) => {
-      const project = Labels['com.docker.compose.project'] ?? '';
+      const project = Labels[PROJECT_LABEL] ?? '';
       return Object.hasOwn(NetworkSettings.Networks, `${project}_lattice`) ? [project] : [];
     }),
   );
@@ -94,90 +85,26 @@ async function onlyProject(engine: ContainerRuntimeClient): Promise<string | nul
   );
 }
 
-/** In the order of compose's own numbers. */
-async function replicasOf(engine: ContainerRuntimeClient, project: string): Promise<readonly Replica[]> {
-  const label = [`com.docker.compose.project=${project}`, 'com.docker.compose.service=node'];
-  const listed = await engine.container.dockerode.listContainers({ filters: { label } });
-  return listed
-    .map(({ Id, Labels }) => ({ id: Id, number: Number(Labels['com.docker.compose.container-number']) }))
-    .toSorted((a, b) => a.number - b.number)
-    .map(({ id, number }) => ({ id, name: `node${number}` }));
+/** @returns the ids of their containers */
+async function replicasOf(engine: ContainerRuntimeClient, project: string): Promise<readonly string[]> {
+  const label = [`${PROJECT_LABEL}=${project}`, `${SERVICE_LABEL}=${LATTICE_SERVICE}`];
+  return (await engine.container.dockerode.listContainers({ filters: { label } })).map(({ Id }) => Id);
 }
 
-class ComposeCluster implements ContainerSite {
-  readonly backend = 'containers';
-  readonly runId: string;
-  readonly apiToken: string | null;
-  readonly nodes: readonly ContainerNode[];
-  readonly #engine: ContainerRuntimeClient;
-  readonly rules = new NetworkRules(() => this.nodes);
-  readonly equipment: Equipment = { ...FULLY_EQUIPPED, isAdopted: true };
-  #guardian: Guardian | null = null;
-  #closed: Promise<CloseReport> | null = null;
+class AdoptedSite extends ContainerSite {
+  override readonly isAdopted = true;
 
-  constructor(
-    engine: ContainerRuntimeClient,
-    options: ComposeClusterOptions & { readonly project: string; readonly apiToken: string | null },
-    replicas: readonly Replica[],
-  ) {
-    this.#engine = engine;
-    this.runId = options.runId;
-    this.apiToken = options.apiToken;
-    this.nodes = replicas.map(
-      ({ name, id }) =>
-        new ContainerNode(engine, {
-          name,
-          network: `${options.project}_lattice`,
-          runId: options.runId,
-          image: '',
-          env: {},
-          program: null,
-          adopted: id,
-          reachedBy: 'address',
-          apiToken: options.apiToken,
-          hasSmallDisk: false,
-          clocks: null,
-          key: null,
-          onNamespace: (node, since) => this.rules.reassert(node, since),
-          onDeath: () => undefined,
-        }),
-    );
+  override async open(): Promise<void> {
+    await this.adopt();
+    await allOrFirstError(this.nodes.map((node) => node.untilServing()));
   }
 
-  async open(): Promise<void> {
-    this.#guardian = Guardian.over('containers', this.runId);
-    const started = await Promise.allSettled(this.nodes.map((node) => node.noticeStart()));
-    for (const result of started) if (result.status === 'rejected') throw result.reason;
-  }
-
-  async grow(): Promise<never> {
-    throw new FaultUnsupportedError('compose scales its own nodes');
-  }
-
-  async shrink(): Promise<never> {
-    throw new FaultUnsupportedError('compose scales its own nodes');
-  }
-
-  async changeKey(): Promise<never> {
-    throw new FaultUnsupportedError('the key of a compose project is not ours');
-  }
-
-  close(): Promise<CloseReport> {
-    this.#closed ??= this.#close();
-    return this.#closed;
-  }
-
-  /** Heals everything and removes the side containers, so that compose's containers are as before. */
-  async #close(): Promise<CloseReport> {
+  /** Heals everything first, so that compose's containers are as before. */
+  override async close(): Promise<CloseReport> {
     await this.rules.withdrawAll();
     await Promise.allSettled(
       this.nodes.map((node) => (node.state === 'frozen' ? node.thaw() : node.start())),
     );
-    for (const node of this.nodes) node.abandon();
-    const ours = await listLabelled(this.#engine, this.runId);
-    await removeLabelled(this.#engine, ours);
-    const left = (await listLabelled(this.#engine, this.runId)).map(({ kind, name }) => `${kind} ${name}`);
-    if ((await this.#guardian?.dismiss()) === false) left.push('the guardian did not leave');
-    return { leftovers: left, removed: ours.length };
+    return super.close();
   }
 }

@@ -1,209 +1,212 @@
 /**
- * A cluster of real nodes on Docker, as the compose file runs them: unprivileged, read-only, no capability, found by
- * DNS, published on 127.0.0.1 only. A side container per node shares its network namespace for faults and probes. The
- * engine's events report starts and exits that the lab did not cause. A guardian lifts all faults if the lab dies.
+ * A compose project as a cluster; the lattice and the targets of files are both built on it. Testcontainers starts the
+ * project. A side container per container shares its network namespace, for faults and probes. The engine's events
+ * report starts and exits that the lab did not cause.
  */
-import { say } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
-import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
-import type { ContainerRuntimeClient } from 'testcontainers';
+import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { DockerComposeEnvironment, Wait } from 'testcontainers';
+import type { ContainerRuntimeClient, WaitStrategy } from 'testcontainers';
+import type { CloseReport } from '../../kernel/cluster.ts';
+import { errorMessage } from '../../kernel/error-message.ts';
+import { allOrFirstError } from '../../kernel/settle.ts';
+import { Guardian } from '../guardian.ts';
+import type { Equipment } from '../site.ts';
+import { compose, composeError, writeComposeFile } from './compose.ts';
+import { NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';
+import { watchContainers } from './events.ts';
 import { NetworkRules } from './network-rules.ts';
 import { ContainerNode } from './node.ts';
-import { lendClocks } from './lend-clocks.ts';
-import { watchContainers } from './events.ts';
-import { connectEngine, labelsOf, removeRun } from './engine.ts';
-import { Guardian } from '../guardian.ts';
-import {
-  GUEST_IMAGE,
-  NODE_IMAGE,
-  ensureFaultsImage,
-  ensureGuestImage,
-  ensureNodeImage,
-  requireOtherImage,
-} from './image.ts';
-import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
-import { startAll } from '../start-all.ts';
-import { DISCOVERY_NAME } from '../ports.ts';
-import { KEY_FILE, KeyVolume } from './key-volume.ts';
-import type { LabNode } from '../lab-node.ts';
-import type { Equipment, Guest, KeyStep, Site } from '../site.ts';
+import { registerWithRyuk } from './ryuk.ts';
 
-export interface ContainerSite extends Site {
-  readonly backend: 'containers';
-  readonly nodes: readonly ContainerNode[];
-  /** what is in force in the nodes' network namespaces */
-  readonly rules: NetworkRules;
-  /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
-  grow(guest?: Guest): Promise<LabNode>;
-  /** Ends the last node and forgets it. */
-  shrink(): Promise<void>;
-  /** @returns the keys by fingerprint, as the node's `key` command prints them */
-  changeKey(step: KeyStep): Promise<string>;
+/** A container of the project. */
+export interface Replica {
+  readonly id: string;
+  readonly serviceName: string;
+  /** from 1 */
+  readonly number: number;
+  readonly image: string;
 }
 
-export async function startContainerCluster(options: ClusterOptions): Promise<ContainerSite> {
-  const progress = options.progress ?? (() => undefined);
-  const engine = await connectEngine();
-  await ensureFaultsImage(engine, progress, options.signal);
-  const ours = await ensureNodeImage(engine, progress, options.signal);
-  if (options.prepare?.firstImage !== undefined)
-    await requireOtherImage(engine, options.prepare.firstImage, ours);
-  if (options.prepare?.guests === true) await ensureGuestImage(engine, progress, options.signal);
-
-  options.signal?.throwIfAborted();
-  const cluster = new DockerCluster(engine, options);
-  const giveUp = (): void => cluster.abandon();
-  options.signal?.addEventListener('abort', giveUp);
-  try {
-    await cluster.open(progress);
-    options.signal?.throwIfAborted();
-  } catch (error) {
-    const report = await cluster.close();
-    options.cleanedUp?.(report);
-    throw error;
-  } finally {
-    options.signal?.removeEventListener('abort', giveUp);
-  }
-  return cluster;
+export interface UpOptions {
+  /** compose files that run as they are */
+  readonly files: readonly string[];
+  /** a further compose file, as JSON; it must give everything the run's labels */
+  readonly override: object;
+  /** for the variables in the files */
+  readonly env: Readonly<Record<string, string>>;
+  /** replicas by service, as `--scale` */
+  readonly scale?: Readonly<Record<string, number>>;
+  /** compose builds the images first */
+  readonly builds?: boolean;
+  /** The containers exist, and none has run. The place to call `recreate` of a node. */
+  readonly beforeStart?: () => Promise<void>;
+  /** when a node has started; default: as soon as it runs */
+  readonly waitFor?: () => WaitStrategy;
+  readonly signal?: AbortSignal | undefined;
 }
 
-/** Larger clusters start in waves. When fifty nodes started together on a busy machine, one did not answer in time. */
-const AT_ONCE_MAX = 20;
-const WAVE = 5;
+const START_LIMIT_MS = 60_000;
+const SUPERVISE_EVERY_MS = 250;
 
-class DockerCluster implements ContainerSite {
+export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode> {
   readonly backend = 'containers';
+  readonly engine: ContainerRuntimeClient;
   readonly runId: string;
-  readonly apiToken = randomBytes(24).toString('base64url');
-  readonly #nodes: ContainerNode[];
-  readonly #options: ClusterOptions;
-  readonly #env: Readonly<Record<string, string>>;
-  readonly #engine: ContainerRuntimeClient;
-  readonly #network: string;
-  readonly rules = new NetworkRules(() => this.nodes);
-  #images: ReadonlySet<string> = new Set();
-  /** the volume with libfaketime and the nodes' clock files; null: they use the machine's clock */
-  readonly #clocks: string | null;
-  readonly #key: KeyVolume;
+  /** compose's name for it */
+  readonly project: string;
+  readonly rules: NetworkRules = new NetworkRules(() => this.#containers);
+  abstract readonly equipment: Equipment;
+  protected members: Node[] = [];
+  /** The project's other containers. A cut must reach them too. */
+  #unlisted: readonly ContainerNode[] = [];
+  #replicas: readonly Replica[] = [];
   #guardian: Guardian | null = null;
   #unwatch: () => void = () => undefined;
   #closed: Promise<CloseReport> | null = null;
 
-  constructor(engine: ContainerRuntimeClient, options: ClusterOptions) {
-    this.#engine = engine;
-    this.runId = options.runId;
-    this.#network = `aethel-lab-${options.runId}`;
-    this.#options = options;
-    this.#key = new KeyVolume(engine, options.runId, `${this.#network}-key`);
-    this.#clocks = options.prepare?.clocks === true ? `${this.#network}-clocks` : null;
-    this.#env = {
-      AETHEL_DISCOVERY_DNS: DISCOVERY_NAME,
-      AETHEL_CLUSTER_KEY_FILE: KEY_FILE,
-      AETHEL_API_TOKEN: this.apiToken,
-      AETHEL_LOG_FORMAT: 'pretty',
-      ...options.env,
-    };
-    this.#nodes = Array.from({ length: options.nodes }, (_, i) => this.#make(i));
+  constructor(engine: ContainerRuntimeClient, runId: string, project = `aethel-lab-${runId}`) {
+    this.engine = engine;
+    this.runId = runId;
+    this.project = project;
   }
 
-  get nodes(): readonly ContainerNode[] {
-    return this.#nodes;
+  get nodes(): readonly Node[] {
+    return this.members;
   }
 
-  async open(progress: (line: string) => void): Promise<void> {
-    await this.#engine.network.create({
-      Name: this.#network,
-      Driver: 'bridge',
-      EnableIPv6: false,
-      Labels: labelsOf(this.runId),
-    });
-    this.#guardian = Guardian.over('containers', this.runId);
-    this.#unwatch = await watchContainers(this.#engine, this.runId, (name, event) => {
-      const node = this.nodes.find((candidate) => name === `${this.#network}-${candidate.name}`);
-      void (event === 'start' ? node?.noticeStart() : node?.noticeEnd())?.catch(() => undefined);
-    });
-    const images = await this.#engine.container.dockerode.listImages();
-    this.#images = new Set(images.flatMap(({ RepoTags }) => RepoTags ?? []));
-    await this.#key.create();
-    if (this.#clocks !== null) await lendClocks(this.#engine, this.runId, this.#clocks);
-    progress(`starting ${this.nodes.length} nodes`);
-    const wave = this.nodes.length > AT_ONCE_MAX ? WAVE : AT_ONCE_MAX;
-    for (let at = 0; at < this.nodes.length; at += wave) {
-      this.#options.signal?.throwIfAborted();
-      if (at > 0) progress(`${at} nodes answer`);
-      await startAll(this.nodes.slice(at, at + wave));
-    }
+  /** The names of the images that the nodes started with. */
+  get images(): readonly string[] {
+    const services = new Set(this.members.map(({ serviceName }) => serviceName));
+    return [
+      ...new Set(
+        this.#replicas.flatMap(({ serviceName, image }) => (services.has(serviceName) ? image : [])),
+      ),
+    ];
   }
 
-  get equipment(): Equipment {
-    const unprepared = (what: 'clocks' | 'disks'): Localized => say(`unsupported.no-${what}`);
-    const smallDisks = this.#options.prepare?.smallDisks === true ? null : unprepared('disks');
-    return {
-      lacks: {
-        clocks: this.#clocks === null ? unprepared('clocks') : null,
-        smallDisks,
-        powerCuts: smallDisks,
-      },
-      hasImage: (name) => this.#images.has(name),
-      isAdopted: false,
-    };
-  }
-
-  async grow(guest?: Guest): Promise<ContainerNode> {
-    assert(guest === undefined || this.#options.prepare?.guests, 'the cluster was not prepared for guests');
-    const node = this.#make(this.#nodes.length, guest);
-    this.#nodes.push(node);
-    await node.start();
-    return node;
-  }
-
-  async shrink(): Promise<void> {
-    const node = this.#nodes.pop();
-    await node?.discard();
-  }
-
-  changeKey(step: KeyStep): Promise<string> {
-    return this.#key.change(step);
-  }
-
-  /** @param index from 0 */
-  #make(index: number, guest?: Guest): ContainerNode {
-    const zone = this.#options.zones?.[index];
-    return new ContainerNode(this.#engine, {
-      name: `node${index + 1}`,
-      network: this.#network,
-      runId: this.runId,
-      image: guest === undefined ? (this.#options.prepare?.firstImage ?? NODE_IMAGE) : GUEST_IMAGE,
-      env: { ...this.#env, ...(zone !== undefined && { AETHEL_ZONE: zone }), ...guest?.env },
-      program: guest?.program ?? null,
-      adopted: null,
-      reachedBy: 'port',
-      apiToken: this.apiToken,
-      sharesMachineWith: () => this.#nodes.length,
-      hasSmallDisk: this.#options.prepare?.smallDisks === true,
-      clocks: this.#clocks,
-      key: this.#key.name,
-      onNamespace: (node, since) => this.rules.reassert(node, since),
-      onDeath: (death) => (guest === undefined ? this.#options.died?.(death) : undefined),
-    });
-  }
-
-  /** Cancels the starts in progress and prevents new ones. */
-  abandon(): void {
-    for (const node of this.nodes) node.abandon();
-  }
-
+  /** Removes everything that has the run's labels, and checks that it is gone. Idempotent; never throws. */
   close(): Promise<CloseReport> {
-    this.#closed ??= this.#close();
+    this.#closed ??= (async () => {
+      this.#unwatch();
+      this.rules.close();
+      await Promise.allSettled(this.#containers.map((node) => node.abandon()));
+      return removeRun(this.engine, this.runId, this.#guardian);
+    })();
     return this.#closed;
   }
 
-  async #close(): Promise<CloseReport> {
-    this.abandon();
-    this.#unwatch();
-    this.rules.close();
-    await Promise.allSettled(this.nodes.map((node) => node.settled()));
-    return removeRun(this.#engine, this.runId, this.#guardian);
+  /** @param replicas in the order of their numbers. @returns those that are nodes */
+  protected abstract nodesOf(replicas: readonly Replica[]): Node[];
+
+  /** Starts the project. Call `close` also when this fails. @throws BadFileError, or the signal's reason */
+  protected async up(options: UpOptions): Promise<void> {
+    const { scale = {}, builds = false, waitFor, signal } = options;
+    const hasRyuk = await registerWithRyuk(this.engine, this.runId);
+    this.#guardian = Guardian.over('containers', this.runId);
+    const override = writeComposeFile(options.override);
+    try {
+      const files = [...options.files, override.file];
+      // With the user's COMPOSE_PROJECT_NAME, compose would replace the user's project.
+      const env = { ...options.env, ...override.env, COMPOSE_PROJECT_NAME: this.project };
+      const args = ['-p', this.project, ...files.flatMap((file) => ['-f', file])];
+      const flags = ['--no-build', ...Object.entries(scale).flatMap((one) => ['--scale', one.join('=')])];
+      if (builds) await compose([...args, 'build'], { env, ...(signal && { signal }) });
+      // Not abortable: the engine would go on creating containers after an interrupt, and the clean-up would miss them.
+      await compose([...args, 'up', '--no-start', '--quiet-pull', ...flags], { env });
+      await this.#find({ hasUnlisted: true });
+      await options.beforeStart?.();
+      signal?.throwIfAborted();
+      const environment = new DockerComposeEnvironment(path.dirname(files[0] ?? ''), files)
+        .withProjectName(this.project)
+        .withEnvironment(env)
+        .withClientOptions({ commandOptions: ['--no-recreate', ...flags] })
+        .withAutoCleanup(hasRyuk)
+        .withStartupTimeout(START_LIMIT_MS)
+        .withDefaultWaitStrategy(Wait.forAll([]));
+      if (waitFor !== undefined)
+        for (const { serviceName, number } of this.#replicas)
+          if (this.members.some((node) => node.serviceName === serviceName))
+            environment.withWaitStrategy(`${serviceName}-${number}`, waitFor());
+      await this.#start(environment, options);
+    } finally {
+      override[Symbol.dispose]();
+    }
+    await this.#follow();
+  }
+
+  /** Takes a project that already runs. The lab may be one of its services, so cuts spare the unlisted ones. */
+  protected async adopt(): Promise<void> {
+    this.#guardian = Guardian.over('containers', this.runId);
+    await this.#find({ hasUnlisted: false });
+    await this.#follow();
+  }
+
+  get #containers(): readonly ContainerNode[] {
+    return [...this.members, ...this.#unlisted];
+  }
+
+  #list(all: boolean) {
+    const filters = { label: [`${PROJECT_LABEL}=${this.project}`] };
+    return this.engine.container.dockerode.listContainers({ all, filters });
+  }
+
+  async #find({ hasUnlisted }: { readonly hasUnlisted: boolean }): Promise<void> {
+    const found = (await this.#list(hasUnlisted))
+      .map(({ Id, Image, Labels, HostConfig }) => ({
+        id: Id,
+        serviceName: Labels[SERVICE_LABEL] ?? '',
+        number: Number(Labels[NUMBER_LABEL]),
+        image: Image,
+        hasNetwork: !/^(none$|container:)/.test(HostConfig.NetworkMode),
+      }))
+      .toSorted((a, b) => a.number - b.number);
+    this.#replicas = found;
+    this.members = this.nodesOf(found);
+    this.#unlisted = found
+      .filter(
+        ({ id, hasNetwork }) => hasUnlisted && hasNetwork && !this.members.some((node) => node.id === id),
+      )
+      .map(
+        ({ id, serviceName, number }) =>
+          new ContainerNode(this, {
+            id,
+            serviceName,
+            name: `${serviceName}-${number}`,
+            ports: {},
+            isUnlisted: true,
+          }),
+      );
+  }
+
+  /**
+   * Testcontainers cannot be interrupted, and waits to its limit for a container that keeps restarting. But it gives up
+   * when the container has exited. After a failure it removes the containers with their logs.
+   */
+  async #start(environment: DockerComposeEnvironment, { waitFor, signal }: UpOptions): Promise<void> {
+    const recordings = await Promise.all(this.members.map((node) => node.recordLogs()));
+    const starting = environment.up().then(
+      () => null,
+      (error: unknown) => composeError(errorMessage(error)),
+    );
+    while ((await Promise.race([starting, delay(SUPERVISE_EVERY_MS, 'waiting')])) === 'waiting')
+      for (const { Id, State } of await this.#list(false).catch(() => []))
+        if (signal?.aborted === true || (waitFor !== undefined && State === 'restarting'))
+          await this.engine.container
+            .getById(Id)
+            .kill()
+            .catch(() => undefined);
+    const failure = await starting;
+    for (const end of recordings) end(failure !== null);
+    signal?.throwIfAborted();
+    if (failure !== null) throw failure;
+  }
+
+  async #follow(): Promise<void> {
+    this.#unwatch = await watchContainers(this.engine, this.project, (id, exitCode) => {
+      const node = this.#containers.find((one) => one.id === id);
+      node?.refresh(exitCode).catch(() => undefined);
+    });
+    await allOrFirstError(this.#containers.map((node) => node.refresh()));
   }
 }

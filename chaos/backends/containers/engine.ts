@@ -1,8 +1,4 @@
-/**
- * What the lab needs from Docker beyond testcontainers: finding and removing its own resources by their labels. The
- * reaper of testcontainers is off, because it is another image to pull and conflicts with the lab's own check for
- * leftovers.
- */
+/** What the lab needs from Docker beyond testcontainers: finding and removing its own resources by their labels. */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
@@ -12,19 +8,28 @@ import { PID_SPACE, type Owner } from '../pid-space.ts';
 import { releasePowerDisk } from '../power-disk.ts';
 
 /** value: the run's id */
-export const RUN_LABEL = 'aethel.lab';
+const RUN_LABEL = 'aethel.lab';
 /** value: process id of the lab that started it, on the machine that runs it */
 const HARNESS_LABEL = 'aethel.lab.harness';
 /** value: where that process id is valid */
 const PID_SPACE_LABEL = 'aethel.lab.pid-space';
+/** Ryuk removes what has this label, see ./ryuk.ts */
+const SESSION_LABEL = 'org.testcontainers.session-id';
+export const PROJECT_LABEL = 'com.docker.compose.project';
+export const SERVICE_LABEL = 'com.docker.compose.service';
+export const NUMBER_LABEL = 'com.docker.compose.container-number';
 
 export function labelsOf(runId: string): Record<string, string> {
-  return { [RUN_LABEL]: runId, [HARNESS_LABEL]: String(process.pid), [PID_SPACE_LABEL]: PID_SPACE };
+  return {
+    [RUN_LABEL]: runId,
+    [SESSION_LABEL]: runId,
+    [HARNESS_LABEL]: String(process.pid),
+    [PID_SPACE_LABEL]: PID_SPACE,
+  };
 }
 
 /** @throws BackendUnavailableError with the reason and a remedy, if no engine answers */
 export async function connectEngine(): Promise<ContainerRuntimeClient> {
-  process.env['TESTCONTAINERS_RYUK_DISABLED'] = 'true';
   const trouble = await troubleWithDockerHost(process.env);
   if (trouble !== null) throw unavailable(trouble);
   // Loaded only here: the process cluster works without it, and it takes half a second.
@@ -41,6 +46,7 @@ function unavailable({ what, wayOut }: EngineTrouble): BackendUnavailableError {
 }
 
 export type Container = ReturnType<ContainerRuntimeClient['container']['getById']>;
+export type Inspection = Awaited<ReturnType<Container['inspect']>>;
 
 /** Runs a command in it, as its user. @returns what it printed, when it has ended */
 export async function executeIn(container: Container, command: readonly string[]): Promise<string> {
@@ -83,6 +89,13 @@ export async function runOnce(
       ...(volume === undefined ? {} : { Binds: [`${volume}:/volume`] }),
     },
   });
+  return runToEnd(container);
+}
+
+/** Starts it, and removes it when it has ended. @returns as `runOnce` */
+export async function runToEnd(
+  container: Container,
+): Promise<{ readonly code: number; readonly output: string }> {
   try {
     await container.start();
     const { StatusCode } = (await container.wait()) as { readonly StatusCode: number };
@@ -187,6 +200,8 @@ function labelled(
 
 /** Docker's log frames: stream (1 byte), three zero bytes, length (4 bytes, big-endian), text. */
 export function demultiplexed(frames: Buffer): string {
+  // A container with a terminal sends plain text.
+  if (frames[1] !== 0) return frames.toString();
   const texts: string[] = [];
   for (let offset = 0; offset + 8 <= frames.length;) {
     const length = frames.readUInt32BE(offset + 4);

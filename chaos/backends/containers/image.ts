@@ -10,15 +10,14 @@ import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from '../../kernel/cluster.ts';
 
-export const NODE_IMAGE = `aethel/node:${process.env['AETHEL_TAG'] ?? 'dev'}`;
-export const GUEST_IMAGE = `${NODE_IMAGE}-guest`;
+export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
+export const NODE_IMAGE = nodeImageOf();
 /** The side container's image: chaos/backends/containers/faults.Dockerfile. */
 export const FAULTS_IMAGE = process.env['AETHEL_FAULTS_IMAGE'] ?? 'aethel/faults:1';
 export const SOURCE_LABEL = 'aethel.source';
 const LOCAL_BASE = 'aethel/base:24';
 const PUBLIC_BASE = 'node:24-bookworm-slim';
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 /** The files that .dockerignore lets through. */
 const INGREDIENTS = [
   'Dockerfile',
@@ -34,31 +33,49 @@ const INGREDIENTS = [
 ];
 const OUTPUT_LINES_KEPT = 30;
 
+/** Each checkout has its own tag, so a build replaces neither the user's image nor that of another checkout's lab. */
+export function nodeImageOf(checkout = CHECKOUT): string {
+  return `aethel/node:lab-${createHash('sha256').update(path.resolve(checkout)).digest('hex').slice(0, 8)}`;
+}
+
+export function guestImageOf(checkout = CHECKOUT): string {
+  return `${nodeImageOf(checkout)}-guest`;
+}
+
 /**
- * @returns the id of the image that `NODE_IMAGE` names now. Throws BackendUnavailableError where it cannot be built.
+ * @returns the id of the image that `nodeImageOf` names now. Throws BackendUnavailableError where it cannot be built.
  */
 export async function ensureNodeImage(
   engine: ContainerRuntimeClient,
   progress: (line: string) => void,
   signal: AbortSignal | undefined,
+  checkout = CHECKOUT,
 ): Promise<string> {
-  return ensureImage(engine, { name: NODE_IMAGE, ingredients: INGREDIENTS, args: [] }, progress, signal);
+  const recipe = { name: nodeImageOf(checkout), context: checkout, ingredients: INGREDIENTS, args: [] };
+  return ensureImage(engine, recipe, progress, signal);
 }
 
-/** Builds `GUEST_IMAGE`. Call `ensureNodeImage` first. */
+/** Builds the image of guests, always from this repository's source. Call `ensureNodeImage` first. */
 export async function ensureGuestImage(
   engine: ContainerRuntimeClient,
   progress: (line: string) => void,
   signal: AbortSignal | undefined,
+  checkout = CHECKOUT,
 ): Promise<void> {
   const file = fileURLToPath(new URL('guest.Dockerfile', import.meta.url));
-  const args = ['--file', file, '--build-arg', `NODE_IMAGE=${NODE_IMAGE}`];
+  const args = ['--file', file, '--build-arg', `NODE_IMAGE=${nodeImageOf(checkout)}`];
   const ingredients = [...INGREDIENTS, 'sim', 'chaos'];
-  await ensureImage(engine, { name: GUEST_IMAGE, ingredients, args }, progress, signal);
+  await ensureImage(
+    engine,
+    { name: guestImageOf(checkout), context: CHECKOUT, ingredients, args },
+    progress,
+    signal,
+  );
 }
 
 interface Recipe {
   readonly name: string;
+  readonly context: string;
   readonly ingredients: readonly string[];
   /** for `docker build` */
   readonly args: readonly string[];
@@ -66,19 +83,22 @@ interface Recipe {
 
 async function ensureImage(
   engine: ContainerRuntimeClient,
-  { name, ingredients, args }: Recipe,
+  { name, context, ingredients, args }: Recipe,
   progress: (line: string) => void,
   signal: AbortSignal | undefined,
 ): Promise<string> {
   const base = await baseImage(engine);
-  const source = hashOf(base, ingredients);
+  const source = hashOf(base, context, ingredients);
   const present = await inspectImage(engine, name);
   if (present !== null && present.labels[SOURCE_LABEL] === source) return present.id;
   progress(`building ${name} on ${base.name}`);
   const ca = process.env['NODE_EXTRA_CA_CERTS'];
   const secrets = ca !== undefined && existsSync(ca) ? ['--secret', `id=ca,src=${ca}`] : [];
   const names = ['--label', `${SOURCE_LABEL}=${source}`, '--tag', name];
-  await dockerBuild(['--build-arg', `BASE_IMAGE=${base.name}`, ...names, ...args, ...secrets, ROOT], signal);
+  await dockerBuild(
+    ['--build-arg', `BASE_IMAGE=${base.name}`, ...names, ...args, ...secrets, context],
+    signal,
+  );
   const built = await inspectImage(engine, name);
   if (built === null)
     throw new BackendUnavailableError(`${name} is not there after its build`, 'see docker images');
@@ -163,22 +183,22 @@ export async function inspectImage(engine: ContainerRuntimeClient, name: string)
 }
 
 /** Hashes the base image and every file, by name and content, in a fixed order. */
-function hashOf(base: BaseImage, ingredients: readonly string[]): string {
+function hashOf(base: BaseImage, context: string, ingredients: readonly string[]): string {
   const hash = createHash('sha256').update(`${base.name} ${base.id}\n`);
-  for (const file of ingredients.flatMap(filesOf).toSorted()) {
+  for (const file of ingredients.flatMap((name) => filesOf(context, name)).toSorted()) {
     const content = createHash('sha256')
-      .update(readFileSync(path.join(ROOT, file)))
+      .update(readFileSync(path.join(context, file)))
       .digest('hex');
     hash.update(`${file.replaceAll(path.sep, '/')} ${content}\n`);
   }
   return hash.digest('hex').slice(0, 16);
 }
 
-function filesOf(name: string): readonly string[] {
-  if (statSync(path.join(ROOT, name)).isFile()) return [name];
-  return readdirSync(path.join(ROOT, name), { recursive: true, withFileTypes: true })
+function filesOf(context: string, name: string): readonly string[] {
+  if (statSync(path.join(context, name)).isFile()) return [name];
+  return readdirSync(path.join(context, name), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && !entry.name.endsWith('.test.ts'))
-    .map((entry) => path.relative(ROOT, path.join(entry.parentPath, entry.name)));
+    .map((entry) => path.relative(context, path.join(entry.parentPath, entry.name)));
 }
 
 async function dockerBuild(args: readonly string[], signal: AbortSignal | undefined): Promise<void> {

@@ -12,7 +12,8 @@ const GONE = 'the side container has gone';
 class FakeNode implements RuledNode {
   readonly name: string;
   address: string;
-  readonly ports = [9_000, 8_000];
+  readonly serviceName = 'node';
+  readonly ports = { p2p: 9_000, http: 8_000 };
   state = 'running';
   /** what it has of the table; a new one counts from zero */
   listing: Listing | null = null;
@@ -35,12 +36,11 @@ class FakeNode implements RuledNode {
     };
     const sidecar: Pick<Sidecar, 'load' | 'unload' | 'table' | 'probe'> = {
       load: async (ruleset) => {
-        const at = await answer(1_000);
+        await answer(null);
         this.taken.push(ruleset);
         this.listing = null;
-        return at;
       },
-      unload: (table) => sidecar.load(renderRemoval(table)),
+      unload: (table) => sidecar.load(renderRemoval(table)).then(() => 1_000),
       table: () => answer(this.listing),
       probe: async (targets) => {
         this.asked.push(...targets.map(({ host, port }) => `${host}:${port}`));
@@ -56,8 +56,8 @@ class FakeNode implements RuledNode {
     return this.#sidecar;
   }
 
-  async inside(): Promise<string> {
-    return '';
+  async execute(): Promise<{ readonly output: string }> {
+    return { output: '' };
   }
 }
 
@@ -81,7 +81,7 @@ describe('rules whose node ends while they are asked about', () => {
   it('are in force on the others', async () => {
     const { rules, third, fourth } = cluster();
     third.meanwhile = () => (third.state = 'stopped');
-    await expect(rules.enforce(demand)).resolves.toEqual({ beganAt: 1_000, completeAt: 1_000 });
+    await rules.enforce(demand);
     expect(fourth.taken).toHaveLength(1);
     rules.close();
   });
@@ -91,6 +91,18 @@ describe('rules whose node ends while they are asked about', () => {
     await rules.enforce(demand);
     third.meanwhile = () => (third.state = 'stopped');
     expect((await rules.read(demand)).map(({ node }) => node.name)).toEqual(['node2', 'node4']);
+    rules.close();
+  });
+
+  it('keep what they counted before its end', async () => {
+    const { rules, third } = cluster();
+    await rules.enforce(demand);
+    const pairs = [{ peer: '10.0.0.1', port: 9_000, packets: 5, bytes: 300 }];
+    third.listing = { leaseSeconds: 40, pairs, chains: new Map() };
+    await rules.keepProof(third, third.sidecar);
+    third.state = 'stopped';
+    const standing = (await rules.read(demand)).find(({ node }) => node === third);
+    expect(standing?.stopped.packets).toBe(5);
     rules.close();
   });
 

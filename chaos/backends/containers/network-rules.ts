@@ -15,18 +15,27 @@ import type { Endpoint, Reach, Sidecar } from './sidecar.ts';
 
 export interface RuledNode {
   readonly name: string;
+  readonly serviceName: string;
   readonly state: string;
-  /** its address in the lab's network; never cached, since a restart may change it */
+  /** its first address; never cached, since a restart may change it */
   readonly address: string;
   /** its addresses by network name, for a node that may be in several networks or share none with a peer */
   readonly networks?: ReadonlyMap<string, readonly string[]>;
-  /** the ports on which it listens */
-  readonly ports: readonly number[];
+  /** the ports on which it listens, by role */
+  readonly ports: Readonly<Record<string, number>>;
+  /** the roles of the ports that may carry no traffic for seconds */
+  readonly idlePorts?: readonly string[];
   /** Some of its ports may be closed. A refused connection then also shows that packets pass */
   readonly mayRefuse?: boolean;
+  /** a container of the project that is no node of the target */
+  readonly isUnlisted?: boolean;
   readonly sidecar: Sidecar;
-  /** Runs a bash script in the node's own container, as its user. @returns what it printed */
-  inside(script: string): Promise<string>;
+  /** Runs a command in the node's own container, as its user. */
+  execute(command: readonly string[]): Promise<{ readonly output: string }>;
+  /** Notices an exit or a start that has just happened. */
+  refresh?(): Promise<void>;
+  /** Waits while its restart policy is bringing it back. */
+  awaitRestart?(): Promise<void>;
 }
 
 /** The addresses at which `other` can reach `node`. */
@@ -41,7 +50,9 @@ export interface Demand {
   /** the rules that the node's namespace needs now; null: none */
   blockOf(node: RuledNode, running: readonly RuledNode[]): Block | null;
   /** the probe results that this fault allows for the pair; null: it does not affect the pair */
-  reachOf(from: string, to: string, port: number): readonly Reach[] | null;
+  reachOf(from: RuledNode, to: RuledNode, port: number): readonly Reach[] | null;
+  /** whether it stops packets between the two, which other faults then do not see */
+  cuts?(a: RuledNode, b: RuledNode): boolean;
 }
 
 /** A lease survives two late renewals. When the lab is dead, the rules expire with it. */
@@ -51,8 +62,8 @@ const RENEW_EVERY_MS = 15_000;
 export class NetworkRules {
   readonly #nodes: () => readonly RuledNode[];
   readonly #active = new Map<Demand, Enforced>();
-  /** pending `reassert` calls: restarted nodes whose new namespace does not have all rules yet */
-  readonly #coming = new Set<Promise<void>>();
+  /** pending calls of `reassert` and `keepProof` */
+  readonly #pending = new Set<Promise<void>>();
   #timer: NodeJS.Timeout | null = null;
   #count = 0;
 
@@ -68,6 +79,15 @@ export class NetworkRules {
     return this.#nodes().filter(({ state }) => state !== 'stopped');
   }
 
+  get areActive(): boolean {
+    return this.#active.size > 0;
+  }
+
+  /** Waits for the nodes that have exited and that their restart policy is bringing back. */
+  async awaitRestarts(): Promise<void> {
+    await Promise.all(this.#nodes().map(async (node) => node.isUnlisted === true || node.awaitRestart?.()));
+  }
+
   /** What `enforce` would load, by node. */
   plan(demand: Demand): readonly { readonly node: string; readonly script: string }[] {
     const table = `${TABLE_PREFIX}_${this.#count + 1}`;
@@ -79,11 +99,16 @@ export class NetworkRules {
   async enforce(demand: Demand): Promise<Injected> {
     this.#count += 1;
     const enforced = new Enforced(`${TABLE_PREFIX}_${this.#count}`);
+    for (const [other, { overlapping }] of this.#active) {
+      overlapping.push(demand);
+      enforced.overlapping.push(other);
+    }
     this.#active.set(demand, enforced);
     this.#timer ??= setInterval(() => void this.#renew(), this.#renewEveryMs).unref();
-    const times = await enforced.serial.run(() => this.#load(enforced, this.#blocks(demand)));
-    if (times.length === 0) throw new FaultError('it is in force nowhere: no node that it concerns runs');
-    return { beganAt: Math.min(...times), completeAt: Math.max(...times) };
+    const beganAt = Date.now();
+    const loaded = await enforced.serial.run(() => this.#load(enforced, this.#blocks(demand)));
+    if (loaded === 0) throw new FaultError('it is in force nowhere: no node that it concerns runs');
+    return { beganAt, completeAt: Date.now() };
   }
 
   /**
@@ -95,7 +120,7 @@ export class NetworkRules {
     if (enforced === undefined) return Date.now();
     return enforced.serial.run(async () => {
       const lifted = await Promise.allSettled(
-        this.running.map((node) =>
+        this.#ruled(enforced).map((node) =>
           within(node, async (sidecar) => {
             const at = await sidecar.unload(enforced.table);
             if (enforced.rendered.get(node.name)?.kind === 'delay') await sidecar.endDelay(enforced.table);
@@ -120,34 +145,43 @@ export class NetworkRules {
     this.close();
   }
 
-  /** The fault's current rules and total counts, by node. Waits for restarted nodes to get their rules first. */
+  /**
+   * The fault's rules and total counts, by node; for a node that has ended, as they were at its end. Waits for
+   * restarted nodes to get their rules first.
+   */
   async read(demand: Demand): Promise<readonly Standing[]> {
     const enforced = this.#active.get(demand);
     if (enforced === undefined) return [];
     for (;;) {
       // oxlint-disable-next-line no-await-in-loop -- one look after the other; it ends when no more nodes come
       const standings = await this.#look(demand, enforced);
-      if (this.#coming.size === 0) return standings;
+      if (this.#pending.size === 0) return standings;
       // oxlint-disable-next-line no-await-in-loop -- as above
-      await Promise.allSettled(this.#coming);
+      await Promise.allSettled(this.#pending);
     }
   }
 
   async #look(demand: Demand, enforced: Enforced): Promise<readonly Standing[]> {
     return enforced.serial.run(async () => {
+      const { running } = this;
       const standings = await Promise.all(
-        this.#blocks(demand).map(({ node, block }) =>
-          within(node, async (sidecar) => {
-            const listing = await sidecar.table(enforced.table);
-            enforced.note(node.name, sidecar, listing);
-            const rendered = enforced.rendered.get(node.name) ?? null;
-            const delayed = block.kind === 'delay' ? await sidecar.delayed(enforced.table) : 0;
-            return { node, block, rendered, listing, delayed, stopped: enforced.stopped(node.name) };
-          }),
-        ),
+        running.map(async (node) => {
+          const block = demand.blockOf(node, running);
+          if (block === null && !enforced.rendered.has(node.name)) return null;
+          return within(node, (sidecar) => enforced.read(node, sidecar, block));
+        }),
       );
-      return standings.filter((standing) => standing !== null);
+      const present = standings.filter((standing) => standing !== null);
+      const ended = [...enforced.ended.values()].filter(
+        (old) => !present.some(({ node }) => node === old.node),
+      );
+      return [...present, ...ended];
     });
+  }
+
+  /** Whether another fault has cut the two apart at some time while this one was in force. */
+  wasCutByAnother(demand: Demand, a: RuledNode, b: RuledNode): boolean {
+    return this.#active.get(demand)?.overlapping.some((other) => other.cuts?.(a, b) === true) ?? false;
   }
 
   /** Events while the fault was in force: expired leases and restarted nodes. */
@@ -155,14 +189,31 @@ export class NetworkRules {
     return this.#active.get(demand)?.history ?? [];
   }
 
+  /** Reads the node's rules and counters one last time. Call it when the node has ended, with its old side container. */
+  keepProof(node: RuledNode, sidecar: Sidecar): Promise<void> {
+    return this.#track(async () => {
+      for (const enforced of this.#active.values())
+        await enforced.serial.run(async () => {
+          if (!enforced.rendered.has(node.name)) return;
+          const standing = await enforced.read(node, sidecar, null).catch(() => null);
+          if (standing !== null) enforced.ended.set(node.name, standing);
+          enforced.rendered.delete(node.name);
+        });
+    });
+  }
+
   /** Reloads all rules. Call it as soon as a node has a new namespace. @param sinceMs when the node started */
-  async reassert(name: string, sinceMs: number): Promise<void> {
-    const coming = this.#reassert(name, sinceMs);
-    this.#coming.add(coming);
+  reassert(name: string, sinceMs: number): Promise<void> {
+    return this.#track(() => this.#reassert(name, sinceMs));
+  }
+
+  async #track(work: () => Promise<void>): Promise<void> {
+    const pending = work();
+    this.#pending.add(pending);
     try {
-      await coming;
+      await pending;
     } finally {
-      this.#coming.delete(coming);
+      this.#pending.delete(pending);
     }
   }
 
@@ -188,12 +239,14 @@ export class NetworkRules {
     }
   }
 
-  /** Every node probes every other on all ports. The results must match what the active faults allow together. */
-  matrix(): Promise<Check> {
-    return checkMatrix(
-      async () => (await Promise.all(this.running.map((from) => this.#row(from)))).flat(),
-      say('evidence.every-port'),
-    );
+  /**
+   * Every node probes every other on all ports. The results must match what the active faults allow together.
+   * @returns null if there is nothing to probe, as when all nodes but one are down
+   */
+  async matrix(): Promise<Check | null> {
+    let cells: readonly Cell[] = [];
+    const check = await checkMatrix(async () => (cells = await this.#cells()), say('evidence.every-port'));
+    return cells.length === 0 ? null : check;
   }
 
   /**
@@ -214,20 +267,32 @@ export class NetworkRules {
     this.#timer = null;
   }
 
-  async #row(from: RuledNode): Promise<readonly Cell[]> {
-    const targets = targetsOf(from, this.running);
-    const reaches = await from.sidecar.probe(targets);
-    return targets.map(({ to, port }, i) => {
-      const reach = reaches[i] ?? 'refused';
-      const wanted = this.#wanted(from.name, to, port);
-      return {
-        isAsWanted: wanted.includes(reach),
-        found: `${from.name}→${to}:${port} ${reach}, not ${wanted.join(' or ')}`,
-      };
-    });
+  /** Leaves out the probes from and to nodes that ended meanwhile. */
+  async #cells(): Promise<readonly Cell[]> {
+    await Promise.allSettled(this.#pending);
+    const { running } = this;
+    const lives = new Lives(running);
+    const rows = running.map((from) =>
+      within(from, async (sidecar) => {
+        const targets = targetsOf(from, running).map((target) => ({
+          ...target,
+          wanted: this.#wanted(from, target.to, target.port),
+        }));
+        const reaches = await sidecar.probe(targets);
+        return targets.map(({ to, port, wanted }, i) => {
+          const reach = reaches[i] ?? 'refused';
+          const found = `${from.name}→${to.name}:${port} ${reach}, not ${wanted.join(' or ')}`;
+          return { from, to, isAsWanted: wanted.includes(reach), found };
+        });
+      }),
+    );
+    const cells = (await Promise.all(rows)).flatMap((row) => row ?? []);
+    if (cells.some(({ isAsWanted }) => !isAsWanted))
+      await Promise.allSettled(running.map(async (node) => node.refresh?.()));
+    return cells.filter(({ from, to }) => lives.continues(from) && lives.continues(to));
   }
 
-  #wanted(from: string, to: string, port: number): readonly Reach[] {
+  #wanted(from: RuledNode, to: RuledNode, port: number): readonly Reach[] {
     const touched = [...this.#active.keys()].flatMap((demand) => {
       const reach = demand.reachOf(from, to, port);
       return reach === null ? [] : [reach];
@@ -235,8 +300,13 @@ export class NetworkRules {
     // A fault that closes the path overrides one that leaves it open. If several close it, any of them may act first.
     const closed = touched.filter((reach) => !reach.includes('open'));
     if (closed.length > 0) return [...new Set(closed.flat())];
-    const mayRefuse = this.running.some((node) => node.name === to && node.mayRefuse === true);
-    return [...new Set<Reach>(['open', ...touched.flat(), ...(mayRefuse ? (['refused'] as const) : [])])];
+    return [
+      ...new Set<Reach>([
+        'open',
+        ...touched.flat(),
+        ...(to.mayRefuse === true ? (['refused'] as const) : []),
+      ]),
+    ];
   }
 
   #blocks(demand: Demand): readonly { readonly node: RuledNode; readonly block: Block }[] {
@@ -247,44 +317,51 @@ export class NetworkRules {
     });
   }
 
+  /** The running nodes that have the fault's table. */
+  #ruled({ rendered }: Enforced): readonly RuledNode[] {
+    return this.running.filter(({ name }) => rendered.has(name));
+  }
+
+  /** @returns how many nodes have the rules now */
   async #load(
     enforced: Enforced,
     blocks: readonly { readonly node: RuledNode; readonly block: Block }[],
-  ): Promise<readonly number[]> {
+  ): Promise<number> {
     const { table, rendered, namesOf } = enforced;
     const names = new Map(
       this.running.flatMap((node) => addressesOf(node, node).map((address) => [address, node.name])),
     );
-    const times = await Promise.all(
+    const loaded = await Promise.all(
       blocks.map(({ node, block }) =>
         within(node, async (sidecar) => {
           rendered.set(node.name, block);
           namesOf.set(node.name, names);
           if (block.kind === 'delay') await sidecar.delay(table, block.pairs);
-          const at = await sidecar.load(renderTable(table, block, LEASE_SECONDS));
+          await sidecar.load(renderTable(table, block, LEASE_SECONDS));
           enforced.beginAnew(node.name);
-          return at;
+          return true;
         }),
       ),
     );
-    return times.filter((at) => at !== null);
+    return loaded.filter(Boolean).length;
   }
 
   async #renew(): Promise<void> {
     for (const [demand, enforced] of this.#active) {
       await enforced.serial.run(async () => {
         if (this.#active.get(demand) !== enforced) return;
-        for (const { node, block } of this.#blocks(demand)) await this.#renewOne(enforced, node, block);
+        for (const node of this.#ruled(enforced)) await this.#renewOne(enforced, node);
       });
     }
   }
 
-  async #renewOne(enforced: Enforced, node: RuledNode, block: Block): Promise<void> {
+  async #renewOne(enforced: Enforced, node: RuledNode): Promise<void> {
     try {
       await within(node, (sidecar) => sidecar.load(renderRenewal(enforced.table, LEASE_SECONDS)));
     } catch {
       enforced.history.push({ claim: say('evidence.lease', { node: node.name }), holds: false });
-      await this.#load(enforced, [{ node, block }]).catch(() => undefined);
+      const block = enforced.rendered.get(node.name);
+      if (block !== undefined) await this.#load(enforced, [{ node, block }]).catch(() => undefined);
     }
   }
 }
@@ -292,19 +369,34 @@ export class NetworkRules {
 function targetsOf(
   from: RuledNode,
   running: readonly RuledNode[],
-): readonly (Endpoint & { readonly to: string })[] {
+): readonly (Endpoint & { readonly to: RuledNode })[] {
   return running
     .filter((to) => to.name !== from.name)
     .flatMap((to) =>
-      addressesOf(to, from).flatMap((host) => to.ports.map((port) => ({ to: to.name, host, port }))),
+      addressesOf(to, from).flatMap((host) =>
+        [...new Set(Object.values(to.ports))].map((port) => ({ to, host, port })),
+      ),
     );
+}
+
+/** Remembers which process each node has now. A new side container means a new process. */
+export class Lives {
+  readonly #sidecars: ReadonlyMap<RuledNode, Sidecar>;
+
+  constructor(running: readonly RuledNode[]) {
+    this.#sidecars = new Map(running.map((node) => [node, node.sidecar]));
+  }
+
+  continues(node: RuledNode): boolean {
+    return node.state !== 'stopped' && this.#sidecars.get(node) === node.sidecar;
+  }
 }
 
 /**
  * Does something in a node's namespace.
  * @returns null if the node stops meanwhile, which removes its namespace
  */
-async function within<T>(node: RuledNode, work: (sidecar: Sidecar) => Promise<T>): Promise<T | null> {
+export async function within<T>(node: RuledNode, work: (sidecar: Sidecar) => Promise<T>): Promise<T | null> {
   if (node.state === 'stopped') return null;
   const { sidecar } = node;
   try {
@@ -317,8 +409,8 @@ async function within<T>(node: RuledNode, work: (sidecar: Sidecar) => Promise<T>
 
 export interface Standing {
   readonly node: RuledNode;
-  /** as it would be rendered for the nodes that run now */
-  readonly block: Block;
+  /** as it would be rendered for the nodes that run now; null: none is needed now */
+  readonly block: Block | null;
   /** as it was last loaded, so it may name nodes that have stopped since; null: never loaded */
   readonly rendered: Block | null;
   /** null: the table is not there */
@@ -345,6 +437,10 @@ class Enforced {
   readonly rendered = new Map<string, Block>();
   /** by node: the owner of each address when its table was loaded; restarted nodes may swap addresses */
   readonly namesOf = new Map<string, ReadonlyMap<string, string>>();
+  /** by node, its standing when it last ended */
+  readonly ended = new Map<string, Standing>();
+  /** the other faults that were in force at the same time */
+  readonly overlapping: Demand[] = [];
   readonly serial = new Serial();
   readonly history: Check[] = [];
   /** by node: the counts of earlier tables, and of the current one */
@@ -353,6 +449,16 @@ class Enforced {
 
   constructor(table: string) {
     this.table = table;
+  }
+
+  async read(node: RuledNode, sidecar: Sidecar, block: Block | null): Promise<Standing> {
+    const { name } = node;
+    const listing = await sidecar.table(this.table);
+    this.note(name, sidecar, listing);
+    const rendered = this.rendered.get(name) ?? null;
+    const delayedNow = rendered?.kind === 'delay' ? await sidecar.delayed(this.table) : 0;
+    const delayed = delayedNow + (this.ended.get(name)?.delayed ?? 0);
+    return { node, block, rendered, listing, delayed, stopped: this.stopped(name) };
   }
 
   note(name: string, sidecar: Sidecar, listing: Listing | null): void {

@@ -15,25 +15,28 @@ const NODE_USER = '1000:1000';
 const STORE = 'store/data.mdb';
 const STORE_COPY = 'lab-copy';
 
+type Locate = () => Promise<{ readonly volume: string; readonly subpath: string }>;
+
 export class NodeVolume {
-  /** of the volume */
+  /** of the small disk's volume */
   readonly name: string;
+  readonly #locate: Locate;
   readonly #engine: ContainerRuntimeClient;
   readonly #node: string;
   readonly #runId: string;
   #diskKeeper: Container | null = null;
 
   /** @param node name of the node */
-  constructor(engine: ContainerRuntimeClient, node: string, network: string, runId: string) {
+  constructor(engine: ContainerRuntimeClient, node: string, runId: string, locate: Locate) {
+    this.#locate = locate;
     this.#engine = engine;
     this.#node = node;
     this.#runId = runId;
-    this.name = `${network}-${node}`;
+    this.name = `aethel-lab-${runId}-${node}`;
   }
 
   /** A file system in memory disappears with the last container that uses it, so this container stays. */
-  async keepDisk(): Promise<void> {
-    if (this.#diskKeeper !== null) return;
+  async keepDisk(): Promise<string> {
     const { dockerode } = this.#engine.container;
     await dockerode.createVolume({
       Name: this.name,
@@ -45,7 +48,6 @@ export class NodeVolume {
       },
     });
     const keeper = await dockerode.createContainer({
-      name: `${this.name}-disk`,
       Image: FAULTS_IMAGE,
       User: NODE_USER,
       Labels: labelsOf(this.#runId),
@@ -58,6 +60,7 @@ export class NodeVolume {
     });
     await keeper.start();
     this.#diskKeeper = keeper;
+    return this.name;
   }
 
   async fillDisk(): Promise<void> {
@@ -92,13 +95,6 @@ export class NodeVolume {
     await this.run(`cp ${STORE_COPY} ${STORE}`);
   }
 
-  /** Removes the volume with all that is on it. */
-  async remove(): Promise<void> {
-    await this.#diskKeeper?.remove({ force: true });
-    this.#diskKeeper = null;
-    await this.#engine.container.dockerode.getVolume(this.name).remove();
-  }
-
   async #onDisk(script: string): Promise<string> {
     if (this.#diskKeeper === null) throw new FaultError(`${this.#node} has no disk of its own`);
     return executeIn(this.#diskKeeper, ['sh', '-c', `cd /volume; ${script}`]);
@@ -106,11 +102,12 @@ export class NodeVolume {
 
   /** Runs a script as the node's user, while the node is down. @returns its output. Throws FaultError. */
   async run(script: string): Promise<string> {
+    const { volume, subpath } = await this.#locate();
     const { code, output } = await runOnce(this.#engine, {
       runId: this.#runId,
       image: FAULTS_IMAGE,
-      script: `set -e; cd /volume; ${script}`,
-      volume: this.name,
+      script: `set -e; cd /volume/${subpath}; ${script}`,
+      volume,
       user: NODE_USER,
     });
     if (code !== 0) throw new FaultError(`${this.#node}: its volume: ${output}`);

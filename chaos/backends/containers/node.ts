@@ -1,158 +1,271 @@
 /**
- * One node in a container, as the compose file runs it: unprivileged, read-only, without capabilities, its state on its
- * own volume. Every start may change its namespace, address, published port and side container, so these are looked up
- * again after each one, whoever started it.
+ * One container of a compose project. The lab knows its ports by role, and nothing of what runs in it. Every start may
+ * change its namespace, addresses, published ports and side container, so these are looked up again after each one,
+ * whoever started it. All times come from the lab's clock; the engine may have another one.
  */
-import { PullPolicy } from 'testcontainers';
+import type { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { clockEnvironment, HOG_SECONDS_MAX } from '../lab-node.ts';
-import type { Damage, Hogs, LabNode } from '../lab-node.ts';
-import { HTTP_PORT, P2P_PORT } from '../ports.ts';
+import { endOfLog } from '../../kernel/cluster.ts';
+import type { Death, FreezeHow, NodeState, StopReport } from '../../kernel/cluster.ts';
+import { FaultError } from '../../kernel/fault.ts';
+import { poll } from '../../kernel/poll.ts';
 import { Serial } from '../../kernel/serial.ts';
-import { Sidecar } from './sidecar.ts';
+import type { Answer } from '../ask-node.ts';
+import type { Process, ProcessStatus } from '../lab-node.ts';
+import { cloneContainer } from './clone.ts';
+import type { Changes } from './clone.ts';
+import { demultiplexed, executeIn, labelsOf, runOnce } from './engine.ts';
+import type { Container, Inspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
-import { timeOf, tryWriteTo } from '../ask-node.ts';
-import { isCrash } from '../crash.ts';
-import { demultiplexed, executeIn, labelsOf } from './engine.ts';
-import type { Container } from './engine.ts';
-import { KEY_DIRECTORY } from './key-volume.ts';
-import { CLOCK_LIBRARY, CLOCKS_DIRECTORY } from './lend-clocks.ts';
-import { endOfLog, NodeStartError } from '../../kernel/cluster.ts';
-import type { Death, FreezeHow, NodeState, StartReport, StopReport } from '../../kernel/cluster.ts';
-import { entryTo, NoWait, NodeContainer } from './node-container.ts';
-import { NodeVolume } from './node-volume.ts';
-import { patienceAmong, watchStart } from '../watch-start.ts';
+import type { NetworkRules, RuledNode } from './network-rules.ts';
+import { Sidecar } from './sidecar.ts';
+import type { Endpoint } from './sidecar.ts';
 
-const ABANDONED = 'it was given up';
-const ENDED = 'it ended';
-/** The contract is five seconds from SIGTERM; Docker kills it after this longer limit. */
-const STOP_BUDGET_SECONDS = 10;
-/** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
-const MOVES_MAX = 4;
-
-const STATE_DIRECTORY = '/var/lib/aethel';
-
-export interface ContainerNodeOptions {
-  readonly name: string;
-  readonly network: string;
+export interface NodeModules {
+  readonly engine: ContainerRuntimeClient;
   readonly runId: string;
-  readonly image: string;
-  readonly env: Readonly<Record<string, string>>;
-  /** a module that runs instead of the image's own program, from the project's root; null: none */
-  readonly program: string | null;
-  /** The id of a container that somebody else manages; null: the lab makes one. */
-  readonly adopted: string | null;
-  /** by its published port on 127.0.0.1, or by its network address if the lab runs in the same network */
-  readonly reachedBy: 'port' | 'address';
-  readonly apiToken: string | null;
-  /** how many nodes run on this machine; default: few */
-  readonly sharesMachineWith?: () => number;
-  /** its state lies on a small file system in memory, which a container beside it keeps */
-  readonly hasSmallDisk: boolean;
-  /** the volume with libfaketime and its clock file; null: it uses the machine's clock */
-  readonly clocks: string | null;
-  /** the volume with the cluster's key; null: somebody else gives it the key */
-  readonly key: string | null;
-  /** Called when the node has a namespace, before anybody waits for its answer. @param since ms since the epoch */
-  readonly onNamespace: (name: string, since: number) => Promise<void>;
-  readonly onDeath: (death: Death) => void;
+  readonly rules: NetworkRules;
 }
 
-type Inspection = Awaited<ReturnType<Container['inspect']>>;
-
-/** Where a running node is. */
-interface Place {
-  readonly url: string;
-  readonly address: string;
-  readonly sidecar: Sidecar;
-  readonly startedAt: string;
-}
-
-export class ContainerNode implements LabNode {
+export interface NodeOptions {
   readonly name: string;
-  readonly ports = [P2P_PORT, HTTP_PORT];
-  readonly #engine: ContainerRuntimeClient;
-  readonly #options: ContainerNodeOptions;
+  /** of its container */
+  readonly id: string;
+  readonly serviceName: string;
+  readonly ports: Readonly<Record<string, number>>;
+  /** it belongs to a service that the target does not list */
+  readonly isUnlisted?: boolean;
+  /** Called when it exits without the lab ending it, even if its restart policy has already brought it back. */
+  readonly onDeath?: (death: Death) => void;
+}
+
+/** The maximum number of commands running at once. The engine cannot cancel a command that has timed out. */
+const COMMANDS_MAX = 16;
+/** The exit code of a process that SIGKILL ended. */
+const KILLED = 137;
+/** The engine doubles its delay with each early exit, from 100 ms on. This covers eight in a row. */
+const RESTART = { everyMs: 50, budgetMs: 30_000 };
+
+export class ContainerNode implements RuledNode, Process {
+  readonly name: string;
+  readonly serviceName: string;
+  readonly ports: Readonly<Record<string, number>>;
+  readonly isUnlisted: boolean;
+  protected readonly modules: NodeModules;
+  readonly #onDeath: NodeOptions['onDeath'];
   readonly #serial = new Serial();
-  readonly #volume: NodeVolume;
-  #image: string;
-  #id: string | null = null;
-  #place: Place | null = null;
+  #id: string;
+  /** of the process that runs now; null: none */
+  #info: Inspection | null = null;
+  #sidecar: Sidecar | null = null;
   #state: NodeState = 'stopped';
-  #frozen: FreezeHow = 'cgroup';
-  #abandoned = false;
-  /** true from a successful start by the lab until the node stops */
-  #serves = false;
-  #started: StartReport = { launchedAt: 0, answersAt: 0, servesAt: 0 };
-  /** logs of the node's removed containers */
+  #frozenBy: FreezeHow = 'cgroup';
+  #launchedAt = 0;
+  /** the engine's count of restarts by policy, as last seen */
+  #restarts = 0;
+  /** it has exited, and its restart policy is bringing it back */
+  #isRestarting = false;
+  /** The engine forgets it at a restart. */
+  #exitCode: number | null = null;
+  #commands = 0;
+  #isAbandoned = false;
+  /** logs of its removed containers */
   #oldLogs = '';
 
-  constructor(engine: ContainerRuntimeClient, options: ContainerNodeOptions) {
-    this.#engine = engine;
-    this.#options = options;
+  constructor(modules: NodeModules, options: NodeOptions) {
+    this.modules = modules;
     this.name = options.name;
-    this.#image = options.image;
-    this.#id = options.adopted;
-    this.#volume = new NodeVolume(engine, options.name, options.network, options.runId);
+    this.serviceName = options.serviceName;
+    this.ports = options.ports;
+    this.isUnlisted = options.isUnlisted ?? false;
+    this.#onDeath = options.onDeath;
+    this.#id = options.id;
+  }
+
+  get id(): string {
+    return this.#id;
   }
 
   get state(): NodeState {
     return this.#state;
   }
 
-  get url(): string {
-    return this.#here.url;
+  /** Whether clients can send it requests. After a start, this is true before `state` becomes `running`. */
+  get isUp(): boolean {
+    return this.#info !== null;
+  }
+
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
+  }
+
+  /** when the lab started it, or noticed its start; ms since the epoch */
+  get launchedAt(): number {
+    return this.#launchedAt;
+  }
+
+  /** Where its data is, as a path in the container; null: unknown. */
+  get stateDirectory(): string | null {
+    return null;
+  }
+
+  /** An image may expose ports on which nothing listens. */
+  get mayRefuse(): boolean {
+    return true;
+  }
+
+  get networks(): ReadonlyMap<string, readonly string[]> {
+    const joined = Object.entries(this.#info?.NetworkSettings.Networks ?? {});
+    return new Map(
+      joined.map(([name, one]) => [name, [one.IPAddress, one.GlobalIPv6Address].filter(Boolean)]),
+    );
   }
 
   get address(): string {
-    return this.#here.address;
+    return [...this.networks.values()].flat()[0] ?? '';
   }
 
   get sidecar(): Sidecar {
-    return this.#here.sidecar;
+    return this.#whileRunning(this.#sidecar);
   }
 
-  get image(): string {
-    return this.#image;
+  /** As seen from this machine. A restart changes it. */
+  endpoint(role: string): Endpoint {
+    const port = this.ports[role] ?? 0;
+    const published = this.#whileRunning(this.#info).NetworkSettings.Ports[`${port}/tcp`]?.[0]?.HostPort;
+    // An internal network publishes nothing.
+    return published === undefined
+      ? { host: this.address, port }
+      : { host: '127.0.0.1', port: Number(published) };
   }
 
-  get volume(): string {
-    return this.#volume.name;
+  inspect(): Promise<Inspection> {
+    return this.#container.inspect();
   }
 
-  /** Cancels a start in progress at its next step, and prevents new starts. */
-  abandon(): void {
-    this.#abandoned = true;
+  async status(): Promise<ProcessStatus> {
+    const { State } = await this.inspect();
+    if (!isRunning(State)) return { state: 'stopped', life: null };
+    // The engine knows nothing of SIGSTOP.
+    const isFrozen = State.Paused || (this.#state === 'frozen' && this.#frozenBy === 'sigstop');
+    return { state: isFrozen ? 'frozen' : 'running', life: State.StartedAt };
   }
 
-  /** Resolves when all queued operations on the node have ended. */
-  settled(): Promise<void> {
-    return this.#serial.run(async () => undefined);
+  async ask(_limitMs: number): Promise<Answer | null> {
+    return null;
   }
 
-  start(): Promise<StartReport> {
-    return this.#serial.run(() => this.#start());
+  /** The volume that holds a path of the container, and where that is in the volume. @throws FaultError */
+  async volumeAt(path: string): Promise<{ readonly volume: string; readonly subpath: string }> {
+    const mount = (await this.inspect()).Mounts.filter(({ Destination }) =>
+      `${path}/`.startsWith(`${Destination}/`),
+    ).toSorted((a, b) => b.Destination.length - a.Destination.length)[0];
+    if (mount?.Name === undefined) throw new FaultError(`${path} of ${this.name} is not in a volume`);
+    return { volume: mount.Name, subpath: `.${path.slice(mount.Destination.length)}` };
   }
 
+  async execute(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }> {
+    if (this.#commands >= COMMANDS_MAX) throw new Error(`${COMMANDS_MAX} commands still run on ${this.name}`);
+    this.#commands += 1;
+    const executing = this.modules.engine.container.exec(this.#container, [...command], { log: false });
+    return executing.finally(() => (this.#commands -= 1));
+  }
+
+  inside(script: string): Promise<string> {
+    return executeIn(this.#container, ['sh', '-c', script]);
+  }
+
+  /** Since its start. Memory excludes the page cache. */
+  async usage(): Promise<{ readonly cpuMs: number; readonly memoryBytes: number }> {
+    const { cpu_stats: cpu, memory_stats: memory } = await this.#container.stats({
+      stream: false,
+      'one-shot': true,
+    });
+    // The name depends on the version of control groups. A stopped container has neither.
+    const { anon, rss } = (memory.stats as Partial<Record<string, number>> | undefined) ?? {};
+    return { cpuMs: cpu.cpu_usage.total_usage / 1e6, memoryBytes: anon ?? rss ?? 0 };
+  }
+
+  /** Everything that it has written, over all its starts. */
+  async logs(): Promise<string> {
+    const options = { follow: false, stdout: true, stderr: true, timestamps: true } as const;
+    return this.#oldLogs + demultiplexed(await this.#container.logs(options).catch(() => Buffer.alloc(0)));
+  }
+
+  /** Collects its output, in case somebody removes the container. @returns how to stop, and whether to keep it */
+  async recordLogs(): Promise<(isKept: boolean) => void> {
+    const stream = (await this.#container.attach({ stream: true, stdout: true, stderr: true })) as unknown;
+    const chunks: Buffer[] = [];
+    const output = (stream as Readable).on('data', (chunk: Buffer) => chunks.push(chunk));
+    output.on('error', () => undefined);
+    return (isKept) => {
+      output.destroy();
+      if (isKept) this.#oldLogs += demultiplexed(Buffer.concat(chunks));
+    };
+  }
+
+  /**
+   * Starts it on the state that it had. Does nothing if it runs.
+   * @param before runs once it has a side container, while its program is still paused
+   */
+  start(before?: () => Promise<void>): Promise<{ readonly launchedAt: number }> {
+    return this.#serial.run(async () => {
+      await this.#catchUp();
+      if (this.#info !== null || this.#isAbandoned) return { launchedAt: this.#launchedAt };
+      const launchedAt = Date.now();
+      await this.#container.start().catch(unlessUnchanged);
+      this.#restarts = 0;
+      // Otherwise it would pass through a cut until its new namespace has the rules.
+      const waits = before !== undefined || this.modules.rules.areActive;
+      const isPaused = waits && (await this.#container.pause().then(() => true, unlessUnchanged));
+      await this.#enter(await this.inspect(), launchedAt);
+      if (isPaused) {
+        await before?.();
+        await this.#thaw();
+      }
+      return { launchedAt };
+    });
+  }
+
+  /** Through the engine, which then suspends the restart policy. @returns when the lab asked, ms since the epoch */
   kill(): Promise<number> {
-    return this.#serial.run(() => this.#kill());
+    return this.#end((container) => container.kill({ signal: 'SIGKILL' }));
   }
 
-  stop(): Promise<StopReport> {
-    return this.#serial.run(() => this.#stop());
+  /** With its stop signal and grace period. */
+  async stop(): Promise<StopReport> {
+    const at = await this.#end((container) => container.stop());
+    const { ExitCode: exitCode } = (await this.inspect()).State;
+    return { tookMs: Date.now() - at, exitCode, graceful: exitCode !== KILLED };
   }
 
-  /** @returns when the freeze was requested; the engine needs some tens of milliseconds more */
+  /** Kills it the way the OOM killer would, so that its restart policy applies. @returns when, ms since the epoch */
+  crash(): Promise<number> {
+    return this.#serial.run(async () => {
+      const { engine, runId } = this.modules;
+      const { Pid, StartedAt } = (await this.#catchUp()).State;
+      if (Pid < 2) throw new FaultError(`${this.name} does not run`);
+      const at = Date.now();
+      // Only a process outside the container can do this. If the node ends first, another process may get its PID.
+      const script = `grep -q ${this.#id} /proc/${Pid}/cgroup && kill -KILL ${Pid}`;
+      const errand = { runId, image: FAULTS_IMAGE, script, capabilities: ['KILL'], seesProcesses: true };
+      const { code, output } = await runOnce(engine, errand);
+      if (code !== 0) throw new FaultError(`${this.name} cannot be killed: ${output}`);
+      await poll(async () => ((await this.status()).life === StartedAt ? null : true), RESTART);
+      await this.#leave();
+      await this.#catchUp({ isExpected: true });
+      return at;
+    });
+  }
+
+  /** @returns when the lab asked; the engine needs some tens of milliseconds more */
   freeze(how: FreezeHow = 'cgroup'): Promise<number> {
     return this.#serial.run(async () => {
-      const struckAt = Date.now();
-      if (this.#id !== null && this.#state === 'running') {
-        const container = this.#container;
-        await (how === 'cgroup' ? container.pause() : executeIn(container, signalAll('STOP')));
-        this.#frozen = how;
-        this.#state = 'frozen';
-      }
-      return struckAt;
+      const at = Date.now();
+      if (this.#state !== 'running') return at;
+      await (how === 'cgroup' ? this.#container.pause() : this.inside('kill -STOP -1'));
+      [this.#state, this.#frozenBy] = ['frozen', how];
+      return at;
     });
   }
 
@@ -160,327 +273,137 @@ export class ContainerNode implements LabNode {
     return this.#serial.run(() => this.#thaw());
   }
 
-  /** Kills the node and restarts it while a placeholder holds its old address. @returns both addresses */
-  startElsewhere(): Promise<{ readonly launchedAt: number; readonly from: string; readonly to: string }> {
+  /** Replaces the container of a stopped node with one that has these changes. Named volumes stay. */
+  recreate(changes: Omit<Changes, 'name'>): Promise<void> {
     return this.#serial.run(async () => {
-      const from = this.address;
-      await this.#kill();
-      const holders: Container[] = [];
-      try {
-        for (let move = 0; move < MOVES_MAX; move += 1) {
-          holders.push(await this.#holdAddress());
-          const { launchedAt } = await this.#start();
-          if (this.address !== from) return { launchedAt, from, to: this.address };
-          await this.#kill();
-        }
-      } finally {
-        await Promise.allSettled(holders.map((holder) => holder.remove({ force: true })));
-      }
-      throw new NodeStartError(this.name, `it kept getting its old address ${from}`, '');
+      if (this.#isAbandoned) return;
+      const original = await this.inspect();
+      this.#oldLogs = await this.logs();
+      await this.#container.remove({ v: true });
+      this.#id = (await cloneContainer(this.modules.engine, original, changes)).id;
+      this.#restarts = 0;
     });
   }
 
-  /** Ends it, and starts it on the same state from another image. */
-  changeImage(image: string): Promise<StartReport> {
-    return this.#serial.run(async () => {
-      await this.#stop();
-      this.#oldLogs += await this.#logs();
-      if (this.#id !== null) await this.#container.remove({ force: true });
-      this.#id = null;
-      this.#image = image;
-      return this.#start();
-    });
+  /** Removes its container for good. */
+  async remove(): Promise<void> {
+    await this.stop();
+    await this.abandon();
+    this.#oldLogs = await this.logs();
+    await this.#container.remove({ force: true, v: true });
   }
 
-  /** Ends it and removes its container and its state. */
-  discard(): Promise<void> {
-    return this.#serial.run(async () => {
-      await this.#stop();
-      if (this.#id !== null) await this.#container.remove({ force: true });
-      this.#id = null;
-      await this.#volume.remove();
-    });
+  /** Catches up with the container: it may have started or ended by itself. @param exitCode from the engine's event */
+  async refresh(exitCode?: number): Promise<void> {
+    this.#exitCode = exitCode ?? this.#exitCode;
+    await this.#serial.run(async () => this.#isAbandoned || this.#catchUp());
   }
 
-  inside(script: string): Promise<string> {
-    return executeIn(this.#container, ['bash', '-c', script]);
+  /** Waits while its restart policy is bringing it back. */
+  async awaitRestart(): Promise<void> {
+    await poll(async () => (this.#isRestarting && !this.#isAbandoned ? null : true), RESTART);
   }
 
-  /** Runs the hogs in the node's own container, so that they compete for its CPU share. */
-  async hog(count: number): Promise<Hogs> {
-    const inside = (script: string): Promise<string> => executeIn(this.#container, ['sh', '-c', script]);
-    const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
-    const started = await inside(`for i in $(seq ${count}); do ${spin}; done`);
-    const pids = started
-      .split(/\s+/)
-      .filter((pid) => /^\d+$/.test(pid))
-      .join(' ');
-    return {
-      alive: async () =>
-        Number(await inside(`n=0; for p in ${pids}; do kill -0 $p 2>/dev/null && n=$((n+1)); done; echo $n`)),
-      cpuMs: () => this.cpuMs(),
-      stop: async () => void (await inside(`kill -TERM ${pids} 2>/dev/null; true`)),
-    };
+  /** Creates and starts nothing from now on. Resolves when nothing is under way. */
+  abandon(): Promise<void> {
+    this.#isAbandoned = true;
+    return this.#serial.run(async () => undefined);
   }
 
-  get launchedAt(): number {
-    return this.#started.launchedAt;
-  }
-
-  async setClock(text: string): Promise<void> {
-    const script = `echo '${text}' > ${this.#clockFile}.draft && mv ${this.#clockFile}.draft ${this.#clockFile}`;
-    await executeIn(this.#container, ['sh', '-c', script]);
-  }
-
-  time(): Promise<number | null> {
-    return timeOf({ url: this.url, apiToken: this.#options.apiToken });
-  }
-
-  fillDisk(): Promise<void> {
-    return this.#volume.fillDisk();
-  }
-
-  emptyDisk(): Promise<void> {
-    return this.#volume.emptyDisk();
-  }
-
-  freeBytes(): Promise<number> {
-    return this.#volume.freeBytes();
-  }
-
-  tryWrite(characters: number): Promise<{ readonly taken: boolean; readonly said: string }> {
-    return tryWriteTo({ url: this.url, apiToken: this.#options.apiToken }, characters);
-  }
-
-  damageStore(how: 'torn' | 'flipped', seed: number): Promise<Damage> {
-    return this.#volume.damageStore(how, seed);
-  }
-
-  restoreStore(): Promise<void> {
-    return this.#volume.restoreStore();
-  }
-
-  onState(script: string): Promise<string> {
-    return this.#volume.run(script);
-  }
-
-  /** Docker reports a start. If the lab did not start the container, its address, port and namespace are new. */
-  noticeStart(): Promise<void> {
-    return this.#serial.run(async () => {
-      if (this.#id === null || this.#abandoned) return;
-      const info = await this.#container.inspect();
-      if (!info.State.Running || info.State.StartedAt === this.#place?.startedAt) return;
-      await this.#ended();
-      await this.#settle(info);
-    });
-  }
-
-  /** Docker reports an end. If the lab did not end the container, the node crashed. */
-  noticeEnd(): Promise<void> {
-    return this.#serial.run(async () => {
-      if (this.#id === null || this.#state === 'stopped') return;
-      const { Running, ExitCode } = (await this.#container.inspect()).State;
-      if (Running) return;
-      const served = this.#serves;
-      await this.#ended();
-      const said = endOfLog(await this.#logs());
-      if (served) this.#options.onDeath({ node: this.name, exitCode: ExitCode, said });
-    });
-  }
-
-  async cpuMs(): Promise<number> {
-    if (this.#id === null || this.#state === 'stopped') return 0;
-    const stats = await this.#container.stats({ stream: false, 'one-shot': true });
-    return stats.cpu_stats.cpu_usage.total_usage / 1e6;
-  }
-
-  async logs(): Promise<string> {
-    return this.#oldLogs + (await this.#logs());
-  }
-
-  get #here(): Place {
-    if (this.#place === null) throw new Error(`${this.name} has no address: it does not run`);
-    return this.#place;
+  protected died(death: Death): void {
+    this.#onDeath?.(death);
   }
 
   get #container(): Container {
-    return this.#engine.container.getById(this.#id ?? '');
+    return this.modules.engine.container.getById(this.#id);
   }
 
-  async #start(): Promise<StartReport> {
-    if (this.#state !== 'stopped' || this.#abandoned) return this.#started;
-    this.#id ??= await this.#create();
-    if (this.#abandoned) return this.#started;
-    let info = await this.#container.inspect();
-    if (!info.State.Running) {
-      await this.#container.start();
-      info = await this.#container.inspect();
-    }
-    await this.#settle(info);
-    const seen = await this.#untilServing(this.url);
-    this.#serves = seen !== null;
-    if (seen !== null) this.#started = { launchedAt: Date.parse(info.State.StartedAt), ...seen };
-    return this.#started;
+  #whileRunning<T>(part: T | null): T {
+    if (part === null) throw new Error(`${this.name} does not run`);
+    return part;
   }
 
-  /** Looks up its address and port, starts the side container, and reports the new namespace. */
-  async #settle(info: Inspection): Promise<void> {
-    const port = info.NetworkSettings.Ports[`${HTTP_PORT}/tcp`]?.[0]?.HostPort;
-    const address = info.NetworkSettings.Networks[this.#options.network]?.IPAddress;
-    const { reachedBy } = this.#options;
-    if ((port === undefined && reachedBy === 'port') || address === undefined || address === '') {
-      await this.#ended();
-      throw new NodeStartError(this.name, 'it has no address', await this.#logs());
-    }
-    const { network, runId } = this.#options;
-    const sidecar = await Sidecar.start(
-      this.name,
-      `${network}-${this.name}-faults`,
-      info.Id,
-      labelsOf(runId),
-    );
-    const host = reachedBy === 'port' ? `127.0.0.1:${port}` : `${address}:${HTTP_PORT}`;
-    this.#place = { url: `http://${host}`, address, sidecar, startedAt: info.State.StartedAt };
-    this.#state = 'running';
-    await this.#options.onNamespace(this.name, Date.parse(info.State.StartedAt));
-  }
-
-  async #kill(): Promise<number> {
-    let struckAt = Date.now();
-    await this.#end(async (container) => {
-      // Kill from inside the container: the engine takes tens of milliseconds, and does not tell when the signal
-      // arrived.
-      const said = this.#place === null ? '' : await executeIn(container, signalAll('KILL')).catch(() => '');
-      if (/^\d{13}$/.test(said)) struckAt = Number(said);
-      else await container.kill({ signal: 'SIGKILL' });
+  #end(how: (container: Container) => Promise<unknown>): Promise<number> {
+    return this.#serial.run(async () => {
+      await this.#catchUp();
+      await this.#thaw();
+      const at = Date.now();
+      await how(this.#container).catch(unlessUnchanged);
+      await this.#container.wait();
+      await this.#leave();
+      await this.#catchUp({ isExpected: true });
+      return at;
     });
-    return struckAt;
-  }
-
-  async #stop(): Promise<StopReport> {
-    const startedAt = performance.now();
-    const served = this.#serves;
-    await this.#end((container) => container.stop({ t: STOP_BUDGET_SECONDS }));
-    const tookMs = performance.now() - startedAt;
-    const state = this.#id === null ? null : (await this.#container.inspect()).State;
-    const exitCode = state?.ExitCode ?? null;
-    if (served && isCrash(exitCode, null))
-      this.#options.onDeath({ node: this.name, exitCode, said: endOfLog(await this.#logs()) });
-    return { tookMs, exitCode, graceful: exitCode !== 137 };
   }
 
   async #thaw(): Promise<number> {
-    if (this.#id !== null && this.#state === 'frozen') {
-      const container = this.#container;
-      await (this.#frozen === 'cgroup' ? container.unpause() : executeIn(container, signalAll('CONT')));
+    if (this.#state === 'frozen') {
+      await (this.#frozenBy === 'cgroup' ? this.#container.unpause() : this.inside('kill -CONT -1'));
       this.#state = 'running';
     }
     return Date.now();
   }
 
-  async #end(how: (container: Container) => Promise<unknown>): Promise<void> {
-    if (this.#id === null || this.#state === 'stopped') return;
-    await this.#thaw();
-    const container = this.#container;
-    await how(container);
-    await container.wait();
-    await this.#ended();
-  }
-
-  async #ended(): Promise<void> {
-    this.#state = 'stopped';
-    this.#serves = false;
+  async #catchUp({ isExpected = false } = {}): Promise<Inspection> {
+    const info = await this.inspect();
+    const { State, RestartCount } = info;
+    if (isRunning(State) && State.StartedAt === this.#info?.State.StartedAt) return info;
+    // The count also reveals a life that was too short to be seen.
+    const hasDied = !isExpected && (this.#info !== null || RestartCount > this.#restarts);
+    this.#restarts = RestartCount;
+    this.#isRestarting = State.Running;
+    if (hasDied) await this.#reportDeath(isRunning(State) ? this.#exitCode : State.ExitCode);
     await this.#leave();
+    if (isRunning(State) && !this.#isAbandoned) await this.#enter(info, Date.now());
+    return info;
   }
 
-  /** The side container sits in a dead namespace now; the next start makes a new one. */
-  async #leave(): Promise<void> {
-    const old = this.#place?.sidecar;
-    this.#place = null;
-    await old?.remove();
+  async #reportDeath(exitCode: number | null): Promise<void> {
+    this.died({ node: this.name, exitCode, said: endOfLog(await this.logs()) });
   }
 
-  async #logs(): Promise<string> {
-    if (this.#id === null) return '';
+  /** Starts the side container in the new namespace, and loads the rules that are in force. */
+  async #enter(info: Inspection, launchedAt: number): Promise<void> {
+    const { engine, runId, rules } = this.modules;
+    const name = `${info.Name.slice(1)}-faults`;
+    [this.#info, this.#launchedAt] = [info, launchedAt];
     try {
-      return demultiplexed(await this.#container.logs({ follow: false, stdout: true, stderr: true }));
-    } catch {
-      return '';
+      this.#sidecar = await Sidecar.start(this.name, name, info.Id, labelsOf(runId));
+    } catch (error) {
+      this.#info = null;
+      const { State, RestartCount } = await this.inspect();
+      if (isRunning(State) && State.StartedAt === info.State.StartedAt) throw error;
+      // It ended at once, for example because it cannot read its data. That is a finding, not a failure of the lab.
+      [this.#restarts, this.#isRestarting] = [RestartCount, State.Running];
+      await this.#reportDeath(isRunning(State) ? this.#exitCode : State.ExitCode);
+      await engine.container
+        .getById(name)
+        .remove({ force: true })
+        .catch(() => undefined);
+      return;
     }
+    [this.#state, this.#frozenBy] = [info.State.Paused ? 'frozen' : 'running', 'cgroup'];
+    this.#isRestarting = false;
+    await rules.reassert(this.name, launchedAt);
   }
 
-  async #create(): Promise<string> {
-    const labels = labelsOf(this.#options.runId);
-    if (this.#options.hasSmallDisk) await this.#volume.keepDisk();
-    const container = new NodeContainer(this.#image, this.#options.network, this.#mounts());
-    if (this.#options.program !== null) container.withEntrypoint(entryTo(this.#options.program));
-    const started = await container
-      .withName(`${this.#options.network}-${this.name}`)
-      .withHostname(this.name)
-      .withEnvironment({ ...this.#options.env, ...this.#clockEnvironment, AETHEL_NODE_NAME: this.name })
-      .withLabels(labels)
-      .withExposedPorts(HTTP_PORT)
-      .withPullPolicy(PullPolicy.neverPull())
-      .withWaitStrategy(new NoWait())
-      .start();
-    return started.getId();
-  }
-
-  #mounts(): readonly object[] {
-    const { clocks, key, runId } = this.#options;
-    const state = {
-      Type: 'volume',
-      Source: this.volume,
-      Target: STATE_DIRECTORY,
-      VolumeOptions: { NoCopy: false, Labels: labelsOf(runId) },
-    };
-    return [
-      state,
-      ...(clocks === null ? [] : [{ Type: 'volume', Source: clocks, Target: CLOCKS_DIRECTORY }]),
-      ...(key === null ? [] : [{ Type: 'volume', Source: key, Target: KEY_DIRECTORY, ReadOnly: true }]),
-    ];
-  }
-
-  get #clockFile(): string {
-    return `${CLOCKS_DIRECTORY}/${this.name}`;
-  }
-
-  get #clockEnvironment(): Readonly<Record<string, string>> {
-    return this.#options.clocks === null ? {} : clockEnvironment(CLOCK_LIBRARY, this.#clockFile);
-  }
-
-  /** Takes the first free address of the lab's network, which is the one that the node has just left. */
-  async #holdAddress(): Promise<Container> {
-    const { network, runId } = this.#options;
-    const holder = await this.#engine.container.dockerode.createContainer({
-      Image: FAULTS_IMAGE,
-      Labels: labelsOf(runId),
-      HostConfig: { NetworkMode: network, CapDrop: ['ALL'], Init: true },
-    });
-    await holder.start();
-    return holder;
-  }
-
-  /** @returns null if the start was abandoned */
-  async #untilServing(url: string): Promise<Omit<StartReport, 'launchedAt'> | null> {
-    const patience = patienceAmong(this.#options.sharesMachineWith?.() ?? 1);
-    const seen = await watchStart({
-      url: () => url,
-      over: async () => {
-        if (this.#abandoned) return ABANDONED;
-        return (await this.#container.inspect()).State.Running ? null : ENDED;
-      },
-      ...patience,
-    });
-    if (typeof seen === 'object' && seen !== null) return seen;
-    if (seen === ABANDONED) return null;
-    if (seen === ENDED) await this.#ended();
-    const reason = seen ?? `it does not serve within ${patience.budgetMs} ms`;
-    throw new NodeStartError(this.name, reason, await this.#logs());
+  /** The side container keeps the old namespace alive, so the rules' counters can be read one last time. */
+  async #leave(): Promise<void> {
+    const sidecar = this.#sidecar;
+    [this.#info, this.#sidecar, this.#state] = [null, null, 'stopped'];
+    if (sidecar === null) return;
+    await this.modules.rules.keepProof(this, sidecar);
+    await sidecar.remove();
   }
 }
 
-/** Prints the time, then signals every process except init and the shell. After a KILL, init exits with its child. */
-function signalAll(signal: 'KILL' | 'STOP' | 'CONT'): string[] {
-  return ['sh', '-c', `date +%s%3N; kill -${signal} -1`];
+/** The engine also calls a container running while it waits to restart it. */
+function isRunning({ Running, Restarting }: Inspection['State']): boolean {
+  return Running && !Restarting;
+}
+
+/** The engine refuses to start a container that runs, and to end or pause one that does not. */
+function unlessUnchanged(error: { readonly statusCode?: number }): false {
+  if (error.statusCode === 304 || error.statusCode === 409) return false;
+  throw error;
 }

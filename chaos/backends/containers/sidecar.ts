@@ -22,8 +22,6 @@ export interface Endpoint {
 /** An answer over a bridge takes microseconds. TCP resends a SYN only after 1 s, so one lost SYN shows as silent. */
 const PROBE_SECONDS = 0.7;
 
-/** Prints the time in the same command, because the lab gets the output only after the rules are already active. */
-const LOAD = 'nft -f - <<<"$1" && date +%s%3N';
 const DOWNLOAD_MS = 15_000;
 const PROBE = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8');
 const DELAY_PROXY = readFileSync(new URL('./delay-proxy.pl', import.meta.url), 'utf8');
@@ -57,6 +55,8 @@ export class Sidecar {
       .withDroppedCapabilities('ALL')
       .withAddedCapabilities('NET_ADMIN')
       .withLabels({ ...labels })
+      // The run's labels already tell Ryuk of it.
+      .withAutoCleanup(false)
       .withPullPolicy(PullPolicy.neverPull())
       .start();
     const sidecar = new Sidecar(node, container);
@@ -64,21 +64,20 @@ export class Sidecar {
     return sidecar;
   }
 
-  /**
-   * Loads an nft ruleset atomically.
-   * @returns when the kernel had it, ms since the epoch. Throws FaultError.
-   */
-  async load(ruleset: string): Promise<number> {
-    return Number(await this.shell(LOAD, ruleset));
+  /** Loads an nft ruleset atomically. Throws FaultError. */
+  async load(ruleset: string): Promise<void> {
+    await this.shell('nft -f - <<<"$1"', ruleset);
   }
 
   /**
    * Deletes a table and reads back that it is gone.
-   * @returns when the kernel had deleted it, ms since the epoch. Throws FaultError.
+   * @returns when the lab heard of the deletion, ms since the epoch. Throws FaultError.
    */
   async unload(table: string): Promise<number> {
-    const isGone = `tables=$(nft list tables) && ! grep -xF "table inet ${table}" <<<"$tables"`;
-    return Number(await this.shell(`${LOAD} && ${isGone}`, renderRemoval(table)));
+    await this.load(renderRemoval(table));
+    const at = Date.now();
+    await this.shell('tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"', table);
+    return at;
   }
 
   /** Reads this table from the kernel; null if it does not exist. */

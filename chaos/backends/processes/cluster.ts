@@ -17,6 +17,7 @@ import { Links } from './links.ts';
 import type { Link } from './links.ts';
 import { clockEnvironment } from '../lab-node.ts';
 import type { LabNode } from '../lab-node.ts';
+import { FULLY_EQUIPPED } from '../site.ts';
 import type { Equipment, Guest, KeyStep, Site } from '../site.ts';
 import { Guardian } from '../guardian.ts';
 import { freePorts } from './free-ports.ts';
@@ -132,13 +133,12 @@ class LoopbackCluster implements ProcessSite {
     const whyNoDisk = (missing: string): Localized =>
       prepare?.smallDisks === true ? missing : unprepared('disks');
     return {
+      ...FULLY_EQUIPPED,
       lacks: {
         clocks: this.#clockLibrary === null ? (clocksHere() ?? unprepared('clocks')) : null,
         smallDisks: this.#disks === null ? whyNoDisk(NO_MOUNTS) : null,
         powerCuts: this.#disks === 'ext4' ? null : whyNoDisk(NO_EXT4),
       },
-      hasImage: () => false,
-      isAdopted: false,
     };
   }
 
@@ -202,7 +202,7 @@ class LoopbackCluster implements ProcessSite {
     const node = new ProcessNode({
       name,
       directory: path.join(this.directory, name),
-      main: guest === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
+      main: guest?.program === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
       env: () => ({ ...this.#envOf(name), ...(guest?.env ?? this.#options.mainEnv) }),
       url: () => `http://127.0.0.1:${this.#placeOf(name).httpPort}`,
       move: () => this.#move(name),

@@ -78,10 +78,15 @@ export class Links {
     return !this.#active.has(demand) && this.#isAsIntended;
   }
 
+  /** Whether both ends run. */
+  isAwake({ from, to }: Link): boolean {
+    return this.#isRunning(from) && this.#isRunning(to);
+  }
+
   /** Every running node is dialled by every other over both lungs, through their proxies. */
   matrix(): Promise<Check> {
     return checkMatrix(async () => {
-      const links = this.#links().filter(({ from, to }) => this.#isRunning(from) && this.#isRunning(to));
+      const links = this.#links().filter((link) => this.isAwake(link));
       return Promise.all(
         links.map(async (link) => {
           const wanted = wantedOf(this.#intendedOf(link));
@@ -95,9 +100,7 @@ export class Links {
 
   /** Dials through these links, so that a fault on a silent link has something to drop. The outcome does not matter. */
   async knock(links: readonly Link[]): Promise<void> {
-    await Promise.all(
-      links.filter(({ from, to }) => this.#isRunning(from) && this.#isRunning(to)).map((link) => probe(link)),
-    );
+    await Promise.all(links.filter((link) => this.isAwake(link)).map((link) => probe(link)));
   }
 
   /** Every proxy holds what the faults in force demand of it, and nothing else. */

@@ -8,8 +8,9 @@ import { copyFile, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { HOG_SECONDS_MAX, placeOfDamage } from '../lab-node.ts';
-import type { Damage, Hogs, LabNode } from '../lab-node.ts';
-import { timeOf, tryWriteTo } from '../ask-node.ts';
+import type { Damage, Hogs, LabNode, ProcessStatus } from '../lab-node.ts';
+import { ask, timeOf, tryWriteTo } from '../ask-node.ts';
+import type { Answer } from '../ask-node.ts';
 import { spawnBusy } from './busy.ts';
 import { isCrash } from '../crash.ts';
 import { poll } from '../../kernel/poll.ts';
@@ -73,6 +74,14 @@ export class ProcessNode implements LabNode {
   /** null when no process runs */
   get pid(): number | null {
     return this.#child?.pid ?? null;
+  }
+
+  async status(): Promise<ProcessStatus> {
+    return { state: this.#state, life: this.pid?.toString() ?? null };
+  }
+
+  ask(limitMs: number): Promise<Answer> {
+    return ask(this.url, limitMs);
   }
 
   async start(): Promise<StartReport> {

@@ -11,7 +11,7 @@ import type { Demand, Link } from '../../backends/processes/links.ts';
 import type { FaultKind } from '../kind.ts';
 import { byLinks, delayedChunks } from '../means/links.ts';
 import type { Strain } from '../means/links.ts';
-import { byRules, pairsWith, PORTS } from '../means/rules.ts';
+import { byRules, pairsWith, portsOf } from '../means/rules.ts';
 import type { Ruling } from '../means/ruling.ts';
 import { nodes } from '../schema.ts';
 
@@ -54,10 +54,13 @@ function rulingOf({ kind, nodes: struck, kBps }: Bandwidth): Ruling {
     kind,
     means: `drop packets above ${kBps} kB/s into and out of ${struck.join(', ')}`,
     blockOf: (node, running) => {
-      const pairs = pairsWith(node, running, () => struck.includes(node.name), PORTS.both);
+      const pairs = struck.includes(node.name)
+        ? pairsWith(node, running, (other) => portsOf({}, node, other))
+        : [];
       return pairs.length === 0 ? null : { kind: 'rate', pairs, kBps };
     },
-    reachOf: (from, to) => (struck.includes(from) || struck.includes(to) ? ['open', 'silent'] : null),
+    reachOf: (from, to) =>
+      struck.includes(from.name) || struck.includes(to.name) ? ['open', 'silent'] : null,
     counted: (_, standings) =>
       standings.map(({ node, stopped: { packets } }) => ({
         of: [node.name],

@@ -22,6 +22,7 @@ const schema = z.strictObject({
 
 /** measurement error of reading a node's clock over HTTP on a busy machine */
 const ERROR_MS = 100;
+const SAMPLES = 3;
 
 export const clock: FaultKind<typeof schema> = {
   schema,
@@ -66,11 +67,15 @@ export function wrongClock(
 ): StepFault {
   const drift = driftPpm / 1e6;
   let since = Date.now();
+  /** The engine may run on another machine, whose clock differs from the lab's. */
+  let baselineMs = 0;
+  const offMs = async (): Promise<number> => (await offsetOf(node)) - baselineMs;
   return new StepFault({
     name: 'clock',
     means: `libfaketime: the clock of ${node.name} jumps by ${jumpMs} ms and runs ${driftPpm} ppm fast`,
     back: 'set the clock right again',
     inject: async () => {
+      baselineMs = await offsetOf(node);
       since = Date.now();
       await node.setClock(faketime(jumpMs, drift, since - node.launchedAt));
     },
@@ -78,10 +83,10 @@ export function wrongClock(
       const wanted = jumpMs + drift * (Date.now() - since);
       const slack = ERROR_MS + Math.abs(drift) * 2 * CLOCK_READ_EVERY_MS;
       // A smaller difference may be an error of measurement and proves nothing.
-      return [await offCheck(node, wanted, slack, Math.abs(wanted) > 2 * slack)];
+      return [offCheck(node.name, await offMs(), wanted, slack, Math.abs(wanted) > 2 * slack)];
     },
     lift: () => node.setClock(faketime(0, 0, 0)),
-    healed: async () => [await offCheck(node, 0, ERROR_MS, true)],
+    healed: async () => [offCheck(node.name, await offMs(), 0, ERROR_MS, true)],
   });
 }
 
@@ -96,13 +101,22 @@ export function faketime(jumpMs: number, drift: number, ageMs: number): string {
   return `${sign}${Math.abs(offset).toFixed(3)} x${(1 + drift).toFixed(6)}`;
 }
 
-async function offCheck(node: ClockNode, wantedMs: number, slackMs: number, tells: boolean): Promise<Check> {
-  const asked = Date.now();
-  const said = await node.time();
-  const offMs = said === null ? Number.NaN : said - (asked + Date.now()) / 2;
+/** Of a few answers, the quickest has the smallest error. @returns NaN if it does not answer */
+async function offsetOf(node: ClockNode): Promise<number> {
+  let best = { tookMs: Infinity, offMs: Number.NaN };
+  for (let sample = 0; sample < SAMPLES; sample += 1) {
+    const asked = Date.now();
+    const said = await node.time();
+    const tookMs = Date.now() - asked;
+    if (said !== null && tookMs < best.tookMs) best = { tookMs, offMs: said - asked - tookMs / 2 };
+  }
+  return best.offMs;
+}
+
+function offCheck(node: string, offMs: number, wantedMs: number, slackMs: number, tells: boolean): Check {
   return {
     claim: say('evidence.clock', {
-      node: node.name,
+      node,
       offMs: Math.round(offMs),
       wantedMs: Math.round(wantedMs),
       slackMs: Math.round(slackMs),

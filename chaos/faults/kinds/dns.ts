@@ -2,7 +2,7 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import { DISCOVERY_NAME } from '../../backends/ports.ts';
+import { within } from '../../backends/containers/network-rules.ts';
 import type { NetworkRules } from '../../backends/containers/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
 import { byRules } from '../means/rules.ts';
@@ -20,40 +20,41 @@ export const dns: FaultKind<typeof schema> = {
     containers: byRules({
       by: 'nftables drops the answers of the DNS server.',
       tries: [{ kind: 'dns' }],
-      rules: (spec) => dnsRuling(spec.nodes, DISCOVERY_NAME),
+      anyProject: true,
+      rules: rulingOf,
     }),
     processes: say('unsupported.dns'),
     simulated: null,
   },
 };
 
-/** @param known a name that these containers can resolve without the fault */
-export function dnsRuling(struck: readonly string[], known: string): Ruling {
+function rulingOf({ nodes: names }: z.infer<typeof schema>): Ruling {
   return {
     kind: 'dns',
-    means: `drop every answer of the resolver at ${struck.join(', ')}`,
-    blockOf: ({ name }) => (struck.includes(name) ? { kind: 'dns' } : null),
+    means: `drop every answer of the resolver at ${names.join(', ')}`,
+    blockOf: ({ name }) => (names.includes(name) ? { kind: 'dns' } : null),
     reachOf: () => null,
-    measured: (rules) => lookUps(rules, struck, known, false),
-    healed: (rules) => lookUps(rules, struck, known, true),
+    measured: (rules) => lookUps(rules, names, false),
+    healed: (rules) => lookUps(rules, names, true),
   };
 }
 
+/** Every node can resolve the name of its own service, but not always that of another. */
 async function lookUps(
   { running }: NetworkRules,
-  struck: readonly string[],
-  known: string,
+  names: readonly string[],
   isWanted: boolean,
 ): Promise<readonly Check[]> {
-  return Promise.all(
-    running
-      .filter(({ name }) => struck.includes(name))
-      .map(async ({ name, sidecar }) => {
-        const found = await sidecar.resolves(known);
+  const checks = running
+    .filter(({ name }) => names.includes(name))
+    .map((node) =>
+      within(node, async (sidecar) => {
+        const found = await sidecar.resolves(node.serviceName);
         return {
-          claim: say(found ? 'evidence.resolves' : 'evidence.resolves-not', { node: name }),
+          claim: say(found ? 'evidence.resolves' : 'evidence.resolves-not', { node: node.name }),
           holds: found === isWanted,
         };
       }),
-  );
+    );
+  return (await Promise.all(checks)).filter((check) => check !== null);
 }

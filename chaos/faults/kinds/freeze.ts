@@ -2,8 +2,8 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { FaultKind } from '../kind.ts';
-import { blowTo } from '../means/blow.ts';
-import type { Blow } from '../means/blow.ts';
+import { onProcesses } from '../means/process.ts';
+import type { ProcessSteps } from '../means/process.ts';
 import { byTurn, endAll, hostsOf } from '../means/simulated.ts';
 import { nodes } from '../schema.ts';
 
@@ -30,13 +30,15 @@ export const freeze: FaultKind<typeof schema> = {
   backends: {
     containers: {
       by: 'The lab sends SIGSTOP, or uses the cgroup freezer.',
-      onAdopted: true,
-      make: (spec, site) => blowTo(spec.nodes, site.nodes, blowOf(spec)),
+      anyProject: true,
+      whyNot: ({ how }, { isForeign }) =>
+        how === 'sigstop' && isForeign ? say('unsupported.sigstop') : null,
+      make: (spec, site) => onProcesses(spec.nodes, site.nodes, stepsOf(spec)),
     },
     processes: {
       by: 'The lab sends SIGSTOP.',
       whyNot: ({ how }) => (how !== 'cgroup' ? null : say('unsupported.cgroup')),
-      make: (spec, site) => blowTo(spec.nodes, site.nodes, blowOf({ ...spec, how: 'sigstop' })),
+      make: (spec, site) => onProcesses(spec.nodes, site.nodes, stepsOf({ ...spec, how: 'sigstop' })),
     },
     simulated: byTurn({
       turn: (spec, site) => {
@@ -55,17 +57,17 @@ export const freeze: FaultKind<typeof schema> = {
   },
 };
 
-function blowOf({ how }: z.infer<typeof schema>): Blow {
+function stepsOf({ how }: z.infer<typeof schema>): ProcessSteps {
   return {
     kind: 'freeze',
     means: how === 'sigstop' ? 'SIGSTOP to every process of' : 'the control group freezer stops',
     back: 'resume {}',
-    listenMs: SILENT_MS,
-    strike: async (node) => ({ at: await node.freeze(how), runsSince: null }),
-    mend: (node) => node.thaw(),
-    checks: ({ name, state }, answer) => [
-      { claim: say('evidence.processes-stopped', { node: name }), holds: state === 'frozen' },
-      { claim: say('evidence.port-silent', { node: name, answer }), holds: answer === 'silent' },
-    ],
+    inject: (node) => node.freeze(how),
+    heal: (node) => node.thaw(),
+    check: (node, { state }) => ({
+      claim: say('evidence.processes-stopped', { node }),
+      holds: state === 'frozen',
+    }),
+    port: { wanted: 'silent', limitMs: SILENT_MS },
   };
 }

@@ -1,10 +1,10 @@
 /** `kill` ends nodes with SIGKILL, and `stop` with SIGTERM. At the heal, they start again with the state they had. */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
-import type { ClusterNode } from '../../kernel/cluster.ts';
+import type { Process } from '../../backends/lab-node.ts';
 import type { Breaking } from '../kind.ts';
-import { blowTo } from '../means/blow.ts';
-import type { Blow } from '../means/blow.ts';
+import { onProcesses } from '../means/process.ts';
+import type { ProcessSteps } from '../means/process.ts';
 import { byTurn, hostsOf } from '../means/simulated.ts';
 import { nodes } from '../schema.ts';
 
@@ -17,30 +17,27 @@ export const stop = ending('stop', 'SIGTERM', async (node) => {
 });
 
 /** @param end returns when the signal was sent, ms since the epoch */
-function ending<Kind extends string>(
-  kind: Kind,
-  signal: string,
-  end: (node: ClusterNode) => Promise<number>,
-) {
-  const blow: Blow = {
+function ending<Kind extends string>(kind: Kind, signal: string, end: (node: Process) => Promise<number>) {
+  const steps: ProcessSteps = {
     kind,
     means: `${signal} to`,
     back: 'start {}',
-    strike: async (node) => ({ at: await end(node), runsSince: null }),
-    mend: async (node) => (await node.start()).launchedAt,
-    checks: ({ name, state }, answer) => [
-      { claim: say('evidence.processes-gone', { node: name }), holds: state === 'stopped' },
-      { claim: say('evidence.port-closed', { node: name, answer }), holds: answer === 'refused' },
-    ],
+    inject: end,
+    heal: async (node) => (await node.start()).launchedAt,
+    check: (node, { state }) => ({
+      claim: say('evidence.processes-gone', { node }),
+      holds: state === 'stopped',
+    }),
+    port: { wanted: 'refused' },
   };
   const by = `The lab sends ${signal}.`;
   const breaking: Breaking<{ readonly kind: Kind; readonly nodes: readonly string[] }> = {
     effect: 'stopped',
-    proof: 'The port of the node refuses connections.',
+    proof: 'The process is gone. In the lattice, its port also refuses connections.',
     trials: ([first = '']) => [{ name: kind, spec: { kind, nodes: [first] } }],
     backends: {
-      containers: { by, onAdopted: true, make: (spec, site) => blowTo(spec.nodes, site.nodes, blow) },
-      processes: { by, make: (spec, site) => blowTo(spec.nodes, site.nodes, blow) },
+      containers: { by, anyProject: true, make: (spec, site) => onProcesses(spec.nodes, site.nodes, steps) },
+      processes: { by, make: (spec, site) => onProcesses(spec.nodes, site.nodes, steps) },
       simulated: byTurn({
         turn: (spec, site) => {
           const struck = hostsOf(site, spec.nodes);

@@ -1,16 +1,19 @@
 /** Delays links: everything arrives later, in order, by a fixed time plus or minus a jitter. */
 import { say } from '../../kernel/messages/message.ts';
+import { isIPv6 } from 'node:net';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
+import { addressesOf } from '../../backends/containers/network-rules.ts';
 import type { NetworkRules, RuledNode, Standing } from '../../backends/containers/network-rules.ts';
-import type { DelayedPair } from '../../backends/containers/nft.ts';
+import type { DelayedPair, Pair } from '../../backends/containers/nft.ts';
 import { HTTP_PORT, P2P_PORT } from '../../backends/ports.ts';
 import { probe } from '../../backends/processes/links.ts';
 import type { Link } from '../../backends/processes/links.ts';
+import type { Equipment } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
 import { byLinks, delayedChunks } from '../means/links.ts';
 import type { Strain } from '../means/links.ts';
-import { byRules, PORTS } from '../means/rules.ts';
+import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../means/rules.ts';
 import type { Ruling } from '../means/ruling.ts';
 import { byTurn, hostsOf } from '../means/simulated.ts';
 import { coversPort, lungsOf, nodes, ports } from '../schema.ts';
@@ -28,11 +31,13 @@ type Latency = z.infer<typeof schema>;
 const SAMPLES = 3;
 /** Timers and clocks differ by a millisecond or two. */
 const SLACK_MS = 3;
+/** Where the proxies listen in a container: below the ephemeral ports, and above those of most services. */
+const PROXY_PORT_MIN = 31_000;
 
 export const latency: FaultKind<typeof schema> = {
   schema,
   effect: 'blurred',
-  proof: 'The first byte of a new connection comes late, and data was delayed.',
+  proof: 'Data of the nodes was delayed. In the lattice, the first byte of a new connection also comes late.',
   trials: ([first = '']) => [
     {
       name: 'latency: 100 ± 20 ms',
@@ -42,6 +47,7 @@ export const latency: FaultKind<typeof schema> = {
   backends: {
     containers: byRules({
       by: 'New connections go through a proxy that delays them. Existing ones are reset.',
+      anyProject: true,
       rules: rulingOf,
     }),
     processes: byLinks({ by: 'The proxies delay all data.', strain: strainOf }),
@@ -63,51 +69,51 @@ export const latency: FaultKind<typeof schema> = {
   },
 };
 
-function rulingOf(spec: Latency): Ruling {
-  const where = `${spec.nodes.join(', ')} (tcp ${PORTS[lungsOf(spec)].join(' and ')})`;
+function rulingOf(spec: Latency, { isForeign }: Equipment): Ruling {
+  const where = `${spec.nodes.join(', ')} (${portsInWords(spec)})`;
   const delay = `${spec.ms} ± ${spec.jitterMs} ms`;
-  return {
+  const slowEnds = (...ends: readonly RuledNode[]): number =>
+    ends.filter(({ name }) => spec.nodes.includes(name)).length;
+  // A destination keeps its proxy's port when the rules are loaded again.
+  const listens = new Map<string, number>();
+  const delayed = ({ peer, port }: Pair, ends: number): DelayedPair => {
+    const listen = listens.get(`${peer}:${port}`) ?? PROXY_PORT_MIN + listens.size;
+    listens.set(`${peer}:${port}`, listen);
+    // If both ends are slow, the one proxy applies twice the delay.
+    return { peer, port, listen, ms: spec.ms * ends, jitterMs: spec.jitterMs * ends };
+  };
+  const ruling: Ruling = {
     kind: spec.kind,
     means: `proxies delay new connections into and out of ${where} by ${delay} each way; existing ones are reset`,
+    whyNot: (running) =>
+      running.some((node) => addressesOf(node, node).some((one) => isIPv6(one)))
+        ? say('unsupported.ipv6')
+        : null,
     blockOf: (node, running) => {
-      const pairs = delayedPairs(spec, node, running);
+      const pairs = running
+        .filter((other) => slowEnds(node, other) > 0)
+        .flatMap((other) =>
+          pairsWith(node, [other], () => portsOf(spec, other)).map((pair) =>
+            delayed(pair, slowEnds(node, other)),
+          ),
+        );
       return pairs.length === 0 ? null : { kind: 'delay', pairs };
     },
     reachOf: () => null,
+    traffic: { isBetween: (a, b) => slowEnds(a, b) > 0 && isBusy(spec, a, b), hitsAt: (one) => one.delayed },
+  };
+  // In another project, not every node dials, and the lab knows no request to measure with.
+  if (isForeign) return ruling;
+  return {
+    ...ruling,
     counted: (_, standings) =>
-      standings.map(({ node, delayed }) => ({
+      standings.map(({ node, delayed: count }) => ({
         of: [node.name],
-        claim: say('evidence.delayed-on', { node: node.name, count: delayed }),
-        holds: delayed > 0,
+        claim: say('evidence.delayed-on', { node: node.name, count }),
+        holds: count > 0,
       })),
     measured: (rules, standings) => firstBytes(spec, rules, standings),
   };
-}
-
-function delayedPairs(
-  { nodes: struck, ms, jitterMs, ...spec }: Latency,
-  { name }: RuledNode,
-  running: readonly RuledNode[],
-): readonly DelayedPair[] {
-  return running
-    .filter((other) => other.name !== name && (struck.includes(name) || struck.includes(other.name)))
-    .flatMap(({ name: other, address }) => {
-      // If both ends are slow, the one proxy applies twice the delay.
-      const ends = struck.includes(name) && struck.includes(other) ? 2 : 1;
-      return PORTS[lungsOf(spec)].map((port) => ({
-        peer: address,
-        port,
-        listen: proxyPort(address, port),
-        ms: ms * ends,
-        jitterMs: jitterMs * ends,
-      }));
-    });
-}
-
-/** A port below the ephemeral range, different for every address in the lab's network. */
-function proxyPort(address: string, port: number): number {
-  const [high = 0, low = 0] = address.split('.').slice(2).map(Number);
-  return 12_000 + 2 * ((high * 256 + low) % 8_000) + (port === HTTP_PORT ? 1 : 0);
 }
 
 /** Measures from inside the affected node, because only its own connections go through the proxy. */
@@ -127,7 +133,7 @@ async function firstBytes(
       const ends = struck.includes(to.name) ? 2 : 1;
       // A libp2p listener sends first (one way); an HTTP server waits for the request (two ways).
       const least = (port === HTTP_PORT ? 2 : 1) * ends * Math.max(0, ms - jitterMs);
-      const quickest = Number(await node.inside(firstByteAfter(to.address, port)));
+      const quickest = Number((await node.execute(['bash', '-c', firstByteAfter(to.address, port)])).output);
       return {
         claim: say('evidence.first-byte', {
           from: node.name,

@@ -32,7 +32,7 @@ export const liar: FaultKind<typeof schema> = {
   strikes: () => [],
   backends: {
     containers: {
-      by: 'An extra node joins. It runs a malicious build, which is mounted into its container.',
+      by: 'An extra node joins. It runs a malicious build from an image of its own.',
       make: (spec, site) => lying(spec, site),
     },
     processes: {

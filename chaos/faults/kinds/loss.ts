@@ -3,11 +3,11 @@
  */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
-import type { Standing } from '../../backends/containers/network-rules.ts';
+import type { RuledNode, Standing } from '../../backends/containers/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
-import { byRules, pairsWith, PORTS } from '../means/rules.ts';
+import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../means/rules.ts';
 import type { Counted, Ruling } from '../means/ruling.ts';
-import { lungsOf, nodes, ports } from '../schema.ts';
+import { nodes, ports } from '../schema.ts';
 
 const schema = z.strictObject({
   kind: z.literal('loss'),
@@ -33,26 +33,33 @@ export const loss: FaultKind<typeof schema> = {
   backends: {
     containers: byRules({
       by: 'nftables drops packets at random.',
-      onAdopted: true,
+      anyProject: true,
       tries: [{ kind: 'loss', pairs: [{ peer: '192.0.2.1', port: 9000 }], percent: 20 }],
-      rules: (spec) => lossRuling(spec.nodes, spec.percent, PORTS[lungsOf(spec)]),
+      rules: rulingOf,
     }),
     processes: say('unsupported.loss'),
     simulated: null,
   },
 };
 
-/** Rules for packet loss on these ports. They work for any containers, not only nodes. */
-export function lossRuling(struck: readonly string[], percent: number, numbers: readonly number[]): Ruling {
+function rulingOf(spec: z.infer<typeof schema>): Ruling {
+  const { nodes: names, percent } = spec;
+  const isBetween = (a: RuledNode, b: RuledNode): boolean => names.includes(a.name) || names.includes(b.name);
   return {
     kind: 'loss',
-    means: `drop ${percent} % of tcp ${numbers.join(' and ')} at random at ${struck.join(', ')}`,
+    means: `drop ${percent} % of tcp on ${portsInWords(spec)} at random at ${names.join(', ')}`,
     blockOf: (node, running) => {
-      const pairs = pairsWith(node, running, () => struck.includes(node.name), numbers);
+      const pairs = names.includes(node.name)
+        ? pairsWith(node, running, (other) => portsOf(spec, node, other))
+        : [];
       return pairs.length === 0 ? null : { kind: 'loss', pairs, percent };
     },
     reachOf: (from, to, port) =>
-      (struck.includes(from) || struck.includes(to)) && numbers.includes(port) ? ['open', 'silent'] : null,
+      isBetween(from, to) && portsOf(spec, from, to).includes(port) ? ['open', 'silent'] : null,
+    traffic: {
+      isBetween: (a, b) => isBetween(a, b) && isBusy(spec, a, b),
+      hitsAt: ({ stopped }) => stopped.packets,
+    },
     counted: (_, standings) => standings.map((standing) => countedLoss(percent, standing)),
     knocks: KNOCKS,
   };

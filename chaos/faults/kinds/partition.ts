@@ -1,18 +1,19 @@
-/** Cuts links: a node drops all packets of the nodes against which it holds a grudge, over one lung or both. */
+/** Cuts links: a node drops all packets of the nodes against which it holds a grudge, on some ports or all. */
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
-import type { NetworkRules, Standing } from '../../backends/containers/network-rules.ts';
+import { addressesOf } from '../../backends/containers/network-rules.ts';
+import type { RuledNode, Standing } from '../../backends/containers/network-rules.ts';
 import { OTHER_PORTS } from '../../backends/containers/nft.ts';
 import type { Condition, ProxyCounts } from '../../backends/processes/proxy.ts';
 import type { Link } from '../../backends/processes/links.ts';
 import type { SimulatedSite } from '../../backends/simulated/cluster.ts';
 import type { Lung } from '../../backends/site.ts';
-import { bridge, oneWay, halves, holdsGrudge, isCut, isMutual, isolate, minorityThird } from '../grudges.ts';
+import { bridge, oneWay, halves, holdsGrudge, isMutual, isolate, minorityThird } from '../grudges.ts';
 import type { FaultKind, Trial } from '../kind.ts';
 import { byLinks } from '../means/links.ts';
 import type { Strain } from '../means/links.ts';
-import { byRules, pairsWith, PORTS } from '../means/rules.ts';
+import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../means/rules.ts';
 import type { Counted, Ruling } from '../means/ruling.ts';
 import { byTurn, endAll, hostsOf } from '../means/simulated.ts';
 import type { Turn } from '../means/simulated.ts';
@@ -37,7 +38,7 @@ export const partition: FaultKind<typeof schema> = {
   schema,
   effect: 'links',
   proof:
-    'The rules are in force, and they have blocked traffic. Probes between all nodes fail only on the cut links.',
+    'The rules are in force, and they have stopped packets of the nodes. Probes between all nodes fail only on the cut links.',
   trials: (names) => {
     const [first = '', second = ''] = names;
     return [
@@ -55,12 +56,12 @@ export const partition: FaultKind<typeof schema> = {
   backends: {
     containers: byRules({
       by: 'nftables drops the packets between the separated nodes, or answers them with a TCP reset.',
-      onAdopted: true,
+      anyProject: true,
       tries: [
         { kind: 'pairs', how: 'drop', pairs: PAIRS },
         { kind: 'pairs', how: 'reset', pairs: PAIRS },
       ],
-      rules: (spec) => cutRuling(spec.grudges, spec.how, PORTS[lungsOf(spec)]),
+      rules: rulingOf,
     }),
     processes: byLinks({
       by: 'The proxies hold all data back. If the cut is in both directions, they can also reset the connections.',
@@ -76,53 +77,55 @@ function trial(name: string, held: Grudges, over: Lungs, how: Partition['how'] =
   return { name: `partition: ${name}`, spec: { kind: 'partition', grudges: held, ...onLungs(over), how } };
 }
 
-/** Rules for a partition on these ports. They work for any containers, not only nodes. */
-export function cutRuling(held: Grudges, how: Partition['how'], numbers: readonly number[]): Ruling {
-  const ends = Object.values(held).filter((grudge) => grudge.length > 0).length;
-  const where = ends === 1 ? 'one end' : 'both ends';
-  const named = numbers.filter((port) => port !== OTHER_PORTS);
-  const others = named.length < numbers.length ? ', and of all other tcp and udp,' : '';
-  const verdict = how === 'drop' ? 'drop' : 'reject with tcp reset';
+function rulingOf(spec: Partition): Ruling {
+  const { how, isolated = [] } = spec;
+  const isApart = (a: RuledNode, b: RuledNode): boolean => isolated.includes(a.name) && b.isUnlisted === true;
+  const drops = (at: RuledNode, from: RuledNode): boolean =>
+    holdsGrudge(spec.grudges, at.name, from.name) || isApart(at, from) || isApart(from, at);
+  const cuts = (a: RuledNode, b: RuledNode): boolean => drops(a, b) || drops(b, a);
+  const rest = spec.ports === undefined ? [OTHER_PORTS] : [];
   return {
     kind: 'partition',
-    means: `${verdict} on INPUT of tcp ${named.join(' and ')} (sport and dport)${others} at ${where}`,
+    means: `${how === 'drop' ? 'drop' : 'reject with tcp reset'} on INPUT of ${portsInWords(spec)}`,
+    cuts,
     blockOf: (node, running) => {
-      const isMeant = (other: string): boolean => holdsGrudge(held, node.name, other);
-      const pairs = pairsWith(node, running, isMeant, numbers);
+      const pairs = pairsWith(node, running, (other) =>
+        drops(node, other) ? [...portsOf(spec, node, other), ...rest] : [],
+      );
       return pairs.length === 0 ? null : { kind: 'pairs', how, pairs };
     },
     reachOf: (from, to, port) => {
-      if (!numbers.includes(port)) return null;
+      if (!portsOf(spec, from, to).includes(port)) return null;
       // The target blocks the probe, or else the sender blocks the reply. In that case a reset goes only to the target.
-      if (holdsGrudge(held, to, from)) return [how === 'drop' ? 'silent' : 'refused'];
-      return holdsGrudge(held, from, to) ? ['silent'] : null;
+      if (drops(to, from)) return [how === 'drop' ? 'silent' : 'refused'];
+      return drops(from, to) ? ['silent'] : null;
     },
-    counted: (rules, standings) => countedPairs(held, rules, standings),
+    traffic: {
+      isBetween: (a, b) => cuts(a, b) && isBusy(spec, a, b),
+      hitsAt: ({ stopped }) => stopped.packets,
+    },
+    // A probe needs a network that both share, and a port.
+    counted: ({ running }, standings) =>
+      running.flatMap((a, i) =>
+        running
+          .slice(i + 1)
+          .filter((b) => cuts(a, b) && addressesOf(a, b).length > 0 && portsOf(spec, a, b).length > 0)
+          .map((b) => countedPair(a.name, b.name, standings)),
+      ),
     knocks: 1,
   };
 }
 
 /** A pair counts as cut if either end has blocked a packet. The other end may have received nothing to block. */
-function countedPairs(
-  held: Grudges,
-  { running }: NetworkRules,
-  standings: readonly Standing[],
-): readonly Counted[] {
+function countedPair(a: string, b: string, standings: readonly Standing[]): Counted {
   const stoppedAt = (at: string, from: string): number =>
     standings.find(({ node }) => node.name === at)?.stopped.from.get(from) ?? 0;
-  return running.flatMap(({ name: a }, i) =>
-    running
-      .slice(i + 1)
-      .filter(({ name: b }) => isCut(held, a, b))
-      .map(({ name: b }) => {
-        const packets = [stoppedAt(a, b), stoppedAt(b, a)] as const;
-        return {
-          of: [a, b],
-          claim: say('evidence.packets-stopped', { node: a, other: b, there: packets[0], back: packets[1] }),
-          holds: packets[0] + packets[1] > 0,
-        };
-      }),
-  );
+  const [there, back] = [stoppedAt(a, b), stoppedAt(b, a)];
+  return {
+    of: [a, b],
+    claim: say('evidence.packets-stopped', { node: a, other: b, there, back }),
+    holds: there + back > 0,
+  };
 }
 
 export function strainOf(spec: Partition): Strain {
@@ -131,6 +134,7 @@ export function strainOf(spec: Partition): Strain {
     means: `links (${lungsOf(spec)}) ${spec.how === 'drop' ? 'go silent' : 'are reset'}`,
     demand: (link) => (coversPort(spec, link.lung) ? conditionOf(spec, link) : null),
     bitten: (seen) => bitten(spec.how, seen),
+    needsOwnTraffic: true,
   };
 }
 

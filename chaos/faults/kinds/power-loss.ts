@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { say } from '../../kernel/messages/message.ts';
 import type { FaultKind } from '../kind.ts';
 import { onTopOf } from '../means/on-top.ts';
-import { all } from '../means/together.ts';
+import { allOrFirstError } from '../../kernel/settle.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('power-loss'), nodes });
@@ -27,7 +27,7 @@ export const powerLoss: FaultKind<typeof schema> = {
         onTopOf(makeBase({ kind: 'kill', nodes: spec.nodes }), {
           ...NAMED,
           change: () =>
-            all(
+            allOrFirstError(
               site.nodes
                 .filter(({ name }) => spec.nodes.includes(name))
                 .map(async (node) => ({

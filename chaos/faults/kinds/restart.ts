@@ -2,8 +2,8 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { FaultKind } from '../kind.ts';
-import { blowTo } from '../means/blow.ts';
-import type { Blow } from '../means/blow.ts';
+import { onProcesses } from '../means/process.ts';
+import type { ProcessSteps } from '../means/process.ts';
 import { byTurn, hostsOf } from '../means/simulated.ts';
 import { nodes } from '../schema.ts';
 
@@ -24,12 +24,12 @@ export const restart: FaultKind<typeof schema> = {
   backends: {
     containers: {
       by: 'The lab sends SIGTERM or SIGKILL and starts the node again.',
-      onAdopted: true,
-      make: (spec, site) => blowTo(spec.nodes, site.nodes, blowOf(spec)),
+      anyProject: true,
+      make: (spec, site) => onProcesses(spec.nodes, site.nodes, stepsOf(spec)),
     },
     processes: {
       by: 'The lab sends SIGTERM or SIGKILL and starts the node again.',
-      make: (spec, site) => blowTo(spec.nodes, site.nodes, blowOf(spec)),
+      make: (spec, site) => onProcesses(spec.nodes, site.nodes, stepsOf(spec)),
     },
     simulated: byTurn({
       turn: (spec, site) => {
@@ -51,20 +51,23 @@ export const restart: FaultKind<typeof schema> = {
   },
 };
 
-function blowOf({ how }: z.infer<typeof schema>): Blow {
+function stepsOf({ how }: z.infer<typeof schema>): ProcessSteps {
   return {
     kind: 'restart',
     means: `${how === 'sigkill' ? 'SIGKILL' : 'SIGTERM'} and a restart of`,
     back: 'nothing: the node already runs again',
-    strike: async (node) => {
+    inject: async (node) => {
       const at = Date.now();
       await (how === 'sigkill' ? node.kill() : node.stop());
-      return { at, runsSince: (await node.start()).launchedAt };
+      await node.start();
+      return at;
     },
-    mend: async (node) => (await node.start()).launchedAt,
-    checks: ({ name }, answer, { at, runsSince }) => [
-      { claim: say('evidence.new-process', { node: name }), holds: runsSince !== null && runsSince >= at },
-      { claim: say('evidence.answered', { node: name, answer }), holds: answer === 'answered' },
-    ],
+    // Starting a node that runs only tells since when.
+    heal: async (node) => (await node.start()).launchedAt,
+    check: (node, { life }, before) => ({
+      claim: say('evidence.new-process', { node }),
+      holds: life !== null && life !== before.life,
+    }),
+    port: { wanted: 'answered' },
   };
 }

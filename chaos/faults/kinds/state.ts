@@ -10,7 +10,7 @@ import type { Check } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Breaking, MakeBase } from '../kind.ts';
 import { onTopOf } from '../means/on-top.ts';
-import { all } from '../means/together.ts';
+import { allOrFirstError } from '../../kernel/settle.ts';
 import { nodes } from '../schema.ts';
 
 /** Checksums of a node's state and of its backup; '' if there is none. */
@@ -79,7 +79,7 @@ function changing<Kind extends 'wipe' | 'backup' | 'restore'>(kind: Kind, change
         return { claim: say('evidence.state', { node: node.name, ...told }), holds: holds(sums) };
       };
       const struck = site.nodes.filter(({ name }) => spec.nodes.includes(name));
-      const addition = { name: kind, means, change: () => all(struck.map(check)) };
+      const addition = { name: kind, means, change: () => allOrFirstError(struck.map(check)) };
       return onTopOf(makeBase({ kind: base, nodes: spec.nodes }), addition);
     },
   });

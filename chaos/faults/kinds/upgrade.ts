@@ -9,7 +9,7 @@ import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import { answers } from '../../backends/ask-node.ts';
-import type { ContainerNode } from '../../backends/containers/node.ts';
+import type { LatticeNode } from '../../backends/containers/lattice-node.ts';
 import { NODE_IMAGE } from '../../backends/containers/image.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../means/steps.ts';
@@ -23,7 +23,7 @@ const schema = z.strictObject({
 });
 
 /** The image that the trial upgrades to; ../../self-test/next-image.ts builds it. */
-export const NEXT_IMAGE = 'aethel/node:lab-next';
+export const NEXT_IMAGE = `${NODE_IMAGE}-next`;
 
 export const upgrade: FaultKind<typeof schema> = {
   schema,
@@ -40,7 +40,7 @@ export const upgrade: FaultKind<typeof schema> = {
       },
       make: (spec, site) => {
         const struck = site.nodes.filter(({ name }) => spec.nodes.includes(name));
-        return spec.image === undefined ? toOurs(struck) : toImage(spec.image, struck);
+        return changed(struck, spec.image ?? site.image, spec.image !== undefined);
       },
     },
     processes: say('unsupported.upgrade'),
@@ -48,48 +48,34 @@ export const upgrade: FaultKind<typeof schema> = {
   },
 };
 
-function toOurs(struck: readonly ContainerNode[]): StepFault {
-  const before = struck.map((node) => ({ node, from: node.image }));
-  const checks = (): Promise<readonly Check[]> =>
+function changed(upgraded: readonly LatticeNode[], image: string, goesBack: boolean): StepFault {
+  const originals = new Map<LatticeNode, string>();
+  const checks = (isBack: boolean): Promise<readonly Check[]> =>
     Promise.all(
-      before.map(async ({ node, from }) => ({
-        claim: say('evidence.upgraded-from', { node: node.name, from, image: node.image }),
-        holds: node.image !== from && (await answers(node.url)),
-      })),
+      upgraded.map(async (node) => {
+        const [from = '', now] = [originals.get(node), await node.image()];
+        return {
+          claim: isBack
+            ? say('evidence.upgraded', { node: node.name, image: now })
+            : say('evidence.upgraded-from', { node: node.name, from, image: now }),
+          holds: (isBack ? now === from : now === image && now !== from) && (await answers(node.url)),
+        };
+      }),
     );
   return new StepFault({
     name: 'upgrade',
-    means: `${struck.map(({ name }) => name).join(', then ')}: SIGTERM, and a restart of our version on the same state`,
-    back: 'nothing: the new version stays',
+    means: `${upgraded.map(({ name }) => name).join(', then ')}: SIGTERM, and a restart from ${image} on the same state`,
+    back: goesBack ? 'the same with the original image' : 'nothing: the new version stays',
     inject: async () => {
-      for (const node of struck) await node.changeImage(NODE_IMAGE);
+      for (const node of upgraded) {
+        originals.set(node, await node.image());
+        await node.changeImage(image);
+      }
     },
-    bites: checks,
-    lift: async () => undefined,
-    healed: checks,
-  });
-}
-
-function toImage(image: string, struck: readonly ContainerNode[]): StepFault {
-  const before = new Map(struck.map((node) => [node, node.image] as const));
-  const checks = async (wanted: (node: ContainerNode) => string): Promise<readonly Check[]> =>
-    Promise.all(
-      struck.map(async (node) => ({
-        claim: say('evidence.upgraded', { node: node.name, image: node.image }),
-        holds: node.image === wanted(node) && (await answers(node.url)),
-      })),
-    );
-  return new StepFault({
-    name: 'upgrade',
-    means: `${struck.map(({ name }) => name).join(', then ')}: SIGTERM, and a restart from ${image} on the same state`,
-    back: 'the same with the original image',
-    inject: async () => {
-      for (const node of struck) await node.changeImage(image);
-    },
-    bites: () => checks(() => image),
+    bites: () => checks(false),
     lift: async () => {
-      for (const [node, old] of before) await node.changeImage(old);
+      if (goesBack) for (const [node, original] of originals) await node.changeImage(original);
     },
-    healed: () => checks((node) => before.get(node) ?? ''),
+    healed: () => checks(goesBack),
   });
 }

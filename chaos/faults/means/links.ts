@@ -7,6 +7,9 @@ import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
 import type { Condition, ProxyCounts } from '../../backends/processes/proxy.ts';
 import type { Demand, Link, Links } from '../../backends/processes/links.ts';
+import { IDLE_PORTS } from '../../backends/ports.ts';
+import { poll } from '../../kernel/poll.ts';
+import { OWN_TRAFFIC } from './ruling.ts';
 import type { Way } from '../kind.ts';
 import type { ProcessSite } from '../../backends/processes/cluster.ts';
 
@@ -17,6 +20,8 @@ export interface Strain {
   readonly demand: Demand;
   /** checks the proxies' counts since the fault was injected */
   readonly bitten: (seen: ProxyCounts) => Check;
+  /** The lab's probes do not prove it, as long as a link should carry the nodes' own traffic. */
+  readonly needsOwnTraffic?: true;
   readonly measured?: (struck: readonly Link[]) => Promise<readonly Check[]>;
 }
 
@@ -36,6 +41,7 @@ export class LinkFault implements Fault {
   #before: readonly Check[] = [];
   /** whether the nodes' own traffic was counted, before any probe of the lab; null: not checked yet */
   #isOwn: boolean | null = null;
+  #missesTraffic = false;
   /** each proxy's counts when the fault was injected */
   #countsBefore: ReadonlyMap<Link, ProxyCounts> = new Map();
 
@@ -64,6 +70,7 @@ export class LinkFault implements Fault {
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
     const { bitten, measured, demand } = this.#strain;
     // Counted before anything is probed: the proof is the nodes' own traffic.
+    if (this.#isOwn === null) this.#missesTraffic = !(await this.#hasOwnTraffic());
     const own = this.#seen();
     const looks =
       options.probes === false
@@ -81,6 +88,7 @@ export class LinkFault implements Fault {
         holds: this.#struck.length > 0 && this.#links.isInForce(demand),
       },
       { claim: this.#isOwn ? claim : say('evidence.probes-only', { claim }), holds },
+      ...(this.#missesTraffic ? [{ claim: say('evidence.own-traffic', { count: 0 }), holds: false }] : []),
       ...looks,
     ];
     return evidenceOf(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
@@ -99,6 +107,15 @@ export class LinkFault implements Fault {
     if (options.probes !== false) checks.push(await this.#look('after'));
     const seen = this.#seen();
     return evidenceOf(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
+  }
+
+  /** Also true if none can be expected: only idle lungs are affected, or an end of every other link is down. */
+  async #hasOwnTraffic(): Promise<boolean> {
+    const { needsOwnTraffic, bitten } = this.#strain;
+    const isDue = (): boolean =>
+      this.#struck.some((link) => !IDLE_PORTS.includes(link.lung) && this.#links.isAwake(link));
+    const isFine = async (): Promise<true | null> => (bitten(this.#seen()).holds || !isDue() ? true : null);
+    return needsOwnTraffic !== true || (await poll(isFine, OWN_TRAFFIC)) !== null;
   }
 
   async #look(when: 'before' | 'during' | 'after'): Promise<Check> {

@@ -5,20 +5,22 @@
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
-import { addressesOf } from '../../backends/containers/network-rules.ts';
+import { poll } from '../../kernel/poll.ts';
+import { addressesOf, Lives } from '../../backends/containers/network-rules.ts';
 import type { NetworkRules, RuledNode, Standing } from '../../backends/containers/network-rules.ts';
 import { ruleCountOf } from '../../backends/containers/nft.ts';
 import type { Block, Pair } from '../../backends/containers/nft.ts';
-import { HTTP_PORT, P2P_PORT } from '../../backends/ports.ts';
 import type { ContainerWay } from '../kind.ts';
-import type { Lungs } from '../schema.ts';
+import { coversPort } from '../schema.ts';
+import type { OnPorts } from '../schema.ts';
+import { OWN_TRAFFIC } from './ruling.ts';
 import type { Counted, Ruling } from './ruling.ts';
 
 /** Implements a kind of fault with nftables rules. */
 export function byRules<Spec>(
-  way: Pick<Required<ContainerWay<Spec>>, 'by' | 'rules'> & Pick<ContainerWay<Spec>, 'onAdopted' | 'tries'>,
+  way: Pick<Required<ContainerWay<Spec>>, 'by' | 'rules'> & Pick<ContainerWay<Spec>, 'anyProject' | 'tries'>,
 ): ContainerWay<Spec> {
-  return { ...way, make: (spec, site) => new RuleFault(way.rules(spec), site.rules) };
+  return { ...way, make: (spec, site) => new RuleFault(way.rules(spec, site.equipment), site.rules) };
 }
 
 export class RuleFault implements Fault {
@@ -29,6 +31,9 @@ export class RuleFault implements Fault {
   #before: readonly Check[] = [];
   /** the nodes or pairs whose own traffic was counted, before any probe of the lab; null: not checked yet */
   #own: ReadonlySet<string> | null = null;
+  #ownTraffic: readonly Check[] | null = null;
+  /** of the nodes that ran, and were not frozen, at the injection */
+  #lives = new Lives([]);
   /** the counts at the last check, kept because deleting a table deletes its counters */
   #last = { count: 0, bytes: 0 };
 
@@ -49,7 +54,9 @@ export class RuleFault implements Fault {
   }
 
   async inject(options: EvidenceOptions = {}): Promise<Injected> {
-    this.#before = options.probes === false ? [] : [await this.#look('before')];
+    await this.#rules.awaitRestarts();
+    this.#before = await this.#look('before', options);
+    this.#lives = new Lives(this.#rules.running.filter(({ state }) => state === 'running'));
     return this.#rules.enforce(this.#ruling);
   }
 
@@ -58,15 +65,17 @@ export class RuleFault implements Fault {
   }
 
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
+    // Count before probing, or the lab's own packets would pass for the project's.
+    this.#ownTraffic ??= await this.#checkOwnTraffic();
     let standings = await this.#rules.read(this.#ruling);
     const checks: Check[] = [
       ...this.#before,
+      ...this.#ownTraffic,
       ...standings.map(inForce),
       ...this.#rules.historyOf(this.#ruling),
     ];
     if (standings.length === 0) checks.push({ claim: say('evidence.somewhere'), holds: false });
     let counted = this.#counted(standings);
-    // Count before probing: the best proof is the nodes' own traffic.
     this.#own ??= new Set(counted.filter(({ holds }) => holds).map(keyOf));
     const own = this.#own;
     checks.push(...((await this.#ruling.measured?.(this.#rules, standings)) ?? []));
@@ -80,7 +89,7 @@ export class RuleFault implements Fault {
       const { claim, holds } = check;
       checks.push({ claim: own.has(keyOf(check)) ? claim : say('evidence.probes-only', { claim }), holds });
     }
-    if (options.probes !== false) checks.push(await this.#look('during'));
+    checks.push(...(await this.#look('during', options)));
     this.#last = {
       count: standings.reduce((all, { stopped }) => all + stopped.packets, 0),
       bytes: standings.reduce((all, { stopped }) => all + stopped.bytes, 0),
@@ -90,12 +99,34 @@ export class RuleFault implements Fault {
 
   async heal(options: EvidenceOptions = {}): Promise<Evidence> {
     await this.lift();
+    await this.#rules.awaitRestarts();
     const checks: Check[] = [
       { claim: say('evidence.rules-gone'), holds: true },
       ...((await this.#ruling.healed?.(this.#rules)) ?? []),
     ];
-    if (options.probes !== false) checks.push(await this.#look('after'));
+    checks.push(...(await this.#look('after', options)));
     return evidenceOf(checks, this.#last);
+  }
+
+  /** The lab's probes may stand in only if the ports may be idle, or if other faults have silenced all links. */
+  async #checkOwnTraffic(): Promise<readonly Check[]> {
+    const [ruling, rules] = [this.#ruling, this.#rules];
+    const { traffic } = ruling;
+    if (traffic === undefined) return [];
+    const count = async (): Promise<number | 'excused' | null> => {
+      const standings = await rules.read(ruling);
+      const hits = standings.reduce((sum, standing) => sum + traffic.hitsAt(standing), 0);
+      if (hits > 0) return hits;
+      const awake = rules.running.filter((node) => node.state === 'running' && this.#lives.continues(node));
+      const isDue = awake.some((a) =>
+        awake.some((b) => a !== b && traffic.isBetween(a, b) && !rules.wasCutByAnother(ruling, a, b)),
+      );
+      return isDue || this.#counted(standings).length === 0 ? null : 'excused';
+    };
+    const hits = (await poll(count, OWN_TRAFFIC)) ?? 0;
+    return hits === 'excused'
+      ? []
+      : [{ claim: say('evidence.own-traffic', { count: hits }), holds: hits > 0 }];
   }
 
   #counted(standings: readonly Standing[]): readonly Counted[] {
@@ -107,29 +138,39 @@ export class RuleFault implements Fault {
     for (let i = 0; i < (this.#ruling.knocks ?? 0); i += 1) await this.#rules.knock(quiet);
   }
 
-  async #look(when: 'before' | 'during' | 'after'): Promise<Check> {
-    const { claim, holds } = await this.#rules.matrix();
-    return { claim: say(`evidence.${when}`, { claim }), holds };
+  async #look(when: 'before' | 'during' | 'after', { probes }: EvidenceOptions): Promise<readonly Check[]> {
+    const found = probes === false ? null : await this.#rules.matrix();
+    return found === null ? [] : [{ ...found, claim: say(`evidence.${when}`, { claim: found.claim }) }];
   }
 }
 
-export const PORTS: Readonly<Record<Lungs, readonly number[]>> = {
-  p2p: [P2P_PORT],
-  http: [HTTP_PORT],
-  both: [P2P_PORT, HTTP_PORT],
-};
+/** The ports that the fault covers, of those on which these nodes listen. */
+export function portsOf(spec: OnPorts, ...nodes: readonly RuledNode[]): readonly number[] {
+  const all = nodes.flatMap(({ ports }) => Object.entries(ports));
+  return [...new Set(all.flatMap(([role, port]) => (coversPort(spec, role) ? port : [])))];
+}
 
-/** The address and port pairs that match traffic to this node from the nodes that `isMeant` selects. */
+/** Whether the two share a network, and the fault covers more than idle ports. */
+export function isBusy(spec: OnPorts, a: RuledNode, b: RuledNode): boolean {
+  const isIdle = spec.ports?.every((role) => a.idlePorts?.includes(role) === true) ?? false;
+  return !isIdle && addressesOf(a, b).length > 0;
+}
+
+export function portsInWords({ ports }: OnPorts): string {
+  return ports === undefined ? 'all ports' : `the ports ${ports.join(' and ')}`;
+}
+
+/** The address and port pairs that match traffic between this node and the others. */
 export function pairsWith(
   node: RuledNode,
   running: readonly RuledNode[],
-  isMeant: (other: string) => boolean,
-  ports: readonly number[],
+  portsWith: (other: RuledNode) => readonly number[],
 ): readonly Pair[] {
   return running
-    .filter((other) => other.name !== node.name && isMeant(other.name))
-    .flatMap((other) => addressesOf(other, node))
-    .flatMap((peer) => ports.map((port) => ({ peer, port })));
+    .filter((other) => other !== node)
+    .flatMap((other) =>
+      addressesOf(other, node).flatMap((peer) => portsWith(other).map((port) => ({ peer, port }))),
+    );
 }
 
 function keyOf({ of }: Counted): string {
@@ -147,10 +188,10 @@ function inForce({ node, block, rendered, listing }: Standing): Check {
       rendered !== null &&
       listing.leaseSeconds > 0 &&
       has === pairsOf(rendered) &&
-      pairsOf(block)
+      pairsOf(block ?? rendered)
         .split(' ')
         .every((pair) => present.has(pair)) &&
-      listing.chains.get(block.kind === 'delay' ? 'detour' : 'input')?.length === ruleCountOf(block),
+      listing.chains.get(rendered.kind === 'delay' ? 'detour' : 'input')?.length === ruleCountOf(rendered),
   };
 }
 

@@ -1,6 +1,7 @@
 /** One fault on several nodes at once. It is in force when the last node has it, and proven when all are. */
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
+import { allOrFirstError } from '../../kernel/settle.ts';
 
 /** Combines one fault per named node into a single fault. The spec's schema guarantees at least one name. */
 export function onEach<T extends { readonly name: string }>(
@@ -29,7 +30,7 @@ class Together implements Fault {
   }
 
   async inject(options?: EvidenceOptions): Promise<Injected> {
-    const injected = await all(this.#parts.map((part) => part.inject(options)));
+    const injected = await allOrFirstError(this.#parts.map((part) => part.inject(options)));
     return {
       beganAt: Math.min(...injected.map(({ beganAt }) => beganAt)),
       completeAt: Math.max(...injected.map(({ completeAt }) => completeAt)),
@@ -37,22 +38,16 @@ class Together implements Fault {
   }
 
   async evidence(options?: EvidenceOptions): Promise<Evidence> {
-    return merged(await all(this.#parts.map((part) => part.evidence(options))));
+    return merged(await allOrFirstError(this.#parts.map((part) => part.evidence(options))));
   }
 
   async lift(): Promise<number> {
-    return Math.max(...(await all(this.#parts.map((part) => part.lift()))));
+    return Math.max(...(await allOrFirstError(this.#parts.map((part) => part.lift()))));
   }
 
   async heal(options?: EvidenceOptions): Promise<Evidence> {
-    return merged(await all(this.#parts.map((part) => part.heal(options))));
+    return merged(await allOrFirstError(this.#parts.map((part) => part.heal(options))));
   }
-}
-
-/** Waits for all promises before it throws the first error, so that no change to a node is still in progress. */
-export async function all<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
-  await Promise.allSettled(promises);
-  return Promise.all(promises);
 }
 
 function merged(parts: readonly Evidence[]): Evidence {

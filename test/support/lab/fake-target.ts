@@ -1,4 +1,6 @@
 /** A target of one node that needs no container engine. */
+import { FULLY_EQUIPPED } from '../../../chaos/backends/site.ts';
+import { breakable } from '../../../chaos/faults/cluster.ts';
 import type { Adapter } from '../../../chaos/targets/adapter-types.ts';
 import type { TargetCluster } from '../../../chaos/targets/cluster.ts';
 import { Experiment } from '../../../chaos/targets/experiment.ts';
@@ -41,13 +43,16 @@ export function fakeCluster(target: Target, log = ''): TargetCluster {
     name: 'db',
     state: 'running',
     isUp: true,
-    end: () => setUp(false),
-    start: () => setUp(true),
-    inspect: async () => ({ Running: node.isUp, ExitCode: 137 }),
+    kill: () => setUp(false),
+    start: async () => ({ launchedAt: await setUp(true) }),
+    status: async () => ({ state: node.isUp ? 'running' : 'stopped', life: null }),
+    ask: async () => null,
     usage: async () => ({ cpuMs: 0, memoryBytes: 0 }),
     logs: async () => log,
   };
-  return {
+  return breakable({
+    backend: 'containers',
+    equipment: FULLY_EQUIPPED,
     target,
     nodes: [node],
     servers: [node],
@@ -56,5 +61,5 @@ export function fakeCluster(target: Target, log = ''): TargetCluster {
     whyNotReady: async () => null,
     flushDisks: async () => undefined,
     close: async () => ({ leftovers: [] }),
-  } as unknown as TargetCluster;
+  } as unknown as TargetCluster);
 }

@@ -1,0 +1,77 @@
+/** Creates a container like one that compose made. Compose itself cannot give one replica settings of its own. */
+import { isDeepStrictEqual } from 'node:util';
+import type { ContainerRuntimeClient } from 'testcontainers';
+import type { Container, Inspection } from './engine.ts';
+
+export interface Changes {
+  /** default: the original's, which must be gone by then */
+  readonly name?: string;
+  readonly image?: string;
+  readonly entrypoint?: readonly string[];
+  readonly command?: readonly string[];
+  /** added to the original's */
+  readonly env?: Readonly<Record<string, string>>;
+  /** added to the original's */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** by path in the container: the volume that is mounted there instead */
+  readonly volumes?: Readonly<Record<string, string>>;
+}
+
+/** The clone does not run yet. Its anonymous volumes are new. */
+export async function cloneContainer(
+  engine: ContainerRuntimeClient,
+  original: Inspection,
+  changes: Changes,
+): Promise<Container> {
+  const { dockerode } = engine.container;
+  const oldName = original.Name.slice(1);
+  const { name = oldName, image, entrypoint, command, env = {}, labels, volumes = {} } = changes;
+  const config =
+    image === undefined
+      ? original.Config
+      : withoutDefaults(original.Config, (await dockerode.getImage(original.Image).inspect()).Config);
+  const { Binds, Mounts } = original.HostConfig;
+  const stays = (target = ''): boolean => !Object.hasOwn(volumes, target);
+  const networks = Object.entries(original.NetworkSettings.Networks).map(([network, joined]) => {
+    const aliases = (joined.Aliases ?? []) as readonly string[];
+    const Aliases = aliases.filter((alias) => alias !== oldName && !original.Id.startsWith(alias));
+    return [network, { Aliases, IPAMConfig: joined.IPAMConfig as object }] as const;
+  });
+  return dockerode.createContainer({
+    ...config,
+    name,
+    Image: image ?? original.Config.Image,
+    ...(name !== oldName && { Hostname: '' }),
+    ...(entrypoint !== undefined && { Entrypoint: [...entrypoint] }),
+    ...(command !== undefined && { Cmd: [...command] }),
+    Env: [
+      ...(config.Env ?? []).filter((line) => !Object.hasOwn(env, line.split('=', 1)[0] ?? '')),
+      ...Object.entries(env).map((pair) => pair.join('=')),
+    ],
+    Labels: { ...config.Labels, ...labels },
+    HostConfig: {
+      ...original.HostConfig,
+      Binds: (Binds ?? []).filter((bind) => stays(bind.split(':')[1])),
+      Mounts: [
+        ...(Mounts ?? []).filter(({ Target }) => stays(Target)),
+        ...Object.entries(volumes).map(([Target, Source]) => ({ Type: 'volume' as const, Source, Target })),
+      ],
+    },
+    NetworkingConfig: { EndpointsConfig: Object.fromEntries(networks) },
+  });
+}
+
+type Config = Partial<Inspection['Config']>;
+
+/** The engine has merged the image's settings into the container's. Another image must bring its own. */
+function withoutDefaults(config: Config, image: Pick<Config, 'Env' | 'Labels'>): Config {
+  const own = <T extends object>(all: T, defaults: object): Partial<T> =>
+    Object.fromEntries(
+      Object.entries(all).filter(([key, value]) => !isDeepStrictEqual(value, Reflect.get(defaults, key))),
+    ) as Partial<T>;
+  return {
+    ...own(config, image),
+    Env: (config.Env ?? []).filter((line) => image.Env?.includes(line) !== true),
+    Labels: own(config.Labels ?? {}, image.Labels ?? {}) as Record<string, string>,
+  };
+}
