@@ -189,7 +189,7 @@ export class NetworkRules {
     return this.#active.get(demand)?.history ?? [];
   }
 
-  /** Reads the node's rules and counters one last time. Call it when the node has ended, with its old side container. */
+  /** Reads the node's rules and counters one last time. Call it when it has ended, with its old side container. */
   keepProof(node: RuledNode, sidecar: Sidecar): Promise<void> {
     return this.#track(async () => {
       for (const enforced of this.#active.values())

@@ -37,8 +37,7 @@ const PAIRS = [{ peer: '192.0.2.1', port: 9000 }];
 export const partition: FaultKind<typeof schema> = {
   schema,
   effect: 'links',
-  proof:
-    'The rules are in force, and they have stopped packets of the nodes. Probes between all nodes fail only on the cut links.',
+  proof: 'The rules have stopped packets of the nodes. Probes between all nodes fail only on the cut links.',
   trials: (names) => {
     const [first = '', second = ''] = names;
     return [

@@ -64,7 +64,7 @@ function changed(upgraded: readonly LatticeNode[], image: string, goesBack: bool
     );
   return new StepFault({
     name: 'upgrade',
-    means: `${upgraded.map(({ name }) => name).join(', then ')}: SIGTERM, and a restart from ${image} on the same state`,
+    means: `${upgraded.map(({ name }) => name).join(', then ')}: SIGTERM, and a restart from ${image}`,
     back: goesBack ? 'the same with the original image' : 'nothing: the new version stays',
     inject: async () => {
       for (const node of upgraded) {
