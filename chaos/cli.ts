@@ -21,6 +21,10 @@ const OPTIONS = {
     'strictTiming',
     'quick',
     'only',
+    'patch',
+    'checkout',
+    'scenario',
+    'skipControls',
   ]),
   nodes: whole('--nodes <n>', 'number of nodes; without --target at least 3, default 5', 1, 20),
   rounds: whole('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
@@ -41,6 +45,10 @@ const OPTIONS = {
   ),
   runs: whole('--runs <n>', 'maximum number of runs', 1, 200).default(20),
   only: new Option('--only <text>', 'only those with this text in their name'),
+  patch: new Option('--patch <files...>', 'instead of our mutants: one for each of these patches'),
+  checkout: new Option('--checkout <directories...>', 'instead of our mutants: the nodes of these checkouts'),
+  scenario: new Option('--scenario <name>', 'only this scenario of the gate'),
+  skipControls: new Option('--skip-controls', 'do not play the scenarios on the sound node first'),
   weakened: new Option('--weakened', 'remove the defence from the nodes; each attack must then do harm'),
   key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(KEY_FILE),
   out: new Option(
@@ -68,9 +76,16 @@ type Given = Readonly<
     runs: number;
     cluster?: LabBackend;
     allowSkip?: string[];
+    patch?: string[];
+    checkout?: string[];
   } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
-    Partial<Record<'target' | 'from' | 'only' | 'out' | 'trust' | 'tsa' | 'tsaCert', string>> &
-    Partial<Record<'plan' | 'strictTiming' | 'quick' | 'failFast' | 'weakened' | 'wholeGate' | 'force', true>>
+    Partial<Record<'target' | 'from' | 'only' | 'scenario' | 'out' | 'trust' | 'tsa' | 'tsaCert', string>> &
+    Partial<
+      Record<
+        'plan' | 'strictTiming' | 'quick' | 'failFast' | 'weakened' | 'skipControls' | 'wholeGate' | 'force',
+        true
+      >
+    >
 >;
 
 interface Definition {
@@ -141,12 +156,29 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   },
   mutants: {
     says: 'plant bugs in the nodes, or in a --target; the lab must catch each',
-    options: ['only', 'target', 'nodes', 'seed', 'results'],
+    options: [
+      'only',
+      'scenario',
+      'patch',
+      'checkout',
+      'skipControls',
+      'cluster',
+      'target',
+      'nodes',
+      'seed',
+      'results',
+    ],
     read: (given, _, seed) =>
       onTarget('target-mutants', given, seed) ?? {
         command: 'mutants',
         ...runOf(given, seed),
+        backend:
+          given.cluster === 'simulated' ? refuse('mutants are real nodes') : (given.cluster ?? 'processes'),
         only: given.only ?? null,
+        scenario: given.scenario ?? null,
+        patches: given.patch ?? [],
+        checkouts: given.checkout ?? [],
+        hasControls: given.skipControls !== true,
       },
   },
   adversaries: {

@@ -1,6 +1,6 @@
 /** What the commands of the lab are given, once cli.ts has checked the command line. */
 import type { AdversariesOptions } from './adversaries/command.ts';
-import type { LabBackend } from './kernel/cluster.ts';
+import type { Backend, LabBackend } from './kernel/cluster.ts';
 import type { GateChoices } from './runner/gate.ts';
 
 export type Command =
@@ -77,6 +77,12 @@ export interface MutantsCommand {
   readonly command: 'mutants';
   /** part of a mutant's name; null: all */
   readonly only: string | null;
+  readonly scenario: string | null;
+  /** If there are any of these, they replace our own mutants. */
+  readonly patches: readonly string[];
+  readonly checkouts: readonly string[];
+  readonly backend: Backend;
+  readonly hasControls: boolean;
   readonly nodes: number;
   readonly seed: number;
   readonly results: string;

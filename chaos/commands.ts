@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { performAdversaries } from './adversaries/command.ts';
 import { MUTANTS } from './mutants/mutants.ts';
-import { hunt } from './mutants/hunt.ts';
+import { hunt, type Hunted } from './mutants/hunt.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { renderHunt, renderOutcome } from './mutants/text.ts';
 import type {
@@ -219,8 +219,15 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
 }
 
 async function performMutants(command: MutantsCommand, signal: AbortSignal): Promise<number> {
-  const mutants = MUTANTS.filter(({ name }) => name.includes(command.only ?? ''));
-  if (mutants.length === 0) throw new UsageError(`no mutant has ${command.only} in its name`);
+  const { only, scenario, patches, checkouts } = command;
+  const foreign: readonly Hunted[] = [
+    ...patches.map((name) => ({ name, patch: path.resolve(name) })),
+    ...checkouts.map((name) => ({ name, from: path.resolve(name) })),
+  ].map((one) => (scenario === null ? one : { ...one, scenario }));
+  const mutants = (foreign.length > 0 ? foreign : MUTANTS).filter(
+    (one) => one.name.includes(only ?? '') && (scenario === null || one.scenario === scenario),
+  );
+  if (mutants.length === 0) throw new UsageError('no mutant fits --only and --scenario');
   const progress = new Progress(process.stdout, process.env);
   const found = await hunt({
     ...command,

@@ -173,15 +173,7 @@ describe('npm run chaos', () => {
   it(
     'plans without doing',
     async () => {
-      const { code, output } = await chaos(
-        'run',
-        'both-cut',
-        '--plan',
-        '--seed',
-        '1',
-        '--results',
-        'planned',
-      );
+      const { code, output } = await chaos('run', 'p2p-cut', '--plan', '--seed', '1', '--results', 'planned');
       expect(code).toBe(0);
       expect(output).toContain('node1: nft');
       expect(existsSync(path.join(place, 'planned'))).toBe(false);

@@ -122,6 +122,7 @@ async function runNode(): Promise<void> {
       logger.error('Shutdown is taking too long; exiting now', { tag: 'STARTUP' });
       end(EXIT.crash);
     });
+    // mutation point: stop-node
     await node.stop();
     await logger.close();
     end(code);

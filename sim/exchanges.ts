@@ -69,13 +69,13 @@ export class Exchanges {
     const { world, wire } = this.#modules;
     const self = this.#self;
     const parcel = wire.request(message);
-    world.traffic.sent('ask', parcel.bytes, self.number, peer.number);
+    world.traffic.sent('ask', parcel.bytes, self.number, peer.number, lung);
     const timeout = self.later(this.#options.timeoutMs, () => this.#fail(exchange, 'timeout'));
     this.#asked.set(exchange, { peer: peer.id, lung, timeout });
     const { life } = self;
     const answer = (reply: SyncReply): void => {
       const back = wire.reply(reply);
-      world.traffic.sent('answer', back.bytes, peer.number, self.number);
+      world.traffic.sent('answer', back.bytes, peer.number, self.number, lung);
       const arrive = (): void => {
         if (self.life === life) this.#carry(back.bytes, () => this.#answered(exchange, back.open()));
       };

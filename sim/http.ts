@@ -56,7 +56,7 @@ export class HttpLung {
     const { world } = this.#modules;
     const self = this.#self;
     const sentAt = world.now;
-    world.traffic.sent('poll', POLL_BYTES, self.number, peer.number);
+    world.traffic.sent('poll', POLL_BYTES, self.number, peer.number, 'http');
     let isOver = false;
     const silent = (reason: string): void => {
       if (isOver) return;

@@ -2,6 +2,7 @@
  * What a world's networks carried, by kind: messages and their real size in bytes, and how far each batch of gossip
  * spread.
  */
+import type { LungName } from '../node/protocol/events.ts';
 import { below, type Rng } from './rng.ts';
 
 export type MessageKind = 'beat' | 'batch' | 'ack' | 'ask' | 'answer' | 'poll';
@@ -42,11 +43,11 @@ export class Traffic {
   readonly spreads: Spread[] = [];
   batches = 0;
   /** called for each message that real nodes would send too, with the numbers of its two hosts */
-  tap: ((kind: MessageKind, bytes: number, from: number, to: number) => void) | null = null;
+  tap: ((kind: MessageKind, bytes: number, from: number, to: number, lung: LungName) => void) | null = null;
 
-  sent(kind: MessageKind, bytes: number, from: number, to: number): void {
+  sent(kind: MessageKind, bytes: number, from: number, to: number, lung: LungName = 'p2p'): void {
     this.count(kind, bytes);
-    this.tap?.(kind, bytes, from, to);
+    this.tap?.(kind, bytes, from, to, lung);
   }
 
   count(kind: MessageKind, bytes: number): void {

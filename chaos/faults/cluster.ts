@@ -18,9 +18,9 @@ export interface Breakable {
   fault(spec: FaultSpec): Fault;
 }
 
-export type LabCluster = Site & Breakable;
+export type LabCluster = Site & AnySite & Breakable;
 /** A cluster of real nodes. */
-export type Cluster = LabCluster & { readonly backend: Backend };
+export type Cluster = Extract<LabCluster, { readonly backend: Backend }>;
 
 /** Throws BackendUnavailableError, NodeStartError, or the signal's reason. */
 export async function openCluster(backend: Backend, options: OpenOptions): Promise<Cluster> {

@@ -18,6 +18,7 @@ import { latency } from './kinds/latency.ts';
 import { liar } from './kinds/liar.ts';
 import { loss } from './kinds/loss.ts';
 import { newKey } from './kinds/new-key.ts';
+import { p2pPortTaken } from './kinds/p2p-port-taken.ts';
 import { partition } from './kinds/partition.ts';
 import { powerLoss } from './kinds/power-loss.ts';
 import { restartElsewhere } from './kinds/restart-elsewhere.ts';
@@ -50,6 +51,7 @@ const REGISTRY = [
   upgrade,
   newKey,
   liar,
+  p2pPortTaken,
 ] as const;
 
 type SchemasOf<Kinds extends readonly { readonly schema: unknown }[]> = {

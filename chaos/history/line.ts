@@ -183,14 +183,37 @@ export const HistoryLine = z.discriminatedUnion('type', [
       nodes: z.array(node).max(NODES_MAX).readonly(),
     })
     .readonly(),
-  /** an intruder without the cluster's key sent a members-only request; `status`: the HTTP status of the answer */
+  /** a question to a node, for the checker `check`. `found` null: no answer. A control tests the other probes */
   z
     .strictObject({
-      type: z.literal('intrusion'),
+      type: z.literal('probe'),
       at,
       node,
+      check: z.enum(['members-only', 'no-forgery', 'starts-without-p2p', 'newcomer-waits', 'restored-copy']),
       what: Localized,
-      status: z.int().min(100).max(599),
+      wanted: z.array(key).max(10).readonly(),
+      found: text.nullable(),
+      isControl: z.boolean().optional(),
+    })
+    .readonly(),
+  /**
+   * The bytes that a node sent on each lung while it spread one large value, and the secrets that were readable in
+   * them. `captured` null: the capture is incomplete, the value did not arrive, or the mode changed.
+   */
+  z
+    .strictObject({
+      type: z.literal('traffic'),
+      at,
+      node,
+      mode: z.enum(['P2P', 'HTTP']),
+      valueBytes: z.int().min(1),
+      captured: z
+        .strictObject({
+          p2p: z.int().min(0),
+          http: z.int().min(0),
+          readable: z.array(z.strictObject({ lung: z.enum(['p2p', 'http']), text: key })).max(100),
+        })
+        .nullable(),
     })
     .readonly(),
   /** the operator forces a lung, or returns to automatic (null) */

@@ -4,8 +4,10 @@ import { namedBy } from '../faults/registry.ts';
 import type { Hold } from '../nemesis/driver.ts';
 import { endOf } from '../nemesis/schedule.ts';
 import type { ActionStep, Step } from '../nemesis/schedule.ts';
-import { intrude } from './intruder.ts';
+import { intrude } from './probes/intruder.ts';
+import { settle } from './settle.ts';
 import type { Play } from './steps.ts';
+import { measureTraffic } from './traffic.ts';
 import type { Member } from './workloads/member.ts';
 
 interface Action {
@@ -22,20 +24,26 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   /** an operator forces a lung on the node, then returns to automatic */
   force: {
     fields: { mode: Mode },
-    perform: async (play, { node: { name: node }, client }, fields, hold) => {
+    perform: async (play, member, fields, hold) => {
+      const {
+        node: { name: node },
+        client,
+      } = member;
       const mode = Mode.parse(fields['mode']);
       play.progress(`forcing ${mode} on ${node}`);
       await client.force(mode);
       play.history.add({ type: 'force', node, mode });
       try {
         await hold();
+        await settle(play);
+        await measureTraffic(play, member);
       } finally {
         await client.force(null);
         play.history.add({ type: 'force', node, mode: null });
       }
     },
   },
-  /** somebody without the cluster's key sends forged requests to the node */
+  /** somebody without the cluster's key or the API token tries both lungs and the API of the node */
   intrude: {
     fields: {},
     needsPorts: true,

@@ -9,17 +9,28 @@ import { availability } from './checkers/availability.ts';
 import { carried } from './checkers/carried.ts';
 import { convergence } from './checkers/convergence.ts';
 import { honestRoot } from './checkers/honest-root.ts';
-import { membersOnly } from './checkers/members-only.ts';
 import { modeHonesty } from './checkers/mode-honesty.ts';
 import { noFailedWrites } from './checkers/no-failed-writes.ts';
+import { PROBED } from './checkers/probed.ts';
 import { proofs } from './checkers/proofs.ts';
+import { modeTraffic, privateTraffic } from './checkers/traffic.ts';
 import { MODEL_CHECKERS } from './model/checkers.ts';
 import { Settings } from './settings.ts';
 
 /** These judge every scenario, unless it names an exception. */
-const ALWAYS = [...MODEL_CHECKERS, convergence, honestRoot, proofs, availability];
+const ALWAYS = [
+  ...MODEL_CHECKERS,
+  convergence,
+  honestRoot,
+  proofs,
+  availability,
+  modeHonesty,
+  modeTraffic,
+  carried,
+  privateTraffic,
+];
 /** These need something that only some scenarios do. */
-const CHOICES = [budgets, modeHonesty, carried, membersOnly, noFailedWrites];
+const CHOICES = [budgets, noFailedWrites, ...PROBED];
 
 const NODES = 5;
 const Claim = z.literal(true, 'must be true; only `except` switches a checker off').optional();

@@ -13,6 +13,7 @@ import { ACTIONS } from './actions.ts';
 import { Clients } from './workloads/clients.ts';
 import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
 import type { Struck } from './measures.ts';
+import { Reactions } from './reactions.ts';
 import { Settings } from './settings.ts';
 import { closeStage, openStage } from './stage.ts';
 import {
@@ -32,6 +33,7 @@ const RETURN_LIMIT_MS = 60_000;
 export class LatticeDriver implements Driver {
   readonly #play: Play;
   readonly #clients: Clients;
+  readonly #reactions: Reactions;
   readonly #recoveryBudgetMs: number | null;
 
   constructor(lab: Lab, cluster: LabCluster, { settings, claims }: Pick<Schedule, 'settings' | 'claims'>) {
@@ -39,6 +41,7 @@ export class LatticeDriver implements Driver {
     const stage = openStage(lab, cluster, statusEveryMs);
     this.#play = { ...stage, facts: new UniqueFacts(stage, clients.facts) };
     this.#clients = new Clients(stage, this.#play.facts, clients);
+    this.#reactions = new Reactions(this.#play, claims);
     this.#recoveryBudgetMs = budgetOf(claims, 'recovery');
   }
 
@@ -49,8 +52,10 @@ export class LatticeDriver implements Driver {
   }
 
   /** Faults that overlap others are not measured, because their times would mean nothing. */
-  watch({ id, spec, isAlone }: Injection): FaultWatch {
+  async watch(injection: Injection): Promise<FaultWatch> {
+    const { id, spec, isAlone } = injection;
     const play = this.#play;
+    const reaction = await this.#reactions.watch(injection);
     // Start watching before the injection: the engine may report the end of a node long after the others noticed it.
     const noticing = isAlone ? untilNoticed(play, spec) : Promise.resolve(null);
     noticing.catch(() => undefined);
@@ -59,10 +64,12 @@ export class LatticeDriver implements Driver {
       inForce: async ({ begunAt, completeAt, hold }) => {
         struck = { id, spec, begunAt, wholeAt: completeAt, noticedAt: await noticing };
         await hold();
+        await reaction.inForce();
         if (isAlone) measureInForce(play, struck);
       },
-      healed: (at) => {
+      healed: async (at) => {
         if (isAlone && struck !== null) measureLifted(play, struck, at);
+        await reaction.healed();
       },
     };
   }
@@ -82,7 +89,11 @@ export class LatticeDriver implements Driver {
     },
   };
 
-  async recover(healedAt: number): Promise<void> {
+  recover(healedAt: number): Promise<void> {
+    return this.#reactions.around(() => this.#recover(healedAt));
+  }
+
+  async #recover(healedAt: number): Promise<void> {
     const play = this.#play;
     const { members, observer, history } = play;
     const fresh = await writeFresh(play, members);

@@ -1,7 +1,9 @@
 /** What the lattice's driver works with: the lab, a client for every node, and an observer of their status. */
 import { LatticeClient } from '../backends/client.ts';
 import type { LabCluster } from '../faults/cluster.ts';
+import { Serial } from '../kernel/serial.ts';
 import type { Lab } from '../nemesis/stage.ts';
+import { Reachability } from './reachability.ts';
 import type { Member } from './workloads/member.ts';
 import { Observer } from './workloads/observer.ts';
 import { Recorder } from './workloads/recorder.ts';
@@ -11,6 +13,9 @@ export interface Stage extends Lab {
   readonly members: readonly Member[];
   readonly recorder: Recorder;
   readonly observer: Observer;
+  readonly reachability: Reachability;
+  /** one at a time, because nodes relay each other's writes */
+  readonly captures: Serial;
 }
 
 /** Above the limit of an answer, so that a slow node does not look like a silent one. */
@@ -26,7 +31,20 @@ export function openStage(lab: Lab, cluster: LabCluster, statusEveryMs: number):
   }));
   const observer = new Observer(members, lab.history, { everyMs: statusEveryMs, time: lab.time });
   observer.start();
-  return { ...lab, cluster, members, observer, recorder: new Recorder(lab.history) };
+  const reachability = new Reachability(
+    cluster.nodes.map(({ name }) => name),
+    cluster.backend,
+  );
+  lab.history.listen((line) => reachability.take(line));
+  return {
+    ...lab,
+    cluster,
+    reachability,
+    captures: new Serial(),
+    members,
+    observer,
+    recorder: new Recorder(lab.history),
+  };
 }
 
 export async function closeStage({ observer, members }: Stage): Promise<void> {

@@ -1,19 +1,26 @@
 /**
- * Measures the lab's mutation score: runs each mutant, on processes, in the scenario that must catch it. The same
- * scenarios run first without sabotage, because otherwise a lab that fails everything would score best.
+ * Measures the lab's mutation score: builds each mutant, and plays the scenario that must catch it. The same scenarios
+ * run first on the sound node, because otherwise a lab that fails everything would score best.
  */
-import { fileURLToPath } from 'node:url';
+import type { OpenOptions } from '../backends/open.ts';
+import type { Backend } from '../kernel/cluster.ts';
 import type { Verdict } from '../kernel/verdict.ts';
+import { GATE } from '../lattice/scenarios/index.ts';
+import { lattice } from '../lattice/target.ts';
 import { makeRunDirectory, newRunId, writeJson, FILES } from '../runner/run-directory.ts';
 import { run } from '../runner/run.ts';
-import { SCENARIOS } from '../lattice/scenarios/index.ts';
-import { lattice } from '../lattice/target.ts';
-import { MUTANT_VARIABLE } from './mutants.ts';
+import type { Scenario } from '../scenarios/scenario.ts';
+import { withCheckout } from './checkout.ts';
 import type { Mutant } from './mutants.ts';
-import type { Run } from '../reports/results.ts';
+
+/** Without a scenario, the gate plays until one fails. Without a checker, any failure counts. */
+export type Hunted = Pick<Mutant, 'name'> & Partial<Mutant>;
 
 export interface HuntOptions {
-  readonly mutants: readonly Mutant[];
+  readonly mutants: readonly Hunted[];
+  /** for mutants that name none */
+  readonly backend: Backend;
+  readonly hasControls: boolean;
   readonly nodes: number;
   readonly seed: number;
   readonly resultsIn: string;
@@ -23,10 +30,10 @@ export interface HuntOptions {
 }
 
 export interface Outcome {
-  /** null: no sabotage, the control */
+  /** null: the sound node, as a control */
   readonly mutant: string | null;
   readonly scenario: string;
-  /** for a mutant: one of its listed checkers caught it; for the control: no claim broke */
+  /** a mutant was caught, or the control passed */
   readonly isRight: boolean;
   /** which checkers failed, by name */
   readonly failed: readonly string[];
@@ -43,72 +50,77 @@ export interface Hunt {
   readonly directory: string;
 }
 
-const MAIN = fileURLToPath(new URL('node.ts', import.meta.url));
-
-export async function hunt(options: HuntOptions): Promise<Hunt> {
-  const directory = makeRunDirectory(options.resultsIn, `mutants-${newRunId()}`);
-  const scenarios = [...new Set(options.mutants.map(({ scenario }) => scenario))];
+export async function hunt(given: HuntOptions): Promise<Hunt> {
+  const directory = makeRunDirectory(given.resultsIn, `mutants-${newRunId()}`);
+  const options = { ...given, resultsIn: directory };
+  const { mutants, signal } = options;
   const outcomes: Outcome[] = [];
   const take = (outcome: Outcome): void => {
     // An interrupted run says nothing about its mutant.
-    if (outcome.verdict === 'interrupted') return;
+    if (signal.aborted) return;
     outcomes.push(outcome);
     options.ended(outcome);
     writeJson(directory, FILES.results, { outcomes });
   };
-  for (const scenario of scenarios) {
-    if (options.signal.aborted) break;
-    options.progress(`without sabotage: ${scenario}`);
-    const { results } = await play(options, directory, scenario, null);
-    const outcome = told(results);
-    // A busy machine can leave a budget undecided. Here it only matters that no claim broke.
-    const isSound =
-      results.verdict === 'pass' || (results.verdict === 'inconclusive' && outcome.failed.length === 0);
-    take({ ...outcome, mutant: null, isRight: isSound });
-  }
-  for (const mutant of options.mutants) {
-    if (options.signal.aborted) break;
-    options.progress(`${mutant.name}: ${mutant.scenario}`);
-    const { results } = await play(options, directory, mutant.scenario, mutant);
-    const outcome = told(results);
-    const isCaught =
-      results.verdict === 'fail' && outcome.failed.some((name) => mutant.caughtBy.includes(name));
-    take({ ...outcome, mutant: mutant.name, isRight: isCaught });
-  }
-  const untried = options.mutants.length - outcomes.filter(({ mutant }) => mutant !== null).length;
+  const backendOf = (mutant: Hunted): Backend => mutant.backend ?? options.backend;
+  for (const backend of new Set(options.hasControls ? mutants.map(backendOf) : []))
+    for (const scenario of new Set(mutants.filter((one) => backendOf(one) === backend).flatMap(scenariosOf)))
+      if (!signal.aborted) take(await play({ ...options, backend }, scenario, null, {}));
+  for (const mutant of mutants)
+    if (!signal.aborted) take(await chase({ ...options, backend: backendOf(mutant) }, mutant));
+  const untried = mutants.length - outcomes.filter(({ mutant }) => mutant !== null).length;
   return { outcomes, untried, directory };
 }
 
+function scenariosOf({ scenario: name }: Hunted): readonly Scenario[] {
+  return GATE.map(({ scenario }) => scenario).filter((scenario) => scenario.name === (name ?? scenario.name));
+}
+
+/** @returns the run that caught it; else the first that did not pass, or the last one */
+function chase(options: HuntOptions, mutant: Hunted): Promise<Outcome> {
+  options.progress(`${mutant.name}: building`);
+  return withCheckout(mutant, options.backend, async (build) => {
+    const outcomes: Outcome[] = [];
+    for (const scenario of scenariosOf(mutant)) {
+      const outcome = await play(options, scenario, mutant, build);
+      if (outcome.isRight || options.signal.aborted) return outcome;
+      outcomes.push(outcome);
+    }
+    const outcome = outcomes.find(({ verdict }) => verdict !== 'pass') ?? outcomes.at(-1);
+    if (outcome === undefined) throw new RangeError(`the gate has no scenario ${mutant.scenario}`);
+    return { ...outcome, tookMs: outcomes.reduce((sum, { tookMs }) => sum + tookMs, 0) };
+  });
+}
+
 async function play(
-  { nodes, seed, signal, progress }: HuntOptions,
-  resultsIn: string,
-  name: string,
-  mutant: Mutant | null,
-): Promise<Run> {
-  const scenario = SCENARIOS.get(name);
-  if (scenario === undefined) throw new RangeError(`there is no scenario ${name}`);
-  const what = mutant === null ? name : mutant.name;
-  return run({
-    target: lattice(mutant === null ? {} : { main: MAIN, env: { [MUTANT_VARIABLE]: mutant.name } }),
+  { backend, nodes, seed, resultsIn, signal, progress }: HuntOptions,
+  scenario: Scenario,
+  mutant: Hunted | null,
+  build: Partial<OpenOptions>,
+): Promise<Outcome> {
+  const { results } = await run({
+    target: lattice(build),
     scenario,
-    backend: 'processes',
+    backend,
     nodes,
     rounds: 1,
     durationMs: null,
     seed,
     resultsIn,
     signal,
-    progress: (line) => progress(`${what}: ${line}`),
+    progress: (line) => progress(`${mutant?.name ?? 'control'}, ${scenario.name}: ${line}`),
   });
-}
-
-function told({
-  scenario,
-  checks,
-  verdict,
-  reasons,
-  tookMs,
-}: Run['results']): Omit<Outcome, 'mutant' | 'isRight'> {
+  const { checks, verdict, reasons, tookMs } = results;
   const failed = checks.filter((check) => check.verdict === 'fail').map(({ checker }) => checker);
-  return { scenario, failed, verdict, reason: reasons[0] ?? '', tookMs };
+  const isRight =
+    mutant === null ? verdict === 'pass' : failed.some((name) => name === (mutant.caughtBy ?? name));
+  return {
+    mutant: mutant?.name ?? null,
+    scenario: scenario.name,
+    isRight,
+    failed,
+    verdict,
+    reason: reasons[0] ?? '',
+    tookMs,
+  };
 }

@@ -1,32 +1,66 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
-import { DIALECT } from '../lattice/dialect.ts';
-import { SCENARIOS } from '../lattice/scenarios/index.ts';
-import { MUTANTS } from './mutants.ts';
-import { hunt } from './hunt.ts';
+import { PromiseId } from '../kernel/promises.ts';
+import { GATE } from '../lattice/scenarios/index.ts';
+import { LATTICE } from '../lattice/target.ts';
+import { checkersOf } from '../runner/judgement.ts';
+import { copyTo } from './checkout.ts';
 import { edited } from './edits.ts';
+import { hunt } from './hunt.ts';
+import { MUTANTS } from './mutants.ts';
 import { renderHunt } from './text.ts';
 
-const BY_NAME = MUTANTS.map((mutant) => [mutant.name, mutant] as const);
+// test/mutants checks that every edit applies and compiles.
+describe('the mutants', () => {
+  it.each(MUTANTS)('name a scenario of the gate, and a checker of their promise in it: $name', (mutant) => {
+    const checkers = GATE.filter(({ scenario }) => scenario.name === mutant.scenario).flatMap(
+      ({ scenario }) => checkersOf(LATTICE, scenario),
+    );
+    const checker = checkers.find(({ name }) => name === mutant.caughtBy);
+    expect(checker).toBeDefined();
+    const promises = mutant.caughtBy === 'limits' ? ['P2'] : [null, ...(checker?.promises ?? [])];
+    // `lost-writes` tests P9 in every run with a restart.
+    expect([...promises, ...(mutant.caughtBy === 'lost-writes' ? ['P9'] : [])]).toContain(mutant.promise);
+  });
 
-describe('a mutant', () => {
-  it.each(BY_NAME)(
-    'names a scenario, and checkers of it that can catch it: %s',
-    (_name, { scenario, caughtBy }) => {
-      const names = DIALECT.checkersOf(SCENARIOS.get(scenario)?.claims ?? {}).map((checker) => checker.name);
-      expect([...names, 'limits']).toEqual(expect.arrayContaining([...caughtBy]));
+  it('break every promise, and have unique names', () => {
+    expect(MUTANTS.map(({ promise }) => promise)).toEqual(expect.arrayContaining([...PromiseId.options]));
+    expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length);
+  });
+
+  it.each(MUTANTS.filter(({ compose }) => compose !== undefined))(
+    'change the compose file: $name',
+    async (mutant) => {
+      await expect(copyTo(newDirectory(), mutant)).resolves.toBeUndefined();
     },
   );
 });
 
-it('there are ten at least, and no two of one name', () => {
-  expect(MUTANTS.length).toBeGreaterThanOrEqual(10);
-  expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length);
+describe('a patch', () => {
+  const adding = (file: string): string => {
+    const patch = path.join(newDirectory(), 'bug.patch');
+    writeFileSync(patch, `--- /dev/null\n+++ b/${file}\n@@ -0,0 +1 @@\n+bug\n`);
+    return patch;
+  };
+
+  it('changes the copy', async () => {
+    const copy = newDirectory();
+    await copyTo(copy, { patch: adding('node/bug.ts') });
+    expect(readFileSync(path.join(copy, 'node/bug.ts'), 'utf8')).toBe('bug\n');
+  });
+
+  it('is refused if the node stays the same', async () => {
+    await expect(copyTo(newDirectory(), { patch: adding('docs/bug.md') })).rejects.toThrow('changes nothing');
+  });
 });
 
 it('an interrupted hunt counts no run that did not end, and says what is left', async () => {
   const interrupt = new AbortController();
   const found = await hunt({
     mutants: MUTANTS.slice(0, 2),
+    backend: 'processes',
+    hasControls: true,
     nodes: 3,
     seed: 1,
     resultsIn: newDirectory(),
@@ -40,7 +74,8 @@ it('an interrupted hunt counts no run that did not end, and says what is left', 
 
 describe('an edit at a mutation point', () => {
   const source =
-    'a();\n  // mutation point: sum\n  const sum = add(\n    1,\n    2,\n  );\n  // mutation point: loop\n  for (;;) {\n  }\n';
+    'a();\n  // mutation point: sum\n  const sum = add(\n    1,\n    2,\n  );\n' +
+    '  // mutation point: loop\n  for (;;) {\n  }\n';
 
   it('replaces the statement that the mutation point marks, however many lines it has', () => {
     const code = (statement: string): string => `log(); ${statement} sum += 1;`;

@@ -1,7 +1,9 @@
 /**
- * Sabotaged nodes. A lab that passes everything proves nothing: each mutant must fail its scenario in one of the listed
- * checkers. Otherwise the lab has a blind spot.
+ * Nodes with a planted bug. A lab that passes everything proves nothing: each mutant must fail a scenario of the gate,
+ * in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
  */
+import type { Backend } from '../kernel/cluster.ts';
+import type { PromiseId } from '../kernel/promises.ts';
 import {
   dropsAcknowledged,
   lastWriterWins,
@@ -10,41 +12,117 @@ import {
   saysP2pWhileUp,
   swallowsSiblings,
 } from './bugs.ts';
-import type { Edit } from './edits.ts';
+import type { Changes } from './checkout.ts';
 
-export interface Mutant {
+export interface Mutant extends Changes {
   readonly name: string;
-  readonly edits: readonly Edit[];
+  /** null: it breaks something else that clients rely on */
+  readonly promise: PromiseId | null;
   /** the scenario that must fail */
   readonly scenario: string;
-  /** names of checkers; at least one of them must fail */
-  readonly caughtBy: readonly string[];
+  /** the checker that must fail; `limits`, a timeout, only if no cluster forms at all */
+  readonly caughtBy: string;
+  /** default: processes */
+  readonly backend?: Backend;
 }
 
-/** Tells node.ts which mutant to run. */
-export const MUTANT_VARIABLE = 'AETHEL_MUTANT';
+/** The cipher of libp2p's private network changes nothing. */
+const publicNetwork = { point: 'private-network-cipher', code: () => 'result.set(data);' };
 
 export const MUTANTS: readonly Mutant[] = [
   {
-    name: 'never falls back to HTTP',
-    edits: [{ point: 'choose-lung', code: () => "return p2pReached > 0 ? 'P2P' : 'NONE';" }],
-    scenario: 'p2p-cut',
-    caughtBy: ['limits', 'mode-honesty'],
+    name: 'drops one acknowledged write in sixteen',
+    promise: 'P1',
+    edits: [dropsAcknowledged],
+    scenario: 'node-kill',
+    caughtBy: 'lost-writes',
   },
   {
-    name: 'says HTTP and carries nothing over it',
-    edits: [{ point: 'http-answers', code: () => 'return false;' }],
+    name: 'acknowledges before the disk has it',
+    promise: 'P1',
+    edits: [
+      {
+        point: 'keep-batch',
+        code: () => `
+          setTimeout(() => void this.#enqueue(batch).catch(() => undefined), 2_000);
+          return Promise.resolve();`,
+      },
+    ],
+    scenario: 'node-kill',
+    caughtBy: 'lost-writes',
+  },
+  {
+    name: 'loses its newest records when it starts again',
+    promise: 'P1',
+    edits: [
+      {
+        point: 'read-records',
+        code: () => `
+          const copy = ({ key, value }) => ({ key, value: Buffer.from(value) });
+          const all = Array.from(this.#db.getRange({ start: 0 }), copy);
+          for (const { key: slot, value } of all.slice(0, -3)) {`,
+      },
+    ],
+    scenario: 'node-kill',
+    caughtBy: 'lost-writes',
+  },
+  {
+    name: 'never flushes its disk',
+    promise: 'P1',
+    edits: [
+      { point: 'flush-journal', code: (it) => it.replace(' | constants.O_DSYNC', '') },
+      { point: 'flush-store', code: (it) => `${it} noSync: true,` },
+    ],
+    scenario: 'power-loss',
+    caughtBy: 'lost-writes',
+    backend: 'containers',
+  },
+  {
+    name: 'merges nothing that a session brings',
+    promise: 'P2',
+    edits: [
+      mergesNoAnswer,
+      {
+        point: 'merge-request',
+        code: () =>
+          "const offered = this.#merge(isPush(message) ? recordsOf(message) : [], 'push', id, lung);",
+      },
+    ],
+    scenario: 'halves',
+    caughtBy: 'convergence',
+  },
+  {
+    name: 'prefers its own of two concurrent writes',
+    promise: 'P2',
+    edits: [prefersOwn],
+    scenario: 'halves',
+    caughtBy: 'convergence',
+  },
+  {
+    name: 'has a compose file without discovery',
+    promise: 'P2',
+    compose: (text) => text.replace(/^ *AETHEL_DISCOVERY_DNS:.*\n/m, ''),
     scenario: 'p2p-cut',
-    caughtBy: ['limits', 'carried'],
+    caughtBy: 'limits',
+    backend: 'containers',
+  },
+  {
+    name: 'never falls back to HTTP',
+    promise: 'P3',
+    edits: [{ point: 'choose-lung', code: () => "return p2pReached > 0 ? 'P2P' : 'NONE';" }],
+    scenario: 'p2p-cut',
+    caughtBy: 'mode-honesty',
   },
   {
     name: 'says P2P because its socket is open',
+    promise: 'P3',
     edits: [saysP2pWhileUp],
     scenario: 'p2p-cut',
-    caughtBy: ['limits', 'mode-honesty'],
+    caughtBy: 'mode-honesty',
   },
   {
     name: 'never returns to P2P',
+    promise: 'P3',
     edits: [
       {
         point: 'carried-since',
@@ -56,81 +134,147 @@ export const MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'p2p-cut',
-    caughtBy: ['limits', 'mode-honesty'],
+    caughtBy: 'mode-honesty',
   },
   {
-    name: 'drops one acknowledged write in sixteen',
-    edits: [dropsAcknowledged],
-    scenario: 'node-kill',
-    caughtBy: ['lost-writes', 'limits'],
+    name: 'needs ten times its failover budget',
+    promise: 'P3',
+    edits: [{ point: 'suspicion-time', code: () => 'suspicionMs: 15_000,' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'mode-honesty',
   },
   {
-    name: 'acknowledges before the disk has it',
+    name: 'only changes its label when a lung is forced',
+    promise: 'P3',
     edits: [
+      { point: 'force-lung', code: () => 'this.label = mode;' },
       {
-        point: 'keep-batch',
-        code: () => `
-          setTimeout(() => void this.#enqueue(batch).catch(() => undefined), 2_000);
-          return Promise.resolve();`,
+        point: 'report-mode',
+        code: () => 'const forced = this.label ?? null; const mode = forced ?? this.#state.mode;',
       },
     ],
-    scenario: 'kill-alone',
-    caughtBy: ['lost-writes', 'monotonic-reads'],
+    scenario: 'forced-modes',
+    caughtBy: 'mode-traffic',
   },
   {
-    name: 'loses its newest records when it starts again',
-    edits: [
-      {
-        point: 'read-records',
-        code: () => `
-          const copy = ({ key, value }) => ({ key, value: Buffer.from(value) });
-          const all = Array.from(this.#db.getRange({ start: 0 }), copy);
-          for (const { key: slot, value } of all.slice(0, -3)) {`,
-      },
-    ],
-    scenario: 'kill-alone',
-    // Where the node notices the loss itself, it refuses writes until a member returns the records.
-    caughtBy: ['lost-writes', 'monotonic-reads', 'availability'],
+    name: 'says HTTP and carries nothing over it',
+    promise: 'P4',
+    edits: [{ point: 'http-answers', code: () => 'return false;' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'carried',
   },
   {
-    name: 'lies about its root',
-    edits: [{ point: 'report-root', code: () => 'merkle_root: `${state.root.slice(0, -2)}00`,' }],
-    scenario: 'node-kill',
-    caughtBy: ['honest-root'],
+    name: 'exits when P2P fails to start',
+    promise: 'P4',
+    edits: [{ point: 'p2p-failed', code: () => 'throw error;' }],
+    scenario: 'p2p-start',
+    caughtBy: 'starts-without-p2p',
   },
   {
     name: 'swallows siblings',
+    promise: 'P5',
     edits: [swallowsSiblings],
     scenario: 'halves',
-    caughtBy: ['conflicts-surfaced', 'limits'],
+    caughtBy: 'conflicts-surfaced',
   },
   {
     name: 'lets the last writer win',
+    promise: 'P5',
     edits: [lastWriterWins],
     scenario: 'halves',
-    caughtBy: ['conflicts-surfaced', 'limits'],
+    caughtBy: 'conflicts-surfaced',
   },
   {
-    name: 'prefers its own of two concurrent writes',
-    edits: [prefersOwn],
-    scenario: 'halves',
-    caughtBy: ['convergence', 'lost-writes', 'conflicts-surfaced'],
+    name: 'replaces the writes that it forgot in a restore',
+    promise: 'P5',
+    edits: [{ point: 'join-ranges', code: () => 'const joins = last?.author === author;' }],
+    scenario: 'lost-disk',
+    caughtBy: 'restored-copy',
   },
   {
-    name: 'merges nothing that a session brings',
+    name: 'accepts who is no member over HTTP',
+    promise: 'P6',
+    edits: [{ point: 'member-keys', code: () => 'const psks = () => [keys().own.psk, new Uint8Array(32)];' }],
+    scenario: 'intruder',
+    caughtBy: 'members-only',
+  },
+  {
+    name: 'accepts who is no member over libp2p',
+    promise: 'P6',
+    edits: [publicNetwork],
+    scenario: 'intruder',
+    caughtBy: 'members-only',
+  },
+  {
+    name: 'takes writes without the API token',
+    promise: 'P6',
+    edits: [{ point: 'check-writer', code: () => 'return WITHOUT_TOKENS;' }],
+    scenario: 'intruder',
+    caughtBy: 'members-only',
+  },
+  {
+    name: 'checks no signature',
+    promise: 'P6',
+    edits: [{ point: 'check-signature', code: () => 'return true;' }],
+    scenario: 'intruder',
+    caughtBy: 'no-forgery',
+  },
+  {
+    name: 'lies about its root',
+    promise: 'P8',
+    edits: [{ point: 'report-root', code: () => 'merkle_root: `${state.root.slice(0, -2)}00`,' }],
+    scenario: 'node-kill',
+    caughtBy: 'honest-root',
+  },
+  {
+    name: 'deletes its state when it is stopped',
+    promise: 'P9',
     edits: [
-      mergesNoAnswer,
       {
-        point: 'merge-request',
-        code: () =>
-          "const offered = this.#merge(isPush(message) ? recordsOf(message) : [], 'push', id, lung);",
+        point: 'stop-node',
+        code: (it) =>
+          `${it} process.getBuiltinModule('node:fs').rmSync(config.stateDir, { recursive: true });`,
       },
     ],
-    scenario: 'halves',
-    caughtBy: ['limits', 'convergence', 'lost-writes'],
+    scenario: 'restarts',
+    caughtBy: 'lost-writes',
+    backend: 'processes',
+  },
+  {
+    name: 'is ready before it has the data',
+    promise: 'P9',
+    edits: [{ point: 'has-caught-up', code: () => "return 'done';" }],
+    scenario: 'lost-disk',
+    caughtBy: 'newcomer-waits',
+  },
+  {
+    name: 'does not encrypt HTTP between members',
+    promise: 'P10',
+    edits: [
+      {
+        point: 'seal-part',
+        code: () =>
+          'parts.push(Buffer.concat([plain.subarray(from, from + PLAIN_BYTES), Buffer.alloc(TAG_BYTES)]));',
+      },
+      { point: 'open-part', code: () => 'const plain = part.subarray(0, -TAG_BYTES);' },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'private-traffic',
+  },
+  {
+    name: 'does not encrypt libp2p',
+    promise: 'P10',
+    edits: [
+      publicNetwork,
+      { point: 'noise-encrypt', code: () => 'sealed.fill(0).set(plain.subarray());' },
+      { point: 'noise-decrypt', code: () => 'plain.set(sealed.subarray(0, -TAG_BYTES));' },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'private-traffic',
   },
   {
     name: 'refuses writes while it is alone',
+    promise: null,
     edits: [
       {
         point: 'accept-alone',
@@ -140,55 +284,57 @@ export const MUTANTS: readonly Mutant[] = [
           if (need <= 1) return isAlone ? { ok: false, reason: 'members', reachable: 1, need: 2 } : null;`,
       },
     ],
-    scenario: 'both-cut',
-    caughtBy: ['availability', 'limits'],
+    scenario: 'halves',
+    caughtBy: 'availability',
   },
-  {
-    name: 'accepts who is no member',
-    edits: [{ point: 'member-keys', code: () => 'const psks = () => [keys().own.psk, new Uint8Array(32)];' }],
-    scenario: 'intruder',
-    caughtBy: ['members-only'],
-  },
+  // One for each kind of operation.
   {
     name: 'ignores w=',
+    promise: 'P1',
     edits: [{ point: 'members-needed', code: () => 'const need = 1;' }],
-    scenario: 'node-kill',
-    caughtBy: ['write-acks'],
+    scenario: 'lost-disk',
+    caughtBy: 'write-acks',
   },
   {
     name: 'does not replicate deletes',
+    promise: 'P1',
     edits: [{ point: 'admit-each', code: (it) => `${it} if (record.value === null) continue;` }],
-    scenario: 'node-kill',
-    caughtBy: ['deletes'],
+    scenario: 'p2p-cut',
+    caughtBy: 'deletes',
   },
   {
     name: 'ignores conditions',
+    promise: null,
     edits: [{ point: 'check-condition', code: () => 'if (true) return null;' }],
-    scenario: 'node-kill',
-    caughtBy: ['conditions'],
+    scenario: 'p2p-cut',
+    caughtBy: 'conditions',
   },
   {
     name: 'never ends a time-to-live',
+    promise: null,
     edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = 0;' }],
-    scenario: 'node-kill',
-    caughtBy: ['expiry'],
+    scenario: 'p2p-cut',
+    caughtBy: 'expiry',
   },
   {
     name: 'ends a time-to-live early',
+    promise: null,
     edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = Math.min(step.wallMs, agreed) + 900;' }],
-    scenario: 'node-kill',
-    caughtBy: ['expiry'],
+    scenario: 'p2p-cut',
+    caughtBy: 'expiry',
   },
   {
     name: 'writes half of a batch',
+    promise: null,
     edits: [
       { point: 'read-batch', code: () => 'const entries = readBatch(json).filter((_, i) => i % 2 === 0);' },
     ],
-    scenario: 'node-kill',
-    caughtBy: ['batches'],
+    scenario: 'p2p-cut',
+    caughtBy: 'batches',
   },
   {
     name: 'skips a key between two pages',
+    promise: null,
     edits: [
       {
         point: 'page-of-entries',
@@ -197,22 +343,24 @@ export const MUTANTS: readonly Mutant[] = [
           const entries = more.slice(0, limit);`,
       },
     ],
-    scenario: 'node-kill',
-    caughtBy: ['listing'],
+    scenario: 'p2p-cut',
+    caughtBy: 'listing',
   },
   {
     name: 'tells no watch of deletes',
+    promise: null,
     edits: [
       {
         point: 'is-unchanged',
         code: () => 'if (seen.version === versionOf(before) || seen.version === null) return;',
       },
     ],
-    scenario: 'node-kill',
-    caughtBy: ['watch'],
+    scenario: 'p2p-cut',
+    caughtBy: 'watch',
   },
   {
     name: 'leaves tombstones out of proofs',
+    promise: 'P8',
     edits: [
       {
         point: 'records-of-proof',
@@ -220,17 +368,14 @@ export const MUTANTS: readonly Mutant[] = [
           'const records = view === null || view.winner.value === null ? [] : [view.winner, ...view.siblings];',
       },
     ],
-    scenario: 'node-kill',
-    caughtBy: ['proofs'],
+    scenario: 'p2p-cut',
+    caughtBy: 'proofs',
   },
   {
     name: 'accepts two times of expiry',
+    promise: 'P7',
     edits: [{ point: 'one-expiry', code: () => '' }],
-    scenario: 'node-kill',
-    caughtBy: ['bad-input'],
+    scenario: 'p2p-cut',
+    caughtBy: 'bad-input',
   },
 ];
-
-export function mutantNamed(name: string): Mutant | null {
-  return MUTANTS.find((mutant) => mutant.name === name) ?? null;
-}

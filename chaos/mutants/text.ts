@@ -2,7 +2,7 @@
 import { table } from '../reports/text.ts';
 import type { Hunt, Outcome } from './hunt.ts';
 
-/** The outcome of one mutant, or of a control run without sabotage. */
+/** The outcome of one mutant, or of a control run on the sound node. */
 export function renderOutcome({
   mutant,
   scenario,
@@ -14,12 +14,12 @@ export function renderOutcome({
 }: Outcome): string {
   const seconds = `${(tookMs / 1000).toFixed(0)} s`;
   if (mutant === null)
-    return `${scenario} without sabotage: ${isRight ? 'passes' : `does not pass, ${verdict}: ${reason}`}, ${seconds}`;
-  if (isRight) return `${mutant}: caught by ${failed.join(', ')}, ${seconds}`;
+    return `${scenario} on the sound node: ${isRight ? 'passes' : `does not pass, ${verdict}: ${reason}`}, ${seconds}`;
+  if (isRight) return `${mutant}: caught in ${scenario} by ${failed.join(', ')}, ${seconds}`;
   return `${mutant}: SURVIVES ${scenario}, ${verdict}${reason === '' ? '' : `: ${reason}`}, ${seconds}`;
 }
 
-/** Which sabotaged nodes were caught, and by which checkers. */
+/** Which mutants were caught, and by which checkers. */
 export function renderHunt({ outcomes, untried, directory }: Hunt): string {
   const mutants = outcomes.filter(({ mutant }) => mutant !== null);
   const caught = mutants.filter(({ isRight }) => isRight).length;
@@ -28,7 +28,7 @@ export function renderHunt({ outcomes, untried, directory }: Hunt): string {
     ...table(
       ['mutant', 'scenario', '', 'failed'],
       outcomes.map(({ mutant, scenario, isRight, failed, verdict }) => [
-        mutant ?? '(without sabotage)',
+        mutant ?? '(control)',
         scenario,
         mutant === null ? verdict : isRight ? 'caught' : `SURVIVES (${verdict})`,
         failed.join(', '),

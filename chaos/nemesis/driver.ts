@@ -14,7 +14,7 @@ export interface Driver {
   /** Absent: the system has no leader, and the seed chooses. @throws FaultError if there is no single one */
   leader?(): Promise<string>;
   /** Called just before a fault is injected. */
-  watch(fault: Injection): FaultWatch;
+  watch(fault: Injection): FaultWatch | Promise<FaultWatch>;
   readonly actions?: Actions;
   /** Waits until the system serves as before. @param healedAt when the last step of the round ended */
   recover(healedAt: number): Promise<void>;
@@ -33,6 +33,8 @@ export interface Injection {
   readonly spec: FaultSpec;
   /** the nodes whose process, disk or clock it affects; empty for a partition */
   readonly nodes: readonly string[];
+  /** how long it is planned to last */
+  readonly holdMs: number;
   /** no other fault is near in time, so what is measured belongs to this one */
   readonly isAlone: boolean;
 }

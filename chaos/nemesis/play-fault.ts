@@ -12,6 +12,7 @@ import { strike } from './strike.ts';
 export interface PlayedFault {
   readonly id: number;
   readonly spec: FaultSpec;
+  readonly holdMs: number;
   /** see `Injection` */
   readonly isAlone: boolean;
   readonly probesWhenGone: boolean;
@@ -34,7 +35,7 @@ export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): 
   const fault = blaming(cluster.fault(spec));
   const named = { id, kind: sayKnown(`fault.${fault.name}`) ?? fault.name };
   lab.progress(`#${id} ${fault.name}: ${fault.means}`);
-  const watch = driver.watch({ id, spec, nodes, isAlone });
+  const watch = await driver.watch({ id, spec, nodes, holdMs: played.holdMs, isAlone });
   let hold: Hold | null = null;
   const gone = await strike(
     fault,

@@ -31,23 +31,13 @@ interface Played {
 
 async function played(
   steps: readonly Step[],
-  faultOf: (real: LabCluster, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
+  faultOf: (real: Pick<LabCluster, 'fault'>, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
   changes: Partial<Driver> = {},
 ): Promise<Played> {
-  const real = breakable(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
-  const cluster: LabCluster = {
-    backend: real.backend,
-    runId: real.runId,
-    nodes: real.nodes,
-    apiToken: null,
-    equipment: real.equipment,
-    supports: (spec) => real.supports(spec),
-    fault: (spec) => faultOf(real, spec),
-    time: real.time,
-    clientOf: (node) => real.clientOf(node),
-    close: () => real.close(),
-  };
-  const { time } = real;
+  const cluster = breakable(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
+  const real = { fault: cluster.fault.bind(cluster) };
+  cluster.fault = (spec) => faultOf(real, spec);
+  const { time } = cluster;
   const history = new History(null);
   history.goBy(time);
   const lines: HistoryLine[] = [];
@@ -67,7 +57,7 @@ async function played(
     const schedule = scheduleOf(steps);
     await playSchedule(lab, Object.assign(new LatticeDriver(lab, cluster, schedule), changes), schedule);
   } finally {
-    await real.close();
+    await cluster.close();
   }
   return { lines, proofs };
 }
@@ -98,7 +88,7 @@ describe('a schedule is played', () => {
 
   it('to its end also where a fault fails: that one is unproven, the others are not', async () => {
     let injections = 0;
-    const failsOnce = (real: LabCluster, spec: FaultSpec): Fault => {
+    const failsOnce = (real: Pick<LabCluster, 'fault'>, spec: FaultSpec): Fault => {
       const fault = asPlain(real.fault(spec));
       return {
         ...fault,
@@ -158,7 +148,7 @@ describe('a schedule is played', () => {
   });
 
   it('until a node does not start again, which is its failure', async () => {
-    const neverStarts = (real: LabCluster, spec: FaultSpec): Fault => ({
+    const neverStarts = (real: Pick<LabCluster, 'fault'>, spec: FaultSpec): Fault => ({
       ...asPlain(real.fault(spec)),
       lift: () => Promise.reject(new NodeStartError('node1', 'it ended', '')),
     });

@@ -377,9 +377,7 @@ describe('the pack of a gate', () => {
   it('names the scenarios that it lacks', async () => {
     const textOf = async (all: Record<string, string>) =>
       renderVerified(await verifyPack(await packed(all), null), null, 'none');
-    expect(await textOf(gateOf({}))).toMatch(
-      /^PARTIAL: .* missing: p2p-cut, .* flapping, kill-all-but-one, /m,
-    );
+    expect(await textOf(gateOf({}))).toMatch(/^PARTIAL: .* missing: p2p-start, .* restarts, power-loss, /m);
     expect(await textOf(files)).not.toMatch(/PARTIAL|NOT JUDGED|not be judged/);
   });
 

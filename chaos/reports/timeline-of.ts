@@ -89,7 +89,8 @@ export class TimelineOf {
       case 'unmeasured':
       case 'lag':
       case 'entries':
-      case 'intrusion':
+      case 'probe':
+      case 'traffic':
       case 'final':
         return;
     }

@@ -101,6 +101,7 @@ const WITHOUT_TOKENS: Rights = { ...EVERYTHING, holder: 'nobody: there are no to
 
 export function writerCheck(tokens: Tokens, options: WriterOptions): WriterCheck {
   const rightsFor = (request: IncomingMessage): Rights => {
+    // mutation point: check-writer
     if (hasTokens(tokens)) return rightsIn(request, tokens);
     assertNearby(request, options);
     return WITHOUT_TOKENS;

@@ -415,6 +415,7 @@ export class Core implements ReadView {
   }
 
   get initialSync(): ReadView['initialSync'] {
+    // mutation point: has-caught-up
     return this.#initialSync.state;
   }
 

@@ -140,6 +140,7 @@ export class Lifecycle {
       await p2p.start(this.#modules.intake.sinkOf('p2p'));
     } catch (error) {
       if (this.#stopping !== null) return;
+      // mutation point: p2p-failed
       this.#p2pError = codeOf(error);
       this.#modules.logger.warn(`P2P failed to start: ${this.#p2pError}`, {
         tag: 'STARTUP',

@@ -90,6 +90,7 @@ export class Journal {
     this.#number = number;
     const file = join(dir, JOURNAL_NAME);
     this.#file = file;
+    // mutation point: flush-journal
     this.#descriptor = openSync(file, constants.O_RDWR | constants.O_CREAT | constants.O_DSYNC, 0o600);
     try {
       const { size } = fstatSync(this.#descriptor);

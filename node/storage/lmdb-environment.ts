@@ -48,6 +48,7 @@ export function openDatabase(dir: string): Database {
       encoding: 'binary',
       encoder: IN_PLACE,
       cache: false,
+      // mutation point: flush-store
       overlappingSync: false,
       eventTurnBatching: false,
     });

@@ -24,7 +24,7 @@ describe('a mutation point', () => {
   const edits = [
     ...MUTANTS,
     { name: 'a lying member', ...untrueCore },
-    ...LAB_MUTANTS.flatMap(({ name, edits: ofLab }) => ofLab.map((edit) => ({ ...edit, name }))),
+    ...LAB_MUTANTS.flatMap(({ name, edits: ofLab = [] }) => ofLab.map((edit) => ({ ...edit, name }))),
     ...ADVERSARIES.flatMap(({ name, weakness }) => weakness.map((edit) => ({ ...edit, name }))),
   ];
 

@@ -20,8 +20,7 @@ const HELP = `usage: npm run test:secondday -- [--compose-file FILE] [--port N]
 
 Starts five replicas with docker compose in a directory of its own. While clients write, it does what operators do
 later: down and up, scaling 5 → 2 → 5 twice, up without --scale, an upgrade to another image, kill -9, docker kill, and
-down -v in a second checkout. After each step, every replica must have every acknowledged write. A side container
-listens to one replica, and must read no key, value, root, name or id, neither while P2P carries nor while HTTP does.
+down -v in a second checkout. After each step, every replica must have every acknowledged write.
 
   --compose-file FILE   instead of docker-compose.yml
   --port N              first of ${2 * PORTS} ports on 127.0.0.1 (default 8440)

@@ -7,7 +7,6 @@ import { keyUrl, talk } from '../support/talk.ts';
 import { audit } from './audit.ts';
 import type { Checkout, Replica } from './checkout.ts';
 import { docker, linesOf } from './docker.ts';
-import { eavesdrop } from './eavesdropper.ts';
 import { unlike, type Tally } from './tally.ts';
 import { FRESH_WRITES, freshWrites, Writer, WRITES_BUDGET_MS } from './writer.ts';
 
@@ -61,10 +60,6 @@ export async function play(story: Story): Promise<void> {
     tally.step('up --scale node=5');
     await scaled(REPLICAS);
     await whole('up');
-
-    tally.step('somebody listens to a replica');
-    const replicas = await first.replicas(REPLICAS, signal);
-    await eavesdrop({ checkout: first, replicas, writers, tally, signal });
 
     tally.step('down, up');
     await first.compose('down');

@@ -19,7 +19,7 @@ const LOCAL_BASE = 'aethel/base:24';
 const PUBLIC_BASE = 'node:24-bookworm-slim';
 
 /** The files that .dockerignore lets through. */
-const INGREDIENTS = [
+export const INGREDIENTS = [
   'Dockerfile',
   '.dockerignore',
   '.npmrc',

@@ -53,7 +53,8 @@ export class Sidecar {
       .withName(name)
       .withNetworkMode(`container:${containerId}`)
       .withDroppedCapabilities('ALL')
-      .withAddedCapabilities('NET_ADMIN')
+      // The last two are for tcpdump, which sets its groups even if it stays root.
+      .withAddedCapabilities('NET_ADMIN', 'NET_RAW', 'SETGID')
       .withLabels({ ...labels })
       // The run's labels already tell Ryuk of it.
       .withAutoCleanup(false)
@@ -176,8 +177,8 @@ class FaultsContainer extends GenericContainer {
     this.hostConfig.Init = true;
     this.hostConfig.SecurityOpt = ['no-new-privileges:true'];
     this.hostConfig.ReadonlyRootfs = true;
-    // bash keeps a here-string in a temporary file
-    this.hostConfig.Tmpfs = { '/tmp': 'rw,noexec,size=1m' };
+    // for captured packets, and for the here-strings of bash
+    this.hostConfig.Tmpfs = { '/tmp': 'rw,noexec,size=16m' };
     this.hostConfig.PidsLimit = 64;
   }
 }

@@ -43,6 +43,7 @@ export interface ProcessSite extends Site {
   /** state directories and logs, one sub-directory per node */
   readonly directory: string;
   readonly links: Links;
+  p2pPortOf(name: string): number;
   /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
   grow(guest?: Guest): Promise<LabNode>;
   /** Ends the last node and forgets it. */
@@ -115,6 +116,10 @@ class LoopbackCluster implements ProcessSite {
 
   get nodes(): readonly ProcessNode[] {
     return this.#nodes;
+  }
+
+  p2pPortOf(name: string): number {
+    return this.#placeOf(name).p2pPort;
   }
 
   async open(): Promise<void> {

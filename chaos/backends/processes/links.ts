@@ -40,6 +40,10 @@ export class Links {
     this.#isRunning = isRunning;
   }
 
+  get all(): readonly Link[] {
+    return this.#links();
+  }
+
   /** The links that a demand concerns, and how. */
   plan(demand: Demand): readonly { readonly link: Link; readonly condition: Condition }[] {
     return this.#links().flatMap((link) => {

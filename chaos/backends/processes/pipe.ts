@@ -18,6 +18,7 @@ export interface PipeEvents {
   kept(bytes: number): void;
   /** when these bytes should arrive if they are sent now, on the clock of `performance` */
   dueAt(direction: Direction, bytes: number, now: number): number;
+  delivered(direction: Direction, chunk: Buffer): void;
   ended(): void;
 }
 
@@ -173,7 +174,10 @@ export class Pipe {
     if (said === 'close') this.destroy();
     else if (to === null || to.destroyed) return;
     else if (said === 'end') to.end();
-    else if (!to.write(said)) this.#sourceOf(lane)?.pause();
+    else {
+      this.#events.delivered(lane.direction, said);
+      if (!to.write(said)) this.#sourceOf(lane)?.pause();
+    }
   }
 
   #hold(lane: Lane, bytes: number): void {

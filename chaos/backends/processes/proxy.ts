@@ -53,6 +53,7 @@ export class TcpProxy {
   #silentAt: number | null = null;
   #counts = { chunks: 0, bytes: 0, dials: 0, resets: 0, delayed: 0 };
   #timers = new Set<NodeJS.Timeout>();
+  readonly #taps = new Set<{ readonly direction: Direction; readonly chunks: Buffer[] }>();
   #port = 0;
 
   /** @param target called for every connection: a restarted node may listen elsewhere */
@@ -80,6 +81,16 @@ export class TcpProxy {
 
   get conditions(): readonly Condition[] {
     return [...this.#conditions];
+  }
+
+  /** Records what is delivered in one direction. @returns a function that ends the recording, and returns it */
+  tap(direction: Direction): () => Buffer {
+    const tap = { direction, chunks: [] };
+    this.#taps.add(tap);
+    return () => {
+      this.#taps.delete(tap);
+      return Buffer.concat(tap.chunks);
+    };
   }
 
   impose(condition: Condition): void {
@@ -135,6 +146,9 @@ export class TcpProxy {
       kept: (bytes) => {
         this.#counts.chunks += 1;
         this.#counts.bytes += bytes;
+      },
+      delivered: (direction, chunk) => {
+        for (const tap of this.#taps) if (tap.direction === direction) tap.chunks.push(chunk);
       },
       dueAt: (direction, bytes, now) => this.#dueAt(direction, bytes, now),
       ended: () => this.#pipes.delete(pipe),

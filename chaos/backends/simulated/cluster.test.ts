@@ -30,15 +30,15 @@ async function played(name: string, seed: number) {
 }
 
 describe('a scenario in the simulated backend', () => {
-  it.each(['p2p-cut', 'halves', 'kill-all-but-one', 'restart-under-cut'])('passes: %s', async (name) => {
+  it.each(['p2p-cut', 'halves', 'node-kill', 'forced-modes'])('passes: %s', async (name) => {
     const { verdict, reasons } = await played(name, 3);
     expect({ verdict, reasons }).toEqual({ verdict: 'pass', reasons: [] });
   });
 
   it('is the same to the last line with the same seed, and another with another', async () => {
-    const first = await played('both-cut', 8);
-    expect((await played('both-cut', 8)).lines).toEqual(first.lines);
-    expect((await played('both-cut', 9)).lines).not.toEqual(first.lines);
+    const first = await played('p2p-cut', 8);
+    expect((await played('p2p-cut', 8)).lines).toEqual(first.lines);
+    expect((await played('p2p-cut', 9)).lines).not.toEqual(first.lines);
   });
 
   it('proves nothing where the backend cannot play it', async () => {

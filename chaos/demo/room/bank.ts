@@ -171,7 +171,14 @@ export class Bank {
     const { nodes } = this.#cluster;
     while (!signal.aborted) {
       await pause(untilNext(BEAT_AT_MS), signal);
-      if (!isTurnOf(nodes.indexOf(home), Math.floor(Date.now() / BEAT_MS), nodes.length)) continue;
+      if (
+        !isTurnOf(
+          nodes.findIndex((node) => node === home),
+          Math.floor(Date.now() / BEAT_MS),
+          nodes.length,
+        )
+      )
+        continue;
       if (isCrowd(nodes.length) && this.#waiting >= WAITING_CLIENTS_MAX) continue;
       this.#waiting += 1;
       // Sent concurrently, so that the node can put them into one commit.
@@ -210,7 +217,7 @@ export class Bank {
   /** The client's own node, unless it failed to answer recently. Then the next node that did not fail. */
   #choose(home: ClusterNode, retries: number): ClusterNode {
     const { nodes } = this.#cluster;
-    const start = nodes.indexOf(home) + retries;
+    const start = nodes.findIndex((node) => node === home) + retries;
     const round = nodes.map((_, step) => nodes[(start + step) % nodes.length] ?? home);
     const now = Date.now();
     return round.find((node) => (this.#shunned.get(node.name)?.until ?? 0) <= now) ?? round[0] ?? home;

@@ -11,33 +11,28 @@ import { rollingUpgrade } from './rolling-upgrade.ts';
 import type { Scenario } from '../../scenarios/scenario.ts';
 
 /** Every change has to pass these. */
-const QUICK = new Set(['p2p-cut', 'halves', 'node-kill', 'restart-under-cut']);
+const QUICK = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
 
 /** The scenarios that decide whether the lattice may be trusted, in this order. */
 export const GATE: readonly { readonly scenario: Scenario; readonly quick: boolean }[] = [
+  'p2p-start',
   'p2p-cut',
-  'both-cut',
-  'http-cut',
-  'one-way',
-  'halves',
-  'majorities-ring',
-  'reset',
-  'flapping',
-  'node-kill',
-  'kill-all-but-one',
-  'kill-alone',
-  'freeze-thaw',
-  'restart-under-cut',
+  'one-lung',
   'forced-modes',
+  'halves',
+  'partial-cuts',
+  'node-kill',
+  'restarts',
+  'power-loss',
+  'lost-disk',
   'disk-full',
   'intruder',
   'new-key',
-  'rolling-restart',
 ].map((name) => ({ scenario: shipped(name), quick: QUICK.has(name) }));
 
 /** The last four compute their steps, so they are written in TypeScript. */
 const MORE = [
-  ...['bridge', 'clock-jump', 'crowd', 'dns-gone', 'far-sites', 'loss'].map(shipped),
+  ...['clock-jump', 'crowd', 'dns-gone', 'far-sites', 'loss', 'rolling-restart'].map(shipped),
   busyMachine,
   liar,
   random,

@@ -10,6 +10,7 @@ const EACH_MS = 3_000;
 export const liar = scheduled({
   name: 'liar',
   says: say('scenario.liar'),
+  claims: { 'no-forgery': true },
   steps: ({ random }) => [
     {
       at: 500,

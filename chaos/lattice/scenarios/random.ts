@@ -13,6 +13,5 @@ export const random = scheduled({
       bulk: { everyMs: 1_000, size: 10 },
     },
   },
-  claims: { 'mode-honesty': true },
   steps: (cast) => drawFaults(cast, ['p2p', 'p2p', 'http']),
 });

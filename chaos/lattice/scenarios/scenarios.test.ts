@@ -43,7 +43,7 @@ describe('the schedule of a scenario', () => {
 
   it('strikes another node with another seed', () => {
     const schedules = Array.from({ length: 20 }, (_, seed) =>
-      JSON.stringify(scheduleOf('freeze-thaw', seed).steps),
+      JSON.stringify(scheduleOf('p2p-cut', seed).steps),
     );
     expect(new Set(schedules).size).toBe(NODES.length);
   });
@@ -59,7 +59,7 @@ describe('the schedule of a scenario', () => {
   });
 
   it('of a ring of majorities is none for three nodes', () => {
-    expect(() => scheduleOf('majorities-ring', 1, { nodes: NODES.slice(0, 3) })).toThrow(
+    expect(() => scheduleOf('partial-cuts', 1, { nodes: NODES.slice(0, 3) })).toThrow(
       ScenarioUnsupportedError,
     );
   });

@@ -32,6 +32,7 @@ export const noiseCrypto: ICryptoInterface = {
 
   chaCha20Poly1305Encrypt(plain, nonce, associated, key) {
     const sealed = Buffer.allocUnsafe(plain.byteLength + TAG_BYTES);
+    // mutation point: noise-encrypt
     sodium.crypto_aead_chacha20poly1305_ietf_encrypt(sealed, plain.subarray(), associated, null, nonce, key);
     return sealed;
   },
@@ -47,6 +48,7 @@ export const noiseCrypto: ICryptoInterface = {
     key,
     plain = Buffer.alloc(sealed.byteLength - TAG_BYTES),
   ) {
+    // mutation point: noise-decrypt
     sodium.crypto_aead_chacha20poly1305_ietf_decrypt(plain, null, sealed.subarray(), associated, nonce, key);
     return plain;
   },

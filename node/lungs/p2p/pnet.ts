@@ -135,6 +135,7 @@ class Cipher {
 
   /** @param result as long as `data`, or `data` itself */
   apply(data: Uint8Array, result: Uint8Array = Buffer.allocUnsafe(data.length)): Uint8Array {
+    // mutation point: private-network-cipher
     if (data.length > 0) sodium.crypto_stream_xor_update(this.#state, result, data);
     return result;
   }

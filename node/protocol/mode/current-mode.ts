@@ -31,6 +31,7 @@ export class CurrentMode {
 
   /** @param mode the only lung that may be used; null: the evidence decides */
   force(mode: 'P2P' | 'HTTP' | null): void {
+    // mutation point: force-lung
     this.#state = { ...this.#state, forced: mode };
   }
 
@@ -50,6 +51,7 @@ export class CurrentMode {
   }
 
   report(): ModeReport {
+    // mutation point: report-mode
     const { mode, forced } = this.#state;
     return { mode, forced, since: this.#since ?? this.#step.wallMs, lastSwitch: this.#lastSwitch };
   }

@@ -4,7 +4,7 @@ import { english } from '../../../chaos/kernel/messages/message.ts';
 import { Jury } from '../../../chaos/checkers/checker.ts';
 import type { Checker, Finding } from '../../../chaos/checkers/checker.ts';
 
-interface Told extends Pick<Finding, 'verdict' | 'numbers'> {
+interface Told extends Pick<Finding, 'verdict' | 'numbers' | 'promises'> {
   readonly detail: string;
   readonly violations: readonly {
     readonly text: string;
@@ -22,10 +22,11 @@ export function judge(
   for (const line of lines) jury.take(line);
   const [finding] = jury.verdicts();
   if (finding === undefined) throw new Error(`${checker.name} gives no result`);
-  const { verdict, detail, violations, numbers } = finding;
+  const { verdict, detail, violations, numbers, promises } = finding;
   return {
     verdict,
     ...(numbers !== undefined && { numbers }),
+    ...(promises !== undefined && { promises }),
     detail: english(detail),
     violations: violations.map(({ what, at, node }) => ({ text: english(what), at, node })),
   };

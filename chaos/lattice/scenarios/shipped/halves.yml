@@ -1,5 +1,6 @@
-# Both halves of the cluster write the same keys.
+# Both sides of a cut write the same keys.
 name: halves
 steps:
-  - { halves: all, at: 500ms, for: 6s }
-claims: { mode-honesty: true, recovery: budget }
+  - { halves: all, after: 500ms, for: 3s }
+  - { isolate: third, after: 0ms, for: 2s }
+claims: { recovery: budget }

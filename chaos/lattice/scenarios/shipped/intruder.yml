@@ -1,6 +1,6 @@
-# Somebody who reaches every port, but has no key of the cluster, tries every node.
+# Somebody reaches every port, but has no secret of the cluster. Then a member sends records with a wrong seal.
 name: intruder
 steps:
-  - { intrude: each, every: 100ms, at: 500ms, for: 0ms }
-claims:
-  members-only: true
+  - { intrude: all, after: 0ms, for: 0ms }
+  - { liar: all, lies: [forges-path, miscounts], eachMs: 1500, at: 100ms, for: 1s }
+claims: { members-only: true, no-forgery: true }

@@ -3,6 +3,8 @@ name: node-kill
 # The budget for noticing the kill is 300 ms.
 status-every: 40ms
 steps:
-  - { kill: first, at: 500ms, for: 3s }
-claims:
-  budgets: true
+  - { kill: first, after: 500ms, for: 1500ms }
+  # This node has writes that no other node has.
+  - { isolate: second, after: 0ms, for: 2500ms }
+  - { kill: second, at: 2s, for: 100ms }
+claims: { budgets: true }

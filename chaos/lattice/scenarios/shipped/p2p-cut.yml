@@ -1,8 +1,5 @@
 # The promise of two lungs: HTTP takes over and says so, and P2P comes back.
 name: p2p-cut
 steps:
-  - { isolate: first, ports: [p2p], at: 500ms, for: 6s }
-claims:
-  mode-honesty: true
-  carried: true
-  recovery: budget
+  - { isolate: first, ports: [p2p], at: 500ms, for: 3s }
+claims: { recovery: budget }

@@ -38,6 +38,7 @@ export function seal(key: CipherKey, number: number, { head, body }: Message): U
   const plain = Buffer.concat([sizes, headBytes, body]);
   const parts: Uint8Array[] = [];
   for (let from = 0; from < plain.length; from += PLAIN_BYTES) {
+    // mutation point: seal-part
     parts.push(sealPart(key, nonceOf(number, parts.length), plain.subarray(from, from + PLAIN_BYTES)));
   }
   return parts.length === 1 && parts[0] !== undefined ? parts[0] : Buffer.concat(parts);
@@ -87,6 +88,7 @@ export class Opening {
   /** @returns false when this is not the next part. The message cannot be opened then. */
   take(part: Uint8Array): boolean {
     if (this.#parts > 0 && this.#missing === 0) return false;
+    // mutation point: open-part
     const plain = openPart(this.#key, nonceOf(this.#number, this.#parts), part);
     if (plain === null) return false;
     const piece = this.#parts === 0 ? this.#begin(plain) : plain;

@@ -2,7 +2,10 @@
  * Reads what tcpdump wrote (pcap, Ethernet, IPv4). Each direction of a TCP connection becomes one piece again, so that
  * a text is found even where it begins in one packet and ends in the next.
  */
-export interface Flow {
+import { publicKeyOf } from '../../node/protocol/ids.ts';
+import type { NodeId } from '../../node/protocol/ids.ts';
+
+interface Flow {
   readonly ports: readonly [from: number, to: number];
   readonly bytes: Buffer;
 }
@@ -36,4 +39,16 @@ function* packetsIn(capture: Buffer): Generator<Buffer, void, undefined> {
     at = from + capture.readUInt32LE(at + 8);
     if (at <= capture.length) yield capture.subarray(from, at);
   }
+}
+
+/** @returns the secrets that can be read in these bytes */
+export function readableIn(heard: Buffer, secrets: Iterable<string>): readonly string[] {
+  return [...secrets].filter((secret) => formsOf(secret).some((form) => heard.includes(form)));
+}
+
+/** @returns the secret as text and, for a root or a node's id, as the bytes that it stands for */
+function formsOf(secret: string): readonly Buffer[] {
+  const text = Buffer.from(secret);
+  if (/^[0-9a-f]{64}$/.test(secret)) return [text, Buffer.from(secret, 'hex')];
+  return secret.startsWith('12D3') ? [text, Buffer.from(publicKeyOf(secret as NodeId))] : [text];
 }

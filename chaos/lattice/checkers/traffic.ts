@@ -1,0 +1,81 @@
+/** What the captured traffic between members shows (../traffic.ts): which lung carries, and that nobody can read it. */
+import { judged, sometimes } from '../../checkers/checker.ts';
+import type { Checker, Finding } from '../../checkers/checker.ts';
+import type { LineOf } from '../../history/line.ts';
+import { say } from '../../kernel/messages/message.ts';
+
+type Traffic = LineOf<'traffic'>;
+
+/** P3: a large value leaves a node over the lung that its `sync_mode` names. */
+export const modeTraffic: Checker = {
+  name: 'mode-traffic',
+  claim: say('claim.mode-traffic'),
+  promises: ['P3'],
+  begin: ofTraffic((lines) =>
+    judged(
+      lines
+        .filter((line) => line.captured !== null && !isOnNamedLung(line))
+        .map(({ node, at, mode, valueBytes, captured }) => ({
+          what: say('mode-traffic.other', {
+            node,
+            mode,
+            valueBytes,
+            p2p: captured?.p2p ?? 0,
+            http: captured?.http ?? 0,
+          }),
+          at,
+          node,
+        })),
+      say('traffic.captured', countsOf(lines)),
+    ),
+  ),
+};
+
+/** P10: that traffic shows no key, value, root or node id. */
+export const privateTraffic: Checker = {
+  name: 'private-traffic',
+  claim: say('claim.private-traffic'),
+  promises: ['P10'],
+  needsRealNodes: true,
+  begin: ofTraffic((lines) =>
+    judged(
+      lines.flatMap(({ node, at, captured }) =>
+        (captured?.readable ?? []).map(({ lung, text }) => ({
+          what: say('private-traffic.readable', { node, lung, text }),
+          at,
+          node,
+        })),
+      ),
+      say('traffic.captured', countsOf(lines)),
+    ),
+  ),
+};
+
+export function isOnNamedLung({ mode, valueBytes, captured }: Omit<Traffic, 'at'>): boolean {
+  return captured !== null && captured[mode === 'P2P' ? 'p2p' : 'http'] >= valueBytes;
+}
+
+/** A pass needs a capture in every mode in which one was tried. */
+function ofTraffic(judge: (lines: readonly Traffic[]) => Finding): Checker['begin'] {
+  return () => {
+    const lines: Traffic[] = [];
+    return {
+      take: (line) => void (line.type === 'traffic' && lines.push(line)),
+      verdict: () => {
+        const modes = new Set(['P2P', ...lines.map(({ mode }) => mode)]);
+        const isCaptured = (mode: string): boolean =>
+          lines.some((one) => one.mode === mode && one.captured !== null);
+        return sometimes(
+          judge(lines),
+          ...[...modes].map((mode) => [isCaptured(mode), say('traffic.none', { mode })] as const),
+        );
+      },
+    };
+  };
+}
+
+function countsOf(lines: readonly Traffic[]): { readonly p2p: number; readonly http: number } {
+  const count = (mode: string): number =>
+    lines.filter((one) => one.mode === mode && one.captured !== null).length;
+  return { p2p: count('P2P'), http: count('HTTP') };
+}

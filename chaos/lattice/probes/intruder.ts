@@ -1,0 +1,98 @@
+/**
+ * P6: an intruder reaches every port, but has neither the cluster's key nor the API token. Each kind of attempt is then
+ * repeated with the right secret, as a control: a node that turns everybody away proves nothing.
+ */
+import { randomBytes } from 'node:crypto';
+import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
+import { say } from '../../kernel/messages/message.ts';
+import type { Play } from '../steps.ts';
+import { clusterKeyOf, dial } from '../wire.ts';
+import type { Member } from '../workloads/member.ts';
+import { GREETING, greetingOf, helloOf, lungKeysOf, NONCE_BYTES } from './handshakes.ts';
+import { ask, keyPath, putOf, recorder } from './probe.ts';
+
+const REJECTED = ['401', '403'];
+const ZEROS = Buffer.alloc(32);
+
+export async function intrude(play: Play, victim: Member): Promise<void> {
+  const { cluster, members } = play;
+  const from = members.find(({ node }) => node !== victim.node && node.state === 'running')?.node.name;
+  if (cluster.backend === 'simulated' || from === undefined) return;
+  const record = recorder(play, victim, 'members-only');
+  const right = lungKeysOf(await clusterKeyOf(cluster, from));
+  const wrongKeys = [
+    [say('intruder.random-key'), lungKeysOf(randomBytes(32))],
+    [say('intruder.zero-key'), lungKeysOf(ZEROS)],
+    [say('intruder.zero-key'), { http: ZEROS, p2p: ZEROS }],
+  ] as const;
+
+  // The first byte is the kind of a sealed request (PROTOCOL.md, "HTTP between members").
+  const post = async (kind: number, rest: Buffer): Promise<string | null> => {
+    const init = { method: 'POST', headers: {}, body: Buffer.concat([Uint8Array.of(kind), rest]) };
+    return (await ask(play, victim, '/api/lattice/sync', init)).status;
+  };
+  for (const [how, kind, rest] of [
+    ...wrongKeys.map(([key, { http }]) => [key, 1, helloOf(http)] as const),
+    [say('intruder.forged-handshake'), 2, randomBytes(256)],
+    [say('intruder.invented-session'), 3, randomBytes(96)],
+    [
+      say('intruder.unencrypted'),
+      '{'.charCodeAt(0),
+      Buffer.from('"method":"GET","target":"/api/lattice/state"}'),
+    ],
+  ] as const)
+    record({ what: say('intruder.http', { how }), wanted: REJECTED, found: await post(kind, rest) });
+  const how = say('intruder.right-key');
+  record({
+    what: say('intruder.http', { how }),
+    wanted: ['200'],
+    found: await post(1, helloOf(right.http)),
+    isControl: true,
+  });
+
+  const greet = async (key: Buffer | null, bytes = greetingOf(key)): Promise<string | null> => {
+    const answer = await dial(cluster, from, victim.node.name, 'p2p', bytes, NONCE_BYTES + GREETING.length);
+    if (answer === null) return null;
+    const nonce = Buffer.concat([answer], NONCE_BYTES);
+    return answer.includes(GREETING) || answer.equals(greetingOf(key, nonce)) ? 'greeted' : 'refused';
+  };
+  for (const [without, key, bytes] of [
+    ...wrongKeys.map(([name, { p2p }]) => [name, p2p, undefined] as const),
+    [say('intruder.unencrypted'), null, undefined],
+    [say('intruder.public-network'), null, Buffer.concat([GREETING], NONCE_BYTES + GREETING.length)],
+  ] as const)
+    record({
+      what: say('intruder.p2p', { how: without }),
+      wanted: ['refused'],
+      found: await greet(key, bytes),
+    });
+  record({
+    what: say('intruder.p2p', { how }),
+    wanted: ['greeted'],
+    found: await greet(right.p2p),
+    isControl: true,
+  });
+
+  // Without a token, a node takes writes from its own machine only. This header says that they come from elsewhere.
+  const stranger = { 'content-type': 'application/json', 'x-forwarded-for': '192.0.2.1' };
+  const path = keyPath(`${TRIAL_KEYS}intruder/${victim.node.name}`);
+  for (const headers of [stranger, { ...stranger, authorization: 'Bearer guessed' }])
+    for (const [target, init] of [
+      [path, putOf(1)],
+      [path, { method: 'DELETE' }],
+      [
+        '/api/lattice/state',
+        { method: 'POST', body: JSON.stringify({ entries: [{ key: `${TRIAL_KEYS}intruder`, value: 1 }] }) },
+      ],
+      ['/api/lattice/sync/switch?mode=auto', { method: 'POST' }],
+    ] as const) {
+      const { status } = await ask(play, victim, target, { ...init, headers });
+      record({
+        what: say('intruder.no-token', { request: `${init.method} ${target}` }),
+        wanted: REJECTED,
+        found: status,
+      });
+    }
+  const { status } = await ask(play, victim, path, putOf(1));
+  record({ what: say('intruder.token'), wanted: ['200', '201'], found: status, isControl: true });
+}

@@ -1,0 +1,12 @@
+# Nodes come back with an old disk, or with an empty one. The driver writes with w=majority just before each wipe.
+name: lost-disk
+steps:
+  - { backup: first, after: 0ms, for: 100ms }
+  # The restored node cannot learn what it has forgotten.
+  - { isolate: first, after: 0ms, for: 1s }
+  - { restore: first, at: 500ms, for: 100ms }
+  - { wipe: second, after: 0ms, for: 100ms }
+  # This node cannot have reached a majority, and then joins as a newcomer that has to wait for its data.
+  - { isolate: third, after: 0ms, for: 2500ms }
+  - { wipe: third, at: 2s, for: 100ms }
+claims: { restored-copy: true, newcomer-waits: true }

@@ -1,0 +1,4 @@
+# No node can get its writes back from another one.
+name: power-loss
+steps:
+  - { power-loss: all, after: 1s, for: 100ms }

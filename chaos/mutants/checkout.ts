@@ -1,0 +1,77 @@
+/**
+ * A changed copy of the node's sources, from which a cluster is built. The lab itself keeps running on the unchanged
+ * code, so no checker shares the bug.
+ */
+import { execFile } from 'node:child_process';
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../backends/containers/image.ts';
+import type { OpenOptions } from '../backends/open.ts';
+import type { Backend } from '../kernel/cluster.ts';
+import { edited, pointsIn } from './edits.ts';
+import type { Edit } from './edits.ts';
+
+/** How the copy differs from this checkout. */
+export interface Changes {
+  readonly edits?: readonly Edit[];
+  /** changes the text of docker-compose.yml */
+  readonly compose?: (text: string) => string;
+  /** a file for `git apply` */
+  readonly patch?: string;
+  /** another checkout, which is copied instead of this one */
+  readonly from?: string;
+}
+
+const COMPOSE_FILE = 'docker-compose.yml';
+const COPIED = [...INGREDIENTS, COMPOSE_FILE];
+const execute = promisify(execFile);
+
+/** The copy, and what was built from it, exist until `use` has ended. Throws if a change does not apply. */
+export async function withCheckout<T>(
+  changes: Changes,
+  backend: Backend,
+  use: (build: Partial<OpenOptions>) => Promise<T>,
+): Promise<T> {
+  const checkout = mkdtempSync(path.join(os.tmpdir(), 'aethel-mutant-'));
+  try {
+    await copyTo(checkout, changes);
+    if (backend === 'containers') return await use({ checkout });
+    symlinkSync(path.join(CHECKOUT, 'node_modules'), path.join(checkout, 'node_modules'), 'junction');
+    await execute(process.execPath, ['scripts/build.ts'], { cwd: checkout });
+    return await use({ main: path.join(checkout, 'dist/aethel-node.mjs') });
+  } finally {
+    rmSync(checkout, { recursive: true, force: true });
+    const images = [guestImageOf(checkout), nodeImageOf(checkout)];
+    if (backend === 'containers') await execute('docker', ['image', 'rm', ...images]).catch(() => undefined);
+  }
+}
+
+export async function copyTo(
+  cwd: string,
+  { edits = [], compose, patch, from = CHECKOUT }: Changes,
+): Promise<void> {
+  const filter = (file: string): boolean => !file.endsWith('.test.ts');
+  for (const name of COPIED) cpSync(path.join(from, name), path.join(cwd, name), { recursive: true, filter });
+  if (compose !== undefined) change(path.join(cwd, COMPOSE_FILE), compose);
+  const modules = globSync('node/**/*.ts', { cwd }).map((file) => path.join(cwd, file));
+  for (const edit of edits) {
+    const module = modules.find((file) => pointsIn(readFileSync(file, 'utf8')).includes(edit.point));
+    if (module === undefined) throw new RangeError(`there is no mutation point ${edit.point}`);
+    change(module, (text) => edited(edit, text));
+  }
+  if (patch === undefined) return;
+  const only = ['--exclude=*.test.ts', ...COPIED.map((name) => `--include=${name}*`)];
+  // Inside a repository, git would skip every path of the patch.
+  const env = { ...process.env, GIT_CEILING_DIRECTORIES: path.dirname(cwd) };
+  const { stdout } = await execute('git', ['apply', '--numstat', '--apply', ...only, patch], { cwd, env });
+  if (stdout === '') throw new RangeError(`${patch} changes nothing that a node is built from`);
+}
+
+function change(file: string, how: (text: string) => string): void {
+  const text = readFileSync(file, 'utf8');
+  const changed = how(text);
+  if (changed === text) throw new RangeError(`the change of ${path.basename(file)} does not apply`);
+  writeFileSync(file, changed);
+}
