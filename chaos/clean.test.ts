@@ -85,8 +85,7 @@ describe('a run of another machine or PID namespace', () => {
   /** An engine with one container for each entry. Removing a container deletes its entry. */
   function engineWith(labels: Map<string, Record<string, string>>): ContainerRuntimeClient {
     const dockerode = {
-      listContainers: async () =>
-        Array.from(labels, ([Id, Labels]) => ({ Id, Labels, Names: [], Mounts: [] })),
+      listContainers: async () => Array.from(labels, ([Id, Labels]) => ({ Id, Labels, Names: [] })),
       listNetworks: async () => [],
       listVolumes: async () => ({ Volumes: [] }),
       getContainer: (id: string) => ({ remove: async () => labels.delete(id) }),

@@ -9,7 +9,7 @@ import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { connectEngine, listLabelled, removeLabelled } from './backends/containers/engine.ts';
 import { PID_SPACE, type Owner } from './backends/pid-space.ts';
-import { unmountDisks } from './backends/small-disk.ts';
+import { unmountDisks } from './backends/processes/disks.ts';
 import { BackendUnavailableError } from './kernel/cluster.ts';
 import { poll } from './kernel/poll.ts';
 import {

@@ -25,7 +25,7 @@ export async function diagnose(say: (line: string) => void, signal: AbortSignal)
       );
   };
   report('processes', true, `Node ${process.version}; run with --cluster processes`);
-  tellFaults('processes', diagnoseProcesses());
+  tellFaults('processes', await diagnoseProcesses());
   const engine = await connectEngine().catch((error: unknown) => {
     if (!(error instanceof BackendUnavailableError)) throw error;
     report('engine', false, error.message);

@@ -38,7 +38,7 @@ export async function fight(adversary: Adversary, options: FightOptions): Promis
       main: WEAKENED,
       mainEnv: { [WEAKNESS_VARIABLE]: adversary.name },
     };
-    const prepare = { clocks: false, smallDisks: false, guests: true };
+    const prepare = { clocks: false, guests: true };
     const site = await openSite(options.backend, { ...options, nodes: HONEST, env, prepare, ...weakened });
     let found: Fight;
     let leftovers: readonly string[];

@@ -4,6 +4,7 @@
  */
 import type { ClusterNode, NodeState } from '../kernel/cluster.ts';
 import type { Answer } from './ask-node.ts';
+import type { Disk } from './disk.ts';
 
 /** What faults of a whole process need. Any container can do this. */
 export interface Process extends Pick<ClusterNode, 'name' | 'state' | 'kill' | 'stop' | 'freeze' | 'thaw'> {
@@ -33,16 +34,10 @@ export interface LabNode extends ClusterNode, Omit<Process, keyof ClusterNode> {
   setClock(text: string): Promise<void>;
   /** its own time, now, ms since the epoch; null: it does not answer */
   time(): Promise<number | null>;
-  /** Fills what is left of its disk. Throws FaultError if it has no disk of its own. */
-  fillDisk(): Promise<void>;
-  emptyDisk(): Promise<void>;
-  freeBytes(): Promise<number>;
+  /** the lab's disk that holds its state; null: none */
+  readonly disk: Disk | null;
   /** Writes a value of this length under a trial key. @returns whether it was accepted, and the answer as text */
   tryWrite(characters: number): Promise<{ readonly taken: boolean; readonly said: string }>;
-  /** Copies the store of the stopped node, then damages it. */
-  damageStore(how: 'torn' | 'flipped', seed: number): Promise<Damage>;
-  /** Restores the store of the stopped node from the copy. */
-  restoreStore(): Promise<void>;
   /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
   onState(script: string): Promise<string>;
 }
@@ -57,30 +52,6 @@ export interface Hogs {
 
 /** A hog exits by itself after this time, in case the lab has died. */
 export const HOG_SECONDS_MAX = 600;
-
-/** What was done to the store's file; offsets and sizes in bytes, digests of the whole file. */
-export interface Damage {
-  readonly bytes: number;
-  readonly at: number;
-  readonly before: string;
-  readonly after: string;
-}
-
-/** LMDB's two meta pages. Damage there would make the whole store unreadable, which is a different fault. */
-const HEAD_BYTES = 8_192;
-
-/**
- * Chooses where to damage a file of this size; the same seed gives the same place. @returns a byte after the meta
- * pages, and one of its bits
- */
-export function placeOfDamage(seed: number, bytes: number): { readonly at: number; readonly bit: number } {
-  // One step of splitmix32: similar seeds give very different results.
-  let mixed = (seed + 0x9e37_79b9) >>> 0;
-  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x21f0_aaad);
-  mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a_2d97);
-  const share = ((mixed ^ (mixed >>> 15)) >>> 0) / 0x1_0000_0000;
-  return { at: HEAD_BYTES + Math.floor(share * Math.max(0, bytes - HEAD_BYTES)), bit: mixed & 7 };
-}
 
 /** libfaketime reads its file once a second; until then the old clock goes on. */
 export const CLOCK_READ_EVERY_MS = 1_000;

@@ -28,8 +28,8 @@ export interface Guest {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** What some faults need and not every cluster has. `powerCuts`: file systems that lose what was not flushed. */
-export type Need = 'clocks' | 'smallDisks' | 'powerCuts';
+/** What some faults need and not every cluster has. */
+export type Need = 'clocks' | 'disks';
 
 export interface Equipment {
   /** for each need, why it is missing; null: it is there */
@@ -41,7 +41,7 @@ export interface Equipment {
 }
 
 export const FULLY_EQUIPPED: Equipment = {
-  lacks: { clocks: null, smallDisks: null, powerCuts: null },
+  lacks: { clocks: null, disks: null },
   hasImage: () => false,
   portRoles: ['p2p', 'http'],
   isForeign: false,

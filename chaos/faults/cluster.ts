@@ -8,6 +8,7 @@ import type { ComposeCluster } from '../backends/containers/cluster.ts';
 import { openSite } from '../backends/open.ts';
 import type { AnySite, OpenOptions } from '../backends/open.ts';
 import type { Equipment, Site } from '../backends/site.ts';
+import { whyNotOnDisks } from './means/disks.ts';
 import { kindOf, namedBy } from './registry.ts';
 import type { FaultSpec } from './registry.ts';
 
@@ -64,7 +65,9 @@ function whyNotHere(spec: FaultSpec, site: AnySite): Localized | null {
   const missing = namedBy(spec).filter((name) => !names.includes(name));
   if (missing.length > 0)
     return say('unsupported.no-node', { missing: missing.join(', '), nodes: names.join(', ') });
-  const reason = whyNot(spec, backend, equipment);
+  const hasDisks = kindOf(spec).needs === 'disks' && site.backend !== 'simulated';
+  const reason =
+    whyNot(spec, backend, equipment) ?? (hasDisks ? whyNotOnDisks(namedBy(spec), site.nodes) : null);
   const { containers } = kindOf(spec).backends;
   if (reason !== null || site.backend !== 'containers' || 'code' in containers) return reason;
   return containers.rules?.(spec, equipment).whyNot?.(site.rules.running) ?? null;

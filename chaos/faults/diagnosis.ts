@@ -11,7 +11,8 @@ import { runOnce } from '../backends/containers/engine.ts';
 import { clocksHere } from '../backends/processes/faketime.ts';
 import { FAULTS_IMAGE } from '../backends/containers/image.ts';
 import { makeScratchDirectory, removeLabDirectory } from '../backends/processes/run-file.ts';
-import { mountDisk, NO_EXT4, NO_MOUNTS, unmountDisks } from '../backends/small-disk.ts';
+import { Disks } from '../backends/containers/disks.ts';
+import { mountDisk, NO_MOUNTS, unmountDisks } from '../backends/processes/disks.ts';
 import { renderTable } from '../backends/containers/nft.ts';
 import { FULLY_EQUIPPED } from '../backends/site.ts';
 import type { Equipment } from '../backends/site.ts';
@@ -26,16 +27,8 @@ export interface FaultDiagnosis {
   readonly reason: string | null;
 }
 
-export function diagnoseProcesses(): readonly FaultDiagnosis[] {
-  const disks = disksHere();
-  const equipment: Equipment = {
-    ...FULLY_EQUIPPED,
-    lacks: {
-      clocks: clocksHere(),
-      smallDisks: disks === null ? NO_MOUNTS : null,
-      powerCuts: disks === 'ext4' ? null : NO_EXT4,
-    },
-  };
+export async function diagnoseProcesses(): Promise<readonly FaultDiagnosis[]> {
+  const equipment = { ...FULLY_EQUIPPED, lacks: { clocks: clocksHere(), disks: await whyNoDisks() } };
   return byKind((spec) => whyNot(spec, 'processes', equipment));
 }
 
@@ -47,9 +40,11 @@ export async function diagnoseContainers(
   const tries = (script: string, capabilities: readonly string[] = []): Promise<string | null> =>
     whyFails(engine, runId, script, capabilities);
   const clocks = await tries('ls /usr/lib/*/faketime/libfaketimeMT.so.1');
+  const disks = new Disks(engine, runId);
+  await disks.create();
   const equipment: Equipment = {
     ...FULLY_EQUIPPED,
-    lacks: { ...FULLY_EQUIPPED.lacks, clocks },
+    lacks: { clocks, disks: disks.lack },
     hasImage: (name) => name === NEXT_IMAGE,
   };
   const refused = new Map<FaultName, string | null>();
@@ -72,11 +67,11 @@ function byKind(reasonOf: (spec: FaultSpec) => Localized | null): readonly Fault
   });
 }
 
-function disksHere(): ReturnType<typeof mountDisk> {
+async function whyNoDisks(): Promise<string | null> {
   const directory = makeScratchDirectory('doctor');
   const disk = mkdtempSync(path.join(directory, 'disk-'));
   try {
-    return mountDisk(disk);
+    return (await mountDisk(disk)) === null ? NO_MOUNTS : null;
   } finally {
     unmountDisks(directory);
     removeLabDirectory(directory);

@@ -96,9 +96,10 @@ export function trialsFor(names: readonly string[]): readonly Trial<FaultSpec>[]
 /** The preparation that a cluster needs to support these faults. */
 export function preparationFor(specs: readonly FaultSpec[]): Preparation {
   const needs = new Set(specs.map((spec) => kindOf(spec).needs));
+  const onDisks = specs.flatMap((spec) => (kindOf(spec).needs === 'disks' ? namedBy(spec).length : []));
   return {
     clocks: needs.has('clocks'),
-    smallDisks: needs.has('smallDisks') || needs.has('powerCuts'),
+    ...(onDisks.length > 0 && { disks: { nodesMin: Math.min(...onDisks) } }),
     guests: specs.some((spec) => kindOf(spec).hasGuest === true),
     firstImage: specs.flatMap((spec) => kindOf(spec).firstImage?.(spec) ?? [])[0],
   };

@@ -89,8 +89,11 @@ export interface Death {
 export interface Preparation {
   /** every node runs on a clock of its own, which can be set */
   readonly clocks: boolean;
-  /** every node's state lies on a small file system of its own; do not measure the cost of a flush there */
-  readonly smallDisks: boolean;
+  /**
+   * The nodes' state lies on disks that can be full or lose power; do not measure the cost of a flush there.
+   * `nodesMin`: the fewest nodes that one such fault hits. Default: no disks.
+   */
+  readonly disks?: { readonly nodesMin: number };
   /** guests will join, and containers need an image for them; default false */
   readonly guests?: boolean;
   /** the image that containers start with; default: the image under test */

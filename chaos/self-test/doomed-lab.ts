@@ -10,7 +10,7 @@ if ((backend !== 'containers' && backend !== 'processes') || runId === undefined
   throw new Error('usage: doomed-lab.ts containers|processes <run> [main]');
 
 // All that there is to leave behind.
-const prepare = { clocks: false, smallDisks: true };
+const prepare = { clocks: false, disks: { nodesMin: 3 } };
 const cluster = await openCluster(backend, {
   nodes: 3,
   runId,

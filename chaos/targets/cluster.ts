@@ -3,15 +3,17 @@ import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { ComposeCluster } from '../backends/containers/cluster.ts';
 import type { Replica } from '../backends/containers/cluster.ts';
-import { labelsOf, listLabelled } from '../backends/containers/engine.ts';
+import { labelsOf } from '../backends/containers/engine.ts';
 import { localBaseImage } from '../backends/containers/image.ts';
 import { FULLY_EQUIPPED } from '../backends/site.ts';
 import type { Equipment } from '../backends/site.ts';
 import { breakable } from '../faults/cluster.ts';
 import type { Breakable } from '../faults/cluster.ts';
-import { diskOf, flushDisk, mountDisk, withDisks } from './disks.ts';
+import { withDisks, withVolumes } from './disks.ts';
 import type { Death } from '../kernel/cluster.ts';
+import { FaultError } from '../kernel/fault.ts';
 import { BadFileError } from '../kernel/files.ts';
+import { allOrFirstError } from '../kernel/settle.ts';
 import { MountCopier } from './mount-copier.ts';
 import { withCopiedMounts } from './mounts.ts';
 import { TargetNode } from './node.ts';
@@ -42,7 +44,6 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
   readonly target: Target;
   /** with `secret`, which is random for each run */
   readonly variables: Variables;
-  readonly equipment: Equipment;
   declare readonly supports: Breakable['supports'];
   declare readonly fault: Breakable['fault'];
   readonly #options: TargetClusterOptions;
@@ -53,10 +54,14 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
     super(engine, options.runId);
     this.target = target;
     this.variables = { ...options.variables, secret: randomBytes(24).toString('hex') };
-    const portRoles = [...new Set(Object.values(target.services).flatMap(({ ports }) => Object.keys(ports)))];
-    this.equipment = { ...FULLY_EQUIPPED, portRoles, isForeign: true };
     this.#options = options;
     breakable(this);
+  }
+
+  get equipment(): Equipment {
+    const roles = new Set(Object.values(this.target.services).flatMap(({ ports }) => Object.keys(ports)));
+    const lacks = { ...FULLY_EQUIPPED.lacks, disks: this.disks.lack };
+    return { ...FULLY_EQUIPPED, lacks, portRoles: [...roles], isForeign: true };
   }
 
   /** The nodes that clients use. */
@@ -74,17 +79,16 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
       ...this.#options,
       limitMib: this.target['copy-limit-mib'],
     });
-    const isolated = await withCopiedMounts(copyOf(project, this.target, labelsOf(this.runId)), copier);
+    const copy = await withCopiedMounts(copyOf(project, this.target, labelsOf(this.runId)), copier);
+    const isolated = withVolumes(copy, this.target);
     progress('building and starting the project');
     await this.up({
       files: [],
-      override: hasDisks ? withDisks(isolated, this.target) : isolated,
+      override: hasDisks ? await withDisks(isolated, this.target, this.disks) : isolated,
       env,
       builds: true,
       beforeStart: async () => {
-        if (hasDisks)
-          for (const node of this.nodes) node.disk = diskOf((await node.inspect()).Mounts, node.service);
-        for (const disk of this.#disks.keys()) mountDisk(disk);
+        if (hasDisks) await allOrFirstError(this.nodes.map((node) => this.#findDisk(node)));
       },
       signal,
     });
@@ -106,17 +110,13 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
     return node.whyNotReady();
   }
 
-  /** @throws FaultError */
+  /**
+   * Flushes what the project wrote during set-up, so that it survives a power loss as it would after a day in service.
+   * @throws FaultError if it wrote nothing: then its data is elsewhere, and a fault of this disk proves nothing
+   */
   async flushDisks(): Promise<void> {
-    await Promise.all(Array.from(this.#disks, ([disk, node]) => flushDisk(disk, node)));
-  }
-
-  /** How many running containers of the project use this disk, nodes or not. */
-  async usersOf(disk: string): Promise<number> {
-    const things = await listLabelled(this.engine, this.#options.runId);
-    const users = things.filter(({ volumes = [] }) => volumes.includes(disk));
-    const infos = await Promise.all(users.map(({ id }) => this.engine.container.getById(id).inspect()));
-    return infos.filter(({ State }) => State.Running).length;
+    for (const { name, disk } of this.nodes)
+      if ((await disk?.flush()) === false) throw new FaultError(`${name} has no files on its disk`);
   }
 
   protected nodesOf(replicas: readonly Replica[]): TargetNode[] {
@@ -139,9 +139,18 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
     });
   }
 
-  /** By directory, the name of a node that uses it. */
-  get #disks(): ReadonlyMap<string, string> {
-    return new Map(this.nodes.flatMap(({ disk, name }) => (disk === null ? [] : [[disk, name] as const])));
+  /** A named volume is on a disk already. A replica's own volume is replaced by one that is. */
+  async #findDisk(node: TargetNode): Promise<void> {
+    if (node.stateDirectory === null) return;
+    try {
+      const { volume, at } = await node.stateVolume();
+      const own = this.disks.under(volume) === null ? await this.disks.create() : null;
+      if (own !== null) await node.recreate({ volumes: { [at]: own } });
+      node.disk = this.disks.under(own ?? volume);
+    } catch (error) {
+      if (!(error instanceof FaultError)) throw error;
+      this.disks.lack = error.message;
+    }
   }
 
   async #environment(): Promise<Readonly<Record<string, string>>> {

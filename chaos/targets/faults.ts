@@ -3,7 +3,6 @@ import { FaultUnsupportedError } from '../kernel/fault.ts';
 import type { Fault } from '../kernel/fault.ts';
 import { split } from '../faults/grudges.ts';
 import { FaultSpec } from '../faults/registry.ts';
-import { fillDisk, powerCut } from './blows.ts';
 import type { TargetCluster } from './cluster.ts';
 import { faultOf } from './experiment.ts';
 import type { Step } from './experiment.ts';
@@ -12,9 +11,6 @@ import type { Step } from './experiment.ts';
 export function faultOn(cluster: TargetCluster, step: Step, nodes: readonly string[]): Fault {
   const { verb, kind, who } = faultOf(step);
   if (nodes.length === 0) throw new FaultUnsupportedError(`${cluster.servers.length} nodes have no ${who}`);
-  const chosen = cluster.nodes.filter(({ name }) => nodes.includes(name));
-  if (verb === 'power-cut') return powerCut(chosen, cluster);
-  if (verb === 'fill-disk') return fillDisk(chosen, cluster);
   const all = cluster.nodes.map(({ name }) => name);
   const grudges = split(all, [nodes, all.filter((name) => !nodes.includes(name))]);
   const { ports, how, percent, by: ms } = step;

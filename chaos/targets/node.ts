@@ -1,9 +1,11 @@
 /** A container of a target, with what the target's file says about its service. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Answer } from '../backends/ask-node.ts';
 import { ContainerNode } from '../backends/containers/node.ts';
 import type { NodeModules, NodeOptions } from '../backends/containers/node.ts';
 import type { Endpoint } from '../backends/containers/sidecar.ts';
 import { errorMessage } from '../kernel/error-message.ts';
+import { FaultError } from '../kernel/fault.ts';
 import type { Asked } from './adapter-types.ts';
 import { untilAborted } from './probe.ts';
 import type { Probe } from './probe.ts';
@@ -11,6 +13,7 @@ import type { Service, Target } from './target.ts';
 
 type TargetModules = NodeModules & {
   readonly target: Target;
+  readonly nodes: readonly TargetNode[];
   trouble(node: TargetNode, probe: Probe, timeoutMs?: number): Promise<string | null>;
 };
 
@@ -19,8 +22,6 @@ const HEALTH_TIMEOUT_MS = 30_000;
 
 export class TargetNode extends ContainerNode implements Asked {
   readonly service: Service;
-  /** where this machine sees its data; null: not on a disk of the lab */
-  disk: string | null = null;
   readonly #cluster: TargetModules;
 
   constructor(cluster: TargetModules, service: Service, options: Omit<NodeOptions, 'ports'>) {
@@ -31,6 +32,14 @@ export class TargetNode extends ContainerNode implements Asked {
 
   override get stateDirectory(): string | null {
     return this.service.disk ?? null;
+  }
+
+  override async onState(script: string): Promise<string> {
+    const own = await this.stateVolume();
+    for (const other of this.#cluster.nodes)
+      if (other.state === 'running' && isDeepStrictEqual(await other.stateVolume().catch(() => null), own))
+        throw new FaultError(`${other.name} runs on the state of ${this.name}`);
+    return super.onState(script);
   }
 
   override endpoint(role = this.#cluster.target.clients.port): Endpoint {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
-import { diskOf, withDisks } from './disks.ts';
+import { withDisks, withVolumes } from './disks.ts';
 import { Experiment } from './experiment.ts';
 import { parseText } from '../kernel/files.ts';
 import { withCopiedMounts } from './mounts.ts';
@@ -199,27 +199,23 @@ describe('the disk of a service', () => {
   const mounted = (type: string): object => ({ web: { volumes: [{ type, source: 'v', target: '/data' }] } });
 
   it('gets a volume if it has none', () => {
-    const { web } = withDisks(projectOf({}), target).services;
+    const { web } = withVolumes(projectOf({}), target).services;
     expect(web?.volumes).toEqual([{ type: 'volume', target: '/data' }]);
   });
 
   it.each([
-    ['a directory of the machine', projectOf(mounted('bind'))],
+    ['a plain volume', {}, 'from nothing', null],
+    ["the lab's copy of a directory", { external: true }, 'from v', null],
     [
-      'a volume on a device',
-      projectOf(mounted('volume'), { volumes: { v: { driver_opts: { device: '/srv' } } } }),
+      'a volume in memory',
+      { driver_opts: { type: 'tmpfs' } },
+      'from nothing',
+      expect.stringContaining('not a plain'),
     ],
-  ])('is never %s', (_name, project) => {
-    expect(() => withDisks(project, target)).toThrow('not a plain volume');
-  });
-
-  it('is refused if the image keeps its data in a volume below it', () => {
-    const mounts = ['/data', '/data/db'].map((Destination) => ({
-      Type: 'volume',
-      Source: '/v',
-      Destination,
-    }));
-    expect(() => diskOf(mounts, { disk: '/data' })).toThrow('/data/db is not on the disk');
+  ])('replaces %s', async (_name, v, name, lack) => {
+    const disks = { lack: null, create: async (from = 'nothing') => `from ${from}` };
+    const { volumes } = await withDisks(projectOf(mounted('volume'), { volumes: { v } }), target, disks);
+    expect([volumes['v'], disks.lack]).toEqual([{ name, external: true }, lack]);
   });
 });
 

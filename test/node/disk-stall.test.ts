@@ -3,11 +3,11 @@
  * one; elsewhere the test says that it was skipped.
  */
 import assert from 'node:assert';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { mountPowerDisk, releasePowerDisk } from '../../chaos/backends/power-disk.ts';
+import { mountDisk } from '../../chaos/backends/processes/disks.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
@@ -22,7 +22,7 @@ it('refuses writes, shows what is durable and is not ready, until the disk answe
   cleanUps.push(() => node.close());
   const outer = join(node.directory, 'outer');
   const disk = join(outer, 'disk');
-  if (!mount(outer, 512) || !mount(disk, 256)) {
+  if (!(await mount(outer, 512)) || !(await mount(disk, 256))) {
     process.stdout.write('SKIPPED: a stalled disk: mounting ext4 is not possible here\n');
     return;
   }
@@ -54,10 +54,10 @@ it('refuses writes, shows what is durable and is not ready, until the disk answe
   expect((await talk(keyUrl(url, 'refused'), 'PUT', { value: 1 })).status).toBe(201);
 }, 60_000);
 
-function mount(directory: string, megabytes: number): boolean {
+async function mount(directory: string, megabytes: number): Promise<boolean> {
   mkdirSync(directory);
-  cleanUps.push(() => releasePowerDisk(directory));
-  return mountPowerDisk(directory, megabytes);
+  cleanUps.push(() => spawnSync('umount', ['--lazy', directory]));
+  return (await mountDisk(directory, megabytes)) !== null;
 }
 
 /** The shell thaws the disk when its input ends, so also when this process dies. @returns what thaws it */

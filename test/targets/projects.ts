@@ -38,20 +38,14 @@ void it('injects, proves and lifts the other faults', async () => {
   );
 });
 
-void it(
-  'fills a disk, and leaves no mount behind',
-  { skip: process.getuid?.() !== 0 && 'needs root' },
-  async () => {
-    const target = await drafted('test/targets/queue/compose.yml');
-    writeFileSync(target, readFileSync(target, 'utf8').replace('  queue:\n', '  queue:\n    disk: /data\n'));
-    const before = readFileSync('/proc/mounts', 'utf8').match(/\/_data /g);
-    assert.match(
-      await lab(0, ['run', '--target', target, written('{ fill-disk: queue, for: 1s }')]),
-      / 0 bytes free/,
-    );
-    assert.deepEqual(readFileSync('/proc/mounts', 'utf8').match(/\/_data /g), before);
-  },
-);
+void it('fills a disk', async () => {
+  const target = await drafted('test/targets/queue/compose.yml');
+  writeFileSync(target, readFileSync(target, 'utf8').replace('  queue:\n', '  queue:\n    disk: /data\n'));
+  assert.match(
+    await lab(0, ['run', '--target', target, written('{ fill-disk: queue, for: 1s }')]),
+    / 0 bytes free/,
+  );
+});
 
 void it('notices a stale cache, a lying adapter, and faults that miss', async () => {
   assert.equal((await lab(0, ['mutants', '--target', ETCD])).match(/ right /g)?.length, 5);

@@ -13,6 +13,7 @@ import { allOrFirstError } from '../../kernel/settle.ts';
 import { Guardian } from '../guardian.ts';
 import type { Equipment } from '../site.ts';
 import { compose, composeError, writeComposeFile } from './compose.ts';
+import { Disks } from './disks.ts';
 import { NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';
 import { watchContainers } from './events.ts';
 import { NetworkRules } from './network-rules.ts';
@@ -56,6 +57,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   /** compose's name for it */
   readonly project: string;
   readonly rules: NetworkRules = new NetworkRules(() => this.#containers);
+  readonly disks: Disks;
   abstract readonly equipment: Equipment;
   protected members: Node[] = [];
   /** The project's other containers. A cut must reach them too. */
@@ -69,6 +71,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     this.engine = engine;
     this.runId = runId;
     this.project = project;
+    this.disks = new Disks(engine, runId);
   }
 
   get nodes(): readonly Node[] {

@@ -1,5 +1,4 @@
-/** Lifts every fault of a run whose lab is dead: resumes frozen processes, deletes rules, and releases disks. */
-import { releasePowerDisk } from '../power-disk.ts';
+/** Lifts every fault of a run whose lab is dead: resumes frozen processes, and deletes rules. */
 import { TABLE_PREFIX } from './nft.ts';
 import { connectEngine, executeIn, listLabelled } from './engine.ts';
 
@@ -12,8 +11,6 @@ true`;
 export async function continueContainers(runId: string): Promise<void> {
   const engine = await connectEngine();
   const found = await listLabelled(engine, runId);
-  // Whoever removes the containers later may not know of these mounts.
-  for (const directory of found.flatMap(({ volumes = [] }) => volumes)) releasePowerDisk(directory);
   await Promise.allSettled(
     found
       .filter(({ kind }) => kind === 'container')

@@ -5,7 +5,6 @@ import type { EngineTrouble } from './engine-trouble.ts';
 import { BackendUnavailableError } from '../../kernel/cluster.ts';
 import type { CloseReport } from '../../kernel/cluster.ts';
 import { PID_SPACE, type Owner } from '../pid-space.ts';
-import { releasePowerDisk } from '../power-disk.ts';
 
 /** value: the run's id */
 const RUN_LABEL = 'aethel.lab';
@@ -64,8 +63,6 @@ interface Errand {
   readonly script: string;
   /** a volume, mounted at /volume */
   readonly volume?: string;
-  /** default: the image's user */
-  readonly user?: string;
   readonly capabilities?: readonly string[];
   /** shares the PID namespace of the engine's machine */
   readonly seesProcesses?: boolean;
@@ -74,13 +71,12 @@ interface Errand {
 /** Without a network. @returns its exit code, and what it wrote to both outputs */
 export async function runOnce(
   engine: ContainerRuntimeClient,
-  { runId, image, script, volume, user, capabilities = [], seesProcesses = false }: Errand,
+  { runId, image, script, volume, capabilities = [], seesProcesses = false }: Errand,
 ): Promise<{ readonly code: number; readonly output: string }> {
   const container = await engine.container.dockerode.createContainer({
     Image: image,
     Cmd: ['bash', '-c', script],
     Labels: labelsOf(runId),
-    ...(user === undefined ? {} : { User: user }),
     HostConfig: {
       CapDrop: ['ALL'],
       CapAdd: [...capabilities],
@@ -111,8 +107,6 @@ export interface Labelled extends Owner {
   readonly id: string;
   readonly name: string;
   readonly run: string;
-  /** of a container: the directories of its volumes, on the engine's machine */
-  readonly volumes?: readonly string[];
 }
 
 /** @param runId null: of every run */
@@ -126,10 +120,7 @@ export async function listLabelled(
   const networks = await dockerode.listNetworks({ filters });
   const volumes = await dockerode.listVolumes({ filters: JSON.stringify(filters) });
   return [
-    ...containers.map((found) => ({
-      ...labelled('container', found.Id, found.Names[0] ?? found.Id, found.Labels),
-      volumes: found.Mounts.flatMap(({ Type, Source }) => (Type === 'volume' ? Source : [])),
-    })),
+    ...containers.map((found) => labelled('container', found.Id, found.Names[0] ?? found.Id, found.Labels)),
     ...networks.map((found) => labelled('network', found.Id, found.Name, found.Labels ?? {})),
     ...volumes.Volumes.map((found) => labelled('volume', found.Name, found.Name, found.Labels)),
   ];
@@ -142,7 +133,6 @@ export async function removeLabelled(
 ): Promise<void> {
   const { dockerode } = engine.container;
   const containers = things.filter((thing) => thing.kind === 'container');
-  for (const directory of containers.flatMap(({ volumes = [] }) => volumes)) releasePowerDisk(directory);
   const remove = ({ id }: Labelled): Promise<unknown> =>
     dockerode.getContainer(id).remove({ force: true, v: true });
   const first = await Promise.allSettled(containers.map(remove));

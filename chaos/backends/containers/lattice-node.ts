@@ -6,14 +6,13 @@ import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
 import type { Answer } from '../ask-node.ts';
 import { isCrash } from '../crash.ts';
 import { HOG_SECONDS_MAX } from '../lab-node.ts';
-import type { Damage, Hogs, LabNode } from '../lab-node.ts';
+import type { Hogs, LabNode } from '../lab-node.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
 import { labelsOf } from './engine.ts';
 import type { Container } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { CLOCKS_DIRECTORY } from './lend-clocks.ts';
-import { NodeVolume } from './node-volume.ts';
 import { ContainerNode } from './node.ts';
 import type { NodeModules, NodeOptions } from './node.ts';
 
@@ -33,7 +32,6 @@ const MOVES_MAX = 4;
 
 export class LatticeNode extends ContainerNode implements LabNode {
   readonly idlePorts = IDLE_PORTS;
-  readonly volume: NodeVolume;
   readonly #lattice: LatticeModules;
   #stateDirectory: string | null = null;
   #isPinned = false;
@@ -46,9 +44,6 @@ export class LatticeNode extends ContainerNode implements LabNode {
   constructor(lattice: LatticeModules, options: Omit<NodeOptions, 'ports'>) {
     super(lattice, { ...options, ports: LATTICE_PORTS });
     this.#lattice = lattice;
-    this.volume = new NodeVolume(lattice.engine, this.name, lattice.runId, () =>
-      this.volumeAt(this.stateDirectory),
-    );
   }
 
   get url(): string {
@@ -204,28 +199,9 @@ export class LatticeNode extends ContainerNode implements LabNode {
     return tryWriteTo({ url: this.url, apiToken: this.#lattice.apiToken }, characters);
   }
 
-  fillDisk(): Promise<void> {
-    return this.volume.fillDisk();
-  }
-
-  emptyDisk(): Promise<void> {
-    return this.volume.emptyDisk();
-  }
-
-  freeBytes(): Promise<number> {
-    return this.volume.freeBytes();
-  }
-
-  damageStore(how: 'torn' | 'flipped', seed: number): Promise<Damage> {
-    return this.volume.damageStore(how, seed);
-  }
-
-  restoreStore(): Promise<void> {
-    return this.volume.restoreStore();
-  }
-
-  onState(script: string): Promise<string> {
-    return this.volume.run(script);
+  override onState(script: string): Promise<string> {
+    if (this.#lattice.isAdopted) throw new FaultError("the state of an adopted node is the user's");
+    return super.onState(script);
   }
 
   protected override died(death: Death): void {

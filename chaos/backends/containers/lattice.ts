@@ -40,6 +40,8 @@ const AT_ONCE_MAX = 20;
 const WAVE = 5;
 /** The engine would run the first health check only after five seconds. */
 const EARLY_CHECKS = { start_period: '60s', start_interval: '500ms' };
+/** Its name in docker-compose.yml. */
+const STATE_VOLUME = 'state';
 /** See guest.Dockerfile. */
 const GUEST_SOURCE = '/source';
 
@@ -82,6 +84,8 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
   #template: Inspection | null = null;
   readonly #adding = new Serial();
   #newcomers = 0;
+  /** the volume on the disk that all replicas share; null: none */
+  #sharedDisk: string | null = null;
 
   constructor(
     engine: ContainerRuntimeClient,
@@ -97,11 +101,10 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
 
   get equipment(): Equipment {
     const { prepare } = this.#options;
-    const smallDisks = prepare?.smallDisks === true ? null : say('unsupported.no-disks');
     const clocks = prepare?.clocks === true ? null : say('unsupported.no-clocks');
     return {
       ...FULLY_EQUIPPED,
-      lacks: { clocks, smallDisks, powerCuts: smallDisks },
+      lacks: { clocks, disks: this.disks.lack },
       hasImage: (name) => this.#localImages.has(name),
       isForeign: this.isAdopted,
     };
@@ -112,6 +115,7 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
     const file = path.join(checkout, 'docker-compose.yml');
     const images = await this.engine.container.dockerode.listImages();
     this.#localImages = new Set(images.flatMap(({ RepoTags }) => RepoTags ?? []));
+    if ((prepare?.disks?.nodesMin ?? 0) >= count) this.#sharedDisk = await this.disks.create();
     await this.up({
       files: [file],
       override: this.#overrideOf(file),
@@ -198,7 +202,10 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
     return {
       services: { ...labelled('services'), [LATTICE_SERVICE]: node },
       networks: labelled('networks'),
-      volumes: labelled('volumes'),
+      volumes: {
+        ...labelled('volumes'),
+        ...(this.#sharedDisk !== null && { [STATE_VOLUME]: { external: true, name: this.#sharedDisk } }),
+      },
     };
   }
 
@@ -211,9 +218,12 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
       ...(zone !== undefined && { AETHEL_ZONE: zone }),
       ...(prepare?.clocks === true && clockEnvironment(CLOCK_LIBRARY, clock)),
     };
+    // A fault of the shared disk would hit all replicas. So that it can spare some, each gets a disk of its own.
+    const own = prepare?.disks === undefined || this.#sharedDisk !== null ? null : await this.disks.create();
+    node.disk = this.disks.under(own ?? this.#sharedDisk);
     const volumes = {
       ...(prepare?.clocks === true && { [CLOCKS_DIRECTORY]: this.#clocks }),
-      ...(prepare?.smallDisks === true && { [STATE_ROOT]: await node.volume.keepDisk() }),
+      ...(own !== null && { [STATE_ROOT]: own }),
     };
     if (Object.keys({ ...env, ...volumes }).length > 0) await node.recreate({ env, volumes });
   }

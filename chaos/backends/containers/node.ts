@@ -11,6 +11,7 @@ import { FaultError } from '../../kernel/fault.ts';
 import { poll } from '../../kernel/poll.ts';
 import { Serial } from '../../kernel/serial.ts';
 import type { Answer } from '../ask-node.ts';
+import type { Disk } from '../disk.ts';
 import type { Process, ProcessStatus } from '../lab-node.ts';
 import { cloneContainer } from './clone.ts';
 import type { Changes } from './clone.ts';
@@ -51,6 +52,8 @@ export class ContainerNode implements RuledNode, Process {
   readonly serviceName: string;
   readonly ports: Readonly<Record<string, number>>;
   readonly isUnlisted: boolean;
+  /** the lab's disk that holds its state; null: none */
+  disk: Disk | null = null;
   protected readonly modules: NodeModules;
   readonly #onDeath: NodeOptions['onDeath'];
   readonly #serial = new Serial();
@@ -155,13 +158,32 @@ export class ContainerNode implements RuledNode, Process {
     return null;
   }
 
-  /** The volume that holds a path of the container, and where that is in the volume. @throws FaultError */
-  async volumeAt(path: string): Promise<{ readonly volume: string; readonly subpath: string }> {
-    const mount = (await this.inspect()).Mounts.filter(({ Destination }) =>
-      `${path}/`.startsWith(`${Destination}/`),
-    ).toSorted((a, b) => b.Destination.length - a.Destination.length)[0];
-    if (mount?.Name === undefined) throw new FaultError(`${path} of ${this.name} is not in a volume`);
-    return { volume: mount.Name, subpath: `.${path.slice(mount.Destination.length)}` };
+  /** The volume that holds its state, where that is mounted, and the state's path in it. @throws FaultError */
+  async stateVolume(): Promise<{ readonly volume: string; readonly at: string; readonly subpath: string }> {
+    const [{ Mounts, HostConfig }, path] = [await this.inspect(), this.stateDirectory];
+    if (path === null) throw new FaultError(`the target names no disk for ${this.name}`);
+    const mount = Mounts.filter(({ Destination }) => `${path}/`.startsWith(`${Destination}/`)).toSorted(
+      (a, b) => b.Destination.length - a.Destination.length,
+    )[0];
+    if (mount?.Name === undefined || Mounts.some(({ Destination }) => Destination.startsWith(`${path}/`)))
+      throw new FaultError(`${path} of ${this.name} is not in one volume`);
+    const at = mount.Destination;
+    const root = HostConfig.Mounts?.find(({ Target }) => Target === at)?.VolumeOptions?.Subpath ?? '.';
+    return { volume: mount.Name, at, subpath: root + path.slice(at.length) };
+  }
+
+  /** Runs a bash script in its state directory, as root of another container. @throws FaultError */
+  async onState(script: string): Promise<string> {
+    const { volume, subpath } = await this.stateVolume();
+    const { code, output } = await runOnce(this.modules.engine, {
+      runId: this.modules.runId,
+      image: FAULTS_IMAGE,
+      script: `set -e; cd '/volume/${subpath.replaceAll("'", String.raw`'\''`)}'; ${script}`,
+      volume,
+      capabilities: ['CHOWN', 'DAC_OVERRIDE', 'FOWNER'],
+    });
+    if (code !== 0) throw new FaultError(`the state of ${this.name}: ${output}`);
+    return output;
   }
 
   async execute(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }> {

@@ -24,8 +24,7 @@ import { freePorts } from './free-ports.ts';
 import { ProcessNode } from './node.ts';
 import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from './run-file.ts';
 import { clocksHere, libraryOf } from './faketime.ts';
-import { mountDisk, NO_EXT4, NO_MOUNTS, unmountDisks } from '../small-disk.ts';
-import type { DiskKind } from '../small-disk.ts';
+import { mountDisk, NO_MOUNTS, unmountDisks } from './disks.ts';
 import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
 
 export interface ProcessClusterOptions extends ClusterOptions {
@@ -92,8 +91,6 @@ class LoopbackCluster implements ProcessSite {
   readonly links: Links;
   /** null: the nodes run on the machine's own clock */
   readonly #clockLibrary: string | null;
-  /** the kind of disk that holds the nodes' state; null: the machine's own disk */
-  #disks: DiskKind | null = null;
   readonly #guardian: Guardian;
   #closed: Promise<CloseReport> | null = null;
 
@@ -126,8 +123,7 @@ class LoopbackCluster implements ProcessSite {
     const { nodes: count, httpPorts = [] } = this.#options;
     const ports = await freePorts(count * 2);
     for (let i = 0; i < count; i += 1) {
-      const node = await this.#add({ httpPort: httpPorts[i] ?? at(ports, i), p2pPort: at(ports, count + i) });
-      if (this.#options.prepare?.smallDisks === true) this.#disks = mountDisk(node.stateDirectory);
+      await this.#add({ httpPort: httpPorts[i] ?? at(ports, i), p2pPort: at(ports, count + i) });
     }
     await Promise.all(this.#nodes.map((node) => node.start()));
   }
@@ -135,14 +131,12 @@ class LoopbackCluster implements ProcessSite {
   get equipment(): Equipment {
     const { prepare } = this.#options;
     const unprepared = (what: 'clocks' | 'disks'): Localized => say(`unsupported.no-${what}`);
-    const whyNoDisk = (missing: string): Localized =>
-      prepare?.smallDisks === true ? missing : unprepared('disks');
+    const noDisks = prepare?.disks === undefined ? unprepared('disks') : NO_MOUNTS;
     return {
       ...FULLY_EQUIPPED,
       lacks: {
         clocks: this.#clockLibrary === null ? (clocksHere() ?? unprepared('clocks')) : null,
-        smallDisks: this.#disks === null ? whyNoDisk(NO_MOUNTS) : null,
-        powerCuts: this.#disks === 'ext4' ? null : whyNoDisk(NO_EXT4),
+        disks: this.#nodes.some(({ disk }) => disk === null) ? noDisks : null,
       },
     };
   }
@@ -175,7 +169,6 @@ class LoopbackCluster implements ProcessSite {
     const [httpPort, p2pPort] = await freePorts(2);
     if (httpPort === undefined || p2pPort === undefined) throw new RangeError('no ports');
     const node = await this.#add({ httpPort, p2pPort }, guest);
-    if (this.#disks !== null) mountDisk(node.stateDirectory);
     await node.start();
     return node;
   }
@@ -214,6 +207,7 @@ class LoopbackCluster implements ProcessSite {
       onChange: () => this.#writeRunFile(),
       onDeath: (death) => (guest === undefined ? this.#options.died?.(death) : undefined),
     });
+    if (this.#options.prepare?.disks !== undefined) node.disk = await mountDisk(node.stateDirectory);
     const pairs = this.#nodes.flatMap((other) => [
       { from: name, to: other.name },
       { from: other.name, to: name },

@@ -1,14 +1,13 @@
 /** One node as a process on loopback: the product's own main, in its own directory and process group. */
 import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
-import { copyFile, readFile, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { HOG_SECONDS_MAX, placeOfDamage } from '../lab-node.ts';
-import type { Damage, Hogs, LabNode, ProcessStatus } from '../lab-node.ts';
+import { HOG_SECONDS_MAX } from '../lab-node.ts';
+import type { Hogs, LabNode, ProcessStatus } from '../lab-node.ts';
 import { ask, timeOf, tryWriteTo } from '../ask-node.ts';
 import type { Answer } from '../ask-node.ts';
 import { spawnBusy } from './busy.ts';
@@ -16,8 +15,7 @@ import { isCrash } from '../crash.ts';
 import { poll } from '../../kernel/poll.ts';
 import { endOfLog, NodeStartError } from '../../kernel/cluster.ts';
 import type { Death, NodeState, StartReport, StopReport } from '../../kernel/cluster.ts';
-import { cutPower, writeUnflushed } from '../power-disk.ts';
-import { emptyDisk, fillDisk, freeBytes } from '../small-disk.ts';
+import type { Disk } from '../disk.ts';
 import { watchStart } from '../watch-start.ts';
 
 const REDIRECT = new URL('./redirect.ts', import.meta.url).href;
@@ -44,6 +42,7 @@ interface ProcessNodeOptions {
 
 export class ProcessNode implements LabNode {
   readonly name: string;
+  disk: Disk | null = null;
   readonly #options: ProcessNodeOptions;
   readonly #logFile: string;
   #child: ChildProcess | null = null;
@@ -182,21 +181,6 @@ export class ProcessNode implements LabNode {
     };
   }
 
-  async damageStore(how: 'torn' | 'flipped', seed: number): Promise<Damage> {
-    const file = this.#storeFile;
-    await copyFile(file, this.#storeCopy);
-    const content = await readFile(file);
-    const { at, bit } = placeOfDamage(seed, content.length);
-    const damaged = how === 'torn' ? content.subarray(0, at) : Buffer.from(content);
-    if (how === 'flipped') damaged.writeUInt8(damaged.readUInt8(at) ^ (1 << bit), at);
-    await writeFile(file, damaged);
-    return { bytes: content.length, at, before: digestOf(content), after: digestOf(damaged) };
-  }
-
-  async restoreStore(): Promise<void> {
-    await copyFile(this.#storeCopy, this.#storeFile);
-  }
-
   async onState(script: string): Promise<string> {
     const { stdout } = await promisify(execFile)('bash', ['-ec', script], { cwd: this.stateDirectory });
     return stdout.trim();
@@ -219,37 +203,12 @@ export class ProcessNode implements LabNode {
     return timeOf({ url: this.url, apiToken: null });
   }
 
-  async cutPower(): Promise<boolean> {
-    writeUnflushed(this.stateDirectory);
-    return cutPower(this.stateDirectory);
-  }
-
-  async fillDisk(): Promise<void> {
-    fillDisk(this.stateDirectory);
-  }
-
-  async emptyDisk(): Promise<void> {
-    emptyDisk(this.stateDirectory);
-  }
-
-  async freeBytes(): Promise<number> {
-    return freeBytes(this.stateDirectory);
-  }
-
   tryWrite(characters: number): Promise<{ readonly taken: boolean; readonly said: string }> {
     return tryWriteTo({ url: this.url, apiToken: null }, characters);
   }
 
   get stateDirectory(): string {
     return path.join(this.#options.directory, 'state');
-  }
-
-  get #storeCopy(): string {
-    return path.join(this.stateDirectory, 'lab-copy');
-  }
-
-  get #storeFile(): string {
-    return path.join(this.stateDirectory, 'store', 'data.mdb');
   }
 
   async cpuMs(): Promise<number> {
@@ -295,10 +254,6 @@ function inherited(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !name.startsWith('AETHEL_') && name !== 'NODE_OPTIONS'),
   );
-}
-
-function digestOf(content: Buffer): string {
-  return createHash('sha256').update(content).digest('hex');
 }
 
 /** user and system time of all threads; the kernel counts in hundredths of a second */

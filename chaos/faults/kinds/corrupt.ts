@@ -1,94 +1,97 @@
 /**
- * Damages the store of nodes. Each node is killed, its store's file is truncated or gets one flipped bit, and the node
- * starts again. It may repair itself or refuse to start; the evidence says which. If a node does not run when the fault
- * is lifted, its file is restored.
+ * Damages a file of each node: the node is killed, and the file is truncated or gets one flipped bit. At the heal, the
+ * node may repair itself or refuse to start. If it refuses, it gets the undamaged file back, and the evidence says so.
  */
-import { errorMessage } from '../../kernel/error-message.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
-import type { Check } from '../../kernel/fault.ts';
-import { answers } from '../../backends/ask-node.ts';
-import type { Damage, LabNode } from '../../backends/lab-node.ts';
-import type { FaultKind } from '../kind.ts';
-import { StepFault } from '../means/steps.ts';
+import { NodeStartError } from '../../kernel/cluster.ts';
+import type { Check, Fault } from '../../kernel/fault.ts';
+import { say } from '../../kernel/messages/message.ts';
+import { seeded } from '../../kernel/seeded.ts';
+import type { FaultKind, MakeBase } from '../kind.ts';
+import type { StatefulNode } from '../means/disks.ts';
+import { onTopOf, withChecks } from '../means/on-top.ts';
 import { onEach } from '../means/together.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({
   kind: z.literal('corrupt'),
   nodes,
-  how: z.enum(['torn', 'flipped']).describe('torn: the store is truncated. flipped: one bit is flipped'),
+  file: z
+    .string()
+    .regex(/^[\w.*/-]{1,200}$/)
+    .optional()
+    .describe('a path or pattern in the state directory; the largest such file is damaged. Default: any'),
+  how: z.enum(['torn', 'flipped']).describe('torn: the file is truncated. flipped: one bit is flipped'),
   seed: z.int().min(0).max(0xffff_ffff).describe('which bytes'),
 });
 type Corrupt = z.infer<typeof schema>;
 
+/** LMDB's two meta pages. Damage there would make a whole store unreadable, which is a different fault. */
+const HEAD_BYTES = 8_192;
+const STORE = 'store/data.mdb';
+
+const DAMAGE = `my ($file, $how, $share, $bit) = @ARGV; my $bytes = -s $file or die "the file is empty\\n";
+my $head = $bytes > ${HEAD_BYTES} ? ${HEAD_BYTES} : 0; my $at = $head + int($share * ($bytes - $head));
+open(F, "+<:raw", $file) or die $!; seek(F, $at, 0); read(F, my $byte, 1); seek(F, $at, 0);
+$how eq "torn" ? truncate(F, $at) : print F chr(ord($byte) ^ 1 << $bit); close(F) or die $!; print "$at $bytes"`;
+
 export const corrupt: FaultKind<typeof schema> = {
   schema,
-  effect: 'restarted',
+  effect: 'stopped',
   destroysState: true,
-  proof: 'The file has changed, and the node repairs it or refuses to start.',
-  trials: ([first = '']) => [
-    { name: 'corrupt: torn', spec: { kind: 'corrupt', nodes: [first], how: 'torn', seed: 1 } },
-    { name: 'corrupt: flipped', spec: { kind: 'corrupt', nodes: [first], how: 'flipped', seed: 1 } },
-  ],
+  proof: 'The checksum of the file has changed.',
+  trials: ([first = '']) =>
+    schema.shape.how.options.map((how) => ({
+      name: `corrupt: ${how}`,
+      spec: { kind: 'corrupt', nodes: [first], file: STORE, how, seed: 1 },
+    })),
   backends: {
     containers: {
-      by: 'The node is killed. Its store is truncated, or one bit is flipped. Then the node starts again.',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => damagedStore(spec, node)),
+      by: 'As `kill`, and a file is truncated, or one bit of it is flipped.',
+      anyProject: true,
+      make,
     },
-    processes: {
-      by: 'The same.',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => damagedStore(spec, node)),
-    },
+    processes: { by: 'The same.', make },
     simulated: null,
   },
 };
 
-export type StoreNode = Pick<LabNode, 'name' | 'url' | 'state' | 'kill' | 'damageStore' | 'restoreStore'> & {
-  start(): Promise<unknown>;
-};
+function make(spec: Corrupt, site: { readonly nodes: readonly StatefulNode[] }, makeBase: MakeBase): Fault {
+  return onEach(spec.nodes, site.nodes, (node) =>
+    damaged(spec, node, makeBase({ kind: 'kill', nodes: [node.name] })),
+  );
+}
 
-export function damagedStore({ how, seed }: Pick<Corrupt, 'how' | 'seed'>, node: StoreNode): StepFault {
-  let damage: Damage | null = null;
-  let refusal: string | null = null;
-  const damaged = how === 'torn' ? 'truncated' : 'with one flipped bit';
-  return new StepFault({
-    name: 'corrupt',
-    means: `SIGKILL to ${node.name}, its store ${damaged}, and a restart`,
-    back: 'restore the file if the node does not run; else do nothing',
-    inject: async () => {
-      await node.kill();
-      damage = await node.damageStore(how, seed);
-      refusal = null;
-      await node.start().catch((error: unknown) => {
-        refusal = errorMessage(error);
+function damaged(spec: Corrupt, node: StatefulNode, kill: Fault): Fault {
+  const find = `file=$(find . -type f -path './${spec.file ?? '*'}' ! -name '.lab-*' -exec ls -S {} + | head -n 1)`;
+  const refusals: Check[] = [];
+  const lift = (): Promise<number> =>
+    kill.lift().catch(async (error: unknown) => {
+      if (!(error instanceof NodeStartError)) throw error;
+      refusals.push({
+        claim: say('evidence.refused-start', { node: node.name, reason: error.message }),
+        holds: true,
       });
-    },
-    bites: async () => [told(node.name, how, damage), await outcome(node, refusal)],
-    lift: async () => {
-      if (node.state === 'running') return;
-      await node.restoreStore();
-      await node.start();
-    },
-    healed: async () => [
-      { claim: say('evidence.answers', { node: node.name }), holds: await answers(node.url) },
-    ],
-  });
-}
-
-function told(name: string, how: Corrupt['how'], damage: Damage | null): Check {
-  if (damage === null) return { claim: say('evidence.damaged', { node: name }), holds: false };
-  const { at, bytes, before, after } = damage;
-  const code = how === 'torn' ? 'evidence.torn' : 'evidence.flipped';
-  return {
-    claim: say(code, { node: name, at, bytes, before: before.slice(0, 8), after: after.slice(0, 8) }),
-    holds: before !== after,
+      await node.onState('cp .lab-undamaged "$(cat .lab-damaged)"');
+      return kill.lift();
+    });
+  const change = async (): Promise<readonly Check[]> => {
+    const random = seeded(spec.seed);
+    const output = await node.onState(`${find}
+[ -n "$file" ] || { echo 'there is no such file' >&2; exit 1; }
+cp "$file" .lab-undamaged; echo "$file" >.lab-damaged
+place=$(perl -e '${DAMAGE}' "$file" ${spec.how} ${random().toFixed(9)} ${Math.floor(random() * 8)})
+echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`);
+    const [at = '', bytes = '', before = '', , after = '', , ...file] = output.split(' ');
+    const told = { node: node.name, file: file.join(' '), at, bytes, before, after };
+    return [{ claim: say(`evidence.${spec.how}`, told), holds: before !== after }];
   };
-}
-
-/** A node may run or refuse to start. If it does neither, the fault is not proven. */
-async function outcome(node: StoreNode, refusal: string | null): Promise<Check> {
-  if (refusal !== null)
-    return { claim: say('evidence.refused-start', { node: node.name, reason: refusal }), holds: true };
-  return { claim: say('evidence.started', { node: node.name }), holds: await answers(node.url) };
+  return {
+    ...onTopOf(kill, { name: 'corrupt', means: `a file is ${spec.how}`, change }),
+    lift,
+    heal: async (options) => {
+      await lift();
+      return withChecks(await kill.heal(options), refusals);
+    },
+  };
 }

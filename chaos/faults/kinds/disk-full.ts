@@ -1,8 +1,10 @@
-/** Fills the disk of nodes to the last byte. The disk is a small file system that holds only the node's state. */
-import { say } from '../../kernel/messages/message.ts';
+/** Fills the disk of nodes to the last byte. The disk is a small file system that holds only their state. */
 import { z } from 'zod';
-import type { LabNode } from '../../backends/lab-node.ts';
+import type { Check, Fault } from '../../kernel/fault.ts';
+import { say } from '../../kernel/messages/message.ts';
 import type { FaultKind } from '../kind.ts';
+import { disksOf } from '../means/disks.ts';
+import type { DiskUser, UsedDisk } from '../means/disks.ts';
 import { StepFault } from '../means/steps.ts';
 import { onEach } from '../means/together.ts';
 import { nodes } from '../schema.ts';
@@ -17,47 +19,48 @@ const SMALL = 10;
 export const diskFull: FaultKind<typeof schema> = {
   schema,
   effect: 'no-writes',
-  needs: 'smallDisks',
-  proof: 'The disk has no free byte, and the node acknowledges no write.',
+  needs: 'disks',
+  proof: 'The disk has no free byte, and a node of the lattice acknowledges no write.',
   trials: ([first = '']) => [{ name: 'disk full', spec: { kind: 'disk-full', nodes: [first] } }],
   backends: {
-    containers: {
-      by: 'The node has a small disk of its own (tmpfs), which the lab fills.',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, fullDisk),
-    },
-    processes: {
-      by: 'The same, with ext4 or tmpfs (needs root).',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, fullDisk),
-    },
+    containers: { by: 'A helper container fills the ext4 disk.', anyProject: true, make },
+    processes: { by: 'The same, without a helper (needs root).', make },
     simulated: null,
   },
 };
 
-function fullDisk(node: LabNode): StepFault {
+function make(spec: z.infer<typeof schema>, site: { readonly nodes: readonly DiskUser[] }): Fault {
+  const disks = disksOf(spec.nodes, site.nodes);
+  return onEach(
+    disks.map(({ name }) => name),
+    disks,
+    fullDisk,
+  );
+}
+
+function fullDisk({ name, disk, users }: UsedDisk): StepFault {
+  let free = Number.NaN;
+  const checks = async (isFull: boolean): Promise<readonly Check[]> => [
+    { claim: say('evidence.free-bytes', { node: name, free }), holds: isFull ? free === 0 : free > 0 },
+    ...(await Promise.all(users.map((user) => tryWrites(user, isFull)))).flat(),
+  ];
   return new StepFault({
     name: 'disk-full',
-    means: `a file fills the file system of ${node.name}, which holds only its state`,
+    means: `a file fills the disk of ${name}`,
     back: 'remove the file',
-    inject: () => node.fillDisk(),
-    bites: async () => {
-      let { taken, said } = await node.tryWrite(LARGE);
-      for (let count = 1; taken && count < WRITES_PER_LOOK; count += 1)
-        ({ taken, said } = await node.tryWrite(LARGE));
-      // Measure after the writes, which may have used up a last free page.
-      const free = await node.freeBytes();
-      return [
-        { claim: say('evidence.free-bytes', { node: node.name, free }), holds: free === 0 },
-        { claim: say('evidence.write-refused', { node: node.name, answer: said }), holds: !taken },
-      ];
-    },
-    lift: () => node.emptyDisk(),
-    healed: async () => {
-      const { taken, said } = await node.tryWrite(SMALL);
-      const free = await node.freeBytes();
-      return [
-        { claim: say('evidence.free-bytes', { node: node.name, free }), holds: free > 0 },
-        { claim: say('evidence.write-taken', { node: node.name, answer: said }), holds: taken },
-      ];
-    },
+    inject: async () => void (free = await disk.fill()),
+    bites: () => checks(true),
+    lift: async () => void (free = await disk.empty()),
+    healed: () => checks(false),
   });
+}
+
+/** @returns nothing for a node to which the lab cannot write by itself */
+async function tryWrites(node: DiskUser, isFull: boolean): Promise<readonly Check[]> {
+  if (node.tryWrite === undefined) return [];
+  let { taken, said } = await node.tryWrite(isFull ? LARGE : SMALL);
+  for (let count = 1; isFull && taken && count < WRITES_PER_LOOK; count += 1)
+    ({ taken, said } = await node.tryWrite(LARGE));
+  const code = isFull ? 'evidence.write-refused' : 'evidence.write-taken';
+  return [{ claim: say(code, { node: node.name, answer: said }), holds: taken !== isFull }];
 }

@@ -3,45 +3,60 @@
  * holds only what was flushed. The evidence is a file that was written just before and not flushed: it must be gone.
  */
 import { z } from 'zod';
+import type { Fault } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
-import type { FaultKind } from '../kind.ts';
-import { onTopOf } from '../means/on-top.ts';
 import { allOrFirstError } from '../../kernel/settle.ts';
+import type { FaultKind, MakeBase } from '../kind.ts';
+import { disksOf } from '../means/disks.ts';
+import type { UsedDisk } from '../means/disks.ts';
+import { onTopOf } from '../means/on-top.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('power-loss'), nodes });
 
-const NAMED = { name: 'power-loss', means: 'the disk loses what was not flushed' };
-
 export const powerLoss: FaultKind<typeof schema> = {
   schema,
   effect: 'stopped',
-  needs: 'powerCuts',
+  needs: 'disks',
   proof: 'A file that was written but not flushed is gone.',
   trials: (names) => [{ name: 'power loss', spec: { kind: 'power-loss', nodes: names } }],
   backends: {
-    containers: say('unsupported.power-cut'),
+    containers: {
+      by: 'As `kill`, and a helper container shuts the ext4 disk down without a flush.',
+      anyProject: true,
+      make: ({ nodes: names }, site, makeBase) =>
+        losing(names, disksOf(names, site.nodes), makeBase, () =>
+          site.disks.refuseOtherUsers(site.nodes.filter(({ name }) => names.includes(name))),
+        ),
+    },
     processes: {
-      by: 'As `kill`, and the ext4 file system is shut down without a flush (needs root).',
-      make: (spec, site, makeBase) =>
-        onTopOf(makeBase({ kind: 'kill', nodes: spec.nodes }), {
-          ...NAMED,
-          change: () =>
-            allOrFirstError(
-              site.nodes
-                .filter(({ name }) => spec.nodes.includes(name))
-                .map(async (node) => ({
-                  claim: say('evidence.unflushed', { node: node.name }),
-                  holds: await node.cutPower(),
-                })),
-            ),
-        }),
+      by: 'The same, without a helper (needs root).',
+      make: ({ nodes: names }, site, makeBase) => losing(names, disksOf(names, site.nodes), makeBase),
     },
-    simulated: {
-      // A simulated disk never keeps more than was flushed.
-      by: 'in virtual time',
-      make: (spec, _site, makeBase) =>
-        onTopOf(makeBase({ kind: 'kill', nodes: spec.nodes }), { ...NAMED, change: async () => [] }),
-    },
+    // A simulated disk never keeps more than was flushed.
+    simulated: { by: 'in virtual time', make: (spec, _site, makeBase) => losing(spec.nodes, [], makeBase) },
   },
 };
+
+function losing(
+  names: readonly string[],
+  disks: readonly UsedDisk[],
+  makeBase: MakeBase,
+  check?: () => Promise<void>,
+): Fault {
+  return onTopOf(makeBase({ kind: 'kill', nodes: names }), {
+    name: 'power-loss',
+    means: 'the disks lose what was not flushed',
+    before: async () => {
+      await check?.();
+      await allOrFirstError(disks.map(({ disk }) => disk.writeUnflushed()));
+    },
+    change: () =>
+      allOrFirstError(
+        disks.map(async ({ name, disk }) => ({
+          claim: say('evidence.unflushed', { node: name }),
+          holds: await disk.losePower(),
+        })),
+      ),
+  });
+}

@@ -3,9 +3,11 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../../test/support/directory.ts';
 import type { ProcessSite } from '../../backends/processes/cluster.ts';
+import { NodeStartError } from '../../kernel/cluster.ts';
 import type { Fault } from '../../kernel/fault.ts';
 import { StepFault } from '../means/steps.ts';
 import { kindOf } from '../registry.ts';
+import type { FaultSpec } from '../registry.ts';
 
 let file = '';
 
@@ -37,26 +39,34 @@ it('proves a wipe only if there was state', async () => {
   expect(await isProven('wipe')).toBe(false);
 });
 
+it.each(['torn', 'flipped'] as const)('gives a %s file back only to a node that refuses it', async (how) => {
+  const spec = { kind: 'corrupt', nodes: ['a'], how, seed: 1 } as const;
+  const picky = faultOf(spec, () => {
+    if (readFileSync(file, 'utf8') !== 'old') throw new NodeStartError('a', 'damaged', '');
+  });
+  await picky.inject();
+  expect(await picky.evidence()).toMatchObject({ ok: true });
+  expect(await picky.heal()).toMatchObject({ checks: [{ claim: { code: 'evidence.refused-start' } }] });
+  const careless = faultOf(spec);
+  await careless.inject();
+  expect(await careless.heal()).toMatchObject({ checks: [] });
+  expect(readFileSync(file, 'utf8')).not.toBe('old');
+});
+
 async function isProven(kind: 'wipe' | 'backup' | 'restore'): Promise<boolean> {
-  const cwd = path.dirname(path.dirname(file));
-  const onState = async (script: string) => String(execFileSync('bash', ['-ec', script], { cwd })).trim();
-  const site = { nodes: [{ name: 'a', onState }] } as unknown as ProcessSite;
-  const way = kindOf({ kind }).backends.processes;
-  if ('code' in way) throw new Error('unsupported');
-  const fault = way.make({ kind, nodes: ['a'] }, site, noFault);
+  const fault = faultOf({ kind, nodes: ['a'] });
   await fault.inject();
   return (await fault.evidence()).ok;
 }
 
-function noFault(): Fault {
-  const [nothing, none] = [async () => undefined, async () => []];
-  return new StepFault({
-    name: '',
-    means: '',
-    back: '',
-    inject: nothing,
-    lift: nothing,
-    bites: none,
-    healed: none,
-  });
+/** @param start what the node does when it is started again */
+function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
+  const cwd = path.dirname(path.dirname(file));
+  const onState = async (script: string) => String(execFileSync('bash', ['-ec', script], { cwd })).trim();
+  const site = { nodes: [{ name: 'a', onState }] } as unknown as ProcessSite;
+  const way = kindOf(spec).backends.processes;
+  if ('code' in way) throw new Error('unsupported');
+  const none = async () => [];
+  const steps = { inject: async () => undefined, lift: async () => start(), bites: none, healed: none };
+  return way.make(spec, site, () => new StepFault({ name: '', means: '', back: '', ...steps }));
 }

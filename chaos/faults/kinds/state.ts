@@ -9,6 +9,7 @@ import type { Host } from '../../../sim/host.ts';
 import type { Check } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Breaking, MakeBase } from '../kind.ts';
+import type { StatefulNode } from '../means/disks.ts';
 import { onTopOf } from '../means/on-top.ts';
 import { allOrFirstError } from '../../kernel/settle.ts';
 import { nodes } from '../schema.ts';
@@ -53,7 +54,7 @@ export const backup = changing('backup', {
   base: 'freeze',
   means: 'the state is copied',
   proof: 'The state did not change while it was copied.',
-  script: `tar -cf - --exclude '.lab-*' . >.lab-backup; sum >.lab-sum`,
+  script: `tar -cf - --numeric-owner --exclude '.lab-*' . >.lab-backup; sum >.lab-sum`,
   simulate: (host) => void BACKUPS.set(host, host.backup()),
   holds: (sums) => sums.before !== '' && sums.before === sums.backup,
 });
@@ -83,14 +84,14 @@ function changing<Kind extends 'wipe' | 'backup' | 'restore'>(kind: Kind, change
       return onTopOf(makeBase({ kind: base, nodes: spec.nodes }), addition);
     },
   });
-  const real = way(`As \`${base}\`, and ${means}.`, (node: RealNode) => byScript(node, change));
+  const real = way(`As \`${base}\`, and ${means}.`, (node: StatefulNode) => byScript(node, change));
   const breaking: Breaking<Spec> = {
     effect: base === 'kill' ? 'stopped' : 'frozen',
     ...(base === 'kill' && { destroysState: true }),
     proof,
     trials: ([first = '']) => [{ name: `state: ${kind}`, spec: { kind, nodes: [first] } }],
     backends: {
-      containers: real,
+      containers: { ...real, anyProject: true },
       processes: { ...real, by: 'The same.' },
       simulated: way('in virtual time', async ({ host }: SimulatedNode) => simulated(host, change)),
     },
@@ -98,10 +99,9 @@ function changing<Kind extends 'wipe' | 'backup' | 'restore'>(kind: Kind, change
   return { ...breaking, schema: z.strictObject({ kind: z.literal(kind), nodes }) };
 }
 
-type RealNode = { readonly name: string; onState(script: string): Promise<string> };
 type SimulatedNode = { readonly name: string; readonly host: Host };
 
-async function byScript(node: RealNode, { script }: Change): Promise<Sums> {
+async function byScript(node: StatefulNode, { script }: Change): Promise<Sums> {
   const print = 'echo "$before,$(sum),$(cat .lab-sum 2>/dev/null)"';
   const output = await node.onState([FUNCTIONS, 'before=$(sum)', script, FLUSH, print].join('\n'));
   const [before = '', after = '', saved = ''] = (output.split('\n').at(-1) ?? '').split(',');

@@ -1,0 +1,31 @@
+/** Which disks a fault hits. */
+import type { Disk } from '../../backends/disk.ts';
+import type { LabNode } from '../../backends/lab-node.ts';
+import { say } from '../../kernel/messages/message.ts';
+import type { Message } from '../../kernel/messages/message.ts';
+
+export type StatefulNode = Pick<LabNode, 'name' | 'onState'>;
+export type DiskUser = Pick<LabNode, 'name' | 'disk'> & Partial<Pick<LabNode, 'tryWrite'>>;
+
+export interface UsedDisk {
+  /** the names of its users */
+  readonly name: string;
+  readonly disk: Disk;
+  readonly users: readonly DiskUser[];
+}
+
+export function disksOf(names: readonly string[], nodes: readonly DiskUser[]): readonly UsedDisk[] {
+  return [...Map.groupBy(nodes, ({ disk }) => disk)].flatMap(([disk, users]) =>
+    disk !== null && users.some(({ name }) => names.includes(name))
+      ? { name: users.map(({ name }) => name).join(', '), disk, users }
+      : [],
+  );
+}
+
+/** Replicas may share a disk. Then a fault must name all of them. */
+export function whyNotOnDisks(names: readonly string[], nodes: readonly DiskUser[]): Message | null {
+  const without = nodes.find(({ name, disk }) => disk === null && names.includes(name));
+  if (without !== undefined) return say('unsupported.no-disk', { node: without.name });
+  const shared = disksOf(names, nodes).find(({ users }) => users.some(({ name }) => !names.includes(name)));
+  return shared === undefined ? null : say('unsupported.shared-disk', { nodes: shared.name });
+}
