@@ -14,7 +14,7 @@ const LAB = [
   'runner',
 ];
 /** What a command does with these layers. The same holds for them, but they may use the files of the command line. */
-const USES = ['mutants', 'targets', 'pack', 'byzantine', 'adversaries', 'self-test', 'demo'];
+const USES = ['lattice', 'mutants', 'targets', 'pack', 'byzantine', 'adversaries', 'self-test', 'demo'];
 const layers = [...LAB, ...USES].slice(0, -1).map((layer, i) => ({
   name: `chaos-${layer}-stands-below`,
   severity: 'error',
@@ -24,6 +24,8 @@ const layers = [...LAB, ...USES].slice(0, -1).map((layer, i) => ({
       `^chaos/(${[...LAB, ...USES].slice(i + 1).join('|')})/`,
       ...(LAB.includes(layer) ? ['^chaos/[^/]+$'] : []),
     ],
+    // Constants that the pictures of a report need.
+    pathNot: layer === 'reports' ? ['^chaos/lattice/(keys|budgets)\\.ts$'] : ['^$'],
   },
 }));
 /** @type {import('dependency-cruiser').IConfiguration} */

@@ -6,11 +6,11 @@ import type { Command } from './command-options.ts';
 const parse = (...args: string[]): Command => parseCommand(args, () => 42);
 
 describe('the command line', () => {
-  it('runs the gate on five containers when nothing is said', () => {
+  it('runs the gate on containers when nothing is said', () => {
     expect(parse()).toEqual({
       command: 'gate',
       backend: 'containers',
-      nodes: 5,
+      nodes: null,
       seed: 42,
       results: 'chaos-results',
       plan: false,
@@ -90,7 +90,7 @@ describe('the command line', () => {
       fc.property(fc.array(word, { maxLength: 6 }), (args) => {
         try {
           const found = parse(...args);
-          if ('nodes' in found) expect(found.nodes).toBeGreaterThanOrEqual(3);
+          if ('nodes' in found && found.nodes !== null) expect(found.nodes).toBeGreaterThanOrEqual(3);
           if ('seed' in found) expect(Number.isSafeInteger(found.seed)).toBe(true);
         } catch (error) {
           expect(error).toBeInstanceOf(UsageError);

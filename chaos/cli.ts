@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
 import { UsageError } from '../sim/usage-error.ts';
-import type { Command, PackCommand, TargetCommand } from './command-options.ts';
+import type { Command, PackCommand, Choices } from './command-options.ts';
 import type { LabBackend } from './kernel/cluster.ts';
 import { IS_PACKAGED, PROGRAM } from './kernel/program.ts';
 import { KEY_FILE } from './pack/key.ts';
@@ -14,10 +14,7 @@ const OPTIONS = {
   ).choices(['containers', 'processes', 'simulated']),
   target: new Option('--target <file>', 'break the compose project that this file describes').conflicts([
     'cluster',
-    'rounds',
-    'duration',
     'from',
-    'plan',
     'strictTiming',
     'quick',
     'only',
@@ -103,11 +100,9 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
     says: 'run all scenarios of the resilience gate (default command)',
     options: [...OF_A_RUN, 'quick', 'failFast', 'allowSkip'],
     read: ({ failFast, allowSkip, ...given }, _, seed) => ({
-      ...(onTarget('target-gate', given, seed) ?? {
-        command: 'gate',
-        ...runOf(given, seed),
-        quick: given.quick === true,
-      }),
+      command: 'gate',
+      ...runOf(given, seed),
+      quick: given.quick === true,
       failFast,
       allowSkip,
     }),
@@ -115,16 +110,15 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   'run [scenario]': {
     says: 'run one scenario, by its name or file',
     options: [...OF_A_RUN, 'rounds', 'duration', 'from'],
-    read: (given, [name], seed) =>
-      onTarget('target-run', given, seed, name) ?? {
-        command: 'run',
-        ...runOf(given, seed),
-        scenario: name ?? refuse('run needs a scenario; `list` names them'),
-        rounds: given.rounds,
-        durationMs: given.duration ?? null,
-        from: given.from,
-        ...(given.seed !== undefined && { isSeedGiven: true }),
-      },
+    read: (given, [scenario = null], seed) => ({
+      command: 'run',
+      ...runOf(given, seed),
+      scenario:
+        scenario ?? (given.target === undefined ? refuse('run needs a scenario; `list` names them') : null),
+      rounds: given.rounds,
+      durationMs: given.duration ?? null,
+      from: given.from,
+    }),
   },
   list: { says: 'list all scenarios', read: () => ({ command: 'list' }) },
   'replay <run>': {
@@ -168,18 +162,17 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
       'seed',
       'results',
     ],
-    read: (given, _, seed) =>
-      onTarget('target-mutants', given, seed) ?? {
-        command: 'mutants',
-        ...runOf(given, seed),
-        backend:
-          given.cluster === 'simulated' ? refuse('mutants are real nodes') : (given.cluster ?? 'processes'),
-        only: given.only ?? null,
-        scenario: given.scenario ?? null,
-        patches: given.patch ?? [],
-        checkouts: given.checkout ?? [],
-        hasControls: given.skipControls !== true,
-      },
+    read: (given, _, seed) => ({
+      command: 'mutants',
+      ...runOf(given, seed),
+      backend:
+        given.cluster === 'simulated' ? refuse('mutants are real nodes') : (given.cluster ?? 'processes'),
+      only: given.only ?? null,
+      scenario: given.scenario ?? null,
+      patches: given.patch ?? [],
+      checkouts: given.checkout ?? [],
+      hasControls: given.skipControls !== true,
+    }),
   },
   adversaries: {
     says: 'let Byzantine members and holders of the cluster key attack three honest nodes',
@@ -281,28 +274,19 @@ export function parseCommand(args: readonly string[], randomSeed: () => number):
   return found ?? { command: 'help', text };
 }
 
-function runOf({ cluster = 'containers', nodes = 5, results, plan, strictTiming }: Given, seed: number) {
-  if (nodes < 3) refuse(`--nodes must be at least 3, not ${nodes}`);
+function runOf(given: Given, seed: number): Choices {
+  const { cluster = 'containers', target, nodes = null, results, plan, strictTiming } = given;
+  if (target === undefined && nodes !== null && nodes < 3) refuse(`--nodes must be at least 3, not ${nodes}`);
   return {
+    target,
     backend: cluster,
     nodes,
     seed,
     results,
     plan: plan === true,
+    ...(given.seed !== undefined && { isSeedGiven: true }),
     ...(strictTiming && { strictTiming }),
   };
-}
-
-/** @returns null without --target */
-function onTarget(
-  command: TargetCommand['command'],
-  given: Given,
-  seed: number,
-  experiment: string | null = null,
-): TargetCommand | null {
-  const { target, nodes = null, results } = given;
-  if (target === undefined) return null;
-  return { command, target, experiment, nodes, seed, isSeedGiven: given.seed !== undefined, results };
 }
 
 function tsaOf(url: string | undefined, certificate: string | undefined): PackCommand['tsa'] {

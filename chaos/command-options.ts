@@ -1,7 +1,7 @@
 /** What the commands of the lab are given, once cli.ts has checked the command line. */
 import type { AdversariesOptions } from './adversaries/command.ts';
 import type { Backend, LabBackend } from './kernel/cluster.ts';
-import type { GateChoices } from './runner/gate.ts';
+import type { GateChoices, SeedChoice } from './runner/gate.ts';
 
 export type Command =
   | RunCommand
@@ -13,7 +13,6 @@ export type Command =
   | { readonly command: 'compare'; readonly runs: readonly string[]; readonly results: string }
   | PackCommand
   | CountersignCommand
-  | TargetCommand
   | { readonly command: 'target-check'; readonly target: string }
   | { readonly command: 'target-schema'; readonly of: 'target' | 'experiment' }
   | { readonly command: 'new'; readonly compose: string | null; readonly out: string }
@@ -24,40 +23,39 @@ export type Command =
   /** the help or the version */
   | { readonly command: 'help'; readonly text: string };
 
-export interface RunCommand {
-  readonly command: 'run';
-  readonly scenario: string;
+/** What `run`, `gate` and `mutants` share. */
+export interface Choices extends SeedChoice {
+  /** the file of a target; absent: the lattice */
+  readonly target?: string | undefined;
   readonly backend: LabBackend;
-  readonly nodes: number;
-  readonly rounds: number;
-  /** null: as long as the scenario needs */
-  readonly durationMs: number | null;
-  /** the image that `rolling-upgrade` starts with */
-  readonly from: string | undefined;
-  readonly seed: number;
-  /** absent: the seed is random, and a scenario's own seed replaces it */
-  readonly isSeedGiven?: boolean;
+  /** null: the target's default */
+  readonly nodes: number | null;
   readonly results: string;
   /** print what would be done, and do nothing */
   readonly plan: boolean;
   readonly strictTiming?: boolean;
 }
 
-export interface GateCommand extends GateChoices {
+export interface RunCommand extends Choices {
+  readonly command: 'run';
+  /** its name or its file; null: the first of the target's gate */
+  readonly scenario: string | null;
+  readonly rounds: number;
+  /** null: as long as the scenario needs */
+  readonly durationMs: number | null;
+  /** the image that `rolling-upgrade` starts with */
+  readonly from: string | undefined;
+}
+
+export interface GateCommand extends Choices, GateChoices {
   readonly command: 'gate';
-  readonly backend: LabBackend;
-  readonly nodes: number;
-  readonly seed: number;
-  readonly results: string;
-  readonly plan: boolean;
   readonly quick: boolean;
-  readonly strictTiming?: boolean;
 }
 
 export interface ReplayCommand {
   readonly command: 'replay';
   readonly run: string;
-  /** the file of the target; null for the run of a scenario */
+  /** the file of the target; null: the lattice */
   readonly target: string | null;
   readonly results: string;
   readonly plan: boolean;
@@ -66,14 +64,14 @@ export interface ReplayCommand {
 export interface ShrinkCommand {
   readonly command: 'shrink';
   readonly run: string;
-  /** the file of the target; null for the run of a scenario */
+  /** the file of the target; null: the lattice */
   readonly target: string | null;
   readonly results: string;
   /** maximum number of runs */
   readonly runs: number;
 }
 
-export interface MutantsCommand {
+export interface MutantsCommand extends Choices {
   readonly command: 'mutants';
   /** part of a mutant's name; null: all */
   readonly only: string | null;
@@ -83,9 +81,6 @@ export interface MutantsCommand {
   readonly checkouts: readonly string[];
   readonly backend: Backend;
   readonly hasControls: boolean;
-  readonly nodes: number;
-  readonly seed: number;
-  readonly results: string;
 }
 
 export interface PackCommand {
@@ -113,18 +108,4 @@ export interface CountersignCommand {
   readonly pack: string;
   readonly trust: string;
   readonly key: string;
-}
-
-/** `gate`, `run` or `mutants` with `--target`. */
-export interface TargetCommand extends GateChoices {
-  readonly command: 'target-gate' | 'target-run' | 'target-mutants';
-  readonly target: string;
-  /** its name in the target's gate, or its file; null: none was named */
-  readonly experiment: string | null;
-  /** null: as the target says */
-  readonly nodes: number | null;
-  readonly seed: number;
-  /** false: the seed is random */
-  readonly isSeedGiven: boolean;
-  readonly results: string;
 }

@@ -1,17 +1,17 @@
 /** From a command line to its runs and its exit code. The runs themselves are replaced. */
 import { newDirectory } from '../test/support/directory.ts';
-import { BRIEF_KILL, fakeTarget } from '../test/support/lab/fake-target.ts';
+import { briefKill, fakeTarget } from '../test/support/lab/fake-target.ts';
 import { sampleResults } from '../test/support/lab/sample-results.ts';
 import { parseCommand } from './cli.ts';
 import type { Verdict } from './kernel/verdict.ts';
 import * as directories from './runner/run-directory.ts';
-import * as targets from './targets/target.ts';
+import { dialectOf } from './targets/dialect.ts';
 
 const { jest } = import.meta;
 const { unstable_mockModule: replace } = jest as unknown as {
   readonly unstable_mockModule: (name: string, make: () => object) => void;
 };
-const experiment = { ...BRIEF_KILL, seed: 5, steps: [...BRIEF_KILL.steps, ...BRIEF_KILL.steps] };
+const scenario = { ...briefKill(), seed: 5 };
 let verdict: Verdict = 'pass';
 const run = jest.fn(async () => ({ directory: 'run', proofs: [], results: { ...sampleResults(), verdict } }));
 const writePeers = jest.fn();
@@ -21,7 +21,7 @@ replace('./runner/environment.ts', () => ({ describeEnvironment: async () => sam
 replace('./runner/run-directory.ts', () => ({
   ...directories,
   findRun: (name: string) => name,
-  readOrder: () => ({ schedule: { steps: [{ holdMs: 2_000 }] } }),
+  readOrder: () => ({ schedule: { settings: {} } }),
   readResults: (name: string) => ({
     ...sampleResults(),
     ...(name === 'experiment' && { target: 'shop', scenario: 'shop/kill' }),
@@ -29,12 +29,13 @@ replace('./runner/run-directory.ts', () => ({
     checks: [{ checker: 'broken', verdict: 'fail' }],
   }),
 }));
-replace('./targets/run.ts', () => ({ runExperiment: run, readExperimentOrder: () => ({ experiment }) }));
-replace('./targets/target.ts', () => ({
-  ...targets,
+replace('./targets/open.ts', () => ({
+  targetOf: null,
   readTarget: async () => ({
-    ...fakeTarget(() => undefined),
-    gate: [{ experiment, nodes: null, breaks: [] }],
+    ...dialectOf(fakeTarget(() => undefined)),
+    name: 'shop',
+    properties: [],
+    gate: [{ scenario }],
   }),
 }));
 replace('./targets/peers.ts', () => ({ writePeers }));

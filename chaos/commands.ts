@@ -21,23 +21,25 @@ import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
 import type { Results } from './reports/results.ts';
 import { oneLine, told, toldShrunk } from './reports/text.ts';
-import { runGate, seedOf } from './runner/gate.ts';
+import { entriesOf, gateOf, runOf } from './runner/gate-of.ts';
+import type { GateOfOptions } from './runner/gate-of.ts';
+import { recordedIn } from './runner/replay.ts';
+import type { Target } from './runner/target.ts';
 import { checkersOf } from './runner/judgement.ts';
-import { findRun, newRunId, readOrder, readResults } from './runner/run-directory.ts';
+import { findRun, newRunId, readResults } from './runner/run-directory.ts';
 import { run, scheduleOf } from './runner/run.ts';
 import type { RunOptions } from './runner/run.ts';
 import { failedIn, shrinkRun } from './runner/shrink.ts';
 import { english } from './kernel/messages/message.ts';
-import { IS_PACKAGED } from './kernel/program.ts';
-import { PromiseId } from './kernel/promises.ts';
+import { IS_PACKAGED, PROGRAM } from './kernel/program.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './lattice/scenarios/index.ts';
 import { budgets, STRICT_SAMPLES } from './lattice/checkers/budgets.ts';
 import { LATTICE } from './lattice/target.ts';
-import { random } from './lattice/scenarios/random.ts';
 import { rollingUpgrade } from './lattice/scenarios/rolling-upgrade.ts';
 import type { Scenario } from './scenarios/scenario.ts';
 import * as targets from './targets/commands.ts';
+import { readTarget } from './targets/open.ts';
 
 /** Commands that build or start the lattice's node. */
 const OF_THE_LATTICE: readonly Command['command'][] = [
@@ -52,7 +54,7 @@ const OF_THE_LATTICE: readonly Command['command'][] = [
 
 /** @returns the exit code */
 export async function perform(command: Command, signal: AbortSignal): Promise<number> {
-  if (IS_PACKAGED && OF_THE_LATTICE.includes(command.command))
+  if (IS_PACKAGED && OF_THE_LATTICE.includes(command.command) && !('target' in command && command.target))
     throw new UsageError(
       `without --target, ${command.command} needs a checkout of Aethel Lattice; see \`help new\``,
     );
@@ -61,14 +63,6 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       return performGate(command, signal);
     case 'run':
       return performRun(command, signal);
-    case 'target-gate':
-      return targets.performTargetGate(command.target, { ...command, ...optionsOf(command.results, signal) });
-    case 'target-run': {
-      const options = { ...command, ...optionsOf(command.results, signal) };
-      return targets.performExperiment(command.target, command.experiment, options);
-    }
-    case 'target-mutants':
-      return targets.performMutants(command.target, { ...command, ...optionsOf(command.results, signal) });
     case 'target-check':
       return targets.checkTarget(command.target);
     case 'target-schema':
@@ -112,43 +106,39 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
 }
 
 async function performGate(command: GateCommand, signal: AbortSignal): Promise<number> {
-  const { chosen = [], others = [] } = Object.groupBy(LATTICE.gate, ({ quick }) =>
-    quick === true || !command.quick ? 'chosen' : 'others',
-  );
-  const common = { ...command, target: LATTICE, durationMs: null, signal };
-  if (command.plan) {
-    for (const { scenario } of chosen)
-      printPlan({ ...common, scenario, rounds: roundsOf(scenario, command) });
-    return 0;
-  }
-  const { results } = await runGate({
-    ...command,
-    entries: chosen.map(({ scenario, breaks }) => ({
-      name: scenario.name,
-      breaks,
-      run: (place) => run({ ...common, ...place, scenario, rounds: roundsOf(scenario, command) }),
-    })),
-    leftOut: others.map(({ scenario }) => scenario.name),
-    properties: PromiseId.options,
-    resultsIn: path.resolve(command.results),
-    signal,
-  });
-  return EXIT_CODES[results.verdict];
+  const target = command.target === undefined ? LATTICE : await readTarget(command.target);
+  if (target.gate.length === 0)
+    throw new UsageError(`${command.target} has no gate; use run with an experiment`);
+  const options = gateOptionsOf(command, target, signal);
+  if (!command.plan) return EXIT_CODES[(await gateOf(options)).results.verdict];
+  for (const entry of entriesOf(options)) printPlan(runOf(entry, options));
+  return 0;
 }
 
 async function performRun(command: RunCommand, signal: AbortSignal): Promise<number> {
-  const scenario = scenarioOf(command);
-  if (command.durationMs !== null && scenario !== random)
-    throw new UsageError(`only random takes --duration; use --rounds to make ${scenario.name} longer`);
+  const target = command.target === undefined ? null : await readTarget(command.target);
+  const entry =
+    target === null ? { scenario: scenarioOf(command) } : targets.entryOf(target, command.scenario);
+  const { name } = entry.scenario;
+  if (command.durationMs !== null && name !== 'random')
+    throw new UsageError(`only random takes --duration; use --rounds to make ${name} longer`);
+  const planned = runOf(entry, gateOptionsOf(command, target ?? LATTICE, signal));
   const options = {
+    ...planned,
     ...optionsOf(command.results, signal),
-    ...command,
-    target: LATTICE,
-    scenario,
-    seed: seedOf(scenario, command),
-    rounds: Math.max(command.rounds, roundsOf(scenario, command)),
+    rounds: Math.max(command.rounds, planned.rounds),
+    durationMs: command.durationMs,
   };
   return command.plan ? printPlan(options) : told(await run(options));
+}
+
+function gateOptionsOf(
+  command: GateCommand | RunCommand,
+  target: Target,
+  signal: AbortSignal,
+): GateOfOptions {
+  const resultsIn = path.resolve(command.results);
+  return { ...command, target, signal, resultsIn, roundsOf: (scenario) => roundsOf(scenario, command) };
 }
 
 /** Strict timing needs many samples, and a round gives at least one of each time. The simulator is always exact. */
@@ -159,11 +149,13 @@ function roundsOf(scenario: Scenario, { strictTiming, backend }: GateCommand | R
 
 function printPlan(options: Omit<RunOptions, 'resultsIn' | 'signal' | 'progress'>): number {
   const checkers = checkersOf(options.target, options.scenario);
-  print(renderPlan({ ...options, schedule: scheduleOf(options), checkers }));
+  const hasRules = options.target === LATTICE && options.backend === 'containers';
+  print(renderPlan({ ...options, schedule: scheduleOf(options), checkers, hasRules }));
   return 0;
 }
 
-function scenarioOf({ scenario, from, rounds }: RunCommand): Scenario {
+function scenarioOf({ scenario: given, from, rounds }: RunCommand): Scenario {
+  const scenario = given ?? '';
   const isUpgrade = scenario === 'rolling-upgrade';
   if (from !== undefined) {
     if (!isUpgrade) throw new UsageError('only rolling-upgrade takes --from');
@@ -178,12 +170,8 @@ function scenarioOf({ scenario, from, rounds }: RunCommand): Scenario {
 
 async function performReplay(command: ReplayCommand, signal: AbortSignal): Promise<number> {
   const directory = findRun(command.run, command.results);
-  const results = readResults(directory);
-  if (isOfTarget(results) && command.plan)
-    throw new UsageError(`the plan of an experiment is in ${directory}/schedule.json`);
-  const target = targetFileOf(command, results);
-  if (target !== null) return targets.replayExperiment(target, directory, optionsOf(command.results, signal));
-  const options = { ...optionsOf(command.results, signal), ...orderOf(directory), target: LATTICE };
+  const target = await targetOfRun(command, readResults(directory));
+  const options = { ...optionsOf(command.results, signal), ...recordedIn(directory), target };
   return command.plan ? printPlan(options) : told(await run(options));
 }
 
@@ -194,31 +182,29 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   const failed = failedIn(results);
   if (verdict !== 'fail' || failed.length === 0)
     throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
-  const target = targetFileOf(command, results);
-  if (target !== null)
-    return targets.performShrink(target, directory, failed, {
-      ...optionsOf(command.results, signal),
-      runsMax: command.runs,
-    });
+  const target = await targetOfRun(command, results);
   const resultsIn = path.join(path.resolve(command.results), `shrink-${newRunId()}`);
   const options = {
     ...optionsOf(command.results, signal),
-    ...orderOf(directory),
-    target: LATTICE,
+    ...recordedIn(directory),
+    target,
     resultsIn,
   };
   const shrunk = await shrinkRun({ ...options, failed, runsMax: command.runs });
   print(
     `reduced ${scheduleOf(options).steps.length} steps to ${shrunk.schedule.steps.length}, in ${shrunk.runs} runs`,
   );
-  const exitCode = toldShrunk(shrunk.smallest !== null, shrunk.errors, 'schedule');
+  const exitCode = toldShrunk(shrunk.smallest !== null, shrunk.errors);
   if (shrunk.smallest === null) return exitCode;
   for (const step of shrunk.schedule.steps) print(`  ${oneLine(JSON.stringify(step))}`);
-  print(`npm run chaos -- replay ${path.relative(process.cwd(), shrunk.smallest.directory)}`);
+  const smallest = oneLine(path.relative(process.cwd(), shrunk.smallest.directory));
+  print(`${PROGRAM} replay ${smallest}${command.target === null ? '' : ` --target ${command.target}`}`);
   return exitCode;
 }
 
 async function performMutants(command: MutantsCommand, signal: AbortSignal): Promise<number> {
+  if (command.target !== undefined)
+    return targets.performMutants(command.target, { ...command, ...optionsOf(command.results, signal) });
   const { only, scenario, patches, checkouts } = command;
   const foreign: readonly Hunted[] = [
     ...patches.map((name) => ({ name, patch: path.resolve(name) })),
@@ -259,24 +245,18 @@ function list(): string {
 
 /**
  * Reading a target runs its adapter module on this machine, and the run may come from a stranger's pack. So the user
- * must name the target, and the path in schedule.json is never followed.
- *
- * @returns null for the run of a scenario
+ * must name the target.
  */
-function targetFileOf({ command, target }: ReplayCommand | ShrinkCommand, results: Results): string | null {
-  if (isOfTarget(results) === (target !== null)) return target;
+async function targetOfRun(
+  { command, target }: ReplayCommand | ShrinkCommand,
+  results: Results,
+): Promise<Target> {
+  if (isOfTarget(results) === (target !== null)) return target === null ? LATTICE : readTarget(target);
   throw new UsageError(
     target === null
       ? `${command} of an experiment needs --target FILE. A target runs code, so name one that you trust`
       : `${command} of a scenario has no option --target`,
   );
-}
-
-/** The options of an earlier run. */
-function orderOf(directory: string) {
-  const { scenario: name, says, schedule, ...options } = readOrder(directory);
-  const { claims, exceptions } = schedule;
-  return { ...options, scenario: { name, says, claims, exceptions, schedule: () => schedule } };
 }
 
 function optionsOf(

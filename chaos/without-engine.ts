@@ -14,6 +14,7 @@ export async function withFallback(
   if (
     !('backend' in command) ||
     command.backend !== 'containers' ||
+    ('target' in command && command.target !== undefined) ||
     isPlan ||
     needsImage ||
     isEngineRequired()

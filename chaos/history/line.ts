@@ -8,6 +8,7 @@
 import { z } from 'zod';
 import { FaultSpec } from '../faults/registry.ts';
 import { Localized } from '../kernel/messages/message.ts';
+import { AdapterInvoke, AdapterOk, Readback } from './adapter-lines.ts';
 import { Claims, Exceptions } from './properties.ts';
 
 /** Entries of one batch, or of one page of a final read. */
@@ -67,6 +68,7 @@ export type FinalEntry = z.infer<typeof FinalEntry>;
 const w = z.enum(['majority', 'all']).optional();
 const started = { type: z.literal('invoke'), at, op, node };
 const Invoke = z.discriminatedUnion('f', [
+  AdapterInvoke,
   z
     .strictObject({
       ...started,
@@ -112,6 +114,7 @@ const ended = {
 const undone = { ...ended, reason: text, status: z.int().min(0).max(999).optional() };
 const done = { type: z.literal('ok'), ...ended };
 const Ok = z.discriminatedUnion('f', [
+  AdapterOk,
   z.strictObject({ ...done, f: z.literal('write'), acks: z.number() }).readonly(),
   z.strictObject({ ...done, f: z.literal('batch'), acks: z.number().optional() }).readonly(),
   z.strictObject({ ...done, f: z.literal('read'), found: Found }).readonly(),
@@ -147,6 +150,9 @@ export const HistoryLine = z.discriminatedUnion('type', [
     .readonly(),
   Invoke,
   Ok,
+  Readback,
+  /** summed over all running nodes; CPU time counts from each node's start */
+  z.strictObject({ type: z.literal('usage'), at, cpuMs: z.number(), memoryBytes: z.number() }).readonly(),
   /** certainly not done */
   z.strictObject({ type: z.literal('fail'), ...undone }).readonly(),
   /** nobody knows whether it was done */

@@ -3,7 +3,6 @@
  * large files need little memory and hostile ones are refused.
  */
 import { createReadStream } from 'node:fs';
-import type { ZodType } from 'zod';
 import { HistoryLine } from './line.ts';
 
 /** A page of 1000 entries with values of 4 KiB. */
@@ -25,31 +24,23 @@ export class HistoryUnreadableError extends Error {
 }
 
 /** Throws HistoryUnreadableError; file system errors pass through unchanged. */
-export function readHistory(file: string): AsyncGenerator<HistoryLine, void, undefined> {
-  return readLines(file, HistoryLine);
-}
-
-/** As `readHistory`, for lines of any schema. */
-export async function* readLines<Line>(
-  file: string,
-  schema: ZodType<Line>,
-): AsyncGenerator<Line, void, undefined> {
+export async function* readHistory(file: string): AsyncGenerator<HistoryLine, void, undefined> {
   let number = 0;
   for await (const bytes of rows(createReadStream(file))) {
     number += 1;
     if (number > LINES_MAX) throw new HistoryUnreadableError(number, `more than ${LINES_MAX} lines`);
-    yield parseAs(schema, bytes, number);
+    yield parse(bytes, number);
   }
 }
 
-function parseAs<Line>(schema: ZodType<Line>, bytes: Uint8Array, number: number): Line {
+function parse(bytes: Uint8Array, number: number): HistoryLine {
   let found: unknown;
   try {
     found = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   } catch (error) {
     throw new HistoryUnreadableError(number, 'not JSON in UTF-8', { cause: error });
   }
-  const parsed = schema.safeParse(found);
+  const parsed = HistoryLine.safeParse(found);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   throw new HistoryUnreadableError(

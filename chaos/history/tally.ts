@@ -1,4 +1,5 @@
 /** Counts writes by outcome, and counts faults. Each entry of a batch counts as one write. */
+import { isAdapterLine, isWrite, kindOfLine } from './adapter-lines.ts';
 import type { HistoryLine } from './line.ts';
 
 export class Tally {
@@ -14,6 +15,8 @@ export class Tally {
     if (line.type === 'fault') this.#struck.add(line.id);
     if (line.type === 'invoke' && line.f === 'write') this.#writing.set(line.op, 1);
     if (line.type === 'invoke' && line.f === 'batch') this.#writing.set(line.op, line.entries.length);
+    if (line.type === 'invoke' && isAdapterLine(line) && isWrite({ f: kindOfLine(line) }))
+      this.#writing.set(line.op, 1);
     if (line.type !== 'ok' && line.type !== 'fail' && line.type !== 'info') return;
     this.counts[line.type] += this.#writing.get(line.op) ?? 0;
     this.#writing.delete(line.op);

@@ -3,6 +3,7 @@ import { nodeImageOf } from '../backends/containers/image.ts';
 import type { OpenOptions } from '../backends/open.ts';
 import { openLabCluster } from '../faults/cluster.ts';
 import { preparationFor } from '../faults/registry.ts';
+import { PromiseId } from '../kernel/promises.ts';
 import { specsOf } from '../nemesis/schedule.ts';
 import type { Target } from '../runner/target.ts';
 import { DIALECT } from './dialect.ts';
@@ -13,6 +14,7 @@ import { GATE } from './scenarios/index.ts';
 export function lattice(build: Partial<OpenOptions> = {}): Target {
   return {
     ...DIALECT,
+    properties: PromiseId.options,
     gate: GATE,
     open: async ({ backend, nodes, schedule, ...options }) => {
       const prepare = preparationFor(specsOf(schedule));

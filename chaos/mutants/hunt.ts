@@ -21,7 +21,8 @@ export interface HuntOptions {
   /** for mutants that name none */
   readonly backend: Backend;
   readonly hasControls: boolean;
-  readonly nodes: number;
+  /** null: the default */
+  readonly nodes: number | null;
   readonly seed: number;
   readonly resultsIn: string;
   readonly signal: AbortSignal;

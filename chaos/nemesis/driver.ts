@@ -11,8 +11,10 @@ import type { ActionStep } from './schedule.ts';
 export interface Driver {
   /** Waits for the steady state, and starts the clients. They work until `finish`. */
   start(): Promise<void>;
-  /** Absent: the system has no leader, and the seed chooses. @throws FaultError if there is no single one */
-  leader?(): Promise<string>;
+  /** The first step of each round waits for this, when its time has come. */
+  beforeRound?(): Promise<void>;
+  /** @returns null if the system has no leaders; then the seed chooses. @throws FaultError without a single one */
+  leader?(): Promise<string | null>;
   /** Called just before a fault is injected. */
   watch(fault: Injection): FaultWatch | Promise<FaultWatch>;
   readonly actions?: Actions;

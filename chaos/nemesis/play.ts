@@ -44,6 +44,7 @@ class Round {
   readonly #healed: ReadonlyMap<Step, PromiseWithResolvers<number>>;
   readonly #recovery: Promise<void>;
   readonly #startedAt: number;
+  #isCalm: Promise<void> | undefined;
 
   constructor(lab: Lab, driver: Driver, steps: readonly Step[]) {
     this.#lab = lab;
@@ -76,10 +77,11 @@ class Round {
     const healed = this.#healed.get(planned);
     try {
       await this.#until(this.#startedAt + planned.at);
+      await (this.#isCalm ??= driver.beforeRound?.());
       // On a slow machine a fault takes longer than planned. Steps that come after it in the schedule wait for it.
       await this.#ended((other) => other.at < planned.at && endOf(other) <= planned.at);
-      const leader = planned.leader === undefined ? undefined : await driver.leader?.();
-      const step = leader === undefined ? planned : withLeader(planned, leader);
+      const leader = planned.leader === undefined ? null : ((await driver.leader?.()) ?? null);
+      const step = leader === null ? planned : withLeader(planned, leader);
       if (step.do === 'action') {
         await actionsOf(driver).perform(step, this.#holdOf(planned, history.now()));
         healed?.resolve(history.now());

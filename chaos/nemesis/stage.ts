@@ -1,14 +1,19 @@
 /** What the nemesis and a driver work with, and what they report. */
 import type { Breakable } from '../faults/cluster.ts';
-import type { Machines } from '../kernel/cluster.ts';
+import type { ClusterNode, Machines } from '../kernel/cluster.ts';
 import type { Time } from '../kernel/time.ts';
 import type { Evidence } from '../kernel/fault.ts';
 import type { History } from '../history/history.ts';
 import { english, say } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
 
+/** All that the nemesis and the runner need of a cluster. */
+export interface AnyCluster extends Breakable, Pick<Machines, 'time' | 'close'> {
+  readonly nodes: readonly Pick<ClusterNode, 'name' | 'logs'>[];
+}
+
 export interface Lab {
-  readonly cluster: Machines & Breakable;
+  readonly cluster: AnyCluster;
   readonly history: History;
   readonly time: Time;
   /** 0 ≤ x < 1, from the run's seed; decides what clients do */
@@ -57,4 +62,9 @@ export class LimitExceededError extends Error {
     this.limitMs = limitMs;
     this.seen = seen;
   }
+}
+
+/** The system did not work before any fault, so the run says nothing about faults. */
+export class NotSteadyError extends Error {
+  readonly code = 'not_steady';
 }

@@ -7,7 +7,7 @@
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { CheckResult } from '../checkers/checker.ts';
-import { HistoryUnreadableError, readHistory, readLines } from '../history/read.ts';
+import { HistoryUnreadableError, readHistory } from '../history/read.ts';
 import type { Properties } from '../history/properties.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { Name } from '../kernel/files.ts';
@@ -17,8 +17,7 @@ import { Phrasebook } from '../reports/phrasebook.ts';
 import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
 import { readCheck, readProof } from '../reports/stored.ts';
-import { Line, linesOf } from '../targets/history.ts';
-import { brokenEarly, judgeHistory } from '../targets/judges/jury.ts';
+import { ANY_TARGET } from '../targets/dialect.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/run-directory.ts';
 import { checkersOf, Judgement as HistoryJudgement } from '../runner/judgement.ts';
 import { DIALECT } from '../lattice/dialect.ts';
@@ -46,15 +45,12 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
   const book = new Phrasebook(results.messages);
   const evidenceBook = new Phrasebook(evidence.messages);
   const file = path.join(directory, FILES.history);
-  const again = await (isOfTarget(results) ? readTargetAgain(file) : readAgain(file, results)).catch(
-    (error: unknown) => {
-      if (error instanceof HistoryUnreadableError)
-        throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
-      throw error;
-    },
-  );
-  const { checks: found, strikes } = again;
-  const checks = hasEndedEarly(results) && isOfTarget(results) ? brokenEarly(found) : found;
+  const again = await readAgain(file, results).catch((error: unknown) => {
+    if (error instanceof HistoryUnreadableError)
+      throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
+    throw error;
+  });
+  const { checks, strikes } = again;
   const proofs = evidence.proofs.map((proof) => readProof(proof, evidenceBook));
   const troubles = results.troubles.map((text) => readTrouble(text, book));
   const isUnsupported = troubles.some(({ kind }) => kind === 'unsupported');
@@ -73,13 +69,11 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     differences: [
       ...differencesOfHistory(again, results, book),
       ...differencesOfName(results),
-      ...(isOfTarget(results) ? [] : differencesOfProperties(propertiesOf(again.begun[0]), results, book)),
+      ...differencesOfProperties(propertiesOf(again.begun[0]), results, book),
       ...(isUnsupported && !again.mayBeUnsupported
         ? ['it says unsupported, but its history was played']
         : []),
-      ...(isUnsupported && !isOfTarget(results) && proofs.length > 0
-        ? ['it says unsupported, but has proofs of faults']
-        : []),
+      ...(isUnsupported && proofs.length > 0 ? ['it says unsupported, but has proofs of faults'] : []),
       ...contradictionsOfBackend(results, proofs),
       ...differencesOfChecks(
         results.checks.map((check) => readCheck(check, book)),
@@ -112,7 +106,10 @@ async function readAgain(file: string, results: Results): Promise<Again> {
   const begun: LineOf<'run'>[] = [];
   let judgement: HistoryJudgement | null = null;
   const judgementOf = (): HistoryJudgement =>
-    (judgement ??= new HistoryJudgement(checkersOf(DIALECT, propertiesOf(begun[0])), results.nodes));
+    (judgement ??= new HistoryJudgement(
+      checkersOf(isOfTarget(results) ? ANY_TARGET : DIALECT, propertiesOf(begun[0])),
+      results.nodes,
+    ));
   let mayBeUnsupported = true;
   for await (const line of readHistory(file)) {
     mayBeUnsupported &&= WATCHING.has(line.type);
@@ -143,14 +140,6 @@ function differencesOfProperties(
       ? []
       : [`it has other checks than the lab's ${results.scenario}`]),
   ];
-}
-
-async function readTargetAgain(file: string): Promise<Again> {
-  const lines: Line[] = [];
-  for await (const line of readLines(file, Line)) lines.push(line);
-  const begun = linesOf(lines, 'experiment').map((line) => ({ ...line, claims: {}, backend: 'containers' }));
-  // An experiment may reach an unsupported fault at any step. Its gate is then inconclusive.
-  return { begun, ...judgeHistory(lines), mayBeUnsupported: true };
 }
 
 function differencesOfHistory(again: Again, results: Results, book: Phrasebook): readonly string[] {

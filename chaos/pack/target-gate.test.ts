@@ -5,8 +5,10 @@ import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { runGate } from '../runner/gate.ts';
 import { leaveReports } from '../runner/leave.ts';
 import { FILES, writeJson } from '../runner/run-directory.ts';
-import type { Line } from '../targets/history.ts';
-import { judgeHistory } from '../targets/judges/jury.ts';
+import type { HistoryLine as Line } from '../history/line.ts';
+import { say } from '../kernel/messages/message.ts';
+import { checkersOf, Judgement } from '../runner/judgement.ts';
+import { ANY_TARGET } from '../targets/dialect.ts';
 import { loadKey } from './key.ts';
 import { statementOf } from './statement.ts';
 import { renderVerified } from './text.ts';
@@ -96,7 +98,10 @@ async function verifiedGate(breaks: readonly string[], forge = (_honest: GateRes
     backend: 'processes',
     seed: 1,
     properties: [],
-    entries: [entry('calm', []), { ...entry('crash', [{ type: 'death', node: 'db-1', at: 5 }]), breaks }],
+    entries: [
+      entry('calm', []),
+      { ...entry('crash', [{ type: 'died', node: 'db-1', at: 5, exitCode: 1, said: '' }]), breaks },
+    ],
     resultsIn: newDirectory(),
     signal: new AbortController().signal,
   });
@@ -119,7 +124,17 @@ async function experiment(
   const runId = path.basename(directory);
   const [seed, nodes] = [runId.length, ['db-1']];
   const lines: readonly Line[] = [
-    { type: 'experiment', runId, scenario: name, seed, nodes, claims: {} },
+    { type: 'run', at: 0, version: 1, runId, scenario: name, backend: 'containers', seed, nodes },
+    { type: 'mark', at: 1, mark: 'steady', node: '' },
+    {
+      type: 'measured',
+      at: 3,
+      from: 2,
+      what: say('target.recovered', { id: 0 }),
+      ms: 1,
+      budgetMs: null,
+      round: 0,
+    },
     ...more,
   ];
   mkdirSync(directory);
@@ -127,8 +142,13 @@ async function experiment(
     path.join(directory, FILES.history),
     lines.map((line) => `${JSON.stringify(line)}\n`).join(''),
   );
+  const judgement = new Judgement(checkersOf(ANY_TARGET, { claims: {}, exceptions: {} }), nodes);
+  for (const line of lines) judgement.take(line);
   return leaveReports(directory, {
-    ...judgeHistory(lines),
+    checks: judgement.checks(true),
+    measurements: judgement.measurements,
+    writes: judgement.tally.counts,
+    strikes: 0,
     runId,
     nodes,
     scenario: { name, says: 'it stays up' },
@@ -142,6 +162,5 @@ async function experiment(
     startedAt,
     tookMs: 10,
     environment,
-    report: () => '',
   });
 }

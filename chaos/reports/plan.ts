@@ -20,16 +20,18 @@ export interface Plan {
   readonly backend: string;
   readonly schedule: Schedule;
   readonly checkers: readonly Checker[];
+  /** The rules are known beforehand only for the lattice on containers. */
+  readonly hasRules: boolean;
 }
 
-export function renderPlan({ scenario, backend, schedule, checkers }: Plan): string {
+export function renderPlan({ scenario, backend, schedule, checkers, hasRules }: Plan): string {
   const { nodes, seed, settings, steps, exceptions } = schedule;
-  const addresses = backend === 'containers' ? '; 192.0.2.N stands for the address of node N' : '';
+  const addresses = hasRules ? '; 192.0.2.N stands for the address of node N' : '';
   return [
     oneLine(`${scenario.name}: ${english(scenario.says)}`),
     `  ${nodes.length} ${backend}, seed ${seed}${addresses}`,
     `  settings: ${oneLine(JSON.stringify(settings))}`,
-    ...steps.flatMap((step) => linesOf(step, backend, nodes)),
+    ...steps.flatMap((step) => linesOf(step, hasRules, nodes)),
     '  claims:',
     ...checkers.map(({ name, claim }) => `    ${name.padEnd(18)} ${oneLine(english(claim))}`),
     ...Object.entries(exceptions).map(([name, why]) => `    ${name.padEnd(18)} NOT CHECKED: ${oneLine(why)}`),
@@ -37,16 +39,13 @@ export function renderPlan({ scenario, backend, schedule, checkers }: Plan): str
   ].join('\n');
 }
 
-function linesOf(step: Step, backend: string, names: readonly string[]): readonly string[] {
+function linesOf(step: Step, hasRules: boolean, names: readonly string[]): readonly string[] {
   const { id, at, holdMs, round } = step;
   const place = `#${id}${round === undefined ? '' : `, round ${round},`}`;
   const when = `  ${place} at ${(at / 1000).toFixed(1)} s for ${(holdMs / 1000).toFixed(1)} s:`;
   if (step.do === 'action')
     return [`${when} ${oneLine(`${step.action} ${step.nodes.join(', ')} ${JSON.stringify(step.fields)}`)}`];
-  return [
-    `${when} ${oneLine(JSON.stringify(step.spec))}`,
-    ...(backend === 'containers' ? rulesOf(step.spec, names) : []),
-  ];
+  return [`${when} ${oneLine(JSON.stringify(step.spec))}`, ...(hasRules ? rulesOf(step.spec, names) : [])];
 }
 
 function rulesOf(spec: FaultSpec, names: readonly string[]): readonly string[] {

@@ -12,14 +12,10 @@ export function told(run: Run): number {
 }
 
 /** Prints how a shrink ended. A run with an error of the lab does not show that its steps pass. @returns exit code */
-export function toldShrunk(
-  isSmaller: boolean,
-  errors: readonly Run[],
-  what: 'schedule' | 'experiment',
-): number {
+export function toldShrunk(isSmaller: boolean, errors: readonly Run[]): number {
   printLabErrors(errors);
   if (errors.length > 0) return EXIT_CODES.error;
-  if (!isSmaller) console.log(`No smaller ${what} fails the same way.`);
+  if (!isSmaller) console.log('No smaller schedule fails the same way.');
   return EXIT_CODES.pass;
 }
 

@@ -2,6 +2,8 @@
 import { FACT_PREFIX } from '../lattice/keys.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import { lungsOf } from '../faults/schema.ts';
+import type { Operation } from '../history/adapter-lines.ts';
+import { Operations } from '../history/adapter-operations.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say, sayKnown } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
@@ -10,6 +12,7 @@ import type { Change, Lane, LaneMode, Mark, Timeline, Write } from './timeline.t
 interface GrowingLane extends Lane {
   readonly modes: Change<LaneMode>[];
   readonly roots: Change<string>[];
+  readonly reads: Change<LaneMode>[];
 }
 
 interface GrowingWrite {
@@ -36,6 +39,7 @@ const WRITES_MAX = 200_000;
 export class TimelineOf {
   readonly #lanes: ReadonlyMap<string, GrowingLane>;
   readonly #readers: number;
+  readonly #operations = new Operations();
   readonly #asked = new Map<number, string>();
   readonly #writes = new Map<string, GrowingWrite>();
   readonly #bands: GrowingBand[] = [];
@@ -44,13 +48,15 @@ export class TimelineOf {
   #to = -Infinity;
 
   constructor(nodes: readonly string[]) {
-    this.#lanes = new Map(nodes.map((node) => [node, { node, modes: [], roots: [] }]));
+    this.#lanes = new Map(nodes.map((node) => [node, { node, modes: [], roots: [], reads: [] }]));
     this.#readers = nodes.length - 1;
   }
 
   take(line: HistoryLine): void {
     this.#from = Math.min(this.#from, line.at);
     this.#to = Math.max(this.#to, line.at);
+    const operation = this.#operations.take(line);
+    if (operation !== null) this.#answered(operation);
     switch (line.type) {
       case 'status':
         return change(this.#lanes.get(line.node)?.modes, line.at, line.mode);
@@ -85,6 +91,8 @@ export class TimelineOf {
         this.#marks.push({ at: line.at, label: say('mark.timed-out', { what: line.what }), node: '' });
         return;
       case 'run':
+      case 'readback':
+      case 'usage':
       case 'measured':
       case 'unmeasured':
       case 'lag':
@@ -112,6 +120,13 @@ export class TimelineOf {
     this.#asked.delete(op);
     if (key === undefined || this.#writes.size >= WRITES_MAX) return;
     this.#writes.set(key, { key, node, ackedAt: at, seenBy: new Set(), lastSeenAt: at });
+  }
+
+  /** Other kinds of request fail by design, such as a swap. */
+  #answered({ f, node, outcome: value, endedAt }: Operation): void {
+    const lane = this.#lanes.get(node);
+    if (f === 'add' || f === 'probe') change(lane?.modes, endedAt, value);
+    if (f === 'read') change(lane?.reads, endedAt, value);
   }
 
   #fault({ id, phase, at, spec, nodes }: LineOf<'fault'>): void {

@@ -4,8 +4,8 @@
  */
 import type { Localized } from '../kernel/messages/message.ts';
 
-/** `down`: the node did not answer */
-export type LaneMode = 'P2P' | 'HTTP' | 'NONE' | 'down';
+/** A sync_mode, or `down` without an answer. A target file has no modes: there, the outcome of the last write. */
+export type LaneMode = 'P2P' | 'HTTP' | 'NONE' | 'down' | 'ok' | 'info' | 'fail';
 
 /** Holds from this time until the next change. */
 export interface Change<T> {
@@ -18,6 +18,8 @@ export interface Lane {
   readonly modes: readonly Change<LaneMode>[];
   /** '' while unknown */
   readonly roots: readonly Change<string>[];
+  /** for a target file: the outcome of the last read */
+  readonly reads?: readonly Change<LaneMode>[];
 }
 
 /** The time in which a fault was active. */

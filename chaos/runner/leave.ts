@@ -42,8 +42,6 @@ interface Happened {
   readonly startedAt: string;
   readonly tookMs: number;
   readonly environment: Environment;
-  /** @returns report.html */
-  readonly report?: (results: Results, evidence: EvidenceFile) => string;
 }
 
 export async function leaveReports(directory: string, happened: Happened): Promise<Run> {
@@ -54,7 +52,7 @@ export async function leaveReports(directory: string, happened: Happened): Promi
   writeJson(directory, FILES.evidence, evidence);
   writeFileSync(path.join(directory, FILES.junit), renderJunit([{ results, proofs }]));
   const { timeline } = happened;
-  const report = happened.report?.(results, evidence) ?? renderReport({ results, evidence, timeline });
+  const report = renderReport({ results, evidence, timeline });
   writeFileSync(path.join(directory, FILES.report), report);
   const course = courseOf(results, proofs, timeline.bands);
   const trace = traceOf(course);

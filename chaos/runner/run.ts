@@ -8,21 +8,24 @@ import { History } from '../history/history.ts';
 import { watchLag } from '../history/lag.ts';
 import { BackendUnavailableError, NodeStartError } from '../kernel/cluster.ts';
 import type { CloseReport, LabBackend } from '../kernel/cluster.ts';
-import { FaultError } from '../kernel/fault.ts';
+import { FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
+import { isInterrupted, UncaughtError } from '../kernel/interrupt.ts';
 import { english, say } from '../kernel/messages/message.ts';
+import type { Localized } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
+import { Secrets } from '../kernel/secrets.ts';
 import { seeded } from '../kernel/seeded.ts';
 import { MACHINE_TIME } from '../kernel/time.ts';
 import { playSchedule } from '../nemesis/play.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import { LimitExceededError, ScenarioUnsupportedError } from '../nemesis/stage.ts';
-import type { Lab, Measurement } from '../nemesis/stage.ts';
+import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import type { AnyCluster, Lab, Measurement } from '../nemesis/stage.ts';
 import { VERSION } from '../reports/results.ts';
 import type { Order, Run } from '../reports/results.ts';
 import type { Proven } from '../reports/stored.ts';
 import { TimelineOf } from '../reports/timeline-of.ts';
 import { trouble } from '../reports/trouble.ts';
-import type { Trouble } from '../reports/trouble.ts';
+import type { Trouble, TroubleKind } from '../reports/trouble.ts';
 import type { Scenario, ScheduleOptions } from '../scenarios/scenario.ts';
 import { describeEnvironment } from './environment.ts';
 import { checkersOf, Judgement } from './judgement.ts';
@@ -75,6 +78,7 @@ class Running {
   readonly #history: History;
   readonly #judgement: Judgement;
   readonly #timeline: TimelineOf;
+  readonly #secrets = new Secrets();
   readonly #proofs: Proven[] = [];
   readonly #troubles: Trouble[] = [];
   #opened: Opened | null = null;
@@ -83,7 +87,7 @@ class Running {
 
   constructor(options: RunOptions) {
     const { target, scenario } = options;
-    this.#options = options;
+    this.#options = { ...options, progress: (line) => options.progress(this.#secrets.redact(line)) };
     this.#name = target.name === undefined ? scenario.name : `${target.name}/${scenario.name}`;
     this.#nodes = target.layout(options.nodes).nodes;
     this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
@@ -97,15 +101,18 @@ class Running {
   async toEnd(): Promise<Run> {
     const { target, scenario, backend, rounds, seed, signal } = this.#options;
     const [startedAt, clock] = [new Date().toISOString(), performance.now()];
-    let interrupted = false;
+    let isCutShort = false;
     try {
       await this.#play();
     } catch (error) {
-      interrupted = signal.aborted;
-      if (!interrupted) await this.#explain(error);
+      isCutShort = signal.aborted;
+      if (!isCutShort) await this.#explain(error);
     } finally {
       await this.#close();
     }
+    if (signal.reason instanceof UncaughtError)
+      this.#troubles.push(trouble('harness', signal.reason.message));
+    const interrupted = isCutShort && isInterrupted(signal);
     const { tally, measurements } = this.#judgement;
     return leaveReports(this.#directory, {
       runId: this.#runId,
@@ -121,8 +128,8 @@ class Running {
       measurements,
       writes: tally.counts,
       strikes: tally.strikes,
-      proofs: this.#proofs,
-      troubles: this.#troubles,
+      proofs: this.#secrets.redactAll(this.#proofs),
+      troubles: this.#secrets.redactAll(this.#troubles),
       cleanUp: this.#cleanUp,
       interrupted,
       timeline: this.#timeline.timeline(),
@@ -135,20 +142,25 @@ class Running {
     const { claims, exceptions } = scenario;
     const about = { runId, scenario: this.#name, backend, seed, nodes: this.#nodes, claims, exceptions };
     history.add({ type: 'run', version: 1, ...about }, 0);
-    this.#opened = await target.open({
+    const planned = scheduleOf(this.#options);
+    const opening = target.open({
       runId,
       backend,
       nodes,
-      schedule: scheduleOf(this.#options),
+      schedule: planned,
       signal,
       progress,
       died: ({ node, exitCode, said }) => {
         this.#hasDeath = true;
         progress(`${node} ended by itself`);
-        history.add({ type: 'died', node, exitCode, said });
+        history.add({ type: 'died', node, exitCode, said: this.#secrets.redact(said) });
       },
+      secrets: this.#secrets,
+      keepLogs: (started) => this.#keepLogs(started),
       cleanedUp: (report) => (this.#cleanUp = report),
     });
+    // Only the target knows which settings are secret, and it may find out until its cluster has started.
+    this.#opened = await opening.finally(() => this.#writeOrder(planned));
     const { cluster } = this.#opened;
     if (cluster.time !== undefined) history.goBy(cluster.time);
     const schedule = scheduleOf(this.#options, (spec) => cluster.supports(spec));
@@ -172,7 +184,8 @@ class Running {
     }
   }
 
-  #writeOrder(schedule: Schedule): void {
+  #writeOrder(whole: Schedule): void {
+    const schedule = { ...whole, settings: this.#secrets.redactAll(whole.settings, true) };
     const { scenario, backend, nodes, rounds, durationMs, seed } = this.#options;
     const about = { scenario: scenario.name, says: scenario.says, backend, nodes, rounds, durationMs, seed };
     writeJson(this.#directory, FILES.schedule, { version: VERSION, ...about, schedule } satisfies Order);
@@ -195,30 +208,34 @@ class Running {
   /** Records why the run ended before its end: either the system is to blame, or there is a trouble. */
   async #explain(error: unknown): Promise<void> {
     if (error instanceof BackendUnavailableError) throw error;
-    const hasDeath = async (): Promise<true | null> => (this.#hasDeath ? true : null);
+    const add = (kind: TroubleKind, what: Localized = messageOf(error)): void =>
+      void this.#troubles.push(trouble(kind, what));
     if (error instanceof LimitExceededError) {
       const { what, limitMs, seen } = error;
-      this.#history.add({ type: 'limit', what, limitMs, seen });
-    } else if (error instanceof ScenarioUnsupportedError)
-      this.#troubles.push(trouble('unsupported', error.why));
-    else if (await poll(hasDeath, { everyMs: 50, budgetMs: DEATH_TOLD_MS }))
-      // The lab's error was caused by a node that had crashed, which is the node's failure.
-      this.#options.progress(`given up: ${messageOf(error)}`);
-    else
-      this.#troubles.push(
-        trouble(error instanceof FaultError ? 'inconclusive' : 'harness', messageOf(error)),
-      );
+      return void this.#history.add({ type: 'limit', what, limitMs, seen: this.#secrets.redactAll(seen) });
+    }
+    if (error instanceof ScenarioUnsupportedError) return add('unsupported', error.why);
+    if (error instanceof FaultUnsupportedError)
+      return add(this.#opened === null ? 'unsupported' : 'inconclusive');
+    if (error instanceof NotSteadyError) return add('inconclusive');
+    const hasDeath = async (): Promise<true | null> => (this.#hasDeath ? true : null);
+    // The lab's error was caused by a node that had crashed, which is the node's failure.
+    if (await poll(hasDeath, { everyMs: 50, budgetMs: DEATH_TOLD_MS }))
+      return this.#options.progress(`given up: ${messageOf(error)}`);
+    return add(error instanceof FaultError ? 'inconclusive' : 'harness');
+  }
+
+  async #keepLogs(nodes: AnyCluster['nodes']): Promise<void> {
+    const keep = async (node: AnyCluster['nodes'][number]): Promise<void> =>
+      writeFileSync(path.join(this.#directory, `${node.name}.log`), this.#secrets.redact(await node.logs()));
+    await Promise.allSettled(nodes.map(keep));
   }
 
   async #close(): Promise<void> {
     const cluster = this.#opened?.cluster;
     if (cluster !== undefined) {
       this.#options.progress('cleaning up');
-      await Promise.allSettled(
-        cluster.nodes.map(async (node) =>
-          writeFileSync(path.join(this.#directory, `${node.name}.log`), await node.logs()),
-        ),
-      );
+      await this.#keepLogs(cluster.nodes);
       this.#cleanUp = await cluster.close();
     }
     await this.#history.close();

@@ -1,14 +1,16 @@
 /** A target is a system that the lab can break. The lattice is one, and so is a compose project with a target file. */
-import type { Breakable } from '../faults/cluster.ts';
-import type { ClusterOptions, LabBackend, Machines } from '../kernel/cluster.ts';
+import type { ClusterOptions, LabBackend } from '../kernel/cluster.ts';
+import type { Secrets } from '../kernel/secrets.ts';
 import type { Driver } from '../nemesis/driver.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import type { Lab } from '../nemesis/stage.ts';
+import type { AnyCluster, Lab } from '../nemesis/stage.ts';
 import type { Dialect, Scenario } from '../scenarios/scenario.ts';
 
 export interface Target extends Dialect {
   /** as results name it; absent: the lattice */
   readonly name?: string;
+  /** the columns of the gate's table: promises, or the names of checkers */
+  readonly properties: readonly string[];
   /** the scenarios that must pass, in their order */
   readonly gate: readonly GateEntry[];
   /** Cleans up if it fails. @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
@@ -31,12 +33,16 @@ export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, Required<Pic
   readonly nodes: number | null;
   /** The cluster is prepared for all its faults. Those that it then cannot support may still be replaced. */
   readonly schedule: Schedule;
+  /** learns what the files of the run must not show */
+  readonly secrets: Secrets;
+  /** for the nodes of a cluster that did not start */
+  readonly keepLogs: (nodes: AnyCluster['nodes']) => Promise<void>;
 }
 
 type Reports = 'signal' | 'progress' | 'died' | 'cleanedUp';
 
 export interface Opened {
-  readonly cluster: Machines & Breakable;
+  readonly cluster: AnyCluster;
   /** the images that the nodes run */
   readonly images: readonly string[];
   driver(lab: Lab, schedule: Schedule): Driver;

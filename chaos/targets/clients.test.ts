@@ -10,8 +10,10 @@ import type { Adapter } from './adapter-types.ts';
 import { adapterOf, Operations } from './adapter.ts';
 import { Clients } from './clients.ts';
 import type { Server } from './clients.ts';
-import type { Line } from './history.ts';
-import { judgeHistory } from './judges/jury.ts';
+import { History } from '../history/history.ts';
+import type { HistoryLine } from '../history/line.ts';
+import { Secrets } from '../kernel/secrets.ts';
+import { checked } from '../../test/support/lab/adapter-history.ts';
 import { ask, Probe } from './probe.ts';
 
 const ADAPTER = adapterOf(
@@ -20,7 +22,12 @@ const ADAPTER = adapterOf(
     write: { http: 'PUT /{{key}}', body: '{{value|base64}}', refused: '^409' },
   }),
 );
-const CLAIMS = { 'no-lost-writes': true, 'no-stale-reads': true, linearizable: true, convergence: true };
+const CLAIMS = {
+  'no-lost-writes': true,
+  'no-stale-reads': true,
+  linearizable: true,
+  convergence: true,
+} as const;
 const NEVER = new AbortController().signal;
 
 type Manner = 'honest' | 'answers from a cache' | 'acknowledges and forgets' | 'stores and hangs up';
@@ -63,14 +70,17 @@ function storeOf(values: Map<string, string>, manner: Manner): http.Server {
 
 /** Running clients, and the history that they write. */
 function started(adapter: Adapter, servers: readonly Server[], everyMs: number) {
-  const lines: Line[] = [{ type: 'experiment', runId: '', scenario: '', seed: 1, nodes: [], claims: CLAIMS }];
+  const lines: HistoryLine[] = [];
+  const history = new History(null);
+  history.listen((line) => lines.push(line));
   const clients = new Clients({
     target: { adapter, clients: { port: 'any', every: everyMs, timeout: 20_000 } },
     servers,
     variables: {},
     random: seeded(1),
-    now: () => performance.now(),
-    record: (operation) => lines.push(operation),
+    history,
+    secrets: new Secrets(),
+    ended: () => undefined,
   });
   clients.start();
   return { clients, lines };
@@ -81,13 +91,14 @@ async function brokenBy(manner: Manner): Promise<readonly string[]> {
   const listeners = [storeOf(values, 'honest'), storeOf(values, manner)];
   const servers = await Promise.all(listeners.map((listener, i) => serving(listener, `node-${i}`)));
   const { clients, lines } = started(ADAPTER, servers, 5);
-  const isEnough = (): boolean => lines.filter((line) => 'f' in line && line.f === 'read').length > 120;
+  const isEnough = (): boolean =>
+    lines.filter((line) => 'f' in line && line.f === 'adapter.read').length > 240;
   await poll(async () => (isEnough() ? true : null), { everyMs: 20, budgetMs: 20_000 });
   await clients.stop();
   for (const server of servers) lines.push(await clients.readFinal(server, ADAPTER, NEVER));
   for (const listener of listeners) listener.close();
-  return judgeHistory(lines).checks.flatMap(({ checker, verdict }) =>
-    verdict === 'pass' || checker === 'stays-up' ? [] : `${checker} ${verdict}`,
+  return checked(CLAIMS, lines).flatMap(({ checker, verdict }) =>
+    verdict === 'pass' || checker === 'recovery' ? [] : `${checker} ${verdict}`,
   );
 }
 
@@ -147,9 +158,9 @@ describe('a single node', () => {
   ])('that %s gets for %s: %s', async (defect, checker, verdict) => {
     const [store, node] = [storeWith(defect), { name: 'a', isUp: true } as Server];
     const { clients, lines } = started(store, [node], 0.5);
-    await poll(async () => (lines.length > 800 ? true : null), { everyMs: 20, budgetMs: 25_000 });
+    await poll(async () => (lines.length > 1_600 ? true : null), { everyMs: 20, budgetMs: 25_000 });
     await clients.stop();
-    const { checks } = judgeHistory([...lines, await clients.readFinal(node, store, NEVER)]);
+    const checks = checked(CLAIMS, [...lines, await clients.readFinal(node, store, NEVER)]);
     expect(checks.find((check) => check.checker === checker)?.verdict).toBe(verdict);
   });
 });
@@ -174,10 +185,10 @@ describe('the final reads', () => {
     };
     const servers = ['a', 'b'].map((name) => ({ name, isUp: true }) as Server);
     const { clients, lines } = started(honest, servers, 1);
-    await poll(async () => (lines.length > 100 ? true : null), { everyMs: 5, budgetMs: 20_000 });
+    await poll(async () => (lines.length > 200 ? true : null), { everyMs: 5, budgetMs: 20_000 });
     await clients.stop();
     const finals = await Promise.all(servers.map((server) => clients.readFinal(server, ended, NEVER)));
-    const failed = judgeHistory([...lines, ...finals]).checks.filter(({ verdict }) => verdict === 'fail');
+    const failed = checked(CLAIMS, [...lines, ...finals]).filter(({ verdict }) => verdict === 'fail');
     return { isSettled: clients.areSettled(finals), broken: failed.map(({ checker }) => checker) };
   }
 

@@ -13,12 +13,17 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { errorMessage } from '../kernel/error-message.ts';
 import type { Adapter, Asked, Call } from './adapter-types.ts';
-import { COMMON_ACCOUNT, isRead } from './history.ts';
-import type { LineOf, Operation } from './history.ts';
-import { unkeptRegisters } from './judges/finals.ts';
+import { COMMON_ACCOUNT, isRead } from '../history/adapter-lines.ts';
+import type { Operation, Readback } from '../history/adapter-lines.ts';
+import { endLine, invokeLine } from '../history/adapter-operations.ts';
+import type { Answer, Asking as Request } from '../history/adapter-operations.ts';
+import type { History } from '../history/history.ts';
+import type { Secrets } from '../kernel/secrets.ts';
+import { mapValues } from './project.ts';
+import { unkeptRegisters } from '../checkers/adapter/finals.ts';
 import { ask, isOk, untilAborted } from './probe.ts';
 import { Serving } from './serving.ts';
-import type { Target } from './target.ts';
+import type { Description } from './target.ts';
 import type { Variables } from './template.ts';
 
 export interface Server extends Asked {
@@ -26,14 +31,15 @@ export interface Server extends Asked {
 }
 
 export interface ClientsModules {
-  readonly target: Pick<Target, 'adapter' | 'steady' | 'clients'>;
+  readonly target: Pick<Description, 'adapter' | 'steady' | 'clients'>;
   readonly servers: readonly Server[];
   readonly variables: Variables;
   /** in [0, 1) */
   readonly random: () => number;
-  /** on the history's clock */
-  readonly now: () => number;
-  readonly record: (operation: Operation) => void;
+  readonly history: History;
+  readonly secrets: Secrets;
+  /** gets each operation as the history has it, but not redacted */
+  readonly ended: (operation: Operation) => void;
 }
 
 /** Few, so that different clients contend for them. */
@@ -55,7 +61,7 @@ const FINAL_TIMEOUT_MS = 10_000;
 
 const Balances = z.record(z.string().max(100), z.int()).refine((all) => Object.keys(all).length <= 100);
 
-type Asking = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
+type Asking = Omit<Request, 'node'>;
 
 export class Clients {
   readonly serving = new Serving();
@@ -101,7 +107,7 @@ export class Clients {
    *
    * @param deadline keys that are not read by then stay unanswered
    */
-  async readFinal(node: Server, adapter: Adapter, deadline: AbortSignal): Promise<LineOf<'final'>> {
+  async readFinal(node: Server, adapter: Adapter, deadline: AbortSignal): Promise<Readback> {
     const read = (key: string): Promise<string | null | undefined> =>
       this.#call(node, key, (call) => adapter.read(call), FINAL_TIMEOUT_MS).catch(() => undefined);
     const listed = new Set(
@@ -130,11 +136,27 @@ export class Clients {
     const registers = values.includes(undefined)
       ? null
       : Object.fromEntries(REGISTERS.map((key, i) => [key, values[i]?.slice(0, 1_000) ?? null]));
-    return { type: 'final', node: node.name, at: this.#modules.now(), shown, missing, wrong, registers };
+    return {
+      type: 'readback',
+      node: node.name,
+      at: this.#modules.history.now(),
+      shown,
+      missing,
+      wrong,
+      registers,
+    };
+  }
+
+  /** As it may stand in a history. */
+  redacted(final: Readback): Readback {
+    const { secrets } = this.#modules;
+    const registers =
+      final.registers && mapValues(final.registers, (value) => value && secrets.aliasOf(value));
+    return { ...final, registers };
   }
 
   /** Whether all nodes gave the same answers, and no acknowledged write is missing. */
-  areSettled(finals: readonly LineOf<'final'>[]): boolean {
+  areSettled(finals: readonly Readback[]): boolean {
     const [first, ...others] = finals.map(({ shown, missing, wrong, registers }) => ({
       shown: new Set(shown),
       answers: shown.length + missing.length,
@@ -249,9 +271,12 @@ export class Clients {
   }
 
   async #perform(node: Server, asking: Asking, work: (call: Call) => Promise<unknown>): Promise<Operation> {
-    const { now, record } = this.#modules;
-    const invokedAt = now();
-    const result = await this.#call(node, asking.key, work).then(
+    const { history, secrets, ended } = this.#modules;
+    const [op, request] = [history.nextOp(), { ...asking, node: node.name }];
+    const invokedAt = history.add(
+      invokeLine(op, { ...request, from: asking.from && secrets.aliasOf(asking.from) }),
+    );
+    const result: Answer = await this.#call(node, asking.key, work).then(
       (answer) => resultOf(asking, answer),
       (error: unknown) => ({
         // Reads and probes change nothing, so an unanswered one counts as failed.
@@ -259,16 +284,15 @@ export class Clients {
         reason: errorMessage(error).slice(0, 250),
       }),
     );
-    const operation = {
-      type: 'operation',
-      node: node.name,
-      ...asking,
-      invokedAt,
-      endedAt: now(),
+    const { value, reason } = result;
+    const shown = {
       ...result,
-    } as const;
+      ...(value && { value: secrets.aliasOf(value) }),
+      reason: reason && secrets.redact(reason),
+    };
+    const operation = { ...request, invokedAt, endedAt: history.add(endLine(op, request, shown)), ...result };
     this.serving.take(operation);
-    record(operation);
+    ended(operation);
     return operation;
   }
 
@@ -287,7 +311,7 @@ export class Clients {
 }
 
 /** An adapter module is third-party code, so a return value outside the contract tells us nothing. */
-function resultOf(asking: Asking, answer: unknown): Pick<Operation, 'outcome'> & Partial<Operation> {
+function resultOf(asking: Asking, answer: unknown): Answer {
   if (asking.f === 'probe') return { outcome: 'ok', value: answer as string | null };
   if (answer === 'mismatch' && ['cas', 'update'].includes(asking.f))
     return { outcome: 'fail', isMismatch: true };

@@ -22,7 +22,7 @@ import type { Probe } from './probe.ts';
 import { copyOf, readProject } from './project.ts';
 import type { Project } from './project.ts';
 import { environmentOf, nodeNameOf, servesClients } from './target.ts';
-import type { Target } from './target.ts';
+import type { Description } from './target.ts';
 import type { Variables } from './template.ts';
 
 export interface TargetClusterOptions {
@@ -34,14 +34,15 @@ export interface TargetClusterOptions {
   readonly hasDisks: boolean;
   /** Gets the project's settings before anything is built or started. */
   readonly onProject: (project: Project) => void;
-  readonly onDeath: (node: string, isAllowed: boolean) => void;
+  /** Not called for a service that may restart. */
+  readonly died: (death: Death) => void;
 }
 
 /** For the lab's own probes, such as readiness. A guess: a busy machine takes a second to run a command. */
 const PROBE_TIMEOUT_MS = 3_000;
 
 export class TargetCluster extends ComposeCluster<TargetNode> implements Breakable {
-  readonly target: Target;
+  readonly target: Description;
   /** with `secret`, which is random for each run */
   readonly variables: Variables;
   declare readonly supports: Breakable['supports'];
@@ -50,7 +51,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
   /** Before that, a service may well exit until those that it needs are there. */
   #isOpen = false;
 
-  constructor(engine: ContainerRuntimeClient, target: Target, options: TargetClusterOptions) {
+  constructor(engine: ContainerRuntimeClient, target: Description, options: TargetClusterOptions) {
     super(engine, options.runId);
     this.target = target;
     this.variables = { ...options.variables, secret: randomBytes(24).toString('hex') };
@@ -124,8 +125,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
       const found = replicas.filter((replica) => replica.serviceName === serviceName);
       if (found.length !== service.replicas)
         throw new BadFileError(`compose created ${found.length} of ${serviceName}, not ${service.replicas}`);
-      const onDeath = ({ node }: Death): void => {
-        if (this.#isOpen) this.#options.onDeath(node, service['may-restart'] === true);
+      const onDeath = (death: Death): void => {
+        if (this.#isOpen && service['may-restart'] !== true) this.#options.died(death);
       };
       return found.map(
         ({ id, number }) =>

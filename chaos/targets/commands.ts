@@ -6,118 +6,77 @@ import { z } from 'zod';
 import { UsageError } from '../../sim/usage-error.ts';
 import { PROGRAM } from '../kernel/program.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
-import type { Gate } from '../reports/gate.ts';
 import type { Run } from '../reports/results.ts';
-import { oneLine, printLabErrors, table, told, toldShrunk } from '../reports/text.ts';
-import { runGate, seedOf } from '../runner/gate.ts';
-import type { GateChoices, SeedChoice } from '../runner/gate.ts';
+import { printLabErrors, table, told } from '../reports/text.ts';
+import { gateOf } from '../runner/gate-of.ts';
+import { recordedIn } from '../runner/replay.ts';
+import { run } from '../runner/run.ts';
+import type { RunOptions } from '../runner/run.ts';
 import { newRunId } from '../runner/run-directory.ts';
+import { failedIn, shrinkRun } from '../runner/shrink.ts';
+import type { GateEntry } from '../runner/target.ts';
 import { worstOf } from '../runner/verdict.ts';
+import { jsonSchemaOf } from '../scenarios/file.ts';
 import { connectEngine } from '../backends/containers/engine.ts';
 import { inspectImage } from '../backends/containers/image.ts';
+import { ANY_TARGET } from './dialect.ts';
 import { mutantsOf } from './mutants.ts';
-import { ClaimName, Experiment } from './experiment.ts';
+import { readTarget } from './open.ts';
+import type { FileTarget } from './open.ts';
 import { writePeers } from './peers.ts';
 import type { Peer } from './peers.ts';
 import { copyOf, readProject } from './project.ts';
 import type { ComposeService } from './project.ts';
-import { readExperimentOrder, runExperiment } from './run.ts';
-import type { ExperimentOptions } from './run.ts';
 import { scaffold } from './scaffold.ts';
-import { shrinkExperiment } from './shrink.ts';
-import type { ShrinkOptions } from './shrink.ts';
-import { environmentOf, readExperiment, readTarget, scaled, TargetFile } from './target.ts';
-import type { Target } from './target.ts';
+import { randomScenario, readScenario } from './scenarios.ts';
+import { environmentOf, readDescription, scaled, TargetFile } from './target.ts';
 
-type Common = Pick<ExperimentOptions, 'resultsIn' | 'signal' | 'progress'>;
-type Chosen = Common & Pick<ExperimentOptions, 'nodes'> & SeedChoice;
+type Chosen = Pick<RunOptions, 'resultsIn' | 'signal' | 'progress' | 'nodes' | 'seed'>;
 
+const ONCE = { backend: 'containers', rounds: 1, durationMs: null } as const;
 /** Enough to halve a fault of 10 s down to the minimum duration. */
 const PEERS_SHRINK_RUNS = 6;
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
-export async function performTargetGate(file: string, options: Chosen & GateChoices): Promise<number> {
-  const target = await readTarget(file);
-  if (target.gate.length === 0) throw new UsageError(`${file} has no gate; use run with an experiment`);
-  return EXIT_CODES[(await gateOf(target, options)).results.verdict];
-}
-
-function gateOf(target: Target, options: Chosen & GateChoices): Promise<Gate> {
-  return runGate({
-    ...options,
-    target: target.name,
-    backend: 'containers',
-    properties: [...ClaimName.options, 'stays-up'],
-    entries: target.gate.map(({ experiment, nodes, breaks }) => ({
-      name: experiment.name,
-      breaks,
-      run: (place) => {
-        const chosen = { nodes: options.nodes ?? nodes, seed: seedOf(experiment, options) };
-        return runExperiment({ ...options, ...place, ...chosen, target, experiment });
-      },
-    })),
-  });
-}
-
-/** @param name an experiment of the target's gate, or a file; null: the first of the gate */
-export async function performExperiment(file: string, name: string | null, options: Chosen): Promise<number> {
-  const target = await readTarget(file);
-  const { experiment, nodes } = trialOf(target, name);
-  const chosen = { nodes: options.nodes ?? nodes, seed: seedOf(experiment, options) };
-  return told(await runExperiment({ ...options, ...chosen, target, experiment }));
+/** @param name a scenario of the target's gate, `random`, or a file; null: the first of the gate */
+export function entryOf({ gate, description }: FileTarget, name: string | null): GateEntry {
+  const found = gate.find(({ scenario }) => name === null || scenario.name === name);
+  if (found !== undefined) return found;
+  if (name === 'random') return { scenario: randomScenario(description) };
+  if (name !== null && existsSync(name)) return { scenario: readScenario(name, description) };
+  const names = [...gate.map(({ scenario }) => scenario.name), 'random'].join(', ');
+  throw new UsageError(`name the file of an experiment, or one of the target's: ${names}`);
 }
 
 export async function performMutants(file: string, options: Chosen): Promise<number> {
-  const target = scaled(await readTarget(file), options.nodes);
+  const target = scaled(await readDescription(file), options.nodes);
   const resultsIn = path.join(options.resultsIn, `mutants-${target.name}-${newRunId()}`);
   const rows: string[][] = [];
   for (const { name, proofIn, options: changed } of mutantsOf(target)) {
     const progress = (line: string): void => options.progress(`${name}: ${line}`);
-    const run = await runExperiment({ ...options, ...changed, planted: name, resultsIn, progress });
-    const { verdict, reasons } = run.results;
-    if (verdict === 'interrupted' || verdict === 'error') return told(run);
-    const proof = proofIn(run);
+    const ended = await run({ ...options, ...changed, ...ONCE, resultsIn, progress });
+    const { verdict, reasons } = ended.results;
+    if (verdict === 'interrupted' || verdict === 'error') return told(ended);
+    const proof = proofIn(ended);
     rows.push([name, proof === null ? 'WRONG' : 'right', proof ?? `${verdict}: ${reasons[0] ?? ''}`]);
   }
   console.log(['', ...table(['planted', 'the lab is', ''], rows), `reports: ${resultsIn}`].join('\n'));
   return rows.every(([, judged]) => judged === 'right') ? EXIT_CODES.pass : EXIT_CODES.fail;
 }
 
-/** @param file of the target. The experiment and the seed are those of the run. */
-export async function replayExperiment(file: string, directory: string, options: Common): Promise<number> {
-  const order = readExperimentOrder(directory);
-  return told(await runExperiment({ ...options, ...order, target: await readTarget(file) }));
-}
-
-/** @param failed names of claims, all of which must break again */
-export async function performShrink(
-  file: string,
-  directory: string,
-  failed: readonly string[],
-  options: ShrinkOptions,
-): Promise<number> {
-  const { smallest, errors } = await shrinkExperiment(await readTarget(file), directory, failed, options);
-  const exitCode = toldShrunk(smallest !== directory, errors, 'experiment');
-  if (smallest !== directory) console.log('This fails the same way:');
-  for (const step of readExperimentOrder(smallest).experiment.steps)
-    console.log(`  ${oneLine(JSON.stringify(step))}`);
-  console.log(`${PROGRAM} replay ${oneLine(path.relative(process.cwd(), smallest))} --target ${file}`);
-  return exitCode;
-}
-
 /** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */
 export async function checkTarget(file: string): Promise<number> {
-  const target = await readTarget(file);
+  const { description: target, gate } = await readTarget(file);
   const env = environmentOf(target, { ...target.variables, secret: 'secret' });
   copyOf(await readProject(target.compose, 'check', { env }), target, {});
-  const names = target.gate.map(({ experiment }) => experiment.name);
+  const names = gate.map(({ scenario }) => scenario.name);
   console.log(`${file} is valid. Its experiments: ${names.join(', ') || 'none'}`);
   return EXIT_CODES.pass;
 }
 
 /** JSON Schema, for editors. */
 export function printSchema(of: 'target' | 'experiment'): number {
-  const schema = z.toJSONSchema(of === 'target' ? TargetFile : Experiment, { io: 'input' });
+  const schema = of === 'target' ? z.toJSONSchema(TargetFile, { io: 'input' }) : jsonSchemaOf(ANY_TARGET);
   console.log(JSON.stringify(schema, null, 2));
   return EXIT_CODES.pass;
 }
@@ -137,18 +96,17 @@ export async function performPeers(out: string, options: Chosen): Promise<number
   for (const file of globSync('targets/*/target.yml', { cwd: ROOT }).toSorted()) {
     const target = await readTarget(path.join(ROOT, file));
     const progress = (line: string): void => options.progress(`${target.name}/${line}`);
-    const gate = await gateOf(target, options);
+    const gate = await gateOf({ ...options, ...ONCE, target });
     const tried = gate.attempts.filter(({ isRepeated }) => !isRepeated);
     if (options.signal.aborted) return EXIT_CODES.interrupted;
     const shrunk: string[] = [];
-    for (const run of tried) {
-      const failed = run.results.checks.flatMap(({ verdict, checker }) =>
-        verdict === 'fail' ? checker : [],
-      );
+    for (const { results, directory } of tried) {
+      const failed = failedIn(results);
       if (failed.length === 0) continue;
-      const shrinking = { ...options, progress, runsMax: PEERS_SHRINK_RUNS };
-      const { smallest, errors } = await shrinkExperiment(target, run.directory, failed, shrinking);
-      shrunk.push(smallest);
+      const resultsIn = path.join(options.resultsIn, `shrink-${newRunId()}`);
+      const again = { ...options, ...recordedIn(directory), target, resultsIn, progress };
+      const { smallest, errors } = await shrinkRun({ ...again, failed, runsMax: PEERS_SHRINK_RUNS });
+      shrunk.push(smallest?.directory ?? directory);
       labErrors.push(...errors);
     }
     if (options.signal.aborted) return EXIT_CODES.interrupted;
@@ -159,14 +117,6 @@ export async function performPeers(out: string, options: Chosen): Promise<number
   printLabErrors(labErrors);
   if (labErrors.length > 0) return EXIT_CODES.error;
   return EXIT_CODES[worstOf(peers.map(({ verdict }) => verdict))];
-}
-
-function trialOf(target: Target, name: string | null): Pick<ExperimentOptions, 'experiment' | 'nodes'> {
-  const found = target.gate.find(({ experiment }) => name === null || experiment.name === name);
-  if (found !== undefined) return found;
-  if (name !== null && existsSync(name)) return { experiment: readExperiment(name, target), nodes: null };
-  const names = target.gate.map(({ experiment }) => experiment.name).join(', ') || 'none';
-  throw new UsageError(`name the file of an experiment, or one of the target's: ${names}`);
 }
 
 async function exposedBy({ image, build }: ComposeService): Promise<readonly number[]> {

@@ -2,9 +2,9 @@
 import type { Disks } from '../backends/containers/disks.ts';
 import { mapValues } from './project.ts';
 import type { ComposeService, Project } from './project.ts';
-import type { Target } from './target.ts';
+import type { Description } from './target.ts';
 
-type Services = Pick<Target, 'services'>;
+type Services = Pick<Description, 'services'>;
 
 /** Gives each replica a volume for its `disk`, unless the project has a mount for it. */
 export function withVolumes(project: Project, target: Services): Project {

@@ -5,17 +5,23 @@
 import type { Fault } from '../kernel/fault.ts';
 import { english } from '../kernel/messages/message.ts';
 import type { Adapter } from './adapter-types.ts';
-import { Experiment } from './experiment.ts';
-import type { ClaimName } from './experiment.ts';
+import type { FaultSpec } from '../faults/registry.ts';
+import { PLANTED } from '../runner/replay.ts';
+import type { RunOptions } from '../runner/run.ts';
+import type { Target } from '../runner/target.ts';
+import { propertiesOf } from '../scenarios/file.ts';
+import type { Scenario } from '../scenarios/scenario.ts';
+import { scheduled } from '../scenarios/scheduled.ts';
+import { select } from '../scenarios/selectors.ts';
+import { isolate } from '../faults/grudges.ts';
+import { targetOf } from './open.ts';
 import { mapValues } from './project.ts';
-import type { ExperimentOptions } from './run.ts';
-import { servesClients } from './target.ts';
-import type { Target } from './target.ts';
+import type { Description } from './target.ts';
 import type { Run } from '../reports/results.ts';
 
 export interface Mutant {
   readonly name: string;
-  readonly options: Pick<ExperimentOptions, 'target' | 'experiment' | 'tamper'>;
+  readonly options: Pick<RunOptions, 'target' | 'scenario'>;
   /** @returns the evidence that the lab's verdict was right; null: it was wrong */
   readonly proofIn: (run: Pick<Run, 'results' | 'proofs'>) => string | null;
 }
@@ -26,44 +32,50 @@ const EVERY = 3;
 const UNUSED_PORT = 9;
 
 /** The mutants that apply to this target. A data defect applies only if the target makes a claim that it breaks. */
-export function mutantsOf(target: Target): readonly Mutant[] {
-  const { adapter, claims, variables } = target;
-  const experimentOf = (name: string, step: object): Experiment =>
-    Experiment.parse({
+export function mutantsOf(description: Description): readonly Mutant[] {
+  const { adapter, claims, services } = description;
+  const target = targetOf(description);
+  const { nodes: all, servers } = target.layout(null);
+  const except = { availability: 'the fault may hit the only node' };
+  const scenarioOf = (name: string, who: string, specOf: (nodes: readonly string[]) => FaultSpec): Scenario =>
+    scheduled({
       name,
-      hypothesis: 'The lab notices a planted defect, and only that.',
-      steps: [{ ...step, for: 1_000 }],
-      claims: { ...claims, availability: false },
-      variables,
+      says: 'The lab notices a planted defect, and only that.',
+      settings: { [PLANTED]: name },
+      ...propertiesOf([description, { except }]),
+      steps: (cast) =>
+        select(who, cast).map(({ nodes, ...leader }) => ({
+          ...leader,
+          at: 2_000,
+          holdMs: 1_000,
+          spec: specOf(nodes),
+        })),
     });
-  const servers = Object.values(target.services).filter((service) => servesClients(service, target));
-  const freeze = { freeze: servers.some(({ replicas }) => replicas > 1) ? 'follower' : 'one' };
-  const ofData = (name: string, plant: (honest: Adapter) => Adapter, by: readonly ClaimName[]): Mutant[] =>
-    adapter === null || !by.some((claim) => claims[claim] === true)
-      ? []
-      : [
-          {
-            name,
-            options: {
-              target: { ...target, adapter: plant(adapter) },
-              experiment: experimentOf(name, freeze),
-            },
-            proofIn: (run) => brokenAmong(by, run),
-          },
-        ];
-  const isAlone = Object.values(target.services).reduce((sum, { replicas }) => sum + replicas, 0) === 1;
+  const freeze = (name: string): Scenario =>
+    scenarioOf(name, servers.length > 1 ? 'follower' : 'one', (nodes) => ({ kind: 'freeze', nodes }));
+  const ofData = (name: string, plant: (honest: Adapter) => Adapter, by: readonly string[]): Mutant[] => {
+    if (adapter === null || !by.some((claim) => claims[claim] === true)) return [];
+    const options = { target: targetOf({ ...description, adapter: plant(adapter) }), scenario: freeze(name) };
+    return [{ name, options, proofIn: (run) => brokenAmong(by, run) }];
+  };
+  const withUnused = mapValues(services, (one) => ({ ...one, ports: { ...one.ports, unused: UNUSED_PORT } }));
   const wrongPort: Mutant = {
     name: 'cut-of-an-unused-port',
     options: {
-      target: withUnusedPort(target),
-      experiment: experimentOf('cut-of-an-unused-port', { isolate: 'one', ports: ['unused'] }),
+      target: targetOf({ ...description, services: withUnused }),
+      scenario: scenarioOf('cut-of-an-unused-port', 'one', ([node = '']) => ({
+        kind: 'partition',
+        grudges: isolate(all, node),
+        ports: ['unused'],
+        how: 'drop',
+      })),
     },
     proofIn: unproven,
   };
   return [
     {
       name: 'no-defect',
-      options: { target, experiment: experimentOf('no-defect', freeze) },
+      options: { target, scenario: freeze('no-defect') },
       proofIn: ({ results }) => (results.verdict === 'pass' ? 'passes' : null),
     },
     ...ofData('stale-cache', behindCache, [
@@ -75,10 +87,13 @@ export function mutantsOf(target: Target): readonly Mutant[] {
     ...ofData('lying-adapter', lying, ['no-lost-writes']),
     {
       name: 'kill-that-misses',
-      options: { target, experiment: experimentOf('kill-that-misses', { kill: 'one' }), tamper: missing },
+      options: {
+        target: withMissingFaults(target),
+        scenario: scenarioOf('kill-that-misses', 'one', (nodes) => ({ kind: 'kill', nodes })),
+      },
       proofIn: unproven,
     },
-    ...(isAlone ? [] : [wrongPort]),
+    ...(all.length === 1 ? [] : [wrongPort]),
   ];
 }
 
@@ -106,17 +121,16 @@ function lying(honest: Adapter): Adapter {
   return Object.assign(Object.create(honest) as Adapter, { write });
 }
 
-function missing(fault: Fault): Fault {
+/** Its faults say that they are injected, and do nothing. */
+function withMissingFaults(target: Target): Target {
   const inject: Fault['inject'] = async () => ({ beganAt: Date.now(), completeAt: Date.now() });
-  return { ...fault, inject };
-}
-
-function withUnusedPort(target: Target): Target {
-  const services = mapValues(target.services, (one) => ({
-    ...one,
-    ports: { ...one.ports, unused: UNUSED_PORT },
-  }));
-  return { ...target, services };
+  const open: Target['open'] = async (options) => {
+    const opened = await target.open(options);
+    const make = opened.cluster.fault.bind(opened.cluster);
+    opened.cluster.fault = (spec) => ({ ...make(spec), inject });
+    return opened;
+  };
+  return { ...target, open };
 }
 
 function brokenAmong(claims: readonly string[], { results }: Pick<Run, 'results'>): string | null {

@@ -9,10 +9,10 @@ import { FaultError } from '../kernel/fault.ts';
 import type { Asked } from './adapter-types.ts';
 import { untilAborted } from './probe.ts';
 import type { Probe } from './probe.ts';
-import type { Service, Target } from './target.ts';
+import type { Service, Description } from './target.ts';
 
 type TargetModules = NodeModules & {
-  readonly target: Target;
+  readonly target: Description;
   readonly nodes: readonly TargetNode[];
   trouble(node: TargetNode, probe: Probe, timeoutMs?: number): Promise<string | null>;
 };

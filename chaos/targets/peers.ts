@@ -2,14 +2,16 @@
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import path from 'node:path';
-import { readLines } from '../history/read.ts';
+import { readHistory } from '../history/read.ts';
+import type { HistoryLine } from '../history/line.ts';
+import { namedBy } from '../faults/registry.ts';
+import { english, say } from '../kernel/messages/message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import type { Attempt } from '../reports/gate.ts';
 import type { Results, Run } from '../reports/results.ts';
-import { FILES, readResults } from '../runner/run-directory.ts';
-import { faultOf } from './experiment.ts';
-import { Line, linesOf } from './history.ts';
-import { readExperimentOrder } from './run.ts';
+import { FILES, readOrder, readResults } from '../runner/run-directory.ts';
+
+const GAP = english(say('target.gap'));
 
 /** The experiments that all targets share, in targets/experiments. */
 const SHARED = ['kill', 'freeze', 'minority', 'majority', 'power-cut'];
@@ -88,7 +90,9 @@ function sectionOf({ name, tried, shrunk }: Peer): readonly string[] {
   const rows = tried.map(({ results, directory, verdict }) => {
     const claims = (wanted: string): string =>
       results.checks.flatMap((check) => (check.verdict === wanted ? check.checker : [])).join(', ') || '–';
-    const recovery = Math.max(...results.measurements.slice(1).map(({ ms }) => ms ?? Infinity));
+    const recovery = Math.max(
+      ...results.measurements.filter(({ what }) => what !== GAP).map(({ ms }) => ms ?? Infinity),
+    );
     return [
       `${results.scenario.slice(name.length + 1)}${verdict === 'pass' ? '' : ` (gate: ${verdict})`}`,
       scheduleOf(directory),
@@ -117,8 +121,14 @@ function sectionOf({ name, tried, shrunk }: Peer): readonly string[] {
 }
 
 function scheduleOf(directory: string): string {
-  const { steps } = readExperimentOrder(directory).experiment;
-  return steps.map((step) => `${faultOf(step).verb} ${faultOf(step).who}, ${seconds(step.for)}`).join('; ');
+  const told = readOrder(directory).schedule.steps.flatMap((step) => {
+    if (step.do !== 'fault') return [];
+    const { spec, leader = '', holdMs } = step;
+    const nodes = (spec.kind === 'partition' ? spec.isolated : undefined) ?? namedBy(spec);
+    const who = `${nodes.length === 1 ? '1 node' : `${nodes.length} nodes`}${nodes.includes(leader) ? ' (leader)' : ''}`;
+    return `${spec.kind} of ${who}, ${seconds(holdMs)}`;
+  });
+  return told.join('; ') || 'no fault';
 }
 
 /** Relative to the page. */
@@ -131,15 +141,13 @@ function runOf(name: string, experiment: string, tried: readonly Run[]): Run | u
 }
 
 async function costOf(run: Run | undefined): Promise<readonly string[]> {
-  const lines: Line[] = [];
+  const lines: HistoryLine[] = [];
   if (run !== undefined)
-    for await (const line of readLines(path.join(run.directory, FILES.history), Line)) lines.push(line);
-  const [first, last] = linesOf(lines, 'usage');
+    for await (const line of readHistory(path.join(run.directory, FILES.history))) lines.push(line);
+  const [first, last] = lines.filter((line) => line.type === 'usage');
   if (run === undefined || first === undefined || last === undefined) return ['–', '–', '–'];
   const ms = last.at - first.at;
-  const answered = linesOf(lines, 'operation').filter(
-    ({ outcome, endedAt }) => outcome === 'ok' && endedAt > first.at && endedAt <= last.at,
-  );
+  const answered = lines.filter(({ type, at }) => type === 'ok' && at > first.at && at <= last.at);
   return [
     ((1000 * answered.length) / ms).toFixed(0),
     `${((100 * (last.cpuMs - first.cpuMs)) / ms).toFixed(1)} % of a core`,
@@ -147,7 +155,8 @@ async function costOf(run: Run | undefined): Promise<readonly string[]> {
   ];
 }
 
-function summaryOf({ measurements: [gap], checks }: Results): string {
+function summaryOf({ measurements, checks }: Results): string {
+  const gap = measurements.find(({ what }) => what === GAP);
   const lost = checks.find(({ checker }) => checker === 'no-lost-writes')?.numbers?.['lost'] ?? 0;
   return `${seconds(gap?.ms ?? Infinity)}${lost > 0 ? `, **${lost} writes lost**` : ''}`;
 }

@@ -4,7 +4,7 @@ import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { withDisks, withVolumes } from './disks.ts';
-import { Experiment } from './experiment.ts';
+import { parse } from 'yaml';
 import { parseText } from '../kernel/files.ts';
 import { withCopiedMounts } from './mounts.ts';
 import { copyOf, Project } from './project.ts';
@@ -225,7 +225,7 @@ describe('the first target for a project', () => {
     const texts = await draftsOf(Project.parse({ name: 'my_shop', services }), '../compose.yml', exposed);
     return {
       target: parseText(texts['target.yml'], TargetFile, 'target.yml'),
-      steps: parseText(texts['first.yml'], Experiment, 'first.yml').steps.map(
+      steps: (parse(texts['first.yml']) as { steps: { kill?: string; isolate?: string }[] }).steps.map(
         (step) => step.kill ?? `|${step.isolate}`,
       ),
     };

@@ -9,7 +9,7 @@ import { compose } from '../backends/containers/compose.ts';
 import type { ComposeOptions } from '../backends/containers/compose.ts';
 import { BadFileError } from '../kernel/files.ts';
 import { leadsIntoMachine, powersOf } from './powers.ts';
-import type { Target } from './target.ts';
+import type { Description } from './target.ts';
 
 const Labels = z.record(z.string(), z.string()).optional();
 const Shared = z
@@ -80,7 +80,7 @@ export async function readProject(
 const OWN_BRIDGE =
   /^com\.docker\.network\.(driver\.mtu|bridge\.(enable_icc|enable_ip_masquerade|host_binding_ipv4))$/;
 
-type Copied = Pick<Target, 'name' | 'file' | 'services'>;
+type Copied = Pick<Description, 'name' | 'file' | 'services'>;
 
 /**
  * The result still has the host's mounts: pass it through `withCopiedMounts` before starting it.

@@ -2,12 +2,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
-import { BRIEF_KILL, fakeCluster, fakeTarget } from '../../test/support/lab/fake-target.ts';
+import { briefKill, fakeCluster, fakeTarget } from '../../test/support/lab/fake-target.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { UncaughtError } from '../kernel/interrupt.ts';
 import type { TargetClusterOptions } from './cluster.ts';
 import { Project } from './project.ts';
-import type { Target } from './target.ts';
+import type { Description } from './target.ts';
+import { readOrder } from '../runner/run-directory.ts';
 
 const SECRETS = ['in-a-variable', 'of-the-project', 'header-word', 'url-word'];
 const BLURTED = 'denied: in-a-variable, of-the-project, header-word, pg://shop:url-word@db';
@@ -26,9 +27,13 @@ const { unstable_mockModule: replace } = import.meta.jest as unknown as {
 };
 replace('../backends/containers/engine.ts', () => ({ connectEngine: async () => null }));
 replace('../backends/containers/image.ts', () => ({ NODE_IMAGE: '', ensureFaultsImage: async () => null }));
-replace('../runner/environment.ts', () => ({ describeEnvironment: async () => sampleResults().environment }));
+replace('../runner/environment.ts', () => ({
+  describeEnvironment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
+}));
 replace('./cluster.ts', () => ({ TargetCluster: blurtingCluster }));
-const { readExperimentOrder, runExperiment } = await import('./run.ts');
+const { targetOf } = await import('./open.ts');
+const runner = await import('../runner/run.ts');
+const { judgeAgain } = await import('../pack/judge-again.ts');
 
 it.each(['works', 'fails'])('have no secrets if the start %s', async (start) => {
   const { directory } = await run({ ...FIELDS.variables, start });
@@ -42,7 +47,7 @@ it.each(['works', 'fails'])('have no secrets if the start %s', async (start) => 
 
 it('can be replayed with the secret variables of the target', async () => {
   const { directory } = await run({ ...FIELDS.variables, start: 'fails' });
-  const { variables } = readExperimentOrder(directory).experiment;
+  const { variables } = readOrder(directory).schedule.settings as typeof FIELDS;
   await run(variables);
   expect(variables).toEqual({ password: '[redacted]', start: 'fails' });
   expect(passwordsUsed.at(-1)).toBe('in-a-variable');
@@ -57,29 +62,51 @@ it('report an uncaught error as an error of the lab', async () => {
   expect(results.reasons[0]).toMatch(/denied: \[redacted]/);
 });
 
+it('show a read that succeeded after the last fault, however late, and are judged again alike', async () => {
+  let unreadable = 0;
+  const load = (): void => {
+    if ((unreadable -= 1) > 0) throw new Error('still loading');
+  };
+  const { directory, results } = await run(FIELDS.variables, undefined, load, (line) => {
+    if (line.endsWith('healed')) unreadable = 100;
+  });
+  expect(readFileSync(path.join(directory, 'history.jsonl'), 'utf8').match(/still loading/g)).toHaveLength(
+    99,
+  );
+  expect(results).toMatchObject({ scenario: 'shop/kill', verdict: 'pass' });
+  expect((await judgeAgain(directory)).differences).toEqual([]);
+});
+
 function run(
   variables: Record<string, string>,
   signal = new AbortController().signal,
   onRead = (): void => {},
+  progress = (_line: string): void => {},
 ) {
   let reads = 0;
   const failOnce = (): void => {
     onRead();
     if ((reads += 1) === 1) throw new Error(BLURTED);
   };
-  return runExperiment({
-    target: fakeTarget(failOnce, FIELDS),
-    experiment: { ...BRIEF_KILL, variables },
+  return runner.run({
+    target: targetOf(fakeTarget(failOnce, FIELDS), 100),
+    scenario: briefKill(variables),
+    backend: 'containers',
+    rounds: 1,
+    durationMs: null,
     nodes: null,
     seed: 1,
-    stableMs: 100,
     resultsIn: newDirectory(),
     signal,
-    progress: () => undefined,
+    progress,
   });
 }
 
-function blurtingCluster(_engine: unknown, target: Target, { variables, onProject }: TargetClusterOptions) {
+function blurtingCluster(
+  _engine: unknown,
+  target: Description,
+  { variables, onProject }: TargetClusterOptions,
+) {
   passwordsUsed.push(variables['password']);
   const open = async (): Promise<void> => {
     onProject(PROJECT);

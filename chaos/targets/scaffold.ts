@@ -118,6 +118,7 @@ const TARGET_HEAD = `# A first guess. Check two things:
 #            after a fault, every node must answer with the same class of status (2xx, 3xx or 4xx) as before
 `;
 const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, lose, delay or no-dns.
+# Each waits for the recovery from the one before. With \`at: 3s\`, it may overlap instead.
 # To limit outages, add: claims: { availability: 5s }
 `;
 

@@ -1,4 +1,4 @@
-import type { Operation } from './history.ts';
+import type { Operation } from '../history/adapter-lines.ts';
 import { Serving } from './serving.ts';
 
 /** One answer each second: the class of its status, or `-` for a failure. The fault lies between the two texts. */
@@ -12,7 +12,6 @@ function backAt(nodes: readonly Answers[], f: Operation['f'] = 'probe'): number 
         const at = phase === 0 ? i - 100 : i;
         const outcome = answer === '-' ? 'fail' : 'ok';
         const asked = {
-          type: 'operation',
           f,
           node: `n${node}`,
           key: '',

@@ -3,7 +3,7 @@
  * `read` or `probe 2xx`. After a fault, as many nodes as before must give each service without a break. The nodes are
  * counted and not named, because a role may move: a primary that has become a replica rightly refuses writes.
  */
-import type { Operation } from './history.ts';
+import type { Operation } from '../history/adapter-lines.ts';
 
 /** Before the first fault, a node that fails this many requests in a row has stopped giving a service. */
 const MISSES_MAX = 5;

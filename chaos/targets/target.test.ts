@@ -3,9 +3,11 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { newDirectory } from '../../test/support/directory.ts';
-import { choose } from './faults.ts';
 import { BadFileError, parseText } from '../kernel/files.ts';
-import { readExperiment, readTarget, TargetFile } from './target.ts';
+import { readTarget } from './open.ts';
+import { randomScenario, readScenario } from './scenarios.ts';
+import { TargetFile } from './target.ts';
+import { scheduleOf } from '../runner/run.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const SHOP = `name: shop
@@ -68,28 +70,33 @@ describe('the file of a target', () => {
   });
 });
 
-describe('an experiment', () => {
-  async function read(steps: string) {
+describe('a scenario of a target', () => {
+  async function read(steps: string, isRandom = false) {
     const directory = newDirectory();
     writeFileSync(path.join(directory, 't.yml'), SHOP);
     writeFileSync(path.join(directory, 'e.yml'), `name: e\nhypothesis: it holds\nsteps:\n${steps}`);
-    return readExperiment(path.join(directory, 'e.yml'), await readTarget(path.join(directory, 't.yml')));
+    const target = await readTarget(path.join(directory, 't.yml'));
+    const { description } = target;
+    const scenario = isRandom
+      ? randomScenario(description)
+      : readScenario(path.join(directory, 'e.yml'), description);
+    return scheduleOf({ target, scenario, nodes: null, seed: 1, rounds: 1, durationMs: null });
   }
 
   it('gets the claims of its target, and times in ms', async () => {
     expect(await read('  - { kill: web-2, for: 2m }\nclaims: { availability: 250ms }')).toMatchObject({
-      steps: [{ kill: 'web-2', after: 2_000, for: 120_000 }],
+      steps: [{ spec: { kind: 'kill', nodes: ['web-2'] }, at: 2_000, holdMs: 120_000 }],
       claims: { recovery: 1_500, availability: 250 },
     });
   });
 
   it.each([
     ['  - kill: db\n  - kill: web-3', 'e.yml:5: steps.1: web-3 is not one of'],
-    ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0.ports: shop has no port peer'],
-    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of kill, stop,'],
-    ['  - { kill: db, how: reset }', 'kill takes no how'],
-    ['  - { delay: db, by: 0ms }', 'steps.0.by: must be 1ms to 10s'],
-    ['  - power-cut: db', 'e.yml:4: steps.0: no service of shop names its disk'],
+    ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0: there is no port peer'],
+    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of '],
+    ['  - { kill: db, how: reset }', 'Unrecognized key: "how"'],
+    ['  - { delay: db, by: 0ms }', 'steps.0.by: must be at least 1ms'],
+    ['  - power-cut: db', 'e.yml:4: steps: no service of shop names its disk'],
     ['  - kill: db\nclaims: { conservation: true }', 'claims.conservation: needs an adapter'],
     ['  - kill: db\nvariables: { x: 1 }', 'e.yml:5: variables.x: shop has no such variable'],
   ])('is refused with %j', async (steps, line) => {
@@ -97,14 +104,24 @@ describe('an experiment', () => {
   });
 
   it.each([
-    ['leader', ['c']],
-    ['follower', ['a']],
-    ['minority', ['c', 'a']],
-    ['majority', ['c', 'a', 'e']],
+    ['web', ['web-1', 'web-2']],
     ['db', ['db']],
-    ['store', ['c', 'a', 'e', 'b', 'd']],
-  ])('strikes %s', (who, names) => {
-    const ranked = 'caebd'.split('').map((name) => ({ name, serviceName: 'store' }));
-    expect(choose(who, ranked, [...ranked, { name: 'db', serviceName: 'db' }])).toEqual(names);
+    ['all', ['web-1', 'web-2', 'db']],
+  ])('takes %s to be %j', async (who, nodes) => {
+    expect((await read(`  - kill: ${who}`)).steps).toMatchObject([{ spec: { nodes } }]);
+  });
+
+  it.each([
+    ['except: { recovery: it is slow }', 'it is slow'],
+    ['claims: { recovery: false }', expect.stringContaining('without a reason')],
+  ])('records %s as an exception', async (line, recovery) => {
+    const { claims, exceptions } = await read(`  - kill: db\n${line}`);
+    expect({ claims, exceptions }).toEqual({ claims: {}, exceptions: { recovery } });
+  });
+
+  it('may be random, with the claims of its target', async () => {
+    const { steps, claims } = await read('  - kill: db', true);
+    expect(steps.length).toBeGreaterThan(3);
+    expect(claims).toEqual({ recovery: 1_500 });
   });
 });

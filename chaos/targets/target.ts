@@ -6,19 +6,9 @@ import path from 'node:path';
 import { z } from 'zod';
 import { adapterOf, importAdapter, Operations } from './adapter.ts';
 import type { Adapter } from './adapter-types.ts';
-import {
-  ABOUT_BANK,
-  ABOUT_DATA,
-  ClaimName,
-  Claims,
-  Experiment,
-  faultOf,
-  hasBank,
-  needsDisk,
-  ROLES,
-  VariableValues,
-} from './experiment.ts';
-import { BadFileError, Duration, Name, readFile } from '../kernel/files.ts';
+import { OF_DATA } from '../checkers/adapter/index.ts';
+import { CLAIMS, Claims, Except, VariableValues } from './claims.ts';
+import { Duration, Name, readFile } from '../kernel/files.ts';
 import { Probe, templatesOf } from './probe.ts';
 import { fill, problemsOf } from './template.ts';
 import type { Variables } from './template.ts';
@@ -42,21 +32,26 @@ const Service = z.strictObject({
 });
 export type Service = z.infer<typeof Service>;
 
-const GateEntry = z.strictObject({
+const Entry = z.strictObject({
   experiment: File,
   name: Name.optional(),
   nodes: z.int().min(1).max(NODES_MAX).optional().describe('replicas of the services that clients use'),
-  claims: Claims.default({}),
-  variables: VariableValues.default({}),
-  breaks: z.array(ClaimName).default([]).describe('claims that are known to break here'),
+  claims: Claims,
+  except: Except,
+  variables: VariableValues,
+  breaks: z
+    .array(z.enum(Object.keys(CLAIMS)))
+    .default([])
+    .describe('claims that are known to break here'),
 });
+export type Entry = z.infer<typeof Entry>;
 
 const Fields = z.strictObject({
   name: Name,
   compose: z.array(File).min(1).max(10),
   env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
   'copy-limit-mib': z.int().min(1).default(2_048).describe('how much the lab may copy from host mounts'),
-  variables: VariableValues.default({}),
+  variables: VariableValues,
   services: z.record(z.string().regex(/^[a-zA-Z0-9][\w.-]{0,62}$/), Service),
   clients: z.strictObject({
     port: Name.describe('the role of the port that clients use'),
@@ -68,8 +63,8 @@ const Fields = z.strictObject({
   steady: Probe.optional().describe('what clients ask of a target without an adapter'),
   adapter: Operations.optional(),
   'adapter-module': File.optional(),
-  claims: Claims.default({}),
-  gate: z.array(GateEntry).max(100).default([]),
+  claims: Claims,
+  gate: z.array(Entry).max(100).default([]),
 });
 type Fields = z.infer<typeof Fields>;
 
@@ -81,72 +76,32 @@ export const TargetFile = Fields.superRefine(
   { when: ({ issues }) => issues.length === 0 },
 );
 
-export interface Target extends Omit<Fields, 'adapter' | 'adapter-module' | 'gate'> {
+/** A target file as it was read. */
+export interface Description extends Omit<Fields, 'adapter' | 'adapter-module'> {
   /** the probes that `adapter` is made of, unless it is a module */
   readonly operations?: Operations | undefined;
   /** absolute, like the files in `compose` */
   readonly file: string;
   readonly adapter: Adapter | null;
-  readonly gate: readonly Trial[];
 }
 
-/** An experiment with the claims and variables of its target, and the claims that it is known to break. */
-interface Trial {
-  readonly experiment: Experiment;
-  readonly nodes: number | null;
-  readonly breaks: readonly ClaimName[];
-}
-
-/** Reads the target, its adapter and the experiments of its gate. @throws BadFileError */
-export async function readTarget(given: string): Promise<Target> {
+/** Reads the file, and its adapter module. @throws BadFileError */
+export async function readDescription(given: string): Promise<Description> {
   const { adapter, 'adapter-module': module, gate, ...fields } = readFile(given, TargetFile);
   const beside = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(given), name);
   const probed = adapter === undefined ? null : adapterOf(adapter);
-  const target: Target = {
+  return {
     ...fields,
     file: path.resolve(given),
     compose: fields.compose.map((name) => path.resolve(beside(name))),
     adapter: module === undefined ? probed : await importAdapter(path.resolve(beside(module))),
     operations: adapter,
-    gate: [],
-  };
-  const trials = gate.map(({ experiment: file, breaks, nodes = null, ...more }) => {
-    const experiment = readExperiment(beside(file), scaled(target, nodes), more);
-    const unclaimed = breaks.find((name) => (experiment.claims[name] ?? false) === false);
-    if (unclaimed !== undefined)
-      throw new BadFileError(`${given}: ${experiment.name} cannot break ${unclaimed}, as it is not claimed`);
-    return { experiment, nodes, breaks };
-  });
-  return { ...target, gate: trials };
-}
-
-/** @param more what the target's gate says about it. @throws BadFileError, also if it does not fit the target */
-export function readExperiment(
-  file: string,
-  target: Target,
-  more: Partial<Pick<z.infer<typeof GateEntry>, 'name' | 'claims' | 'variables'>> = {},
-): Experiment {
-  const fitting = Experiment.superRefine(
-    (experiment, context) => {
-      for (const [place, message] of misfitsOf(experiment, target))
-        context.addIssue({ code: 'custom', path: [...place], message });
-    },
-    { when: ({ issues }) => issues.length === 0 },
-  );
-  const experiment = readFile(file, fitting);
-  const claims = { ...target.claims, ...experiment.claims, ...more.claims };
-  if (hasBank(claims) && (target.adapter?.transfer === undefined || target.adapter.balances === undefined))
-    throw new BadFileError(`${file}: ${ABOUT_BANK.join(' and ')} need an adapter with transfer and balances`);
-  return {
-    ...experiment,
-    name: more.name ?? experiment.name,
-    claims,
-    variables: { ...target.variables, ...experiment.variables, ...more.variables },
+    gate: gate.map((entry) => ({ ...entry, experiment: beside(entry.experiment) })),
   };
 }
 
 /** The target, with this many replicas of each service that clients use. */
-export function scaled(target: Target, replicas: number | null): Target {
+export function scaled(target: Description, replicas: number | null): Description {
   const services = Object.entries(target.services).map(
     ([name, service]) =>
       [
@@ -158,7 +113,7 @@ export function scaled(target: Target, replicas: number | null): Target {
 }
 
 /** The environment variables for the compose files. */
-export function environmentOf(target: Target, variables: Variables): Variables {
+export function environmentOf(target: Description, variables: Variables): Variables {
   const { services, env } = target;
   const serving = Object.values(services).find((service) => servesClients(service, target));
   return {
@@ -216,31 +171,12 @@ function* contradictionsOf(target: Fields): Generator<Problem> {
   yield* of(['adapter', 'balances'], adapter?.balances, ['id']);
 }
 
-function* misfitsOf(experiment: Experiment, target: Target): Generator<Problem> {
-  const services = Object.entries(target.services);
-  const nodes = services.flatMap(([name, service]) =>
-    Array.from({ length: service.replicas }, (_, i) => nodeNameOf(name, service, i + 1)),
-  );
-  const known = [...new Set([...ROLES, ...Object.keys(target.services), ...nodes])];
-  const roles = new Set(services.flatMap(([, { ports }]) => Object.keys(ports)));
-  for (const [i, step] of experiment.steps.entries()) {
-    const { who } = faultOf(step);
-    if (!known.includes(who)) yield [['steps', i], `${who} is not one of ${known.join(', ')}`];
-    if (needsDisk(step) && services.every(([, { disk }]) => disk === undefined))
-      yield [['steps', i], `no service of ${target.name} names its disk`];
-    for (const role of step.ports ?? [])
-      if (!roles.has(role)) yield [['steps', i, 'ports'], `${target.name} has no port ${role}`];
-  }
-  if (target.adapter === null) yield* dataClaimsOf(experiment.claims, ['claims']);
-  yield* strangeVariablesOf(experiment, target, []);
-}
-
-function* dataClaimsOf(claims: Claims, place: Problem[0]): Generator<Problem> {
-  for (const name of ABOUT_DATA) if (claims[name] === true) yield [[...place, name], 'needs an adapter'];
+function* dataClaimsOf(claims: Fields['claims'], place: Problem[0]): Generator<Problem> {
+  for (const { name } of OF_DATA) if (claims[name] === true) yield [[...place, name], 'needs an adapter'];
 }
 
 function* strangeVariablesOf(
-  { variables }: Pick<Experiment, 'variables'>,
+  { variables }: Entry,
   target: Pick<Fields, 'name' | 'variables'>,
   place: Problem[0],
 ): Generator<Problem> {

@@ -2,4 +2,4 @@ name: power-cut
 hypothesis: Nothing acknowledged is lost when all nodes lose their power at once.
 steps:
   - { power-cut: all, after: 4s, for: 1s }
-claims: { availability: false }
+except: { availability: no node runs }

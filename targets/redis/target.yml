@@ -42,9 +42,9 @@ adapter:
     value: '\n([a-z][\w-]*)\r\n\$\d+\r\n(-?\d+)'
 claims: { no-lost-writes: true, convergence: true, conservation: true, recovery: 40s }
 gate:
-  # Whether a kill or a freeze loses the last writes depends on timing.
-  - { experiment: ../experiments/kill.yml, claims: { no-lost-writes: false } }
-  - { experiment: ../experiments/freeze.yml, claims: { no-lost-writes: false } }
+  - experiment: ../experiments/kill.yml
+    except: &timing { no-lost-writes: whether the last writes reach a replica depends on timing }
+  - { experiment: ../experiments/freeze.yml, except: *timing }
   # The old master goes on acknowledging writes behind the cut. It drops them when it becomes a replica.
   - experiment: ../experiments/minority.yml
     claims: { no-stale-reads: true, linearizable: true, linearizable-bank: true }

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { after, before, it } from 'node:test';
 import { newRunId } from '../../chaos/runner/run-directory.ts';
 import { TargetCluster } from '../../chaos/targets/cluster.ts';
-import { readTarget } from '../../chaos/targets/target.ts';
+import { readDescription } from '../../chaos/targets/target.ts';
 import { connectEngine } from '../../chaos/backends/containers/engine.ts';
 import { ensureFaultsImage, FAULTS_IMAGE } from '../../chaos/backends/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
@@ -69,7 +69,7 @@ async function withCluster(
   interruptsAt: (line: string) => boolean = () => false,
 ): Promise<void> {
   const [runId, interrupt] = [newRunId(), new AbortController()];
-  const cluster = new TargetCluster(engine, await readTarget(writeProject(settings)), {
+  const cluster = new TargetCluster(engine, await readDescription(writeProject(settings)), {
     runId,
     variables: {},
     hasDisks: false,
@@ -78,7 +78,7 @@ async function withCluster(
       if (interruptsAt(line)) interrupt.abort();
     },
     onProject: () => undefined,
-    onDeath: () => undefined,
+    died: () => undefined,
   });
   try {
     await use(cluster);

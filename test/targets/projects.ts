@@ -28,7 +28,7 @@ for (const [name, compose] of [
 void it('fails a service that nobody restarts', async () => {
   const experiment = written('{ crash: queue }');
   const said = await lab(1, ['run', '--target', await drafted('test/targets/queue/compose.yml'), experiment]);
-  assert.match(said, /did not recover from fault 0/);
+  assert.match(said, /waiting for the recovery from fault 0/);
 });
 
 void it('injects, proves and lifts the other faults', async () => {

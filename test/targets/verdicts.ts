@@ -27,7 +27,7 @@ const KEYS = {
 const FRONT = { compose: [broken('front.yml')] };
 const [WEB, STORE] = [{ ports: { http: 8080 } }, { ports: { store: 8080 } }];
 const HOME = { http: 'GET /home' };
-const NO_RECOVERY = ['fail', 'recovery', 'stays-up'] as const;
+const NO_RECOVERY = ['fail', 'recovery', 'limits'] as const;
 
 const PROJECTS: Readonly<Record<string, Project>> = {
   'a site of two replicas': {
@@ -76,7 +76,7 @@ const PROJECTS: Readonly<Record<string, Project>> = {
       'never-compares': ['fail', 'linearizable'],
       'racy-swap': ['fail', 'linearizable'],
       'always-mismatch': ['fail', 'linearizable'],
-      'never-swaps': ['inconclusive', 'linearizable', 'stays-up'],
+      'never-swaps': ['inconclusive', 'linearizable', 'recovery'],
       'half-transfers': ['fail', 'conservation', 'linearizable-bank'],
     },
   },

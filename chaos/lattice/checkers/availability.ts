@@ -62,7 +62,8 @@ class Availability implements Judge {
     this.#attempts.delete(line.op);
     if (attempt === undefined) return;
     const { kind, at } = attempt;
-    const { node, refused } = line;
+    const { node } = line;
+    const refused = 'refused' in line ? line.refused : undefined;
     const place = `${kind} ${node}`;
     const gap: Gap = { kind, how: 'no', node, from: this.#open.get(place)?.from ?? at, to: line.at };
     if (refused !== undefined) this.#gaps.push({ ...gap, how: 'refused', from: refused[0], to: refused[1] });

@@ -22,6 +22,7 @@ const ROWS = [28, 14] as const;
 const LETTER = 6.2;
 /** Longer labels are cut; the title has the whole text. */
 const LABEL_LETTERS = 40;
+const NAME_LETTERS = 14;
 const LANE = 68;
 const MODE = { top: 24, height: 17 };
 const ROOT = { top: 43, height: 7 };
@@ -51,7 +52,7 @@ export function renderLanes(timeline: Timeline): Markup {
 }
 
 /** The frame of a timeline: its axis, and the cursor that the page's script moves. */
-export function renderChart(scale: Scale, bottom: number, content: Markup): Markup {
+function renderChart(scale: Scale, bottom: number, content: Markup): Markup {
   return html`<svg
     class="lanes"
     id="lanes"
@@ -87,8 +88,18 @@ function axis(scale: Scale, bottom: number): Markup {
 function renderLane(lane: Lane, timeline: Timeline, scale: Scale, top: number): Markup {
   const writes = timeline.writes.filter((write) => write.node === lane.node);
   return html`<g class="lane">
-    <text class="name" x="${LEFT - 10}" y="${top + MODE.top + 13}">${lane.node}</text>
-    ${modeRuns(lane, scale).map(({ from, to, value }) => renderMode(value, scale.x(from), scale.x(to), top))}
+    <text class="name" x="${LEFT - 10}" y="${top + MODE.top + 13}">${lane.node.slice(-NAME_LETTERS)}</text>
+    ${modeRuns(lane.reads ?? [], scale).map(
+      ({ from, to, value }) =>
+        html`<rect
+          class="m-${value}"
+          x="${scale.x(from)}"
+          y="${top + ROOT.top}"
+          width="${round(scale.x(to) - scale.x(from))}"
+          height="${ROOT.height}"
+        />`,
+    )}
+    ${modeRuns(lane.modes, scale).map(({ from, to, value }) => renderMode(value, scale.x(from), scale.x(to), top))}
     ${rootRuns(lane.roots, scale).map(
       ({ x, width, root }) =>
         html`<rect
@@ -109,8 +120,8 @@ interface Run<T> {
   readonly value: T;
 }
 
-function modeRuns(lane: Lane, scale: Scale): readonly Run<LaneMode>[] {
-  return lane.modes.map(({ at, value }, i) => ({ from: at, to: lane.modes[i + 1]?.at ?? scale.to, value }));
+function modeRuns(changes: Lane['modes'], scale: Scale): readonly Run<LaneMode>[] {
+  return changes.map(({ at, value }, i) => ({ from: at, to: changes[i + 1]?.at ?? scale.to, value }));
 }
 
 function renderMode(mode: LaneMode, from: number, to: number, top: number): Markup {
@@ -237,7 +248,8 @@ function renderMarks(marks: readonly Mark[], scale: Scale, bottom: number): read
 }
 
 /** The number of different roots over time, among the nodes that answer. */
-function renderAgreement(lanes: readonly Lane[], scale: Scale, top: number): Markup {
+function renderAgreement(lanes: readonly Lane[], scale: Scale, top: number): Markup | null {
+  if (lanes.every(({ roots }) => roots.length === 0)) return null;
   const runs: { x: number; width: number; roots: number }[] = [];
   for (let x = scale.left; x < scale.right; x += 1) {
     const at = scale.at(x + 0.5);

@@ -1,5 +1,6 @@
 /** report.html: the verdict of one run, then its timeline, then every measurement, claim and proof. */
 import { Phrasebook } from '../phrasebook.ts';
+import { isOfTarget } from '../results.ts';
 import type { EvidenceFile, Results } from '../results.ts';
 import { quantile } from '../../checkers/quantile.ts';
 import type { Timeline } from '../timeline.ts';
@@ -19,16 +20,14 @@ export interface ReportOf {
 }
 
 export function renderReport(report: ReportOf): string {
-  const { timeline } = report;
-  return renderRunPage(report, html`${figures(report)}${picture(timeline)} ${latencies(timeline)}`);
-}
-
-/** @param pictures shown between the verdict and the tables */
-export function renderRunPage({ results, evidence, timeline }: ReportOf, pictures: Markup): string {
+  const { results, evidence, timeline } = report;
+  const pictures = isOfTarget(results)
+    ? answers(timeline)
+    : html`${picture(timeline)} ${latencies(timeline)}`;
   const book = new Phrasebook([...(results.messages ?? []), ...(evidence.messages ?? [])]);
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
-    html`${head(results, book)}${verdict(results, book)}${pictures}
+    html`${head(results, book)}${verdict(results, book)}${figures(report)}${pictures}
     ${renderMeasurements(results, book)}${renderChecks(results, timeline, book)}
     ${renderEvidence(evidence.proofs, book)}${renderEnvironment(results)}${guide()}`,
   );
@@ -80,11 +79,14 @@ function figures({ results, evidence: { proofs }, timeline }: ReportOf): Markup 
       <dt>${label}</dt>
       <dd>${value}</dd>
     </div>`;
+  const spread = [
+    figure(both('readable everywhere, median', 'legível em todos, mediana'), timeOf(0.5)),
+    figure(both('readable everywhere, p99', 'legível em todos, p99'), timeOf(0.99)),
+  ];
   return html`<dl class="figures">
     ${figure(both('writes acknowledged', 'escritas confirmadas'), String(results.writes.ok))}
     ${figure(both('writes lost', 'escritas perdidas'), lostOf(results))}
-    ${figure(both('readable everywhere, median', 'legível em todos, mediana'), timeOf(0.5))}
-    ${figure(both('readable everywhere, p99', 'legível em todos, p99'), timeOf(0.99))}
+    ${isOfTarget(results) ? null : spread}
     ${figure(both('claims that held', 'afirmações confirmadas'), share(claims))}
     ${figure(both('fault checks that held', 'verificações das falhas'), share(proven))}
     ${figure(both('run time', 'duração'), `${(results.tookMs / 1000).toFixed(1)} s`)}
@@ -93,9 +95,31 @@ function figures({ results, evidence: { proofs }, timeline }: ReportOf): Markup 
 
 /** `?` where the checker came to no verdict. */
 function lostOf({ checks }: Results): string {
-  const check = checks.find(({ checker }) => checker === 'lost-writes');
+  const check = checks.find(({ checker }) => checker.endsWith('lost-writes'));
   const lost = check?.numbers?.['lost'];
   return check === undefined || check.verdict === 'unknown' || lost === undefined ? '?' : String(lost);
+}
+
+function answers(timeline: Timeline): Markup {
+  return html`<section>
+    <h2 id="lanes-title">${both('What each node answered', 'O que cada nó respondeu')}</h2>
+    <p class="note">
+      ${both(
+        'One lane per node. The wide strip shows writes, or the steady probe. The thin strip shows reads.',
+        'Uma faixa por nó. A barra larga mostra as escritas, ou a sonda. A barra fina mostra as leituras.',
+      )}
+    </p>
+    <div class="wide">${renderLanes(timeline)}</div>
+    <p class="legend">
+      <span><i style="background:var(--p2p)"></i>${both('succeeded', 'bem-sucedida')}</span>
+      <span><i style="background:var(--none)"></i>${both('outcome unknown', 'resultado desconhecido')}</span>
+      <span
+        ><i style="background:var(--down)"></i
+        >${both('refused or unanswered', 'recusada ou sem resposta')}</span
+      >
+      <span><i class="k-band"></i>${both('fault', 'falha')}</span>
+    </p>
+  </section>`;
 }
 
 function picture(timeline: Timeline): Markup {

@@ -67,7 +67,8 @@ svg .name{text-anchor:end;fill:var(--ink)}
 .axis line{stroke:var(--line);stroke-width:1}
 .axis text{text-anchor:middle}.axis text.name{text-anchor:end;fill:var(--soft)}
 text.mode{fill:#fff;font-weight:600;font-size:11px}
-.m-P2P{fill:var(--p2p)}.m-HTTP{fill:var(--http)}.m-NONE{fill:var(--none)}.m-down{fill:var(--down);opacity:.55}
+.m-P2P,.m-ok{fill:var(--p2p)}.m-HTTP{fill:var(--http)}.m-NONE,.m-info{fill:var(--none)}
+.m-down,.m-fail{fill:var(--down);opacity:.55}
 .write{stroke:var(--soft);stroke-width:1.3}.slow{stroke:var(--bad)}.unseen{fill:var(--bad)}
 .band rect{fill:var(--band);stroke:var(--bandline);stroke-width:.8;stroke-dasharray:3 2}
 .band text{fill:var(--bandline);font-weight:600}

@@ -1,20 +1,24 @@
 /** A target of one node that needs no container engine. */
 import { FULLY_EQUIPPED } from '../../../chaos/backends/site.ts';
 import { breakable } from '../../../chaos/faults/cluster.ts';
+import { scheduled } from '../../../chaos/scenarios/scheduled.ts';
+import type { Scenario } from '../../../chaos/scenarios/scenario.ts';
 import type { Adapter } from '../../../chaos/targets/adapter-types.ts';
 import type { TargetCluster } from '../../../chaos/targets/cluster.ts';
-import { Experiment } from '../../../chaos/targets/experiment.ts';
-import { TargetFile, type Target } from '../../../chaos/targets/target.ts';
+import { TargetFile, type Description } from '../../../chaos/targets/target.ts';
 
-export const BRIEF_KILL = Experiment.parse({
-  name: 'kill',
-  hypothesis: 'it holds',
-  steps: [{ kill: 'one', after: '300ms', for: '10ms' }],
-  claims: { 'no-stale-reads': true },
-});
+export function briefKill(variables: object = {}): Scenario {
+  return scheduled({
+    name: 'kill',
+    says: 'it holds',
+    settings: { variables },
+    claims: { 'no-stale-reads': true },
+    steps: () => [{ at: 300, holdMs: 1_000, spec: { kind: 'kill', nodes: ['db'] } }],
+  });
+}
 
 /** @param beforeRead may throw, to fail a read. @param fields as in a target's file */
-export function fakeTarget(beforeRead: () => void, fields: object = {}): Target {
+export function fakeTarget(beforeRead: () => void, fields: object = {}): Description {
   const values = new Map<string, string>();
   const adapter: Adapter = {
     read: async ({ key }) => {
@@ -34,7 +38,7 @@ export function fakeTarget(beforeRead: () => void, fields: object = {}): Target 
   return { ...parsed, file: 'target.yml', adapter, gate: [] };
 }
 
-export function fakeCluster(target: Target, log = ''): TargetCluster {
+export function fakeCluster(target: Description, log = ''): TargetCluster {
   const setUp = async (isUp: boolean): Promise<number> => {
     node.isUp = isUp;
     return Date.now();
@@ -60,6 +64,6 @@ export function fakeCluster(target: Target, log = ''): TargetCluster {
     images: [],
     whyNotReady: async () => null,
     flushDisks: async () => undefined,
-    close: async () => ({ leftovers: [] }),
+    close: async () => ({ leftovers: [], removed: 0 }),
   } as unknown as TargetCluster);
 }

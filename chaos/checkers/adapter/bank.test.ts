@@ -1,12 +1,17 @@
 import fc from 'fast-check';
 import { seeded } from '../../kernel/seeded.ts';
-import type { Operation } from '../history.ts';
+import type { Operation } from '../../history/adapter-lines.ts';
 import { conservation, decideBank, linearizableBank } from './bank.ts';
+import type { Observed } from './observed.ts';
 
 type Outcome = Operation['outcome'];
 
+function observed(operations: readonly Operation[]): Observed {
+  return { operations, finals: [], measured: [], healedAt: null };
+}
+
 function transfer(key: string, invokedAt: number, endedAt: number, outcome: Outcome = 'ok'): Operation {
-  return { type: 'operation', f: 'transfer', node: 'n', key, value: null, invokedAt, endedAt, outcome };
+  return { f: 'transfer', node: 'n', key, value: null, invokedAt, endedAt, outcome };
 }
 
 function read(a: number, b: number, invokedAt: number, endedAt: number, bank = -(a + b)): Operation {
@@ -21,13 +26,16 @@ it.each([
   ['a lost update', [transfer('a', 0, 2), transfer('b', 1, 3), read(1, 1, 4, 5, -1)], 'fail'],
   ['a read between the halves of a transfer', [transfer('a', 0, 3), read(0, 0, 1, 2, -1)], 'fail'],
 ])('finds no order for %s', (_name, history, conserved) => {
-  expect(linearizableBank(history).verdict).toBe('fail');
-  expect(conservation(history).verdict === 'fail').toBe(conserved === 'fail');
+  expect(linearizableBank(observed(history)).verdict).toBe('fail');
+  expect(conservation(observed(history)).verdict === 'fail').toBe(conserved === 'fail');
 });
 
 it('passes nothing if no money has moved', () => {
   const history = Array.from({ length: 50 }, (_, i) => read(0, 0, i, i));
-  expect([conservation(history).verdict, linearizableBank(history).verdict]).toEqual(['unknown', 'unknown']);
+  expect([conservation(observed(history)).verdict, linearizableBank(observed(history)).verdict]).toEqual([
+    'unknown',
+    'unknown',
+  ]);
 });
 
 it('agrees with trying every order', () => {

@@ -1,8 +1,9 @@
 /** What must have happened in a history for several checkers to pass. */
-import type { Condition } from '../../checkers/checker.ts';
+import type { Condition } from '../checker.ts';
 import { say } from '../../kernel/messages/message.ts';
-import { isRead, linesOf } from '../history.ts';
-import type { Line, Operation } from '../history.ts';
+import { isRead } from '../../history/adapter-lines.ts';
+import type { Operation } from '../../history/adapter-lines.ts';
+import type { Observed } from './observed.ts';
 
 /** Whether a write was under way together with another operation, and both succeeded. */
 export function overlap(operations: readonly Operation[]): boolean {
@@ -23,15 +24,12 @@ export function overlap(operations: readonly Operation[]): boolean {
  *
  * @param kinds default: all
  */
-export function succeededLate(
-  lines: readonly Line[],
-  kinds?: readonly Operation['f'][],
-): readonly Condition[] {
-  const liftedAt = linesOf(lines, 'fault').at(-1)?.liftedAt ?? -Infinity;
-  return [...Map.groupBy(linesOf(lines, 'operation'), ({ f }) => f)]
+export function succeededLate(observed: Observed, kinds?: readonly Operation['f'][]): readonly Condition[] {
+  const healedAt = observed.healedAt ?? -Infinity;
+  return [...Map.groupBy(observed.operations, ({ f }) => f)]
     .filter(([f]) => kinds?.includes(f) ?? true)
     .map(([f, all]) => [
-      all.some(({ outcome, invokedAt }) => outcome === 'ok' && invokedAt >= liftedAt),
+      all.some(({ outcome, invokedAt }) => outcome === 'ok' && invokedAt >= healedAt),
       say('target.no-late', { f }),
     ]);
 }

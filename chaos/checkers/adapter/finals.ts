@@ -1,9 +1,10 @@
 /** Judges what the nodes show in the end, when all faults are gone and the clients have stopped. */
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Finding } from '../../checkers/checker.ts';
+import { judged, sometimes } from '../checker.ts';
+import type { Finding } from '../checker.ts';
 import { say } from '../../kernel/messages/message.ts';
-import { isOnRegister, isWrite, linesOf } from '../history.ts';
-import type { Line, LineOf, Operation } from '../history.ts';
+import { isOnRegister, isWrite } from '../../history/adapter-lines.ts';
+import type { Operation, Readback } from '../../history/adapter-lines.ts';
+import type { Observed } from './observed.ts';
 
 /** Fewer acknowledged writes prove little. */
 const WRITES_MIN = 10;
@@ -12,9 +13,9 @@ const WRITES_MIN = 10;
  * A write is lost if every node answers for its key, and none shows it. A register may show a later write instead.
  * A refused write must not be there.
  */
-export function noLostWrites(lines: readonly Line[]): Finding {
-  const { fates, nodes } = fatesOf(lines, ['ok']);
-  const registers = unkeptRegisters(linesOf(lines, 'operation'), linesOf(lines, 'final'));
+export function noLostWrites(observed: Observed): Finding {
+  const { fates, nodes } = fatesOf(observed, ['ok']);
+  const registers = unkeptRegisters(observed.operations, observed.finals);
   const lost = [
     ...fates
       .filter(({ missingOn }) => nodes > 0 && missingOn.length === nodes)
@@ -31,7 +32,7 @@ export function noLostWrites(lines: readonly Line[]): Finding {
         node,
       })),
   ];
-  const kept = fatesOf(lines, ['fail'])
+  const kept = fatesOf(observed, ['fail'])
     .fates.filter(({ shownOn }) => shownOn > 0)
     .map(({ write: { key, node, endedAt: at } }) => ({
       what: say('target.refused', { key, node }),
@@ -39,7 +40,7 @@ export function noLostWrites(lines: readonly Line[]): Finding {
       node,
     }));
   const unseen = fates.filter(({ shownOn }) => shownOn === 0).length + registers.length;
-  const liftedAt = linesOf(lines, 'fault').at(-1)?.liftedAt ?? Infinity;
+  const healedAt = observed.healedAt ?? Infinity;
   const count = fates.length;
   return sometimes(
     judged([...lost, ...kept], say('target.written', { count, nodes }), {
@@ -48,7 +49,7 @@ export function noLostWrites(lines: readonly Line[]): Finding {
     }),
     [unseen === 0, say('target.unread', { count: unseen })],
     [count >= WRITES_MIN, say('target.few-writes', { count })],
-    [fates.some(({ write }) => write.f === 'update' && write.endedAt < liftedAt), say('target.no-update')],
+    [fates.some(({ write }) => write.f === 'update' && write.endedAt < healedAt), say('target.no-update')],
   );
 }
 
@@ -62,7 +63,7 @@ export function noLostWrites(lines: readonly Line[]): Finding {
  */
 export function unkeptRegisters(
   operations: readonly Operation[],
-  finals: readonly LineOf<'final'>[],
+  finals: readonly Readback[],
 ): readonly { readonly write: Operation; readonly isLost: boolean }[] {
   const byKey = Map.groupBy(operations.filter(isOnRegister).filter(isWrite), ({ key }) => key);
   return [...byKey].flatMap(([key, writes]) => {
@@ -78,10 +79,10 @@ export function unkeptRegisters(
 }
 
 /** All nodes show the same value for each key, right or wrong, including the keys of unanswered writes. */
-export function convergence(lines: readonly Line[]): Finding {
-  const { fates, nodes } = fatesOf(lines, ['ok', 'info']);
+export function convergence(observed: Observed): Finding {
+  const { fates, nodes } = fatesOf(observed, ['ok', 'info']);
   const count = fates.filter(({ write }) => write.outcome === 'ok').length;
-  const finals = linesOf(lines, 'final');
+  const finals = observed.finals;
   const apart = fates.flatMap(({ write: { key, endedAt: at }, shownOn, missingOn }) => {
     const wrongOn = (name: string): string | undefined =>
       finals.find(({ node }) => node === name)?.wrong?.[key];
@@ -108,13 +109,13 @@ export function convergence(lines: readonly Line[]): Finding {
   );
 }
 
-function fatesOf(lines: readonly Line[], outcomes: readonly string[]) {
-  const finals = linesOf(lines, 'final').map(({ node, shown, missing }) => ({
+function fatesOf(observed: Observed, outcomes: readonly string[]) {
+  const finals = observed.finals.map(({ node, shown, missing }) => ({
     node,
     shown: new Set(shown),
     missing: new Set(missing),
   }));
-  const fates = linesOf(lines, 'operation')
+  const fates = observed.operations
     .filter(({ f, outcome }) => (f === 'add' || f === 'update') && outcomes.includes(outcome))
     .map((write) => ({
       write,

@@ -2,20 +2,21 @@
  * Judges what clients read from the registers. Every written value is unique, so each read names the write that it saw.
  * These judges report a violation only where real time leaves no doubt.
  */
-import { judged, sometimes, unknown } from '../../checkers/checker.ts';
-import type { Condition, Finding, Violation } from '../../checkers/checker.ts';
+import { judged, sometimes, unknown } from '../checker.ts';
+import type { Condition, Finding, Violation } from '../checker.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Localized } from '../../kernel/messages/message.ts';
-import { isOnRegister, linesOf } from '../history.ts';
-import type { Line, Operation } from '../history.ts';
+import { isOnRegister } from '../../history/adapter-lines.ts';
+import type { Operation } from '../../history/adapter-lines.ts';
+import type { Observed } from './observed.ts';
 import { overlap } from './conditions.ts';
 import { decide } from './linearizability.ts';
 
 /** Fewer reads with a value prove little. */
 const READS_MIN = 10;
 
-export function linearizable(lines: readonly Line[]): Finding {
-  const registers = registersOf(lines);
+export function linearizable(observed: Observed): Finding {
+  const registers = registersOf(observed);
   const decisions = registers.map((register) => ({ key: register.key, decision: decide(register.all) }));
   const violations = decisions.flatMap(({ key, decision }) => {
     if (decision.is !== 'impossible') return [];
@@ -50,8 +51,8 @@ function hasRightRefusal({ writes, writeOf }: Register): boolean {
 }
 
 /** A read is stale if a later write than the one it saw was acknowledged before the read began. */
-export function noStaleReads(lines: readonly Line[]): Finding {
-  const registers = registersOf(lines);
+export function noStaleReads(observed: Observed): Finding {
+  const registers = registersOf(observed);
   const violations = registers.flatMap(({ key, reads, writes, writeOf }) => {
     const acknowledged = writes.filter(({ outcome }) => outcome === 'ok');
     return reads.flatMap((read) => {
@@ -76,8 +77,8 @@ export function noStaleReads(lines: readonly Line[]): Finding {
 }
 
 /** One node's client never reads an older write after a newer one. A read that cannot be judged prevents a pass. */
-export function monotonicReads(lines: readonly Line[]): Finding {
-  const registers = registersOf(lines);
+export function monotonicReads(observed: Observed): Finding {
+  const registers = registersOf(observed);
   const steps = registers.flatMap((register) =>
     [...Map.groupBy(register.reads, ({ node }) => node).values()]
       .flatMap((reads) => [...stepsBack(reads, register)])
@@ -151,10 +152,8 @@ interface Register {
   readonly writeOf: ReadonlyMap<string | null, Operation>;
 }
 
-function registersOf(lines: readonly Line[]): readonly Register[] {
-  const operations = linesOf(lines, 'operation')
-    .filter(isOnRegister)
-    .toSorted((a, b) => a.invokedAt - b.invokedAt);
+function registersOf(observed: Observed): readonly Register[] {
+  const operations = observed.operations.filter(isOnRegister).toSorted((a, b) => a.invokedAt - b.invokedAt);
   return Array.from(
     Map.groupBy(operations, ({ key }) => key),
     ([key, all]) => {

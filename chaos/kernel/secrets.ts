@@ -2,10 +2,6 @@
  * Keeps a target's secrets out of the files of a run, which users share. A target may repeat a secret in a log or an
  * answer. Secrets are recognised by the name of their setting, or by their place in a URL, a header or an option.
  */
-import type { Line } from './history.ts';
-import { mapValues } from './project.ts';
-import { fill } from './template.ts';
-import type { Variables } from './template.ts';
 
 export const REDACTED = '[redacted]';
 
@@ -35,17 +31,17 @@ export class Secrets {
   /** what stands in the history for each value with a secret */
   readonly #aliases = new Map<string, string>();
 
-  /** Finds the secrets in settings of any shape. @param variables fill the placeholders in their texts */
-  learn(settings: unknown, variables: Variables = {}, name = ''): void {
+  /** Finds the secrets in settings of any shape. @param fill fills the placeholders in their texts */
+  learn(settings: unknown, fill = (text: string): string => text, name = ''): void {
     if (typeof settings === 'string') {
-      const text = fill(settings, variables);
+      const text = fill(settings);
       if (SECRET_NAME.test(name)) this.#add(text.replace(/^(Bearer|Basic) +/i, ''));
       for (const [start, end] of placesIn(text)) this.#add(text.slice(start, end));
     } else if (Array.isArray(settings)) {
       // In a command, an option names the word after it.
-      for (const [i, one] of settings.entries()) this.learn(one, variables, String(settings[i - 1]));
+      for (const [i, one] of settings.entries()) this.learn(one, fill, String(settings[i - 1]));
     } else if (typeof settings === 'object' && settings !== null) {
-      for (const [field, one] of Object.entries(settings)) this.learn(one, variables, field);
+      for (const [field, one] of Object.entries(settings)) this.learn(one, fill, field);
     }
   }
 
@@ -63,24 +59,21 @@ export class Secrets {
     return shown + text.slice(hiddenTo);
   }
 
-  /** Replaces the whole value of each variable that contains a secret. */
-  redactVariables(variables: Variables): Variables {
-    return mapValues(variables, (value) => (this.redact(value) === value ? value : REDACTED));
+  /** Redacts every text in JSON of any shape. @param isWhole a text with a secret is replaced as a whole */
+  redactAll<Json>(json: Json, isWhole = false): Json {
+    const hide = (_name: string, value: unknown): unknown => {
+      const shown = typeof value === 'string' ? this.redact(value) : value;
+      return isWhole && shown !== value ? REDACTED : shown;
+    };
+    return JSON.parse(JSON.stringify(json), hide) as Json;
   }
 
-  /** Equal values stay equal and different ones stay different, so the judges decide as they would have. */
-  redactLine(line: Line): Line {
-    if (line.type === 'final' && line.registers !== null)
-      return { ...line, registers: mapValues(line.registers, (value) => value && this.#aliasOf(value)) };
-    if (line.type === 'outage') return { ...line, reason: this.redact(line.reason) };
-    if (line.type !== 'operation') return line;
-    const { value, from, reason } = line;
-    return {
-      ...line,
-      value: value && this.#aliasOf(value),
-      ...(from !== undefined && { from: this.#aliasOf(from) }),
-      ...(reason !== undefined && { reason: this.redact(reason) }),
-    };
+  /** Equal values stay equal and different ones stay different, so the checkers decide as they would have. */
+  aliasOf(value: string): string {
+    if (OWN_VALUE.test(value) || this.redact(value) === value) return value;
+    const alias = this.#aliases.get(value) ?? `${REDACTED} ${this.#aliases.size + 1}`;
+    this.#aliases.set(value, alias);
+    return alias;
   }
 
   #add(secret: string): void {
@@ -93,13 +86,6 @@ export class Secrets {
       for (let at = 0; at + length <= form.length; at += 1) parts.add(form.slice(at, at + length));
       this.#parts.set(length, parts);
     }
-  }
-
-  #aliasOf(value: string): string {
-    if (OWN_VALUE.test(value) || this.redact(value) === value) return value;
-    const alias = this.#aliases.get(value) ?? `${REDACTED} ${this.#aliases.size + 1}`;
-    this.#aliases.set(value, alias);
-    return alias;
   }
 }
 

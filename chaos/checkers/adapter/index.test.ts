@@ -1,7 +1,10 @@
-import { english } from '../../kernel/messages/message.ts';
-import type { Claims } from '../experiment.ts';
-import type { Line, LineOf, Operation } from '../history.ts';
-import { judgeHistory } from './jury.ts';
+import { english, say } from '../../kernel/messages/message.ts';
+import { checked } from '../../../test/support/lab/adapter-history.ts';
+import type { Operation, Readback } from '../../history/adapter-lines.ts';
+import type { HistoryLine } from '../../history/line.ts';
+import type { Claims } from '../../history/properties.ts';
+
+type Line = HistoryLine | Operation;
 
 const ALL: Claims = {
   'no-lost-writes': true,
@@ -16,7 +19,6 @@ const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`);
 
 function operation(f: Operation['f'], key: string, value: string | null, at: number, more = {}): Operation {
   return {
-    type: 'operation',
     f,
     node: 'a',
     key,
@@ -28,43 +30,43 @@ function operation(f: Operation['f'], key: string, value: string | null, at: num
   };
 }
 
-function final(node: string, more: Partial<LineOf<'final'>> = {}): Line {
-  return { type: 'final', node, at: 3_000, shown: KEYS, missing: [], registers: { r: 'v19' }, ...more };
+function final(node: string, more: Partial<Readback> = {}): Line {
+  return { type: 'readback', node, at: 3_000, shown: KEYS, missing: [], registers: { r: 'v19' }, ...more };
 }
 
-function fault(recoveredAt: number | null): LineOf<'fault'> {
-  return { type: 'fault', id: 0, kind: 'kill', nodes: ['b'], begunAt: 500, liftedAt: 1_000, recoveredAt };
+function healed(at: number): Line {
+  return { type: 'fault', at, id: 0, phase: 'lifted', spec: { kind: 'kill', nodes: ['b'] }, nodes: ['b'] };
+}
+
+function measured(what: 'gap' | 'recovery', ms: number | null): Line {
+  const said = what === 'gap' ? say('target.gap') : say('target.recovered', { id: 0 });
+  return { type: 'measured', at: 2_000, from: 1_000, what: said, ms, budgetMs: null, round: 0 };
 }
 
 /** Every 100 ms, a key's last value, a new value of the register, and a read of it. The first write overlaps a read. */
-function honest({
-  more = [] as readonly Line[],
-  finals = [final('a'), final('b')],
-  endAt = 2_000,
-}): readonly Line[] {
+function honest({ more = [] as readonly Line[], finals = [final('a'), final('b')] }): readonly Line[] {
   return [
-    { type: 'experiment', runId: 'run', scenario: 'a/b', seed: 1, nodes: ['a', 'b'], claims: ALL },
-    { type: 'mark', mark: 'steady', at: 0 },
     ...KEYS.flatMap((key, i) => [
       operation(i % 2 === 0 ? 'add' : 'update', key, key, 100 * i),
       operation('write', 'r', `v${i}`, 100 * i + 20),
       operation('read', 'r', `v${i}`, 100 * i + 40),
     ]),
     operation('read', 'r', null, 15),
-    fault(1_200),
+    healed(1_000),
+    measured('recovery', 200),
+    measured('gap', 100),
     ...more,
-    { type: 'mark', mark: 'end', at: endAt },
     ...finals,
   ];
 }
 
 function not(verdict: string, lines: readonly Line[]): Record<string, string> {
-  const others = judgeHistory(lines).checks.filter((check) => check.verdict !== verdict);
+  const others = checked(ALL, lines).filter((check) => check.verdict !== verdict);
   return Object.fromEntries(others.map((check) => [check.checker, check.verdict]));
 }
 
 it('passes every claim of an honest history', () => {
-  expect(judgeHistory(honest({})).checks).toHaveLength(8);
+  expect(checked(ALL, honest({}))).toHaveLength(7);
   expect(not('pass', honest({}))).toEqual({});
 });
 
@@ -112,11 +114,7 @@ it.each([
     },
     {},
   ],
-  [
-    'reads but no writes until the end',
-    { endAt: 2_600, more: [operation('read', 'r', 'v19', 2_300)] },
-    { availability: 'fail' },
-  ],
+  ['a long outage', { more: [measured('gap', 600)] }, { availability: 'fail' }],
   [
     'an unanswered write that one node shows for ever',
     {
@@ -135,18 +133,8 @@ it.each([
     },
     { convergence: 'fail' },
   ],
-  [
-    'a node that may restart and does',
-    { more: [{ type: 'death', node: 'b', at: 9, isAllowed: true } as const] },
-    {},
-  ],
-  ['a slow recovery', { more: [fault(1_600)] }, { recovery: 'fail' }],
-  ['no recovery', { more: [fault(null)] }, { recovery: 'fail', 'stays-up': 'fail' }],
-  [
-    'an outage after the recovery',
-    { more: [{ type: 'outage', at: 1_900, reason: '500' } as const] },
-    { recovery: 'fail', 'stays-up': 'fail' },
-  ],
+  ['a slow recovery', { more: [measured('recovery', 600)] }, { recovery: 'fail' }],
+  ['no recovery', { more: [measured('recovery', null)] }, { recovery: 'fail' }],
   [
     'a refused key that is there',
     {
@@ -154,11 +142,6 @@ it.each([
       finals: [final('a', { shown: [...KEYS, 'k'] })],
     },
     { 'no-lost-writes': 'fail' },
-  ],
-  [
-    'a node that ends by itself',
-    { more: [{ type: 'death', node: 'b', at: 9 } as const] },
-    { 'stays-up': 'fail' },
   ],
 ])('judges %s', (_name, planted, verdicts) => {
   expect(not('pass', honest(planted))).toEqual(verdicts);
@@ -212,7 +195,7 @@ describe('the reads of one node, after overlapping writes of A and B', () => {
     ['fail', 'go on to return to the acknowledged one', { outcome: 'info' }, reads('ABAB')],
     ['unknown', 'return to a value that was written twice', {}, [write('A'), ...reads('ABA')]],
   ])('get "%s" if they %s', (verdict, _name, ofA, seen) => {
-    const { checks } = judgeHistory(honest({ more: [write('A', ofA), write('B'), ...seen] }));
+    const checks = checked(ALL, honest({ more: [write('A', ofA), write('B'), ...seen] }));
     expect(checks.find(({ checker }) => checker === 'monotonic-reads')?.verdict).toBe(verdict);
   });
 });
@@ -222,29 +205,28 @@ it.each([
   ['unknown', 1_990],
 ])('says %s about reads that succeed until 1,950 ms, if a fault ends at %d ms', (verdict, liftedAt) => {
   const names = ['no-stale-reads', 'monotonic-reads', 'linearizable', 'conservation', 'linearizable-bank'];
-  const claims = Object.fromEntries(names.map((name) => [name, true]));
+  const claims = Object.fromEntries(names.map((name) => [name, true as const]));
   const more = [
     operation('transfer', 'own', null, 35),
     operation('transfer', 'own', null, 1_980),
     ...KEYS.map((_, i) => operation('balances', '', null, 100 * i + 40, { balances: { bank: -1, own: 1 } })),
     operation('read', 'r', null, 1_995, { outcome: 'fail' }),
     operation('balances', '', null, 1_995, { outcome: 'fail' }),
-    { ...fault(2_000), liftedAt },
+    healed(liftedAt),
   ];
-  const lines = honest({ more }).map((line) => (line.type === 'experiment' ? { ...line, claims } : line));
-  const checks = judgeHistory(lines).checks.filter(({ checker }) => names.includes(checker));
+  const checks = checked(claims, honest({ more })).filter(({ checker }) => names.includes(checker));
   expect(checks.map((check) => check.verdict)).toEqual(names.map(() => verdict));
 });
 
 it('passes no claim when nothing was seen', () => {
-  expect(not('unknown', honest({}).slice(0, 1))).toEqual({ 'stays-up': 'pass' });
+  expect(not('unknown', [])).toEqual({});
 });
 
 describe('a run is inconclusive', () => {
   const swap = (from: string, at: number, more = {}): Operation =>
     operation('cas', 'r', `w${at}`, at, { from, ...more });
   const [taken, refused] = [swap('v12', 1_260), swap('v1', 1_360, { outcome: 'fail' })];
-  const NEVER = { linearizable: 'unknown', 'stays-up': 'unknown' };
+  const NEVER = { linearizable: 'unknown', recovery: 'unknown' };
 
   it.each([
     ['not if one swap succeeds and one is rightly refused', [taken, refused], {}],
@@ -264,13 +246,13 @@ describe('a run is inconclusive', () => {
       'no-lost-writes',
     ],
   ])('if %s', (_name, isLeftOut, checker) => {
-    const lines = honest({}).filter((line) => line.type !== 'operation' || !isLeftOut(line));
+    const lines = honest({}).filter((line) => 'type' in line || !isLeftOut(line));
     expect(not('pass', lines)).toEqual({ [checker]: 'unknown' });
   });
 });
 
 it('says how stale a read was', () => {
-  const { checks } = judgeHistory(honest({ more: [operation('read', 'r', 'v3', 460, { node: 'b' })] }));
+  const checks = checked(ALL, honest({ more: [operation('read', 'r', 'v3', 460, { node: 'b' })] }));
   const [violation] = checks.find(({ checker }) => checker === 'no-stale-reads')?.violations ?? [];
   expect(english(violation?.what ?? '')).toBe('r: b showed v3, although v4 was acknowledged 30 ms before');
 });

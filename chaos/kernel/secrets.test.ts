@@ -22,10 +22,6 @@ it.each([
 it('keeps the values of the lab, and the differences between other values', () => {
   const secrets = new Secrets();
   secrets.learn({ password: '1234', token: '5678' });
-  const registers = { a: 'v1234', b: '1234', c: '5678', d: '1234', e: null };
-  expect(
-    secrets.redactLine({ type: 'final', node: 'a', at: 0, shown: [], missing: [], registers }),
-  ).toMatchObject({
-    registers: { a: 'v1234', b: '[redacted] 1', c: '[redacted] 2', d: '[redacted] 1', e: null },
-  });
+  const shown = ['v1234', '1234', '5678', '1234'].map((value) => secrets.aliasOf(value));
+  expect(shown).toEqual(['v1234', '[redacted] 1', '[redacted] 2', '[redacted] 1']);
 });

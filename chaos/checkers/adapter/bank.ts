@@ -3,11 +3,12 @@
  * node, and read all balances at once. So all transfers compete for one account, and a read shows how many transfers
  * of each node have happened.
  */
-import { judged, sometimes, unknown } from '../../checkers/checker.ts';
-import type { Finding, Violation } from '../../checkers/checker.ts';
+import { judged, sometimes, unknown } from '../checker.ts';
+import type { Finding, Violation } from '../checker.ts';
 import { say } from '../../kernel/messages/message.ts';
-import { COMMON_ACCOUNT, linesOf } from '../history.ts';
-import type { Line, Operation } from '../history.ts';
+import { COMMON_ACCOUNT } from '../../history/adapter-lines.ts';
+import type { Operation } from '../../history/adapter-lines.ts';
+import type { Observed } from './observed.ts';
 import { overlap } from './conditions.ts';
 import { search } from './linearizability.ts';
 import type { Decision, Timed } from './linearizability.ts';
@@ -18,8 +19,8 @@ const READS_MIN = 10;
 export type BankOperation = Timed & Pick<Operation, 'f' | 'key' | 'balances'>;
 
 /** The balances of every read add up to 0. */
-export function conservation(lines: readonly Line[]): Finding {
-  const operations = bankOf(lines);
+export function conservation(observed: Observed): Finding {
+  const operations = bankOf(observed);
   const violations = operations.flatMap(({ balances, node, invokedAt: at }) => {
     const sum = sumOf(balances);
     return sum === 0 ? [] : { what: say('target.unbalanced', { node, sum }), at, node };
@@ -27,8 +28,8 @@ export function conservation(lines: readonly Line[]): Finding {
   return ifEnough(operations, violations);
 }
 
-export function linearizableBank(lines: readonly Line[]): Finding {
-  const operations = bankOf(lines);
+export function linearizableBank(observed: Observed): Finding {
+  const operations = bankOf(observed);
   const decision = decideBank(operations);
   if (decision.is === 'undecided')
     return unknown(say('target.undecided', { key: COMMON_ACCOUNT, states: decision.states }));
@@ -67,8 +68,8 @@ export function decideBank<One extends BankOperation>(history: readonly One[]): 
   });
 }
 
-function bankOf(lines: readonly Line[]): readonly Operation[] {
-  return linesOf(lines, 'operation').filter(({ f }) => f === 'transfer' || f === 'balances');
+function bankOf(observed: Observed): readonly Operation[] {
+  return observed.operations.filter(({ f }) => f === 'transfer' || f === 'balances');
 }
 
 function sumOf(balances: Operation['balances'] = {}): number {

@@ -1,0 +1,52 @@
+/** The checkers of a target file, by the names of its claims. */
+import type { Operation } from '../../history/adapter-lines.ts';
+import { budgetOf } from '../../history/properties.ts';
+import type { Claims } from '../../history/properties.ts';
+import { say } from '../../kernel/messages/message.ts';
+import type { Localized } from '../../kernel/messages/message.ts';
+import { sometimes } from '../checker.ts';
+import type { Checker, Finding } from '../checker.ts';
+import { conservation, linearizableBank } from './bank.ts';
+import { succeededLate } from './conditions.ts';
+import { convergence, noLostWrites } from './finals.ts';
+import { observing } from './observed.ts';
+import type { Observed } from './observed.ts';
+import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
+import { availability, recovery } from './times.ts';
+
+/** These need an adapter with `transfer` and `balances`. */
+export const OF_BANK: readonly Checker[] = [
+  ofReads('conservation', say('claim.conservation'), conservation, ['balances', 'transfer']),
+  ofReads('linearizable-bank', say('claim.linearizable-bank'), linearizableBank, ['balances', 'transfer']),
+];
+
+/** These need an adapter. */
+export const OF_DATA: readonly Checker[] = [
+  { name: 'no-lost-writes', claim: say('claim.lost-writes'), begin: observing(noLostWrites) },
+  ofReads('no-stale-reads', say('claim.no-stale-reads'), noStaleReads, ['read', 'write']),
+  ofReads('monotonic-reads', say('claim.monotonic-reads'), monotonicReads, ['read', 'write']),
+  ofReads('linearizable', say('claim.linearizable'), linearizable, ['read', 'write', 'cas']),
+  { name: 'convergence', claim: say('claim.same-data'), begin: observing(convergence) },
+  ...OF_BANK,
+];
+
+/** `recovery` judges every run; its claim only adds a budget. */
+export function adapterCheckersOf(claims: Claims): readonly Checker[] {
+  const outageMs = budgetOf(claims, 'availability');
+  return [
+    ...OF_DATA.filter(({ name }) => name in claims),
+    ...(outageMs === null ? [] : [availability(outageMs)]),
+    recovery(budgetOf(claims, 'recovery')),
+  ];
+}
+
+/** A wrong read is wrong whatever follows. @param kinds each must succeed after the last fault */
+function ofReads(
+  name: string,
+  claim: Localized,
+  check: (observed: Observed) => Finding,
+  kinds: readonly Operation['f'][],
+): Checker {
+  const begin = observing((observed) => sometimes(check(observed), ...succeededLate(observed, kinds)));
+  return { name, claim, failsEarly: true, begin };
+}
