@@ -251,20 +251,6 @@ export const HistoryLine = z.discriminatedUnion('type', [
       round: z.int().min(0),
     })
     .readonly(),
-  /**
-   * The machine's load in the last second. `loopMs`: how late the lab's own timers fired. `stalledMs`: how long some
-   * task waited for a processor, if the kernel reports it. `flushMs`: the lab's slowest flush of one block; absent in
-   * older histories.
-   */
-  z
-    .strictObject({
-      type: z.literal('lag'),
-      at,
-      loopMs: ms,
-      stalledMs: ms.nullable(),
-      flushMs: ms.nullable().optional(),
-    })
-    .readonly(),
   /** a serving node exited unexpectedly; `said`: the end of its log; `exitCode` null: ended by a signal */
   z.strictObject({ type: z.literal('died'), at, node, exitCode: z.int().nullable(), said: text }).readonly(),
   /** a step exceeded its hard time limit, and the scenario ended here */

@@ -34,8 +34,8 @@ export interface Judgement {
   readonly differences: readonly string[];
 }
 
-/** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes and the machine. */
-const WATCHING: ReadonlySet<HistoryLine['type']> = new Set(['run', 'status', 'unreachable', 'root', 'lag']);
+/** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes. */
+const WATCHING: ReadonlySet<HistoryLine['type']> = new Set(['run', 'status', 'unreachable', 'root']);
 
 /** Throws RunUnreadableError. */
 export async function judgeAgain(directory: string): Promise<Judgement> {

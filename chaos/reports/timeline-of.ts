@@ -95,7 +95,6 @@ export class TimelineOf {
       case 'usage':
       case 'measured':
       case 'unmeasured':
-      case 'lag':
       case 'entries':
       case 'probe':
       case 'traffic':

@@ -5,7 +5,6 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { History } from '../history/history.ts';
-import { watchLag } from '../history/lag.ts';
 import { BackendUnavailableError, NodeStartError } from '../kernel/cluster.ts';
 import type { CloseReport, LabBackend } from '../kernel/cluster.ts';
 import { FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
@@ -175,13 +174,7 @@ class Running {
       measured: (measurement) => this.#measured(measurement),
       proof: (what, evidence) => this.#proofs.push({ what, at: history.now(), evidence }),
     };
-    // Virtual time is never late.
-    const endLag = cluster.time === undefined ? watchLag(history) : () => {};
-    try {
-      await playSchedule(lab, this.#opened.driver(lab, schedule), schedule);
-    } finally {
-      endLag();
-    }
+    await playSchedule(lab, this.#opened.driver(lab, schedule), schedule);
   }
 
   #writeOrder(whole: Schedule): void {

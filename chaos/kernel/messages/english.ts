@@ -35,7 +35,6 @@ export const ENGLISH = {
 
   // what several checkers say
   'checked.against': 'violations: {count}; {detail}',
-  'checked.too-busy': '{detail}; {count} too late on an overloaded machine (timers {lagMs} ms, disk {heldMs} ms late)',
   'checked.untested': 'too little was tested: {missing}',
   'checked.unread': 'no final read of {nodes}',
   'checked.never-steady': 'the cluster never reached a steady state',

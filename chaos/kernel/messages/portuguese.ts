@@ -35,7 +35,6 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'claim.stays-up': 'nenhum nó para por erro próprio',
 
   'checked.against': 'violações: {count}; {detail}',
-  'checked.too-busy': '{detail}; {count} com atraso em máquina sobrecarregada (relógio {lagMs} ms, disco {heldMs} ms)',
   'checked.untested': 'testou-se pouco: {missing}',
   'checked.unread': 'sem leitura final de {nodes}',
   'checked.never-steady': 'o cluster nunca chegou a um estado estável',
