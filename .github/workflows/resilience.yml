@@ -35,7 +35,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        cluster: [containers, processes]
+        cluster: [containers, processes, simulated]
+        # Only containers can run every scenario: disks of processes need root. The simulator asserts the exact times.
+        include:
+          - { cluster: processes, skips: --allow-skip power-loss disk-full }
+          - { cluster: simulated, skips: --allow-skip p2p-start disk-full intruder new-key }
     steps:
       - &checkout
         uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
@@ -55,7 +59,10 @@ jobs:
         env:
           SEED: ${{ inputs.seed }}
           CLUSTER: ${{ matrix.cluster }}
-        run: npm run --silent chaos -- --cluster "$CLUSTER" ${SEED:+--seed "$SEED"}
+          SKIPS: ${{ matrix.skips }}
+        run: |
+          read -ra skips <<<"$SKIPS"
+          npm run --silent chaos -- --cluster "$CLUSTER" ${SEED:+--seed "$SEED"} "${skips[@]}"
       - &pack
         name: evidence pack
         if: ${{ !cancelled() }}
