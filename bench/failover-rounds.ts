@@ -9,7 +9,7 @@ import type { ClusterNode } from '../chaos/kernel/cluster.ts';
 import type { Cluster } from '../chaos/faults/cluster.ts';
 import type { Evidence, Injected } from '../chaos/kernel/fault.ts';
 import { english } from '../chaos/kernel/messages/message.ts';
-import { strike } from '../chaos/nemesis/strike.ts';
+import { injectAndHeal } from '../chaos/nemesis/inject.ts';
 import type { SyncMode } from '../node/protocol/events.ts';
 import type { Fact, Facts } from './failover-facts.ts';
 import { unseenMs } from './failover-facts.ts';
@@ -93,7 +93,7 @@ export async function playRound(
   let locally: Fact | null | undefined;
   let times: Round['ms'] = {};
   const proofs: Evidence[] = [];
-  const gone = await strike(
+  const gone = await injectAndHeal(
     fault,
     {
       inForce: async (bite) => {

@@ -13,7 +13,7 @@ import { KeyUnusableError } from './pack/key.ts';
 import { prefixed } from './reports/text.ts';
 import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
-import { ScenarioUnsupportedError } from './nemesis/stage.ts';
+import { ScenarioUnsupportedError } from './nemesis/lab.ts';
 import { BadFileError } from './kernel/files.ts';
 import { withFallback } from './without-engine.ts';
 

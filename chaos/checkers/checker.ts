@@ -18,13 +18,13 @@ export interface Checker {
   readonly failsEarly?: true;
   /** it judges what simulated nodes do not have, and gives no result there */
   readonly needsRealNodes?: boolean;
-  begin(nodes: readonly string[], share: Share): Judge;
+  begin(nodes: readonly string[], share: Share): Checking;
 }
 
 /** Returns the one object of this class that all checkers of a run use. It gets every line before they do. */
-export type Share = <T extends Pick<Judge, 'take'>>(kind: new (nodes: readonly string[]) => T) => T;
+export type Share = <T extends Pick<Checking, 'take'>>(kind: new (nodes: readonly string[]) => T) => T;
 
-export interface Judge {
+export interface Checking {
   take(line: HistoryLine): void;
   /** Called once, after the last line. */
   verdict(): Finding;
@@ -89,9 +89,9 @@ export function sometimes(finding: Finding, ...conditions: readonly Condition[])
 }
 
 /** Gives every line to several checkers, and collects their findings. */
-export class Jury {
-  readonly #judges: readonly { readonly checker: Checker; readonly judge: Judge }[];
-  readonly #shared = new Map<unknown, Pick<Judge, 'take'>>();
+export class CheckerSet {
+  readonly #checkings: readonly { readonly checker: Checker; readonly checking: Checking }[];
+  readonly #shared = new Map<unknown, Pick<Checking, 'take'>>();
   #isSimulated = false;
 
   constructor(checkers: readonly Checker[], nodes: readonly string[]) {
@@ -99,22 +99,24 @@ export class Jury {
       if (!this.#shared.has(kind)) this.#shared.set(kind, new kind(nodes));
       return this.#shared.get(kind) as InstanceType<typeof kind>;
     };
-    this.#judges = checkers.map((checker) => ({ checker, judge: checker.begin(nodes, share) }));
+    this.#checkings = checkers.map((checker) => ({ checker, checking: checker.begin(nodes, share) }));
   }
 
   take(line: HistoryLine): void {
     if (line.type === 'run') this.#isSimulated = line.backend === 'simulated';
     for (const shared of this.#shared.values()) shared.take(line);
-    for (const { judge } of this.#judges) judge.take(line);
+    for (const { checking } of this.#checkings) checking.take(line);
   }
 
   verdicts(): readonly CheckResult[] {
-    const able = this.#judges.filter(({ checker }) => !this.#isSimulated || checker.needsRealNodes !== true);
-    return able.map(({ checker: { name, claim, promises }, judge }) => ({
+    const able = this.#checkings.filter(
+      ({ checker }) => !this.#isSimulated || checker.needsRealNodes !== true,
+    );
+    return able.map(({ checker: { name, claim, promises }, checking }) => ({
       checker: name,
       claim,
       ...(promises !== undefined && { promises }),
-      ...judge.verdict(),
+      ...checking.verdict(),
     }));
   }
 }

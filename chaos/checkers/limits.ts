@@ -5,7 +5,7 @@
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
 import { judged, sometimes } from './checker.ts';
-import type { Checker, Finding, Judge } from './checker.ts';
+import type { Checker, Finding, Checking } from './checker.ts';
 
 export const limits: Checker = {
   name: 'limits',
@@ -13,7 +13,7 @@ export const limits: Checker = {
   begin: () => new Limits(),
 };
 
-class Limits implements Judge {
+class Limits implements Checking {
   readonly #exceeded: LineOf<'limit'>[] = [];
   #isSteady = false;
 

@@ -2,7 +2,7 @@
 import type { HistoryLine } from '../history/line.ts';
 import { say } from '../kernel/messages/message.ts';
 import { judged } from './checker.ts';
-import type { Checker, Finding, Judge, Violation } from './checker.ts';
+import type { Checker, Finding, Checking, Violation } from './checker.ts';
 
 export const staysUp: Checker = {
   name: 'stays-up',
@@ -11,7 +11,7 @@ export const staysUp: Checker = {
   begin: () => new StaysUp(),
 };
 
-class StaysUp implements Judge {
+class StaysUp implements Checking {
   readonly #deaths: Violation[] = [];
 
   take(line: HistoryLine): void {

@@ -11,7 +11,7 @@ import type { ClusterNode } from '../kernel/cluster.ts';
 import type { Cluster } from '../faults/cluster.ts';
 import type { Evidence } from '../kernel/fault.ts';
 import { isolate } from '../faults/grudges.ts';
-import { strike } from '../nemesis/strike.ts';
+import { injectAndHeal } from '../nemesis/inject.ts';
 import type { Clients } from './clients.ts';
 import { until } from './patience.ts';
 import type { ClaimName, DemoWords } from './demo-words.ts';
@@ -78,7 +78,7 @@ async function cutOneLung(stage: Stage, cut: ClusterNode, other: ClusterNode): P
   );
   const fault = stage.cluster.fault({ kind: 'partition', grudges, ports: ['p2p'], how: 'drop' });
   stage.announce(stage.words.cut(cut.name, fault.means));
-  const gone = await strike(fault, {
+  const gone = await injectAndHeal(fault, {
     inForce: async () => {
       stage.fault(cut, fault.name, 'injected');
       const [failoverMs, outMs, inMs] = await Promise.all([
@@ -114,7 +114,7 @@ async function killOneNode(stage: Stage, victim: ClusterNode, other: ClusterNode
   const survivors = nodes.filter((node) => node !== victim);
   const missed = 'demo/probe/while-one-was-dead';
   stage.announce(stage.words.kill(victim.name));
-  await strike(stage.cluster.fault({ kind: 'kill', nodes: [victim.name] }), {
+  await injectAndHeal(stage.cluster.fault({ kind: 'kill', nodes: [victim.name] }), {
     inForce: async () => {
       timed(stage, 'survivors', await spread(stage, other, missed, survivors));
       await moreWrites(stage);

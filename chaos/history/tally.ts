@@ -4,15 +4,15 @@ import type { HistoryLine } from './line.ts';
 
 export class Tally {
   readonly #writing = new Map<number, number>();
-  readonly #struck = new Set<number>();
+  readonly #faults = new Set<number>();
   readonly counts = { ok: 0, fail: 0, info: 0 };
 
-  get strikes(): number {
-    return this.#struck.size;
+  get faults(): number {
+    return this.#faults.size;
   }
 
   take(line: HistoryLine): void {
-    if (line.type === 'fault') this.#struck.add(line.id);
+    if (line.type === 'fault') this.#faults.add(line.id);
     if (line.type === 'invoke' && line.f === 'write') this.#writing.set(line.op, 1);
     if (line.type === 'invoke' && line.f === 'batch') this.#writing.set(line.op, line.entries.length);
     if (line.type === 'invoke' && isAdapterLine(line) && isWrite({ f: kindOfLine(line) }))

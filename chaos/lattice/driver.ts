@@ -8,7 +8,7 @@ import { budgetOf } from '../history/properties.ts';
 import { say } from '../kernel/messages/message.ts';
 import type { Driver, FaultWatch, Injection } from '../nemesis/driver.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import type { Lab } from '../nemesis/stage.ts';
+import type { Lab } from '../nemesis/lab.ts';
 import { ACTIONS } from './actions.ts';
 import { Clients } from './workloads/clients.ts';
 import { measureInForce, measureLifted, untilNoticed } from './measures.ts';

@@ -5,7 +5,7 @@ import { Duration } from '../kernel/files.ts';
 const everyMs = z.number().min(10).max(86_400_000);
 const pace = z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly();
 
-/** How fast the clients are. By default five nodes get about 25 writes a second: a third of what two slow cores carry. */
+/** The clients' pace. By default five nodes get about 25 writes a second: a third of what two slow cores carry. */
 const Workloads = z.strictObject({
   /** on every node */
   facts: pace.default({ writeEveryMs: 400, readEveryMs: 40 }),

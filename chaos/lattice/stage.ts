@@ -2,7 +2,7 @@
 import { LatticeClient } from '../backends/client.ts';
 import type { LabCluster } from '../faults/cluster.ts';
 import { Serial } from '../kernel/serial.ts';
-import type { Lab } from '../nemesis/stage.ts';
+import type { Lab } from '../nemesis/lab.ts';
 import { Reachability } from './reachability.ts';
 import type { Member } from './workloads/member.ts';
 import { Observer } from './workloads/observer.ts';

@@ -9,7 +9,7 @@ import type { Message, Localized } from '../kernel/messages/message.ts';
 import { readFinal, untilExpired } from './final-reads.ts';
 import type { Fact, UniqueFacts } from './workloads/unique-facts.ts';
 import type { Member } from './workloads/member.ts';
-import { LimitExceededError } from '../nemesis/stage.ts';
+import { LimitExceededError } from '../nemesis/lab.ts';
 import type { Stage } from './stage.ts';
 
 const STEADY_LIMIT_MS = 60_000;

@@ -4,7 +4,7 @@ import { NodeStartError } from '../kernel/cluster.ts';
 import { FaultError } from '../kernel/fault.ts';
 import type { Fault } from '../kernel/fault.ts';
 import { say } from '../kernel/messages/message.ts';
-import { LimitExceededError } from './stage.ts';
+import { LimitExceededError } from './lab.ts';
 
 /** Every backend waits at most this long for a start. */
 const START_LIMIT_MS = 60_000;

@@ -48,7 +48,7 @@ export interface FaultWatch {
   healed?(at: number): Promise<void> | void;
 }
 
-export interface InForce {
+interface InForce {
   /** in force somewhere */
   readonly begunAt: number;
   /** in force everywhere */

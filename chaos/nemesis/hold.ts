@@ -1,9 +1,9 @@
 /**
  * A fault that stays in force until the caller ends it, for a person in the control room or a later step of a tour. As
- * in every strike, the fault is proven before it is lifted and checked to be gone.
+ * always, the fault is proven before it is lifted and checked to be gone.
  */
 import type { Evidence, EvidenceOptions, Fault, Injected } from '../kernel/fault.ts';
-import { strike } from './strike.ts';
+import { injectAndHeal } from './inject.ts';
 
 export interface Held {
   readonly injected: Injected;
@@ -30,7 +30,7 @@ export async function hold(
 ): Promise<Held> {
   const began = Promise.withResolvers<Injected>();
   const ending = Promise.withResolvers<void>();
-  const gone = strike(
+  const gone = injectAndHeal(
     fault,
     {
       inForce: (injected) => {

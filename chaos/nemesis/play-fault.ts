@@ -6,8 +6,8 @@ import { evidenceOf, FaultError, liftQuietly } from '../kernel/fault.ts';
 import { say, sayKnown } from '../kernel/messages/message.ts';
 import { blaming } from './blamed.ts';
 import type { Driver, Hold } from './driver.ts';
-import type { Lab } from './stage.ts';
-import { strike } from './strike.ts';
+import type { Lab } from './lab.ts';
+import { injectAndHeal } from './inject.ts';
 
 export interface PlayedFault {
   readonly id: number;
@@ -37,7 +37,7 @@ export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): 
   lab.progress(`#${id} ${fault.name}: ${fault.means}`);
   const watch = await driver.watch({ id, spec, nodes, holdMs: played.holdMs, isAlone });
   let hold: Hold | null = null;
-  const gone = await strike(
+  const gone = await injectAndHeal(
     fault,
     {
       inForce: async (injected) => {

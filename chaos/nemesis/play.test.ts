@@ -1,6 +1,6 @@
 import { english } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
-import { Jury } from '../checkers/checker.ts';
+import { CheckerSet } from '../checkers/checker.ts';
 import { limits } from '../checkers/limits.ts';
 import { honestRoot } from '../lattice/checkers/honest-root.ts';
 import { startSimulatedCluster } from '../backends/simulated/cluster.ts';
@@ -12,7 +12,7 @@ import type { FaultSpec } from '../faults/registry.ts';
 import { isolate } from '../faults/grudges.ts';
 import { History } from '../history/history.ts';
 import type { HistoryLine } from '../history/line.ts';
-import { LimitExceededError, ScenarioUnsupportedError } from './stage.ts';
+import { LimitExceededError, ScenarioUnsupportedError } from './lab.ts';
 import { seeded } from '../kernel/seeded.ts';
 import { LatticeDriver } from '../lattice/driver.ts';
 import type { Driver } from './driver.ts';
@@ -81,9 +81,9 @@ describe('a schedule is played', () => {
       'fault 1, killed: in effect: true',
       'fault 1, killed: gone: true',
     ]);
-    const jury = new Jury([honestRoot, limits], NODES);
-    for (const line of lines) jury.take(line);
-    expect(jury.verdicts().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
+    const checking = new CheckerSet([honestRoot, limits], NODES);
+    for (const line of lines) checking.take(line);
+    expect(checking.verdicts().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
   });
 
   it('to its end also where a fault fails: that one is unproven, the others are not', async () => {

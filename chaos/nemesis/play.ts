@@ -6,8 +6,8 @@ import { playFault } from './play-fault.ts';
 import type { Driver, Hold } from './driver.ts';
 import { endOf, roundsOf, withLeader } from './schedule.ts';
 import type { Schedule, Step } from './schedule.ts';
-import { LimitExceededError, ScenarioUnsupportedError } from './stage.ts';
-import type { Lab } from './stage.ts';
+import { LimitExceededError, ScenarioUnsupportedError } from './lab.ts';
+import type { Lab } from './lab.ts';
 
 const LOOK_MS = 250;
 /** The effects of a fault last this much longer. Within this time of another fault, nothing is probed or measured. */

@@ -5,7 +5,7 @@
  */
 import { ddmin } from '../../sim/ddmin.ts';
 
-/** What shrinking needs to know of a schedule or an experiment. */
+/** What shrinking needs to know of a schedule. */
 interface Steps {
   readonly steps: readonly Step[];
 }

@@ -50,7 +50,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
       throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
     throw error;
   });
-  const { checks, strikes } = again;
+  const { checks, faults } = again;
   const proofs = evidence.proofs.map((proof) => readProof(proof, evidenceBook));
   const troubles = results.troubles.map((text) => readTrouble(text, book));
   const isUnsupported = troubles.some(({ kind }) => kind === 'unsupported');
@@ -59,7 +59,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     proofs,
     troubles,
     leftovers: cleanUp.leftovers,
-    strikes,
+    faults,
     interrupted,
   });
   const written = results.reasons.map((text) => book.read(text));
@@ -97,7 +97,7 @@ interface Again {
   readonly checks: readonly CheckResult[];
   readonly measurements: readonly object[];
   readonly writes: Results['writes'];
-  readonly strikes: number;
+  readonly faults: number;
   readonly mayBeUnsupported: boolean;
 }
 
@@ -118,7 +118,7 @@ async function readAgain(file: string, results: Results): Promise<Again> {
   }
   const { tally, measurements } = judgementOf();
   const checks = judgementOf().checks(!hasEndedEarly(results));
-  return { begun, checks, measurements, writes: tally.counts, strikes: tally.strikes, mayBeUnsupported };
+  return { begun, checks, measurements, writes: tally.counts, faults: tally.faults, mayBeUnsupported };
 }
 
 function propertiesOf(begun: Again['begun'][number] | undefined): Properties {

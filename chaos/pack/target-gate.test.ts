@@ -148,7 +148,7 @@ async function experiment(
     checks: judgement.checks(true),
     measurements: judgement.measurements,
     writes: judgement.tally.counts,
-    strikes: 0,
+    faults: 0,
     runId,
     nodes,
     scenario: { name, says: 'it stays up' },

@@ -403,7 +403,7 @@ function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupt
     proofs: [],
     troubles: troubles.map((text) => readTrouble(text, book)),
     leftovers: [],
-    strikes: 0,
+    faults: 0,
     interrupted,
   });
   return {
@@ -468,7 +468,7 @@ async function honestRun(): Promise<Record<string, string>> {
     proofs: PROOFS.map((proof) => readProof(proof, book)),
     troubles: [],
     leftovers: [],
-    strikes: 1,
+    faults: 1,
     interrupted: false,
   });
   return {

@@ -2,7 +2,7 @@
 import type { CheckResult } from '../checkers/checker.ts';
 import type { Evidence } from '../kernel/fault.ts';
 import type { Localized } from '../kernel/messages/message.ts';
-import type { Measurement } from '../nemesis/stage.ts';
+import type { Measurement } from '../nemesis/lab.ts';
 import type { Phrasebook } from './phrasebook.ts';
 import type { Proof, Results } from './results.ts';
 

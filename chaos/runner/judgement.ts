@@ -1,12 +1,12 @@
 /** Everything in results.json that follows from the history alone. A run and `verify` compute it in the same way. */
-import { Jury } from '../checkers/checker.ts';
+import { CheckerSet } from '../checkers/checker.ts';
 import type { Checker, CheckResult } from '../checkers/checker.ts';
 import { limits } from '../checkers/limits.ts';
 import { staysUp } from '../checkers/stays-up.ts';
 import type { HistoryLine } from '../history/line.ts';
 import type { Properties } from '../history/properties.ts';
 import { Tally } from '../history/tally.ts';
-import type { Measurement } from '../nemesis/stage.ts';
+import type { Measurement } from '../nemesis/lab.ts';
 import type { Dialect } from '../scenarios/scenario.ts';
 
 /** The checkers of a run. No exception can switch off the last two. */
@@ -25,16 +25,16 @@ export class Judgement {
   readonly tally = new Tally();
   readonly measurements: Measurement[] = [];
   readonly #checkers: readonly Checker[];
-  readonly #jury: Jury;
+  readonly #checking: CheckerSet;
 
   constructor(checkers: readonly Checker[], nodes: readonly string[]) {
     this.#checkers = checkers;
-    this.#jury = new Jury(checkers, nodes);
+    this.#checking = new CheckerSet(checkers, nodes);
   }
 
   take(line: HistoryLine): void {
     this.tally.take(line);
-    this.#jury.take(line);
+    this.#checking.take(line);
     if (line.type !== 'measured') return;
     const { what, from, ms, budgetMs, round } = line;
     this.measurements.push({ what, from, ms: ms ?? Infinity, budgetMs, round });
@@ -44,6 +44,6 @@ export class Judgement {
   checks(isWhole: boolean): readonly CheckResult[] {
     const counts = ({ checker, verdict }: CheckResult): boolean =>
       verdict === 'fail' && this.#checkers.some(({ name, failsEarly }) => name === checker && failsEarly);
-    return this.#jury.verdicts().filter((check) => isWhole || counts(check));
+    return this.#checking.verdicts().filter((check) => isWhole || counts(check));
   }
 }

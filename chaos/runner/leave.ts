@@ -15,7 +15,7 @@ import { writeCheck, writeMeasurement, writeProof } from '../reports/stored.ts';
 import type { Proven } from '../reports/stored.ts';
 import type { Timeline } from '../reports/timeline.ts';
 import { sendTrace, traceOf } from '../reports/trace.ts';
-import type { Measurement } from '../nemesis/stage.ts';
+import type { Measurement } from '../nemesis/lab.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { FILES, writeJson } from './run-directory.ts';
 import { verdictOf } from './verdict.ts';
@@ -32,7 +32,7 @@ interface Happened {
   readonly exceptions?: readonly { readonly checker: string; readonly reason: Localized }[];
   readonly writes: Results['writes'];
   /** faults that were injected */
-  readonly strikes: number;
+  readonly faults: number;
   readonly timeline: Timeline;
   readonly interrupted: boolean;
   readonly runId: string;
@@ -71,9 +71,9 @@ function evidenceOf(proofs: readonly Proven[]): EvidenceFile {
 
 function resultsOf(happened: Happened): Results {
   const book = new Phrasebook();
-  const { scenario, order, nodes, checks, proofs, troubles, cleanUp, strikes, interrupted } = happened;
+  const { scenario, order, nodes, checks, proofs, troubles, cleanUp, faults, interrupted } = happened;
   const { leftovers } = cleanUp;
-  const { verdict, reasons } = verdictOf({ checks, proofs, troubles, leftovers, strikes, interrupted });
+  const { verdict, reasons } = verdictOf({ checks, proofs, troubles, leftovers, faults, interrupted });
   return {
     version: VERSION,
     runId: happened.runId,

@@ -17,8 +17,8 @@ import { seeded } from '../kernel/seeded.ts';
 import { MACHINE_TIME } from '../kernel/time.ts';
 import { playSchedule } from '../nemesis/play.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../nemesis/stage.ts';
-import type { AnyCluster, Lab, Measurement } from '../nemesis/stage.ts';
+import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../nemesis/lab.ts';
+import type { AnyCluster, Lab, Measurement } from '../nemesis/lab.ts';
 import { VERSION } from '../reports/results.ts';
 import type { Order, Run } from '../reports/results.ts';
 import type { Proven } from '../reports/stored.ts';
@@ -126,7 +126,7 @@ class Running {
       exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
       measurements,
       writes: tally.counts,
-      strikes: tally.strikes,
+      faults: tally.faults,
       proofs: this.#secrets.redactAll(this.#proofs),
       troubles: this.#secrets.redactAll(this.#troubles),
       cleanUp: this.#cleanUp,

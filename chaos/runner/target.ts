@@ -3,7 +3,7 @@ import type { ClusterOptions, LabBackend } from '../kernel/cluster.ts';
 import type { Secrets } from '../kernel/secrets.ts';
 import type { Driver } from '../nemesis/driver.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import type { AnyCluster, Lab } from '../nemesis/stage.ts';
+import type { AnyCluster, Lab } from '../nemesis/lab.ts';
 import type { Dialect, Scenario } from '../scenarios/scenario.ts';
 
 export interface Target extends Dialect {

@@ -14,7 +14,7 @@ const good: Findings = {
   ],
   troubles: [],
   leftovers: [],
-  strikes: 0,
+  faults: 0,
   interrupted: false,
 };
 const broken: Findings['checks'] = [
@@ -45,10 +45,10 @@ describe('the verdict', () => {
     ['fail', { checks: broken, proofs: unproven }],
     ['inconclusive', { proofs: unproven }],
     ['inconclusive', { checks: [] }],
-    ['pass', { strikes: 1, proofs: [...good.proofs, ...good.proofs] }],
-    ['inconclusive', { strikes: 1, proofs: [] }],
-    ['inconclusive', { strikes: 1 }],
-    ['inconclusive', { strikes: 2, proofs: [...good.proofs, ...good.proofs] }],
+    ['pass', { faults: 1, proofs: [...good.proofs, ...good.proofs] }],
+    ['inconclusive', { faults: 1, proofs: [] }],
+    ['inconclusive', { faults: 1 }],
+    ['inconclusive', { faults: 2, proofs: [...good.proofs, ...good.proofs] }],
     ['inconclusive', { proofs: empty }],
     [
       'inconclusive',

@@ -19,7 +19,7 @@ export interface Findings {
   readonly troubles: readonly Trouble[];
   readonly leftovers: readonly string[];
   /** faults that were injected, according to the history */
-  readonly strikes: number;
+  readonly faults: number;
   readonly interrupted: boolean;
 }
 
@@ -50,7 +50,7 @@ export function verdictOf(findings: Findings): {
 }
 
 /** Why the faults are not proven; empty: they are. */
-function unprovenOf(findings: Pick<Findings, 'strikes' | 'proofs'>): readonly Localized[] {
+function unprovenOf(findings: Pick<Findings, 'faults' | 'proofs'>): readonly Localized[] {
   return [...findings.proofs.flatMap(unprovenBy), ...missingProofs(findings)];
 }
 
@@ -67,9 +67,9 @@ function unprovenBy({ what, evidence: { checks } }: Proven): readonly Localized[
 }
 
 /** Each fault needs two proofs: that it was in effect, and that it is gone. */
-function missingProofs({ strikes, proofs }: Pick<Findings, 'strikes' | 'proofs'>): readonly Localized[] {
-  const needed = 2 * strikes;
-  return proofs.length >= needed ? [] : [say('reason.proofs', { strikes, needed, count: proofs.length })];
+function missingProofs({ faults, proofs }: Pick<Findings, 'faults' | 'proofs'>): readonly Localized[] {
+  const needed = 2 * faults;
+  return proofs.length >= needed ? [] : [say('reason.proofs', { faults, needed, count: proofs.length })];
 }
 
 /** How a run counts for a gate. @param breaks the checkers that are known to fail: exactly these must */

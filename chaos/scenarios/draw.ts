@@ -6,7 +6,7 @@ import { bridge, halves, isolate, majoritiesRing, minorityThird, oneWay } from '
 import type { FaultSpec } from '../faults/registry.ts';
 import type { Grudges } from '../faults/schema.ts';
 import { oneOf, shuffled } from '../kernel/seeded.ts';
-import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import { ScenarioUnsupportedError } from '../nemesis/lab.ts';
 import type { Cast, Planned } from './scheduled.ts';
 
 const DURATION_MS = 60_000;

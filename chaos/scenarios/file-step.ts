@@ -1,4 +1,4 @@
-/** One step of a scenario file, such as `{ freeze: leader, after: 2s, for: 6s }`: a verb, its fields, and its timing. */
+/** A step of a scenario file, such as `{ freeze: leader, after: 2s, for: 6s }`: a verb, its fields and its times. */
 import { z } from 'zod';
 import { Duration } from '../kernel/files.ts';
 import type { Layout } from './scenario.ts';

@@ -8,7 +8,7 @@ import { verbsOf } from './verbs.ts';
 import { BadFileError } from '../kernel/files.ts';
 import { namedBy } from '../faults/registry.ts';
 import { Schedule, withLeader } from '../nemesis/schedule.ts';
-import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import { ScenarioUnsupportedError } from '../nemesis/lab.ts';
 import { readOwnScenario, SCENARIOS } from '../lattice/scenarios/index.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -29,7 +29,7 @@ describe('a scenario file', () => {
     );
   });
 
-  it('strikes each node in turn, as often as it says', () => {
+  it('hits each node in turn, as often as it says', () => {
     const steps = stepsOf(withStep('kill: each, at: 1s, for: 1s, every: 2s, times: 2'));
     expect(steps.map(({ at }) => at)).toEqual(Array.from({ length: 10 }, (_, i) => 1_000 + 2_000 * i));
     const struck = steps.flatMap((step) =>

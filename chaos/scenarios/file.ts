@@ -9,7 +9,7 @@ import { Name, parseText, readText } from '../kernel/files.ts';
 import { sayKnown } from '../kernel/messages/message.ts';
 import { roundsOf, STEPS_MAX } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import { ScenarioUnsupportedError } from '../nemesis/lab.ts';
 import { fileStep, plannedOf, schemaOf } from './file-step.ts';
 import type { FileStep } from './file-step.ts';
 import type { Dialect, Layout, Scenario } from './scenario.ts';

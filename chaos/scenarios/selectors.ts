@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { say } from '../kernel/messages/message.ts';
 import { shuffled } from '../kernel/seeded.ts';
-import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import { ScenarioUnsupportedError } from '../nemesis/lab.ts';
 import type { Cast } from './scheduled.ts';
 import type { Layout } from './scenario.ts';
 

@@ -9,7 +9,7 @@ import { ports } from '../faults/schema.ts';
 import type { Grudges } from '../faults/schema.ts';
 import { Duration } from '../kernel/files.ts';
 import { say } from '../kernel/messages/message.ts';
-import { ScenarioUnsupportedError } from '../nemesis/stage.ts';
+import { ScenarioUnsupportedError } from '../nemesis/lab.ts';
 import type { Dialect } from './scenario.ts';
 import type { Cast, Deed } from './scheduled.ts';
 

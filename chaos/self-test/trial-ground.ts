@@ -18,7 +18,7 @@ import { closeStage, openStage } from '../lattice/stage.ts';
 import { UniqueFacts } from '../lattice/workloads/unique-facts.ts';
 import { reachSteadyState } from '../lattice/steps.ts';
 import type { Play } from '../lattice/steps.ts';
-import { strike } from '../nemesis/strike.ts';
+import { injectAndHeal } from '../nemesis/inject.ts';
 
 export interface Phase {
   readonly ok: boolean;
@@ -114,7 +114,7 @@ export class TrialGround {
       const fault = this.#cluster.fault(spec);
       let since = performance.now();
       const phase = ({ ok, checks }: Evidence): Phase => ({ ok, checks, tookMs: performance.now() - since });
-      const gone = await strike(fault, {
+      const gone = await injectAndHeal(fault, {
         inForce: meanwhile,
         proven: (evidence) => {
           bites = phase(evidence);

@@ -18,5 +18,5 @@ export const CLAIMS = {
 export const Claims = z.strictObject(CLAIMS).default({});
 export const Except = exceptSchema({ claims: CLAIMS, checkersOf: adapterCheckersOf });
 
-export const VariableValue = z.union([z.string().max(2_000), z.number(), z.boolean()]).transform(String);
+const VariableValue = z.union([z.string().max(2_000), z.number(), z.boolean()]).transform(String);
 export const VariableValues = z.record(Name, VariableValue).default({});

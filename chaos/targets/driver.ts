@@ -13,8 +13,8 @@ import { say } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
 import type { Secrets } from '../kernel/secrets.ts';
 import type { Driver, FaultWatch, Injection } from '../nemesis/driver.ts';
-import { LimitExceededError, NotSteadyError } from '../nemesis/stage.ts';
-import type { Lab } from '../nemesis/stage.ts';
+import { LimitExceededError, NotSteadyError } from '../nemesis/lab.ts';
+import type { Lab } from '../nemesis/lab.ts';
 import { Clients } from './clients.ts';
 import type { TargetCluster } from './cluster.ts';
 

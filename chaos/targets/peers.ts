@@ -125,8 +125,8 @@ function scheduleOf(directory: string): string {
     if (step.do !== 'fault') return [];
     const { spec, leader = '', holdMs } = step;
     const nodes = (spec.kind === 'partition' ? spec.isolated : undefined) ?? namedBy(spec);
-    const who = `${nodes.length === 1 ? '1 node' : `${nodes.length} nodes`}${nodes.includes(leader) ? ' (leader)' : ''}`;
-    return `${spec.kind} of ${who}, ${seconds(holdMs)}`;
+    const who = nodes.length === 1 ? '1 node' : `${nodes.length} nodes`;
+    return `${spec.kind} of ${who}${nodes.includes(leader) ? ' (leader)' : ''}, ${seconds(holdMs)}`;
   });
   return told.join('; ') || 'no fault';
 }

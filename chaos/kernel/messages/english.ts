@@ -142,7 +142,7 @@ export const ENGLISH = {
   'reason.check': '{claim}: {detail}',
   'reason.no-evidence': '{what}: no evidence',
   'reason.check-failed': '{what}: failed check: {claim}',
-  'reason.proofs': '{strikes} faults need {needed} proofs, but there are {count}',
+  'reason.proofs': '{faults} faults need {needed} proofs, but there are {count}',
   'reason.nothing-checked': 'nothing was checked',
   'reason.left-behind': 'left behind: {what}',
   'reason.held': '{checker} held, but is known to break',

@@ -140,7 +140,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'reason.check': '{claim}: {detail}',
   'reason.no-evidence': '{what}: sem evidência',
   'reason.check-failed': '{what}: verificação não satisfeita: {claim}',
-  'reason.proofs': '{strikes} falhas exigem {needed} provas, mas há {count}',
+  'reason.proofs': '{faults} falhas exigem {needed} provas, mas há {count}',
   'reason.nothing-checked': 'nada foi verificado',
   'reason.left-behind': 'ficou para trás: {what}',
   'reason.held': '{checker} se confirmou, mas deveria ser violada',
@@ -380,7 +380,8 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'unsupported.no-clocks': 'o cluster foi aberto sem relógios próprios para os nós',
   'unsupported.no-disks': 'o cluster foi aberto sem discos próprios para os nós',
   'unsupported.loss': 'um encaminhador repassa um fluxo de bytes e não pode descartar pacotes isolados',
-  'unsupported.helper': 'falhas de disco exigem um engine que permita contêineres privilegiados e tenha dispositivos loop ({reason})',
+  'unsupported.helper':
+    'falhas de disco exigem um engine que permita contêineres privilegiados e tenha dispositivos loop ({reason})',
   'unsupported.no-disk': '{node} não tem disco; indique um no alvo',
   'unsupported.shared-disk': '{nodes} dividem um disco, então a falha deve atingir todos',
   'unsupported.dns': 'nós em loopback usam endereços, não nomes',

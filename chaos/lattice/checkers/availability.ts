@@ -5,7 +5,7 @@
  * the node, slowed it or filled its disk does not count.
  */
 import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import { excuses, FaultWindows } from '../../checkers/windows.ts';
 import type { HistoryLine } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
@@ -35,7 +35,7 @@ interface Gap {
   readonly to: number;
 }
 
-class Availability implements Judge {
+class Availability implements Checking {
   readonly #windows = new FaultWindows();
   readonly #attempts = new Map<number, { readonly kind: Kind; readonly at: number }>();
   /** by kind and node: the failures since the last success */

@@ -4,7 +4,7 @@
  * strict timing, real nodes must also meet their budgets, over enough samples.
  */
 import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Condition, Finding, Judge, Violation } from '../../checkers/checker.ts';
+import type { Checker, Condition, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import type { HistoryLine, LineOf } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { limitMs } from '../budgets.ts';
@@ -26,7 +26,7 @@ const TOLERANCE = 3;
 
 type Measured = LineOf<'measured'> & { readonly budgetMs: number };
 
-class Budgets implements Judge {
+class Budgets implements Checking {
   readonly #measured: Measured[] = [];
   readonly #unmeasured: LineOf<'unmeasured'>[] = [];
   #backend = 'simulated';

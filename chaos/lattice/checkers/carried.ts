@@ -4,7 +4,7 @@
  * disconnected counts for nothing.
  */
 import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import type { HistoryLine } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { BUDGETS_MS } from '../budgets.ts';
@@ -27,7 +27,7 @@ interface Fact {
   readonly endedAt: number;
 }
 
-class Carried implements Judge {
+class Carried implements Checking {
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
   readonly #writes = new Writes();

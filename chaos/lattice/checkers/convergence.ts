@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Judge } from '../../checkers/checker.ts';
+import type { Checker, Finding, Checking } from '../../checkers/checker.ts';
 import type { HistoryLine } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
 
@@ -16,7 +16,7 @@ export const convergence: Checker = {
   begin: (nodes) => new Convergence(nodes),
 };
 
-class Convergence implements Judge {
+class Convergence implements Checking {
   readonly #nodes: readonly string[];
   readonly #finals = new Map<string, { readonly root: string; readonly values: string }>();
   readonly #marks = new Set<string>();

@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import type { FinalEntry, HistoryLine, LineOf } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Message } from '../../kernel/messages/message.ts';
@@ -22,7 +22,7 @@ export const honestRoot: Checker = {
 const BUCKET_MAX = 16;
 const DIGITS = '0123456789abcdef';
 
-class HonestRoot implements Judge {
+class HonestRoot implements Checking {
   readonly #unread: Set<string>;
   readonly #violations: Violation[] = [];
   /** of the node that is being read: the entries of its trie in hex, its keys with a value, and those listed wrongly */

@@ -8,7 +8,7 @@
  */
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import { judged, sometimes, unknown } from '../../checkers/checker.ts';
-import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import type { HistoryLine, LineOf } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { BUDGETS_MS } from '../budgets.ts';
@@ -32,7 +32,7 @@ interface Span {
 /** A time in which a node gave one answer. */
 type Report = Span;
 
-class ModeHonesty implements Judge {
+class ModeHonesty implements Checking {
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
   readonly #answers: LineOf<'status' | 'unreachable'>[] = [];

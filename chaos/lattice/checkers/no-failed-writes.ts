@@ -5,7 +5,7 @@
 import type { HistoryLine } from '../../history/line.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { judged, unknown } from '../../checkers/checker.ts';
-import type { Checker, Finding, Judge, Violation } from '../../checkers/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import { Writes } from './operations.ts';
 
 export const noFailedWrites: Checker = {
@@ -16,7 +16,7 @@ export const noFailedWrites: Checker = {
 
 const WRITES_MIN = 10;
 
-class NoFailedWrites implements Judge {
+class NoFailedWrites implements Checking {
   readonly #writes = new Writes();
   readonly #failed: Violation[] = [];
   #succeeded = 0;

@@ -1,6 +1,6 @@
 import { NODES, Story } from '../../../test/support/lab/story.ts';
 import type { End } from '../../../test/support/lab/story.ts';
-import { Jury } from '../../checkers/checker.ts';
+import { CheckerSet } from '../../checkers/checker.ts';
 import { isolate, oneWay } from '../../faults/grudges.ts';
 import { english } from '../../kernel/messages/message.ts';
 import { MODEL_CHECKERS } from './checkers.ts';
@@ -340,9 +340,9 @@ function resultsOf(tell: Tell) {
   const story = new Story();
   story.write('a', 0, 'k', 1);
   tell(story);
-  const jury = new Jury(MODEL_CHECKERS, NODES);
-  for (const line of story.inOrder()) jury.take(line);
-  return jury.verdicts();
+  const checking = new CheckerSet(MODEL_CHECKERS, NODES);
+  for (const line of story.inOrder()) checking.take(line);
+  return checking.verdicts();
 }
 
 function hit(

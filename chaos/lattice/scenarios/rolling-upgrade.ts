@@ -1,6 +1,6 @@
 /** The steps of `rolling-restart`, in a cluster that starts from an image that the user names. */
 import { say } from '../../kernel/messages/message.ts';
-import { ScenarioUnsupportedError } from '../../nemesis/stage.ts';
+import { ScenarioUnsupportedError } from '../../nemesis/lab.ts';
 import type { Scenario } from '../../scenarios/scenario.ts';
 import { scheduled } from '../../scenarios/scheduled.ts';
 

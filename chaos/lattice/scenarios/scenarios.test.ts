@@ -3,7 +3,7 @@ import type { FaultSpec } from '../../faults/registry.ts';
 import { DIALECT } from '../dialect.ts';
 import { SCENARIOS } from './index.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
-import { ScenarioUnsupportedError } from '../../nemesis/stage.ts';
+import { ScenarioUnsupportedError } from '../../nemesis/lab.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
 const ALL_SUPPORTED = (): string | null => null;

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { sampleProofs, sampleResults, sampleTimeline } from '../../../test/support/lab/sample-results.ts';
 import { renderReport } from './run-report.ts';
+import { TimelineOf } from '../timeline-of.ts';
 import { volume } from '../../../test/support/volume.ts';
 
 const HOSTILE = `"'></title></style></script><script>alert(1)</script><img src=x onerror=alert(1)>&\u202e\u0000\ud800`;
@@ -22,6 +23,26 @@ describe('report.html', () => {
     });
     const script = /<script>([^]*?)<\/script>/.exec(text)?.[1] ?? '';
     expect(text).toContain(`'sha256-${createHash('sha256').update(script).digest('base64')}'`);
+  });
+
+  it('shows how the nodes of a target file answered, and what was not checked', () => {
+    const drawn = new TimelineOf(['db']);
+    for (const [op, type] of [
+      [1, 'ok'],
+      [2, 'info'],
+    ] as const) {
+      const about = { op, node: 'db', at: 100 * op };
+      drawn.take({ type: 'invoke', f: 'adapter.add', key: 'k', value: 'k', ...about });
+      drawn.take(type === 'ok' ? { type, f: 'adapter.add', ...about } : { type, reason: '', ...about });
+    }
+    const exceptions = [{ checker: 'availability', reason: 'no node runs' }];
+    const text = renderReport({
+      results: { ...sampleResults(), target: 'shop', exceptions },
+      evidence: { version: 1, messages: [], proofs: [] },
+      timeline: drawn.timeline(),
+    });
+    expect(text).toMatch(/class="m-ok".*class="m-info".*availability.*not checked.*no node runs/s);
+    expect(text).not.toContain('Merkle');
   });
 
   it('shows the verdict before anything else, and why', () => {

@@ -1,7 +1,7 @@
 /** One checker's finding on a made-up history, in English. */
 import type { HistoryLine } from '../../../chaos/history/line.ts';
 import { english } from '../../../chaos/kernel/messages/message.ts';
-import { Jury } from '../../../chaos/checkers/checker.ts';
+import { CheckerSet } from '../../../chaos/checkers/checker.ts';
 import type { Checker, Finding } from '../../../chaos/checkers/checker.ts';
 
 interface Told extends Pick<Finding, 'verdict' | 'numbers' | 'promises'> {
@@ -18,9 +18,9 @@ export function judge(
   lines: readonly HistoryLine[],
   nodes: readonly string[] = ['a', 'b', 'c'],
 ): Told {
-  const jury = new Jury([checker], nodes);
-  for (const line of lines) jury.take(line);
-  const [finding] = jury.verdicts();
+  const checking = new CheckerSet([checker], nodes);
+  for (const line of lines) checking.take(line);
+  const [finding] = checking.verdicts();
   if (finding === undefined) throw new Error(`${checker.name} gives no result`);
   const { verdict, detail, violations, numbers, promises } = finding;
   return {

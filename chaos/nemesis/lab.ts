@@ -20,9 +20,9 @@ export interface Lab {
   readonly random: () => number;
   /** aborted when the run is interrupted */
   readonly signal: AbortSignal;
-  progress(line: string): void;
-  measured(measurement: Measurement): void;
-  proof(what: Localized, evidence: Evidence): void;
+  readonly progress: (line: string) => void;
+  readonly measured: (measurement: Measurement) => void;
+  readonly proof: (what: Localized, evidence: Evidence) => void;
 }
 
 export interface Measurement {

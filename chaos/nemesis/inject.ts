@@ -1,11 +1,11 @@
 /**
- * The life of one fault: injected, held, proven, lifted, and checked to be gone. Scenarios, trials, the demo and
- * the failover benchmark all strike this way. They measure in the hooks.
+ * The life of one fault: injected, held, proven, lifted, and checked to be gone. Scenarios, self-tests, the demo and
+ * the failover benchmark all inject this way. They measure in the hooks.
  */
 import { liftQuietly } from '../kernel/fault.ts';
 import type { Evidence, EvidenceOptions, Fault, Injected } from '../kernel/fault.ts';
 
-export interface StrikeHooks {
+export interface FaultHooks {
   /** The fault is in force, and stays so until this resolves. */
   readonly inForce: (injected: Injected) => Promise<void>;
   /** Evidence that the fault is in force; it is lifted when this resolves. */
@@ -14,20 +14,20 @@ export interface StrikeHooks {
   readonly lifted: (at: number) => Promise<void> | void;
   /** Wraps each collection of evidence, before and after the lift. Default: collects once. */
   readonly look?: (evidence: () => Promise<Evidence>) => Promise<Evidence>;
-  /** Must lift the fault. If it does not throw, the strike goes on to check that the fault is gone. Default: throws. */
+  /** Must lift the fault. If it does not throw, the check still follows that the fault is gone. Default: throws. */
   readonly failed?: (error: unknown) => Promise<void>;
 }
 
-interface StrikeOptions extends EvidenceOptions {
+interface InjectOptions extends EvidenceOptions {
   /** whether the check that the fault is gone also probes; default: as `probes` says */
   readonly probesWhenGone?: boolean;
 }
 
 /** @returns evidence that the fault is gone */
-export async function strike(
+export async function injectAndHeal(
   fault: Fault,
-  hooks: StrikeHooks,
-  { probes = true, probesWhenGone = probes }: StrikeOptions = {},
+  hooks: FaultHooks,
+  { probes = true, probesWhenGone = probes }: InjectOptions = {},
 ): Promise<Evidence> {
   const look = hooks.look ?? ((evidence) => evidence());
   try {
