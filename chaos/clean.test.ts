@@ -22,11 +22,11 @@ import { clean, cleanEngine } from './clean.ts';
 const FAKE = fileURLToPath(new URL('../test/support/lab/fake-node.ts', import.meta.url));
 
 describe('a lab that is killed in the middle of its faults', () => {
-  it.each(['guardian', 'lease'] as const)(
-    'leaves no process, no directory and no guardian that clean does not remove (%s)',
+  it.each(['reaper', 'lease'] as const)(
+    'leaves no process, no directory and no reaper that clean does not remove (%s)',
     async (saviour) => {
-      const { bites, heals } = await tryLabDeath('processes', saviour, FAKE);
-      expect(bites.checks.filter(({ holds }) => !holds)).toEqual([]);
+      const { inForce, heals } = await tryLabDeath('processes', saviour, FAKE);
+      expect(inForce.checks.filter(({ holds }) => !holds)).toEqual([]);
       expect(heals.checks.filter(({ holds }) => !holds)).toEqual([]);
     },
     60_000,

@@ -33,7 +33,7 @@ const directory = mkdtempSync(path.join(tmpdir(), 'aethel-chaos-'));
 try {
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: { main: 'chaos/main.ts', 'last-will': 'chaos/backends/last-will.ts' },
+    entryPoints: { main: 'chaos/main.ts', 'reaper-process': 'chaos/backends/reaper-process.ts' },
     outdir: directory,
     outExtension: { '.js': '.mjs' },
     bundle: true,

@@ -1,6 +1,7 @@
 /** Single requests that a fault sends to a node, each over its own connection. */
 import http from 'node:http';
 import { LatticeClient } from './client.ts';
+import type { Answer } from './lab-node.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
 const TIMEOUT_MS = 3_000;
@@ -12,9 +13,6 @@ interface Asked {
   readonly url: string;
   readonly apiToken: string | null;
 }
-
-/** `silent`: the connection was accepted and nothing came. `refused`: there was no connection. */
-export type Answer = 'answered' | 'silent' | 'refused';
 
 /** A healthy node may take this long to answer if the machine is busy. */
 export const ANSWER_LIMIT_MS = 5_000;

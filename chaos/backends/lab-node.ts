@@ -3,7 +3,9 @@
  * own way.
  */
 import type { ClusterNode, NodeState } from '../kernel/cluster.ts';
-import type { Answer } from './ask-node.ts';
+
+/** `silent`: the connection was accepted and nothing came. `refused`: there was no connection. */
+export type Answer = 'answered' | 'silent' | 'refused';
 import type { Disk } from './disk.ts';
 
 /** What faults of a whole process need. Any container can do this. */

@@ -8,7 +8,7 @@ import type { ComposeCluster } from '../backends/containers/cluster.ts';
 import { openSite } from '../backends/open.ts';
 import type { AnySite, OpenOptions } from '../backends/open.ts';
 import type { Equipment, Site } from '../backends/site.ts';
-import { whyNotOnDisks } from './means/disks.ts';
+import { whyNotOnDisks } from './injectors/disks.ts';
 import { kindOf, namedBy } from './registry.ts';
 import type { FaultSpec } from './registry.ts';
 

@@ -10,7 +10,7 @@ import type { Block } from '../backends/containers/nft.ts';
 import type { ProcessSite } from '../backends/processes/cluster.ts';
 import type { SimulatedSite } from '../backends/simulated/cluster.ts';
 import type { Equipment, Need, Site } from '../backends/site.ts';
-import type { Ruling } from './means/ruling.ts';
+import type { Ruling } from './injectors/ruling.ts';
 
 export interface FaultKind<Schema extends z.ZodType<{ readonly kind: string }>> extends Breaking<
   z.infer<Schema>

@@ -5,7 +5,7 @@
 import { NetworkRules } from '../backends/containers/network-rules.ts';
 import { LATTICE_PORTS, LATTICE_SERVICE } from '../backends/ports.ts';
 import { FULLY_EQUIPPED } from '../backends/site.ts';
-import { RuleFault } from '../faults/means/rules.ts';
+import { RuleFault } from '../faults/injectors/rules.ts';
 import { kindOf } from '../faults/registry.ts';
 import type { Sidecar } from '../backends/containers/sidecar.ts';
 import type { FaultSpec } from '../faults/registry.ts';

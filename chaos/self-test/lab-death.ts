@@ -1,6 +1,6 @@
 /**
- * Checks what happens if the lab is killed while faults are active. The guardian resumes frozen nodes, the kernel
- * removes the rules even if the guardian is dead too, and `chaos clean` removes everything else.
+ * Checks what happens if the lab is killed while faults are active. The reaper resumes frozen nodes, the kernel
+ * removes the rules even if the reaper is dead too, and `chaos clean` removes everything else.
  */
 import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -22,8 +22,8 @@ import type { Outcome, Phase } from './trial-ground.ts';
 const DOOMED = fileURLToPath(new URL('./doomed-lab.ts', import.meta.url));
 const STOP_BUDGET_MS = 5_000;
 const OPEN_BUDGET_MS = 120_000;
-/** The guardian is there within two seconds; a lease lasts 45. */
-const LIFT_BUDGET_MS = { guardian: 20_000, lease: 70_000 } as const;
+/** The reaper is there within two seconds; a lease lasts 45. */
+const LIFT_BUDGET_MS = { reaper: 20_000, lease: 70_000 } as const;
 
 /** What still exists of the run, although it should end with the lab. */
 interface Standing {
@@ -33,12 +33,12 @@ interface Standing {
 }
 
 /**
- * @param saviour lease: the guardian is killed as well, and its freeze stays for `clean`;
+ * @param saviour lease: the reaper is killed as well, and its freeze stays for `clean`;
  * @param main what runs as a node, in processes
  */
 export async function tryLabDeath(
   backend: Backend,
-  saviour: 'guardian' | 'lease',
+  saviour: 'reaper' | 'lease',
   main?: string,
 ): Promise<Outcome> {
   const runId = `doomed-${process.pid}-${randomInt(0x1_0000).toString(16)}`;
@@ -46,14 +46,14 @@ export async function tryLabDeath(
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const look = backend === 'containers' ? () => lookAtContainers(runId) : async () => lookAtProcesses(runId);
-  const reason = saviour === 'guardian' ? 'SIGKILL to the lab' : 'SIGKILL to the lab and to its guardian';
+  const reason = saviour === 'reaper' ? 'SIGKILL to the lab' : 'SIGKILL to the lab and to its reaper';
   try {
     await struck(lab.stdout);
     // A process handles a signal when it is next scheduled, which may take a while on a busy machine.
     const before =
       (await poll(async () => stoppedOrNull(await look()), { everyMs: 50, budgetMs: STOP_BUDGET_MS })) ??
       (await look());
-    const bites = phase(performance.now(), [
+    const inForce = phase(performance.now(), [
       { claim: say('death.stopped', { nodes: before.stopped }), holds: before.stopped.length > 0 },
       {
         claim: say('death.ruled', { nodes: before.ruled }),
@@ -61,7 +61,7 @@ export async function tryLabDeath(
       },
     ]);
     const startedAt = performance.now();
-    if (saviour === 'lease') for (const pid of guardiansOf(runId)) process.kill(pid, 'SIGKILL');
+    if (saviour === 'lease') for (const pid of reapersOf(runId)) process.kill(pid, 'SIGKILL');
     lab.kill('SIGKILL');
     await once(lab, 'exit');
     const lifted = await poll(
@@ -79,9 +79,9 @@ export async function tryLabDeath(
       { claim: say('death.lifted', { ms: liftedMs }), holds: lifted === true },
       { claim: say('death.cleaned', { line: lines.at(-1) ?? '' }), holds: cleaned === 0 },
       { claim: say('death.nothing-left', { left: after.left }), holds: after.left.length === 0 },
-      { claim: say('death.guardian-gone'), holds: guardiansOf(runId).length === 0 },
+      { claim: say('death.reaper-gone'), holds: reapersOf(runId).length === 0 },
     ]);
-    return { state: bites.ok && heals.ok ? 'proven' : 'failed', reason, bites, heals };
+    return { state: inForce.ok && heals.ok ? 'proven' : 'failed', reason, inForce, heals };
   } finally {
     lab.kill('SIGKILL');
   }
@@ -139,13 +139,13 @@ function stateOf(pid: number): string {
   }
 }
 
-function guardiansOf(runId: string): readonly number[] {
+function reapersOf(runId: string): readonly number[] {
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
     .map(Number)
     .filter((pid) => {
       const command = commandOf(pid);
-      return command.includes('last-will.ts') && command.includes(runId);
+      return command.includes('reaper-process.ts') && command.includes(runId);
     });
 }
 

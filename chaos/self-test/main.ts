@@ -22,8 +22,8 @@ const BACKENDS: readonly Backend[] = ['processes', 'containers'];
 
 const UNDER_CUT = 'restart by somebody, under a cut';
 const DEATHS = [
-  ['lab killed', 'guardian'],
-  ['lab and guardian killed', 'lease'],
+  ['lab killed', 'reaper'],
+  ['lab and reaper killed', 'lease'],
 ] as const;
 
 const HELP = `
@@ -50,7 +50,7 @@ for (const backend of backends) await tryAll(backend);
 
 const count = (state: Outcome['state']): number =>
   outcomes.filter((outcome) => outcome.state === state).length;
-const summary = `${count('proven')} bite and heal, ${count('failed')} do not, ${count('unsupported')} unsupported here`;
+const summary = `${count('proven')} proven, ${count('failed')} not proven, ${count('unsupported')} unsupported here`;
 if (interrupt.signal.aborted) {
   console.log(`verdict: INTERRUPTED, ${summary}`);
   endProcess(interrupt.exitCode());
@@ -94,7 +94,7 @@ async function tryAll(backend: Backend): Promise<void> {
     }
     for (const [name, saviour] of DEATHS) {
       if (interrupt.signal.aborted) break;
-      // Processes have no rules in the kernel. Without a guardian, frozen ones stay until `clean`.
+      // Processes have no rules in the kernel. Without a reaper, frozen ones stay until `clean`.
       if (isWanted(name)) tell(backend, name, await tryLabDeath(backend, saviour));
     }
   } catch (error) {
@@ -113,10 +113,10 @@ function tell(backend: Backend, name: string, outcome: Outcome): void {
     console.log(`${head} unsupported: ${outcome.reason}`);
     return;
   }
-  const { bites, heals } = outcome;
-  console.log(`${head} bites ${told(bites)}  heals ${told(heals)}  ${outcome.reason}`);
+  const { inForce, heals } = outcome;
+  console.log(`${head} in force ${told(inForce)}  heals ${told(heals)}  ${outcome.reason}`);
   for (const [when, phase] of [
-    ['bites', bites],
+    ['in force', inForce],
     ['heals', heals],
   ] as const) {
     for (const { claim, holds } of phase.checks)
@@ -125,6 +125,6 @@ function tell(backend: Backend, name: string, outcome: Outcome): void {
   }
 }
 
-function told({ ok, tookMs }: Outcome['bites']): string {
+function told({ ok, tookMs }: Outcome['inForce']): string {
   return `${ok ? 'yes' : 'NO '} ${(tookMs / 1000).toFixed(1).padStart(5)} s`;
 }

@@ -30,7 +30,7 @@ export interface Outcome {
   readonly state: 'proven' | 'failed' | 'unsupported';
   /** why it is unsupported, or what went wrong; else how it was done */
   readonly reason: string;
-  readonly bites: Phase;
+  readonly inForce: Phase;
   readonly heals: Phase;
 }
 
@@ -85,7 +85,7 @@ export class TrialGround {
     const [victim] = nodes;
     if (backend !== 'containers' || victim === undefined) {
       const reason = 'only an engine restarts what is not its own';
-      return { state: 'unsupported', reason, bites: NOT_TRIED, heals: NOT_TRIED };
+      return { state: 'unsupported', reason, inForce: NOT_TRIED, heals: NOT_TRIED };
     }
     const names = nodes.map(({ name }) => name);
     const grudges = isolate(names, victim.name);
@@ -107,8 +107,8 @@ export class TrialGround {
   async #tryWith(spec: FaultSpec, meanwhile: () => Promise<void>): Promise<Outcome> {
     const reason = this.#cluster.supports(spec);
     if (reason !== null)
-      return { state: 'unsupported', reason: english(reason), bites: NOT_TRIED, heals: NOT_TRIED };
-    let bites = NOT_TRIED;
+      return { state: 'unsupported', reason: english(reason), inForce: NOT_TRIED, heals: NOT_TRIED };
+    let inForce = NOT_TRIED;
     try {
       await this.#settle();
       const fault = this.#cluster.fault(spec);
@@ -117,17 +117,17 @@ export class TrialGround {
       const gone = await injectAndHeal(fault, {
         inForce: meanwhile,
         proven: (evidence) => {
-          bites = phase(evidence);
+          inForce = phase(evidence);
           since = performance.now();
         },
         lifted: () => undefined,
         look: (evidence) => this.#untilProven(evidence),
       });
       const heals = phase(gone);
-      return { state: bites.ok && heals.ok ? 'proven' : 'failed', reason: fault.means, bites, heals };
+      return { state: inForce.ok && heals.ok ? 'proven' : 'failed', reason: fault.means, inForce, heals };
     } catch (error) {
       const what = errorMessage(error);
-      return { state: 'failed', reason: what, bites, heals: NOT_TRIED };
+      return { state: 'failed', reason: what, inForce, heals: NOT_TRIED };
     }
   }
 

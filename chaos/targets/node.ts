@@ -1,6 +1,6 @@
 /** A container of a target, with what the target's file says about its service. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Answer } from '../backends/ask-node.ts';
+import type { Answer } from '../backends/lab-node.ts';
 import { ContainerNode } from '../backends/containers/node.ts';
 import type { NodeModules, NodeOptions } from '../backends/containers/node.ts';
 import type { Endpoint } from '../backends/containers/sidecar.ts';

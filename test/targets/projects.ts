@@ -10,6 +10,7 @@ import { it } from 'node:test';
 import { FAULTS_IMAGE } from '../../chaos/backends/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { lab, scratch } from './lab.ts';
+import './lattice.ts';
 
 const ETCD = 'targets/etcd/target.yml';
 

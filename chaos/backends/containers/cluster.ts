@@ -10,7 +10,7 @@ import type { ContainerRuntimeClient, WaitStrategy } from 'testcontainers';
 import type { CloseReport } from '../../kernel/cluster.ts';
 import { errorMessage } from '../../kernel/error-message.ts';
 import { allOrFirstError } from '../../kernel/settle.ts';
-import { Guardian } from '../guardian.ts';
+import { Reaper } from '../reaper.ts';
 import type { Equipment } from '../site.ts';
 import { compose, composeError, writeComposeFile } from './compose.ts';
 import { Disks } from './disks.ts';
@@ -63,7 +63,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   /** The project's other containers. A cut must reach them too. */
   #unlisted: readonly ContainerNode[] = [];
   #replicas: readonly Replica[] = [];
-  #guardian: Guardian | null = null;
+  #reaper: Reaper | null = null;
   #unwatch: () => void = () => undefined;
   #closed: Promise<CloseReport> | null = null;
 
@@ -94,7 +94,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       this.#unwatch();
       this.rules.close();
       await Promise.allSettled(this.#containers.map((node) => node.abandon()));
-      return removeRun(this.engine, this.runId, this.#guardian);
+      return removeRun(this.engine, this.runId, this.#reaper);
     })();
     return this.#closed;
   }
@@ -106,7 +106,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   protected async up(options: UpOptions): Promise<void> {
     const { scale = {}, builds = false, waitFor, signal } = options;
     const hasRyuk = await registerWithRyuk(this.engine, this.runId);
-    this.#guardian = Guardian.over('containers', this.runId);
+    this.#reaper = Reaper.over('containers', this.runId);
     const override = writeComposeFile(options.override);
     try {
       const files = [...options.files, override.file];
@@ -140,7 +140,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
   /** Takes a project that already runs. The lab may be one of its services, so cuts spare the unlisted ones. */
   protected async adopt(): Promise<void> {
-    this.#guardian = Guardian.over('containers', this.runId);
+    this.#reaper = Reaper.over('containers', this.runId);
     await this.#find({ hasUnlisted: false });
     await this.#follow();
   }

@@ -149,11 +149,11 @@ export async function removeLabelled(
 /** How often leftovers are looked for again: a container whose creation was under way appears late. */
 const SWEEPS_MAX = 40;
 
-/** Removes everything of a run, checks that it is gone, and dismisses its guardian. Never throws. */
+/** Removes everything of a run, checks that it is gone, and dismisses its reaper. Never throws. */
 export async function removeRun(
   engine: ContainerRuntimeClient,
   runId: string,
-  guardian: { dismiss(): Promise<boolean> } | null,
+  reaper: { dismiss(): Promise<boolean> } | null,
 ): Promise<CloseReport> {
   const removed = new Set<string>();
   let left: readonly string[] = [];
@@ -168,7 +168,7 @@ export async function removeRun(
   } catch (error) {
     left = [...left, `the engine did not answer: ${String(error)}`];
   }
-  if ((await guardian?.dismiss()) === false) left = [...left, 'the guardian did not leave'];
+  if ((await reaper?.dismiss()) === false) left = [...left, 'the reaper did not leave'];
   return { leftovers: left, removed: removed.size };
 }
 

@@ -160,12 +160,12 @@ describe('rules whose node ends while they are asked about', () => {
   });
 });
 
-describe('a knock', () => {
+describe('a dial', () => {
   it('goes from the named nodes to all that run, and from none that ends meanwhile', async () => {
     const { rules, nodes, second, third, fourth } = cluster();
     fourth.state = 'stopped';
     third.meanwhile = () => (third.state = 'stopped');
-    await rules.knock(['node2', 'node3', 'node4']);
+    await rules.dial(['node2', 'node3', 'node4']);
     expect(second.asked).toEqual(['10.0.0.1:9000', '10.0.0.1:8000', '10.0.0.3:9000', '10.0.0.3:8000']);
     expect([nodes[0]?.asked, fourth.asked]).toEqual([[], []]);
   });

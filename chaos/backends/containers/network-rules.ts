@@ -253,7 +253,7 @@ export class NetworkRules {
    * These nodes dial all running others on all ports, so that a fault on a silent link has something to drop. The
    * outcome does not matter.
    */
-  async knock(names: readonly string[]): Promise<void> {
+  async dial(names: readonly string[]): Promise<void> {
     const { running } = this;
     await Promise.all(
       running

@@ -10,9 +10,8 @@ import type { Death, FreezeHow, NodeState, StopReport } from '../../kernel/clust
 import { FaultError } from '../../kernel/fault.ts';
 import { poll } from '../../kernel/poll.ts';
 import { Serial } from '../../kernel/serial.ts';
-import type { Answer } from '../ask-node.ts';
 import type { Disk } from '../disk.ts';
-import type { Process, ProcessStatus } from '../lab-node.ts';
+import type { Answer, Process, ProcessStatus } from '../lab-node.ts';
 import { cloneContainer } from './clone.ts';
 import type { Changes } from './clone.ts';
 import { demultiplexed, executeIn, labelsOf, runOnce } from './engine.ts';

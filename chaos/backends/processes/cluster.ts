@@ -19,7 +19,7 @@ import { clockEnvironment } from '../lab-node.ts';
 import type { LabNode } from '../lab-node.ts';
 import { FULLY_EQUIPPED } from '../site.ts';
 import type { Equipment, Guest, KeyStep, Site } from '../site.ts';
-import { Guardian } from '../guardian.ts';
+import { Reaper } from '../reaper.ts';
 import { freePorts } from './free-ports.ts';
 import { ProcessNode } from './node.ts';
 import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from './run-file.ts';
@@ -91,7 +91,7 @@ class LoopbackCluster implements ProcessSite {
   readonly links: Links;
   /** null: the nodes run on the machine's own clock */
   readonly #clockLibrary: string | null;
-  readonly #guardian: Guardian;
+  readonly #reaper: Reaper;
   #closed: Promise<CloseReport> | null = null;
 
   constructor(options: ProcessClusterOptions) {
@@ -108,7 +108,7 @@ class LoopbackCluster implements ProcessSite {
       (name) => this.#nodes.some((node) => node.name === name && node.state === 'running'),
     );
     this.#clockLibrary = options.prepare?.clocks === true ? libraryOf() : null;
-    this.#guardian = Guardian.over('processes', this.directory);
+    this.#reaper = Reaper.over('processes', this.directory);
   }
 
   get nodes(): readonly ProcessNode[] {
@@ -152,7 +152,7 @@ class LoopbackCluster implements ProcessSite {
     const leftovers = this.#nodes
       .filter((node) => node.pid !== null)
       .map((node) => `process ${node.pid} (${node.name})`);
-    if (!(await this.#guardian.dismiss())) leftovers.push('the guardian');
+    if (!(await this.#reaper.dismiss())) leftovers.push('the reaper');
     const mounted = unmountDisks(this.directory);
     if (mounted > 0) leftovers.push(`${mounted} file systems below ${this.directory}`);
     if (leftovers.length === 0) {

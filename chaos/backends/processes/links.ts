@@ -103,7 +103,7 @@ export class Links {
   }
 
   /** Dials through these links, so that a fault on a silent link has something to drop. The outcome does not matter. */
-  async knock(links: readonly Link[]): Promise<void> {
+  async dial(links: readonly Link[]): Promise<void> {
     await Promise.all(links.filter((link) => this.isAwake(link)).map((link) => probe(link)));
   }
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { poll } from '../../kernel/poll.ts';
 import { TcpProxy, Meter } from './proxy.ts';
 import { strainOf } from '../../faults/kinds/partition.ts';
-import { LinkFault } from '../../faults/means/links.ts';
+import { LinkFault } from '../../faults/injectors/links.ts';
 import { Links } from './links.ts';
 import { oneWay, isolate } from '../../faults/grudges.ts';
 import type { Grudges } from '../../faults/schema.ts';

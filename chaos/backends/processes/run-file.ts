@@ -1,5 +1,5 @@
 /**
- * A file in which a process cluster describes itself, so that a guardian or `chaos clean` finds what a killed run left.
+ * A file in which a process cluster describes itself, so that a reaper or `chaos clean` finds what a killed run left.
  */
 import {
   existsSync,

@@ -9,10 +9,10 @@ import { HTTP_PORT } from '../../backends/ports.ts';
 import { Meter } from '../../backends/processes/proxy.ts';
 import type { Demand, Link } from '../../backends/processes/links.ts';
 import type { FaultKind } from '../kind.ts';
-import { byLinks, delayedChunks } from '../means/links.ts';
-import type { Strain } from '../means/links.ts';
-import { byRules, pairsWith, portsOf } from '../means/rules.ts';
-import type { Ruling } from '../means/ruling.ts';
+import { byLinks, delayedChunks } from '../injectors/links.ts';
+import type { Strain } from '../injectors/links.ts';
+import { byRules, pairsWith, portsOf } from '../injectors/rules.ts';
+import type { Ruling } from '../injectors/ruling.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({
@@ -98,7 +98,7 @@ function strainOf({ kind, nodes: struck, kBps }: Bandwidth): Strain {
     kind,
     means: `${kBps} kB/s into and out of ${struck.join(', ')}`,
     demand: meteredBy(struck, kBps),
-    bitten: delayedChunks,
+    checkCounts: delayedChunks,
     measured: (links) => {
       const read = struck.flatMap(
         (name) => links.find(({ to, lung }) => to === name && lung === 'http') ?? [],

@@ -8,9 +8,9 @@ import type { Check } from '../../kernel/fault.ts';
 import { CLOCK_READ_EVERY_MS } from '../../backends/lab-node.ts';
 import type { LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
-import { byTurn, hostsOf } from '../means/simulated.ts';
-import { StepFault } from '../means/steps.ts';
-import { onEach } from '../means/together.ts';
+import { byTurn, hostsOf } from '../injectors/simulated.ts';
+import { StepFault } from '../injectors/steps.ts';
+import { onEach } from '../injectors/together.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({
@@ -79,7 +79,7 @@ export function wrongClock(
       since = Date.now();
       await node.setClock(faketime(jumpMs, drift, since - node.launchedAt));
     },
-    bites: async () => {
+    inForce: async () => {
       const wanted = jumpMs + drift * (Date.now() - since);
       const slack = ERROR_MS + Math.abs(drift) * 2 * CLOCK_READ_EVERY_MS;
       // A smaller difference may be an error of measurement and proves nothing.

@@ -8,9 +8,9 @@ import type { Check, Fault } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { seeded } from '../../kernel/seeded.ts';
 import type { FaultKind, MakeBase } from '../kind.ts';
-import type { StatefulNode } from '../means/disks.ts';
-import { onTopOf, withChecks } from '../means/on-top.ts';
-import { onEach } from '../means/together.ts';
+import type { StatefulNode } from '../injectors/disks.ts';
+import { onTopOf, withChecks } from '../injectors/on-top.ts';
+import { onEach } from '../injectors/together.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({

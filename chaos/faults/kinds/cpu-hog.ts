@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { HOG_SECONDS_MAX } from '../../backends/lab-node.ts';
 import type { Hogs, LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
-import { StepFault } from '../means/steps.ts';
-import { onEach } from '../means/together.ts';
+import { StepFault } from '../injectors/steps.ts';
+import { onEach } from '../injectors/together.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({
@@ -46,7 +46,7 @@ function busyNeighbours(count: number, node: LabNode): StepFault {
       hogs = await node.hog(count);
       before = await hogs.cpuMs();
     },
-    bites: async () => {
+    inForce: async () => {
       const alive = (await hogs?.alive()) ?? 0;
       const usedMs = ((await hogs?.cpuMs()) ?? 0) - before;
       return [

@@ -3,8 +3,8 @@ import { z } from 'zod';
 import type { ContainerNode } from '../../backends/containers/node.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { FaultKind } from '../kind.ts';
-import { onProcesses } from '../means/process.ts';
-import type { ProcessSteps } from '../means/process.ts';
+import { onProcesses } from '../injectors/process.ts';
+import type { ProcessSteps } from '../injectors/process.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('crash'), nodes });

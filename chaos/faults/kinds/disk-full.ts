@@ -3,10 +3,10 @@ import { z } from 'zod';
 import type { Check, Fault } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { FaultKind } from '../kind.ts';
-import { disksOf } from '../means/disks.ts';
-import type { DiskUser, UsedDisk } from '../means/disks.ts';
-import { StepFault } from '../means/steps.ts';
-import { onEach } from '../means/together.ts';
+import { disksOf } from '../injectors/disks.ts';
+import type { DiskUser, UsedDisk } from '../injectors/disks.ts';
+import { StepFault } from '../injectors/steps.ts';
+import { onEach } from '../injectors/together.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('disk-full'), nodes });
@@ -49,7 +49,7 @@ function fullDisk({ name, disk, users }: UsedDisk): StepFault {
     means: `a file fills the disk of ${name}`,
     back: 'remove the file',
     inject: async () => void (free = await disk.fill()),
-    bites: () => checks(true),
+    inForce: () => checks(true),
     lift: async () => void (free = await disk.empty()),
     healed: () => checks(false),
   });

@@ -5,8 +5,8 @@ import type { Check } from '../../kernel/fault.ts';
 import { within } from '../../backends/containers/network-rules.ts';
 import type { NetworkRules } from '../../backends/containers/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
-import { byRules } from '../means/rules.ts';
-import type { Ruling } from '../means/ruling.ts';
+import { byRules } from '../injectors/rules.ts';
+import type { Ruling } from '../injectors/ruling.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('dns'), nodes });

@@ -3,9 +3,9 @@ import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Process } from '../../backends/lab-node.ts';
 import type { Breaking } from '../kind.ts';
-import { onProcesses } from '../means/process.ts';
-import type { ProcessSteps } from '../means/process.ts';
-import { byTurn, hostsOf } from '../means/simulated.ts';
+import { onProcesses } from '../injectors/process.ts';
+import type { ProcessSteps } from '../injectors/process.ts';
+import { byTurn, hostsOf } from '../injectors/simulated.ts';
 import { nodes } from '../schema.ts';
 
 export const kill = ending('kill', 'SIGKILL', (node) => node.kill());

@@ -11,11 +11,11 @@ import { probe } from '../../backends/processes/links.ts';
 import type { Link } from '../../backends/processes/links.ts';
 import type { Equipment } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
-import { byLinks, delayedChunks } from '../means/links.ts';
-import type { Strain } from '../means/links.ts';
-import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../means/rules.ts';
-import type { Ruling } from '../means/ruling.ts';
-import { byTurn, hostsOf } from '../means/simulated.ts';
+import { byLinks, delayedChunks } from '../injectors/links.ts';
+import type { Strain } from '../injectors/links.ts';
+import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../injectors/rules.ts';
+import type { Ruling } from '../injectors/ruling.ts';
+import { byTurn, hostsOf } from '../injectors/simulated.ts';
 import { coversPort, lungsOf, nodes, ports } from '../schema.ts';
 
 const schema = z.strictObject({
@@ -164,7 +164,7 @@ function strainOf(spec: Latency): Strain {
       const delays = [link.from, link.to].filter((name) => spec.nodes.includes(name)).map(() => spec);
       return delays.length === 0 ? null : { delays };
     },
-    bitten: delayedChunks,
+    checkCounts: delayedChunks,
     measured: (struck) => Promise.all(struck.map(delayCheck)),
   };
 }

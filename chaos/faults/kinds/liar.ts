@@ -11,7 +11,7 @@ import { answers } from '../../backends/ask-node.ts';
 import type { LabNode } from '../../backends/lab-node.ts';
 import type { Guest } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
-import { StepFault } from '../means/steps.ts';
+import { StepFault } from '../injectors/steps.ts';
 
 const schema = z.strictObject({
   kind: z.literal('liar'),
@@ -78,7 +78,7 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
       // The fault is in force from the first lie on. The liar needs a link before it can send one.
       await poll(async () => ((await readLog()).missing.length < lies.length ? true : null), FIRST_LIE);
     },
-    bites: told,
+    inForce: told,
     lift: async () => {
       if (member !== null) await cluster.shrink();
     },

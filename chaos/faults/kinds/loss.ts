@@ -5,8 +5,8 @@ import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { RuledNode, Standing } from '../../backends/containers/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
-import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../means/rules.ts';
-import type { Counted, Ruling } from '../means/ruling.ts';
+import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../injectors/rules.ts';
+import type { Counted, Ruling } from '../injectors/ruling.ts';
 import { nodes, ports } from '../schema.ts';
 
 const schema = z.strictObject({
@@ -19,7 +19,7 @@ const schema = z.strictObject({
 /** With fewer packets, the share of lost ones proves nothing. */
 const PACKETS_MIN = 50;
 /** Rounds of probes. Each round dials every other node twice, with three to four packets per dial. */
-const KNOCKS = 6;
+const DIALS = 6;
 /** Allowed deviation of the loss rate, in standard deviations. Chance exceeds it once in 16,000 checks. */
 const DEVIATIONS_MAX = 4;
 
@@ -61,7 +61,7 @@ function rulingOf(spec: z.infer<typeof schema>): Ruling {
       hitsAt: ({ stopped }) => stopped.packets,
     },
     counted: (_, standings) => standings.map((standing) => countedLoss(percent, standing)),
-    knocks: KNOCKS,
+    dials: DIALS,
   };
 }
 

@@ -9,7 +9,7 @@ import type { Check } from '../../kernel/fault.ts';
 import { poll } from '../../kernel/poll.ts';
 import type { KeyStep } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
-import { StepFault } from '../means/steps.ts';
+import { StepFault } from '../injectors/steps.ts';
 
 const schema = z.strictObject({ kind: z.literal('new-key') });
 
@@ -64,7 +64,7 @@ function changedKey(site: Keyed): StepFault {
       await change('add');
       await change('use');
     },
-    bites: checks,
+    inForce: checks,
     lift: () => change('remove'),
     healed: checks,
   });

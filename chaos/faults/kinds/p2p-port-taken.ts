@@ -12,8 +12,8 @@ import { NodeStartError } from '../../kernel/cluster.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { FaultKind } from '../kind.ts';
-import { StepFault } from '../means/steps.ts';
-import { onEach } from '../means/together.ts';
+import { StepFault } from '../injectors/steps.ts';
+import { onEach } from '../injectors/together.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('p2p-port-taken'), nodes });
@@ -57,7 +57,7 @@ function taken(node: ClusterNode, holder: Holder): StepFault {
         if (!(error instanceof NodeStartError)) throw error;
       });
     },
-    bites: async () => [
+    inForce: async () => [
       { claim: say('evidence.port-held', { node: node.name }), holds: await holder.holds() },
     ],
     lift: async () => {

@@ -11,12 +11,12 @@ import type { SimulatedSite } from '../../backends/simulated/cluster.ts';
 import type { Lung } from '../../backends/site.ts';
 import { bridge, oneWay, halves, holdsGrudge, isMutual, isolate, minorityThird } from '../grudges.ts';
 import type { FaultKind, Trial } from '../kind.ts';
-import { byLinks } from '../means/links.ts';
-import type { Strain } from '../means/links.ts';
-import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../means/rules.ts';
-import type { Counted, Ruling } from '../means/ruling.ts';
-import { byTurn, endAll, hostsOf } from '../means/simulated.ts';
-import type { Turn } from '../means/simulated.ts';
+import { byLinks } from '../injectors/links.ts';
+import type { Strain } from '../injectors/links.ts';
+import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../injectors/rules.ts';
+import type { Counted, Ruling } from '../injectors/ruling.ts';
+import { byTurn, endAll, hostsOf } from '../injectors/simulated.ts';
+import type { Turn } from '../injectors/simulated.ts';
 import { coversPort, grudges, lungsOf, nodes, onLungs, ports } from '../schema.ts';
 import type { Grudges, Lungs } from '../schema.ts';
 
@@ -111,7 +111,7 @@ function rulingOf(spec: Partition): Ruling {
           .filter((b) => cuts(a, b) && addressesOf(a, b).length > 0 && portsOf(spec, a, b).length > 0)
           .map((b) => countedPair(a.name, b.name, standings)),
       ),
-    knocks: 1,
+    dials: 1,
   };
 }
 
@@ -132,7 +132,7 @@ export function strainOf(spec: Partition): Strain {
     kind: spec.kind,
     means: `links (${lungsOf(spec)}) ${spec.how === 'drop' ? 'go silent' : 'are reset'}`,
     demand: (link) => (coversPort(spec, link.lung) ? conditionOf(spec, link) : null),
-    bitten: (seen) => bitten(spec.how, seen),
+    checkCounts: (seen) => checkCounts(spec.how, seen),
     needsOwnTraffic: true,
   };
 }
@@ -147,7 +147,7 @@ function conditionOf({ grudges: held, how }: Partition, { from, to }: Link): Con
   return { silence: dialler ? 'dialler' : 'target' };
 }
 
-function bitten(how: Partition['how'], { chunks, dials, resets }: ProxyCounts): Check {
+function checkCounts(how: Partition['how'], { chunks, dials, resets }: ProxyCounts): Check {
   if (how === 'reset') return { claim: say('evidence.resets', { count: resets }), holds: resets > 0 };
   return { claim: say('evidence.dropped', { chunks, dials }), holds: chunks + dials > 0 };
 }

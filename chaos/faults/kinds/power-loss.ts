@@ -7,9 +7,9 @@ import type { Fault } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { allOrFirstError } from '../../kernel/settle.ts';
 import type { FaultKind, MakeBase } from '../kind.ts';
-import { disksOf } from '../means/disks.ts';
-import type { UsedDisk } from '../means/disks.ts';
-import { onTopOf } from '../means/on-top.ts';
+import { disksOf } from '../injectors/disks.ts';
+import type { UsedDisk } from '../injectors/disks.ts';
+import { onTopOf } from '../injectors/on-top.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('power-loss'), nodes });

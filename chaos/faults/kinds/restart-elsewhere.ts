@@ -5,8 +5,8 @@ import type { Check } from '../../kernel/fault.ts';
 import { answers } from '../../backends/ask-node.ts';
 import type { LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
-import { StepFault } from '../means/steps.ts';
-import { onEach } from '../means/together.ts';
+import { StepFault } from '../injectors/steps.ts';
+import { onEach } from '../injectors/together.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('restart-elsewhere'), nodes });
@@ -44,7 +44,7 @@ function startElsewhere(node: LabNode): StepFault {
     inject: async () => {
       moved = await node.startElsewhere();
     },
-    bites: async () => [
+    inForce: async () => [
       {
         claim: say('evidence.moved', { node: node.name, from: moved.from, to: moved.to }),
         holds: moved.from !== moved.to,

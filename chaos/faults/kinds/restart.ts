@@ -2,9 +2,9 @@
 import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { FaultKind } from '../kind.ts';
-import { onProcesses } from '../means/process.ts';
-import type { ProcessSteps } from '../means/process.ts';
-import { byTurn, hostsOf } from '../means/simulated.ts';
+import { onProcesses } from '../injectors/process.ts';
+import type { ProcessSteps } from '../injectors/process.ts';
+import { byTurn, hostsOf } from '../injectors/simulated.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({

@@ -5,7 +5,7 @@ import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Check } from '../../kernel/fault.ts';
 import { answers } from '../../backends/ask-node.ts';
 import type { FaultKind } from '../kind.ts';
-import { StepFault } from '../means/steps.ts';
+import { StepFault } from '../injectors/steps.ts';
 import { NODES_MAX } from '../schema.ts';
 
 const schema = z.strictObject({
@@ -54,7 +54,7 @@ function scaled(to: number, cluster: Scalable): StepFault {
       for (let count = from; count < to; count += 1) await cluster.grow();
       for (const node of leaving) await node.stop();
     },
-    bites: () => counted(to),
+    inForce: () => counted(to),
     lift: async () => {
       for (let count = from; count < to; count += 1) await cluster.shrink();
       for (const node of leaving) await node.start();

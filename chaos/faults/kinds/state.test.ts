@@ -5,7 +5,7 @@ import { newDirectory } from '../../../test/support/directory.ts';
 import type { ProcessSite } from '../../backends/processes/cluster.ts';
 import { NodeStartError } from '../../kernel/cluster.ts';
 import type { Fault } from '../../kernel/fault.ts';
-import { StepFault } from '../means/steps.ts';
+import { StepFault } from '../injectors/steps.ts';
 import { kindOf } from '../registry.ts';
 import type { FaultSpec } from '../registry.ts';
 
@@ -67,6 +67,6 @@ function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
   const way = kindOf(spec).backends.processes;
   if ('code' in way) throw new Error('unsupported');
   const none = async () => [];
-  const steps = { inject: async () => undefined, lift: async () => start(), bites: none, healed: none };
+  const steps = { inject: async () => undefined, lift: async () => start(), inForce: none, healed: none };
   return way.make(spec, site, () => new StepFault({ name: '', means: '', back: '', ...steps }));
 }

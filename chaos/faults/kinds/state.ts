@@ -9,8 +9,8 @@ import type { Host } from '../../../sim/host.ts';
 import type { Check } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Breaking, MakeBase } from '../kind.ts';
-import type { StatefulNode } from '../means/disks.ts';
-import { onTopOf } from '../means/on-top.ts';
+import type { StatefulNode } from '../injectors/disks.ts';
+import { onTopOf } from '../injectors/on-top.ts';
 import { allOrFirstError } from '../../kernel/settle.ts';
 import { nodes } from '../schema.ts';
 

@@ -12,7 +12,7 @@ import { answers } from '../../backends/ask-node.ts';
 import type { LatticeNode } from '../../backends/containers/lattice-node.ts';
 import { NODE_IMAGE } from '../../backends/containers/image.ts';
 import type { FaultKind } from '../kind.ts';
-import { StepFault } from '../means/steps.ts';
+import { StepFault } from '../injectors/steps.ts';
 import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({
@@ -72,7 +72,7 @@ function changed(upgraded: readonly LatticeNode[], image: string, goesBack: bool
         await node.changeImage(image);
       }
     },
-    bites: () => checks(false),
+    inForce: () => checks(false),
     lift: async () => {
       if (goesBack) for (const [node, original] of originals) await node.changeImage(original);
     },

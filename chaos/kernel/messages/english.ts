@@ -309,7 +309,7 @@ export const ENGLISH = {
   'death.lifted': 'all faults ended {ms} ms after the lab was killed',
   'death.cleaned': 'clean says: {line}',
   'death.nothing-left': 'nothing is left of the run ({left})',
-  'death.guardian-gone': 'the guardian of the run has ended',
+  'death.reaper-gone': 'the reaper of the run has ended',
 
   // what proves that a fault is in effect, or gone
   'evidence.after': 'after: {claim}',

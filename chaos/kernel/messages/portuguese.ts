@@ -301,7 +301,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'death.lifted': 'todas as falhas terminaram {ms} ms depois de o laboratório ser morto',
   'death.cleaned': 'clean diz: {line}',
   'death.nothing-left': 'nada resta da execução ({left})',
-  'death.guardian-gone': 'o guardião da execução terminou',
+  'death.reaper-gone': 'o reaper da execução terminou',
 
   'evidence.after': 'depois: {claim}',
   'evidence.before': 'antes: {claim}',

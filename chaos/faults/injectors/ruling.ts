@@ -15,7 +15,7 @@ export interface Ruling extends Demand {
   counted?(rules: NetworkRules, standings: readonly Standing[]): readonly Counted[];
   measured?(rules: NetworkRules, standings: readonly Standing[]): Promise<readonly Check[]>;
   /** How often the lab dials if nothing was counted. Default 0: the measurements cause enough traffic. */
-  readonly knocks?: number;
+  readonly dials?: number;
   /** further checks after the fault is lifted */
   healed?(rules: NetworkRules): Promise<readonly Check[]>;
 }

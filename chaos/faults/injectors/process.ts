@@ -3,8 +3,7 @@
  * node's port reacts: that of a killed process refuses connections, that of a frozen one accepts them but is silent.
  */
 import { ANSWER_LIMIT_MS } from '../../backends/ask-node.ts';
-import type { Answer } from '../../backends/ask-node.ts';
-import type { Process, ProcessStatus } from '../../backends/lab-node.ts';
+import type { Answer, Process, ProcessStatus } from '../../backends/lab-node.ts';
 import { evidenceOf, FaultError } from '../../kernel/fault.ts';
 import type { Check, Fault } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';

@@ -10,7 +10,7 @@ export interface Steps {
   readonly back: string;
   inject(): Promise<void>;
   /** checks that the fault is in effect now */
-  bites(): Promise<readonly Check[]>;
+  inForce(): Promise<readonly Check[]>;
   lift(): Promise<void>;
   /** checks that the fault is gone */
   healed(): Promise<readonly Check[]>;
@@ -43,7 +43,7 @@ export class StepFault implements Fault {
   }
 
   async evidence(): Promise<Evidence> {
-    return evidenceOf(await this.#steps.bites(), NOTHING_COUNTED);
+    return evidenceOf(await this.#steps.inForce(), NOTHING_COUNTED);
   }
 
   async lift(): Promise<number> {

@@ -81,7 +81,7 @@ export class RuleFault implements Fault {
     checks.push(...((await this.#ruling.measured?.(this.#rules, standings)) ?? []));
     if (counted.some(({ holds }) => !holds)) {
       // Nodes may send nothing over an idle lung for ten seconds, and nodes that were down send little.
-      await this.#knock(counted);
+      await this.#dial(counted);
       standings = await this.#rules.read(this.#ruling);
       counted = this.#counted(standings);
     }
@@ -133,9 +133,9 @@ export class RuleFault implements Fault {
     return this.#ruling.counted?.(this.#rules, standings) ?? [];
   }
 
-  async #knock(counted: readonly Counted[]): Promise<void> {
+  async #dial(counted: readonly Counted[]): Promise<void> {
     const quiet = counted.filter(({ holds }) => !holds).flatMap(({ of }) => of);
-    for (let i = 0; i < (this.#ruling.knocks ?? 0); i += 1) await this.#rules.knock(quiet);
+    for (let i = 0; i < (this.#ruling.dials ?? 0); i += 1) await this.#rules.dial(quiet);
   }
 
   async #look(when: 'before' | 'during' | 'after', { probes }: EvidenceOptions): Promise<readonly Check[]> {

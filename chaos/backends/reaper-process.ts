@@ -1,13 +1,14 @@
-/** What the guardian runs, in a process of its own: waits for the lab's end of the pipe to close. See ./guardian.ts. */
+/** What the reaper runs, in a process of its own: waits for the lab's end of the pipe to close. See ./reaper.ts. */
 import { text } from 'node:stream/consumers';
 import { continueProcesses } from './processes/continue.ts';
-import { DISMISSED } from './guardian.ts';
+import { DISMISSED } from './reaper.ts';
 
 const [backend, subject] = process.argv.slice(2);
-if (subject === undefined) throw new Error('usage: last-will.ts containers|processes <run or directory>');
+if (subject === undefined)
+  throw new Error('usage: reaper-process.ts containers|processes <run or directory>');
 
 if ((await text(process.stdin)) !== DISMISSED) {
-  // Loaded only now: this keeps a waiting guardian cheap.
+  // Loaded only now: this keeps a waiting reaper cheap.
   if (backend === 'containers') await (await import('./containers/continue.ts')).continueContainers(subject);
   else continueProcesses(subject);
 }

@@ -1,7 +1,7 @@
 /**
  * Undoes faults when the lab is killed. Kernel rules expire by themselves, but a paused container or a stopped process
  * would stay so for ever. A detached process waits on a pipe whose other end the lab holds. If the pipe closes without
- * a dismissal, the lab is dead: the guardian resumes everything that is stopped and deletes all rules of the run.
+ * a dismissal, the lab is dead: the reaper resumes everything that is stopped and deletes all rules of the run.
  * `chaos clean` removes the rest.
  */
 import { spawn } from 'node:child_process';
@@ -11,11 +11,13 @@ import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { IS_PACKAGED } from '../kernel/program.ts';
 
-const LAST_WILL = fileURLToPath(new URL(IS_PACKAGED ? './last-will.mjs' : './last-will.ts', import.meta.url));
+const PROGRAM = fileURLToPath(
+  new URL(IS_PACKAGED ? './reaper-process.mjs' : './reaper-process.ts', import.meta.url),
+);
 export const DISMISSED = 'dismissed';
 const LEAVE_BUDGET_MS = 5_000;
 
-export class Guardian {
+export class Reaper {
   readonly #process: ChildProcess;
 
   private constructor(child: ChildProcess) {
@@ -23,8 +25,8 @@ export class Guardian {
   }
 
   /** @param subject the run's id, or the directory of a process cluster */
-  static over(backend: 'containers' | 'processes', subject: string): Guardian {
-    const child = spawn(process.execPath, [LAST_WILL, backend, subject], {
+  static over(backend: 'containers' | 'processes', subject: string): Reaper {
+    const child = spawn(process.execPath, [PROGRAM, backend, subject], {
       detached: true,
       stdio: ['pipe', 'ignore', 'ignore'],
     });
@@ -33,7 +35,7 @@ export class Guardian {
     // Neither the process nor the pipe keeps the lab from ending.
     child.unref();
     if (child.stdin instanceof Socket) child.stdin.unref();
-    return new Guardian(child);
+    return new Reaper(child);
   }
 
   /** @returns whether it has gone */

@@ -19,7 +19,7 @@ export interface Strain {
   readonly means: string;
   readonly demand: Demand;
   /** checks the proxies' counts since the fault was injected */
-  readonly bitten: (seen: ProxyCounts) => Check;
+  readonly checkCounts: (seen: ProxyCounts) => Check;
   /** The lab's probes do not prove it, as long as a link should carry the nodes' own traffic. */
   readonly needsOwnTraffic?: true;
   readonly measured?: (struck: readonly Link[]) => Promise<readonly Check[]>;
@@ -68,7 +68,7 @@ export class LinkFault implements Fault {
   }
 
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
-    const { bitten, measured, demand } = this.#strain;
+    const { checkCounts, measured, demand } = this.#strain;
     // Counted before anything is probed: the proof is the nodes' own traffic.
     if (this.#isOwn === null) this.#missesTraffic = !(await this.#hasOwnTraffic());
     const own = this.#seen();
@@ -76,11 +76,11 @@ export class LinkFault implements Fault {
       options.probes === false
         ? []
         : [...((await measured?.(this.#struck)) ?? []), await this.#look('during')];
-    this.#isOwn ??= bitten(own).holds;
+    this.#isOwn ??= checkCounts(own).holds;
     // Nodes may send nothing over an idle lung for ten seconds, so the lab dials to create traffic.
-    if (!bitten(own).holds) await this.#links.knock(this.#struck);
+    if (!checkCounts(own).holds) await this.#links.dial(this.#struck);
     const seen = this.#isOwn ? own : this.#seen();
-    const { claim, holds } = bitten(seen);
+    const { claim, holds } = checkCounts(seen);
     const checks: Check[] = [
       ...this.#before,
       {
@@ -111,10 +111,11 @@ export class LinkFault implements Fault {
 
   /** Also true if none can be expected: only idle lungs are affected, or an end of every other link is down. */
   async #hasOwnTraffic(): Promise<boolean> {
-    const { needsOwnTraffic, bitten } = this.#strain;
+    const { needsOwnTraffic, checkCounts } = this.#strain;
     const isDue = (): boolean =>
       this.#struck.some((link) => !IDLE_PORTS.includes(link.lung) && this.#links.isAwake(link));
-    const isFine = async (): Promise<true | null> => (bitten(this.#seen()).holds || !isDue() ? true : null);
+    const isFine = async (): Promise<true | null> =>
+      checkCounts(this.#seen()).holds || !isDue() ? true : null;
     return needsOwnTraffic !== true || (await poll(isFine, OWN_TRAFFIC)) !== null;
   }
 
