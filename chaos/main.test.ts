@@ -19,7 +19,9 @@ let gate: Ended;
 
 beforeAll(async () => {
   place = newDirectory();
-  gate = await chaos('--quick', '--cluster', 'simulated', '--seed', '3');
+  gate = await chaos('--quick', '--cluster', 'simulated', '--seed', '3', '--allow-skip', 'p2p-start');
+  // A pack with a skipped scenario is never verified in full.
+  await chaos('run', 'p2p-cut', '--cluster', 'simulated', '--nodes', '3', '--seed', '3', '--results', 'one');
 }, LIMIT_MS);
 
 describe('npm run chaos', () => {
@@ -35,20 +37,20 @@ describe('npm run chaos', () => {
   });
 
   it(
-    'packs it, and verifies the pack with the key that signed it and with no other',
+    'packs a run, and verifies the pack with the key that signed it and with no other',
     async () => {
-      const packed = await chaos('pack', 'latest', '--out', 'gate.tar.gz');
+      const packed = await chaos('pack', 'one/latest', '--out', 'run.tar.gz');
       expect(packed.code).toBe(0);
       const [fingerprint = ''] = /[0-9a-f]{64}/.exec(packed.output) ?? [];
-      expect(await chaos('verify', 'gate.tar.gz', '--trust', fingerprint)).toMatchObject({ code: 0 });
-      expect(await chaos('verify', 'gate.tar.gz', '--trust', fingerprint, '--whole-gate')).toMatchObject({
+      expect(await chaos('verify', 'run.tar.gz', '--trust', fingerprint)).toMatchObject({ code: 0 });
+      expect(await chaos('verify', 'run.tar.gz', '--trust', fingerprint, '--whole-gate')).toMatchObject({
         code: 2,
         output: expect.stringMatching(/^NOT THE WHOLE GATE/m),
       });
-      const unknown = await chaos('verify', 'gate.tar.gz');
+      const unknown = await chaos('verify', 'run.tar.gz');
       expect(unknown).toMatchObject({ code: 2, errors: '' });
       expect(unknown.output).toContain('NOT VERIFIED: signed by an unknown key');
-      const distrusted = await chaos('verify', 'gate.tar.gz', '--trust', 'f'.repeat(64));
+      const distrusted = await chaos('verify', 'run.tar.gz', '--trust', 'f'.repeat(64));
       expect(distrusted).toMatchObject({ code: 1, errors: '' });
       expect(distrusted.output).toMatch(/^REFUSED: .+\n$/);
     },
@@ -84,7 +86,7 @@ describe('npm run chaos', () => {
     async () => {
       const tsa = await startTimeStampAuthority();
       const authority = ['--tsa-cert', path.join(tsa.directory, 'ca.pem')];
-      const packed = await chaos('pack', 'latest', '--out', 'stamped', '--tsa', tsa.url, ...authority);
+      const packed = await chaos('pack', 'one/latest', '--out', 'stamped', '--tsa', tsa.url, ...authority);
       tsa.close();
       const trustOf = ({ output }: Ended) => ['--trust', /[0-9a-f]{64}/.exec(output)?.[0] ?? ''];
       const trust = trustOf(await chaos('countersign', 'stamped', ...trustOf(packed), '--key', 'tester.pem'));
@@ -205,7 +207,7 @@ describe("the text in a stranger's run", () => {
     ['a plan', ['replay', '--plan'], {}],
     ['a replay', ['replay'], {}],
     ['an error of replay', ['replay'], { [FOREIGN]: 1 }],
-    ['an error of shrink', ['shrink'], { scenario: FOREIGN }],
+    ['an error of shrink', ['shrink'], { [FOREIGN]: 1 }],
     ['what pack says of an image', ['pack', '--out', 'foreign.tar.gz'], {}],
   ])(
     'cannot control the terminal in %s',

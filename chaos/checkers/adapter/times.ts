@@ -27,7 +27,7 @@ function withinBudget({ measured }: Observed, code: string, budgetMs: number): F
   const violations = times.flatMap(({ what, from: at, ms }) => {
     if (ms === null) return { what: say('target.never', { what }), at, node: null };
     return ms > budgetMs
-      ? { what: say('target.over', { what, ms: Math.round(ms), budgetMs }), at, node: null }
+      ? { what: say('budgets.over', { what, ms: Math.round(ms), budgetMs }), at, node: null }
       : [];
   });
   const detail = say('target.in-time', { met: times.length - violations.length, all: times.length });

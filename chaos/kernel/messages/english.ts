@@ -452,7 +452,6 @@ export const ENGLISH = {
   'target.gap': 'longest time without a successful write or probe',
   'target.recovered': 'fault {id} healed → all nodes are ready and serve as before',
   'target.in-time': '{met} of {all} in time',
-  'target.over': '{what}: {ms} ms, budget {budgetMs} ms',
   'target.never': '{what}: never',
   'target.unmeasured': 'nothing was measured',
   'target.4xx': '{detail}; warning: the steady probe got 4xx even before the faults; ask for a page that works',

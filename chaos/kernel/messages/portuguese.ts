@@ -442,7 +442,6 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'target.gap': 'maior intervalo sem escrita ou sonda bem-sucedida',
   'target.recovered': 'falha {id} desfeita → todos os nós prontos e atendendo como antes',
   'target.in-time': '{met} de {all} a tempo',
-  'target.over': '{what}: {ms} ms, meta de {budgetMs} ms',
   'target.never': '{what}: nunca',
   'target.unmeasured': 'nada foi medido',
   'target.4xx': '{detail}; aviso: a sonda recebeu 4xx já antes das falhas; peça uma página que funcione',
