@@ -5,6 +5,11 @@ import { holdsGrudge } from '../../faults/grudges.ts';
 import { kindOf } from '../../faults/registry.ts';
 import type { Write } from '../checkers/operations.ts';
 
+/** A member that was stopped by SIGTERM no longer counts after this time (OPERATIONS.md). */
+const REST_MS = 30_000;
+/** It counts again once the others have heard it. */
+const RETURN_MS = 15_000;
+
 export class Faults {
   readonly #nodes: readonly string[];
   readonly #windows: readonly FaultWindow[];
@@ -54,8 +59,12 @@ export class Faults {
   }
 
   /** The fewest members that must have this write on disk. An operator may have removed those without a state. */
-  needOf({ call: { w }, endedAt }: Write): number {
-    const members = Math.max(1, this.#nodes.length - this.destroyedCount(-Infinity, endedAt));
+  needOf({ call: { w }, invokedAt, endedAt }: Write): number {
+    const resting = this.#windows
+      .filter(({ spec, begunAt, goneAt }) => isStop(spec) && begunAt + REST_MS <= Math.min(endedAt, goneAt))
+      .flatMap(({ nodes, goneAt }) => (goneAt + RETURN_MS >= invokedAt ? nodes : []));
+    const gone = this.destroyedCount(-Infinity, endedAt) + new Set(resting).size;
+    const members = Math.max(1, this.#nodes.length - gone);
     return w === undefined ? 1 : w === 'all' ? members : Math.floor(members / 2) + 1;
   }
 
@@ -80,6 +89,11 @@ export class Faults {
           reached.add(receiver);
     return reached;
   }
+}
+
+function isStop(spec: FaultWindow['spec']): boolean {
+  if (spec.kind === 'restart') return spec.how === 'sigterm';
+  return ['stop', 'scale', 'upgrade', 'p2p-port-taken'].includes(spec.kind);
 }
 
 function during(windows: readonly FaultWindow[], from: number, to: number): readonly FaultWindow[] {

@@ -61,6 +61,14 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   ],
   [
     'write-acks',
+    'w=all does not wait for a member that was just stopped',
+    (s) => (
+      stopped(s, 40_000),
+      s.write('a', 20_000, 'x', 2, { w: 'all' }, { type: 'ok', f: 'write', acks: 2 })
+    ),
+  ],
+  [
+    'write-acks',
     'the answer counts too few members',
     (s) => s.write('a', 100, 'x', 2, { w: 'all' }, { type: 'ok', f: 'write', acks: 2 }),
   ],
@@ -286,6 +294,13 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
     ),
   ],
   [
+    'w=all does not wait for a member that was stopped 30 s ago',
+    (s) => (
+      stopped(s, 40_000),
+      s.write('a', 32_000, 'x', 2, { w: 'all' }, { type: 'ok', f: 'write', acks: 2 })
+    ),
+  ],
+  [
     'a value expires on time',
     (s) => (s.write('a', 100, 'k', 2, { ttlMs: 1_000 }), s.read('a', 1_100, 'k', []), s.finish(END, {})),
   ],
@@ -395,4 +410,8 @@ function watch(story: Story, events: readonly (readonly [string, string])[]): vo
     { f: 'watch', keys: ['k', 'x'], openedAt: 50 },
     { type: 'ok', f: 'watch', events, liveAt: 60 },
   );
+}
+
+function stopped(story: Story, until: number): void {
+  story.fault({ kind: 'stop', nodes: ['b'] }, 1_000, until, ['b']);
 }
