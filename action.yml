@@ -10,6 +10,9 @@ inputs:
   seed:
     description: decides which nodes are hit; default random
     default: ''
+  allow-skip:
+    description: experiments of the gate that may be unsupported on this runner, separated by blanks
+    default: ''
   artifact:
     description: name of the artifact with the reports
     default: chaos-results
@@ -34,11 +37,14 @@ runs:
         TARGET: ${{ inputs.target }}
         EXPERIMENT: ${{ inputs.experiment }}
         SEED: ${{ inputs.seed }}
+        ALLOW_SKIP: ${{ inputs.allow-skip }}
       run: |
         results=$RUNNER_TEMP/chaos-results
+        read -ra skips <<<"${ALLOW_SKIP:+--allow-skip $ALLOW_SKIP}"
         code=0
         PATH=$GITHUB_ACTION_PATH/node_modules/.bin:$PATH node "$GITHUB_ACTION_PATH/chaos/main.ts" \
-          ${EXPERIMENT:+run "$EXPERIMENT"} --target "$TARGET" --results "$results" ${SEED:+--seed "$SEED"} || code=$?
+          ${EXPERIMENT:+run "$EXPERIMENT"} --target "$TARGET" --results "$results" ${SEED:+--seed "$SEED"} \
+          "${skips[@]}" || code=$?
         verdicts=(pass fail inconclusive)
         echo "verdict=${verdicts[$code]:-error}" >>"$GITHUB_OUTPUT"
         echo "report=$(readlink -m "$results/latest")" >>"$GITHUB_OUTPUT"

@@ -5,6 +5,7 @@
 #   AETHEL_LAB_TARGET       the file that describes the project
 #   AETHEL_LAB_EXPERIMENT   an experiment of the target's gate, or a file; without it, the whole gate runs
 #   AETHEL_LAB_SEED         decides which nodes are hit; default random
+#   AETHEL_LAB_ALLOW_SKIP   experiments of the gate that may be unsupported on this runner, separated by blanks
 .aethel-chaos:
   image: node:24-bookworm
   before_script:
@@ -18,10 +19,11 @@
     - npm ci --prefix "$lab"
   script:
     - |
+      read -ra skips <<<"${AETHEL_LAB_ALLOW_SKIP:+--allow-skip $AETHEL_LAB_ALLOW_SKIP}"
       code=0
       PATH=$lab/node_modules/.bin:$PATH node "$lab/chaos/main.ts" \
         ${AETHEL_LAB_EXPERIMENT:+run "$AETHEL_LAB_EXPERIMENT"} --target "${AETHEL_LAB_TARGET:?}" \
-        --results chaos-results ${AETHEL_LAB_SEED:+--seed "$AETHEL_LAB_SEED"} || code=$?
+        --results chaos-results ${AETHEL_LAB_SEED:+--seed "$AETHEL_LAB_SEED"} "${skips[@]}" || code=$?
       # GitLab does not follow the link `latest`.
       if [ -f chaos-results/latest/junit.xml ]; then cp chaos-results/latest/junit.xml chaos-results/; fi
       exit "$code"

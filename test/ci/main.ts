@@ -9,8 +9,16 @@ import { REPOSITORY, withRunner, type Runner } from './runner.ts';
 
 /** The whole gate, which holds, and one experiment that must fail. */
 const CASES = [
-  { inputs: { target: 'target.yml', experiment: '', seed: '' }, code: 0, verdict: 'pass' },
-  { inputs: { target: 'target.yml', experiment: 'all.yml', seed: '7' }, code: 1, verdict: 'fail' },
+  {
+    inputs: { target: 'target.yml', experiment: '', seed: '', 'allow-skip': 'a b' },
+    code: 0,
+    verdict: 'pass',
+  },
+  {
+    inputs: { target: 'target.yml', experiment: 'all.yml', seed: '7', 'allow-skip': '' },
+    code: 1,
+    verdict: 'fail',
+  },
 ] as const;
 
 const Step = z.object({
@@ -90,7 +98,10 @@ async function gitlab(runner: Runner): Promise<void> {
   });
   for (const { inputs, code, verdict } of CASES) {
     const env = Object.fromEntries(
-      Object.entries(inputs).map(([name, value]) => [`AETHEL_LAB_${name.toUpperCase()}`, value]),
+      Object.entries(inputs).map(([name, value]) => [
+        `AETHEL_LAB_${name.toUpperCase().replace('-', '_')}`,
+        value,
+      ]),
     );
     const script = ['source /tmp/variables', ...job.script].join('\n');
     tally.claim(`${verdict}: the job ends with ${code}`, await runner.unlessEnds(code, script, env));
