@@ -4,6 +4,7 @@
  */
 import type { OpenOptions } from '../backends/open.ts';
 import type { Backend } from '../kernel/cluster.ts';
+import { errorMessage } from '../kernel/error-message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import { GATE } from '../lattice/scenarios/index.ts';
 import { lattice } from '../lattice/target.ts';
@@ -56,7 +57,17 @@ export async function hunt(given: HuntOptions): Promise<Hunt> {
   const options = { ...given, resultsIn: directory };
   const { mutants, signal } = options;
   const outcomes: Outcome[] = [];
-  const take = (outcome: Outcome): void => {
+  // A patch that does not apply, or a missing engine, must not keep the other mutants from running.
+  const attempt = async (
+    mutant: string | null,
+    scenario: string,
+    act: () => Promise<Outcome>,
+  ): Promise<void> => {
+    if (signal.aborted) return;
+    const outcome = await act().catch((error: unknown): Outcome => {
+      const reason = errorMessage(error);
+      return { mutant, scenario, isRight: false, failed: [], verdict: 'error', reason, tookMs: 0 };
+    });
     // An interrupted run says nothing about its mutant.
     if (signal.aborted) return;
     outcomes.push(outcome);
@@ -66,9 +77,11 @@ export async function hunt(given: HuntOptions): Promise<Hunt> {
   const backendOf = (mutant: Hunted): Backend => mutant.backend ?? options.backend;
   for (const backend of new Set(options.hasControls ? mutants.map(backendOf) : []))
     for (const scenario of new Set(mutants.filter((one) => backendOf(one) === backend).flatMap(scenariosOf)))
-      if (!signal.aborted) take(await play({ ...options, backend }, scenario, null, {}));
+      await attempt(null, scenario.name, () => play({ ...options, backend }, scenario, null, {}));
   for (const mutant of mutants)
-    if (!signal.aborted) take(await chase({ ...options, backend: backendOf(mutant) }, mutant));
+    await attempt(mutant.name, mutant.scenario ?? 'gate', () =>
+      chase({ ...options, backend: backendOf(mutant) }, mutant),
+    );
   const untried = mutants.length - outcomes.filter(({ mutant }) => mutant !== null).length;
   return { outcomes, untried, directory };
 }

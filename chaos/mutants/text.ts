@@ -15,6 +15,7 @@ export function renderOutcome({
   const seconds = `${(tookMs / 1000).toFixed(0)} s`;
   if (mutant === null)
     return `${scenario} on the sound node: ${isRight ? 'passes' : `does not pass, ${verdict}: ${reason}`}, ${seconds}`;
+  if (verdict === 'error') return `${mutant}: not tested: ${reason}`;
   if (isRight) return `${mutant}: caught in ${scenario} by ${failed.join(', ')}, ${seconds}`;
   return `${mutant}: SURVIVES ${scenario}, ${verdict}${reason === '' ? '' : `: ${reason}`}, ${seconds}`;
 }
@@ -30,7 +31,7 @@ export function renderHunt({ outcomes, untried, directory }: Hunt): string {
       outcomes.map(({ mutant, scenario, isRight, failed, verdict }) => [
         mutant ?? '(control)',
         scenario,
-        mutant === null ? verdict : isRight ? 'caught' : `SURVIVES (${verdict})`,
+        mutant === null || verdict === 'error' ? verdict : isRight ? 'caught' : `SURVIVES (${verdict})`,
         failed.join(', '),
       ]),
     ),
