@@ -70,6 +70,11 @@ export class Reachability {
     return Math.max(limitMs('unseen', this.#backend), 5_000);
   }
 
+  /** How long it may take between nodes that were apart, from their reconnection. At least `arrivalLimitMs`. */
+  get recoveryLimitMs(): number {
+    return Math.max(limitMs('recovery', this.#backend), this.arrivalLimitMs);
+  }
+
   periods(from: number, to: number): readonly Period[] {
     const windows = this.#windows();
     const changes = [

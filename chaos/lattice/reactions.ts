@@ -11,6 +11,8 @@ import { settle } from './settle.ts';
 import type { Play } from './steps.ts';
 import { measureTraffic } from './traffic.ts';
 
+const REFUSED_MS = 1_000;
+
 export class Reactions {
   readonly #play: Play;
   readonly #claims: Claims;
@@ -28,9 +30,8 @@ export class Reactions {
     const play = this.#play;
     const probes = await beginProbes(play, this.#claims, injection);
     this.#probes.push(...probes);
-    // The model demands that an acknowledged one survives the loss of this disk.
     for (const member of injection.spec.kind === 'wipe' ? play.members : [])
-      if (injection.nodes.includes(member.node.name)) await play.facts.writeOne(member, { w: 'majority' });
+      if (injection.nodes.includes(member.node.name)) await writeToMajority(play, member);
     this.#hasDepartures ||= ['wipe', 'liar', 'scale'].includes(injection.spec.kind);
     return {
       inForce: async () => {
@@ -60,6 +61,14 @@ export class Reactions {
     const last = members.toSorted((a, b) => since(a) - since(b)).at(-1);
     if (last !== undefined) await measureTraffic(this.#play, last);
   }
+}
+
+/** The model demands that an acknowledged write survives the loss of this node's disk. */
+async function writeToMajority(play: Play, member: Play['members'][number]): Promise<void> {
+  const written = play.facts.writeOne(member, { w: 'majority' });
+  const isIsolated = play.reachability.at(play.history.now()).isIsolated(member.node.name);
+  // A sound node that is cut off refuses, and its client keeps trying.
+  await (isIsolated ? Promise.race([written, play.time.wait(REFUSED_MS)]) : written);
 }
 
 async function perform(probes: readonly ProbeSteps[], step: keyof ProbeSteps): Promise<void> {

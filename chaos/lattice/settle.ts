@@ -25,7 +25,7 @@ export async function settle(play: Play): Promise<void> {
     const readers = (): readonly string[] => now().readersOf(member.node.name);
     const fact = readers().length === 0 ? null : await facts.writeOne(member);
     if (fact !== null)
-      await wait(reachability.arrivalLimitMs, () => readers().every((one) => fact.seenAt.has(one)));
+      await wait(reachability.recoveryLimitMs, () => readers().every((one) => fact.seenAt.has(one)));
   };
   await Promise.all(members.flatMap((member) => [untilReported(member), untilCarried(member)]));
 }

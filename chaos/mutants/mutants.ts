@@ -139,7 +139,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'needs ten times its failover budget',
     promise: 'P3',
-    edits: [{ point: 'suspicion-time', code: () => 'suspicionMs: 15_000,' }],
+    edits: [{ point: 'suspicion-time', code: () => 'this.#options = { ...options, suspicionMs: 15_000 };' }],
     scenario: 'p2p-cut',
     caughtBy: 'mode-honesty',
   },

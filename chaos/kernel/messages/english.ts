@@ -230,7 +230,7 @@ export const ENGLISH = {
     'joins two halves by one node only, then forms a ring: writes reach all nodes during the cuts',
   'scenario.power-loss': 'cuts the power of all nodes while clients write: every acknowledged write survives',
   'scenario.restarts':
-    'stops all nodes, kills all but one, freezes one, then restarts each: the rest serve, and nothing is lost',
+    'stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost',
 
   // what an intruder sends
   'intruder.unencrypted': 'without encryption',

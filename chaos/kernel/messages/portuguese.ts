@@ -227,7 +227,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
     'liga duas metades por um só nó, depois forma um anel: as escritas chegam a todos durante os cortes',
   'scenario.power-loss': 'corta a energia de todos os nós durante escritas: toda escrita confirmada sobrevive',
   'scenario.restarts':
-    'para todos os nós, derruba todos menos um, congela um, depois reinicia cada um: os demais atendem, nada se perde',
+    'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',
 
   'intruder.unencrypted': 'sem criptografia',
   'intruder.forged-handshake': 'com um fim de handshake forjado',

@@ -1,7 +1,7 @@
 /**
  * P4: one lung is enough. While either lung connects two healthy nodes, directly or through others, a write that one of
- * them acknowledges becomes readable on the other within the limit. A write that is still under way when they are
- * disconnected counts for nothing.
+ * them acknowledges becomes readable on the other within the limit. Nodes that were apart first get the time of a
+ * recovery. A write that is still under way when they are disconnected counts for nothing.
  */
 import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
@@ -59,15 +59,20 @@ class Carried implements Checking {
   verdict(): Finding {
     const periods = this.#reachability.periods(0, this.#watchedUntil);
     const limitMs = this.#reachability.arrivalLimitMs;
+    const recoveryMs = this.#reachability.recoveryLimitMs;
     const violations: Violation[] = [];
     const counts = { arrived: 0, crossed: 0 };
     let isCutToBlame = false;
     for (const { key, node, invokedAt, endedAt } of this.#facts) {
-      const dueAt = endedAt + limitMs;
-      const relevant = periods.filter(({ from, to }) => to > invokedAt && from < dueAt);
+      const near = periods.filter(
+        ({ from, to }) => to > invokedAt - recoveryMs && from < endedAt + recoveryMs,
+      );
+      const relevant = near.filter(({ to }) => to > invokedAt);
       for (const reader of relevant[0]?.readersOf(node) ?? []) {
+        const apart = near.findLast((one) => one.to <= invokedAt && !one.readersOf(node).includes(reader));
+        const dueAt = Math.max(endedAt + limitMs, (apart?.to ?? -Infinity) + recoveryMs);
         const seenAt = this.#seen.get(key)?.get(reader) ?? Infinity;
-        const waited = relevant.filter(({ from }) => from < seenAt);
+        const waited = relevant.filter(({ from }) => from < Math.min(seenAt, dueAt));
         if (seenAt <= dueAt) {
           counts.arrived += 1;
           if (waited.every((period) => period.isCut(node, reader))) counts.crossed += 1;
@@ -77,7 +82,7 @@ class Carried implements Checking {
         ) {
           isCutToBlame ||= waited.some((period) => period.isCut(node, reader));
           violations.push({
-            what: say('carried.late', { key, ms: limitMs, node: reader }),
+            what: say('carried.late', { key, ms: Math.round(dueAt - endedAt), node: reader }),
             at: endedAt,
             node: reader,
           });

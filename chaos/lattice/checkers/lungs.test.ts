@@ -93,6 +93,12 @@ describe('carried', () => {
     expect(judge(carried, run(cut(), writes))).toMatchObject({ verdict: 'pass', promises: ['P2'] });
   });
 
+  it('gives nodes that were apart the time of a recovery', () => {
+    const arriving = (at: number) => run(cut(), fact(HEALED_AT + 100, { b: at, c: at }));
+    expect(judge(carried, arriving(HEALED_AT + 14_000)).verdict).toBe('pass');
+    expect(judge(carried, arriving(HEALED_AT + 16_000)).verdict).toBe('fail');
+  });
+
   it('takes a write that arrives only after the heal for no evidence', () => {
     expect(judge(carried, run(P2P_CUT, fact(20_000, { b: 21_100, c: 21_100 }))).verdict).toBe('unknown');
   });

@@ -76,6 +76,7 @@ export class Detector {
   #grantMs = 0;
 
   constructor(options: DetectorOptions) {
+    // mutation point: suspicion-time
     this.#options = options;
   }
 

@@ -195,7 +195,6 @@ export interface DetectorOptions {
 }
 
 export const DETECTOR_DEFAULTS: DetectorOptions = {
-  // mutation point: suspicion-time
   suspicionMs: 1_000,
   suspectMs: 600,
   restingSuspectMs: 700,

@@ -5,4 +5,6 @@ steps:
   - { kill: others, after: 0ms, for: 1500ms }
   # A frozen node keeps its connections open, but does not answer.
   - { freeze: second, after: 0ms, for: 2500ms }
-  - { restart: each, how: sigterm, after: 0ms, every: 1s, for: 100ms }
+  # The start of a rolling restart.
+  - { restart: first, how: sigterm, after: 0ms, for: 100ms }
+  - { restart: third, how: sigterm, at: 1s, for: 100ms }
