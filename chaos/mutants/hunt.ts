@@ -14,7 +14,7 @@ import type { Scenario } from '../scenarios/scenario.ts';
 import { withCheckout } from './checkout.ts';
 import type { Mutant } from './mutants.ts';
 
-/** Without a scenario, the gate plays until one fails. Without a checker, any failure counts. */
+/** Without a scenario, the gate plays until one catches it. Without a checker, any failure but a timeout counts. */
 export type Hunted = Pick<Mutant, 'name'> & Partial<Mutant>;
 
 export interface HuntOptions {
@@ -100,7 +100,10 @@ function chase(options: HuntOptions, mutant: Hunted): Promise<Outcome> {
       if (outcome.isRight || options.signal.aborted) return outcome;
       outcomes.push(outcome);
     }
-    const outcome = outcomes.find(({ verdict }) => verdict !== 'pass') ?? outcomes.at(-1);
+    const outcome =
+      outcomes.find(({ verdict }) => verdict === 'fail') ??
+      outcomes.find(({ verdict }) => verdict !== 'pass') ??
+      outcomes.at(-1);
     if (outcome === undefined) throw new RangeError(`the gate has no scenario ${mutant.scenario}`);
     return { ...outcome, tookMs: outcomes.reduce((sum, { tookMs }) => sum + tookMs, 0) };
   });
@@ -127,7 +130,9 @@ async function play(
   const { checks, verdict, reasons, tookMs } = results;
   const failed = checks.filter((check) => check.verdict === 'fail').map(({ checker }) => checker);
   const isRight =
-    mutant === null ? verdict === 'pass' : failed.some((name) => name === (mutant.caughtBy ?? name));
+    mutant === null
+      ? verdict === 'pass'
+      : failed.some((name) => (mutant.caughtBy === undefined ? name !== 'limits' : name === mutant.caughtBy));
   return {
     mutant: mutant?.name ?? null,
     scenario: scenario.name,

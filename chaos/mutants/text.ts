@@ -17,6 +17,7 @@ export function renderOutcome({
     return `${scenario} on the sound node: ${isRight ? 'passes' : `does not pass, ${verdict}: ${reason}`}, ${seconds}`;
   if (verdict === 'error') return `${mutant}: not tested: ${reason}`;
   if (isRight) return `${mutant}: caught in ${scenario} by ${failed.join(', ')}, ${seconds}`;
+  if (isTimeoutOnly(failed)) return `${mutant}: TIMEOUT ONLY in ${scenario}: ${reason}, ${seconds}`;
   return `${mutant}: SURVIVES ${scenario}, ${verdict}${reason === '' ? '' : `: ${reason}`}, ${seconds}`;
 }
 
@@ -31,7 +32,13 @@ export function renderHunt({ outcomes, untried, directory }: Hunt): string {
       outcomes.map(({ mutant, scenario, isRight, failed, verdict }) => [
         mutant ?? '(control)',
         scenario,
-        mutant === null || verdict === 'error' ? verdict : isRight ? 'caught' : `SURVIVES (${verdict})`,
+        mutant === null || verdict === 'error'
+          ? verdict
+          : isRight
+            ? 'caught'
+            : isTimeoutOnly(failed)
+              ? 'TIMEOUT ONLY'
+              : `SURVIVES (${verdict})`,
         failed.join(', '),
       ]),
     ),
@@ -39,4 +46,9 @@ export function renderHunt({ outcomes, untried, directory }: Hunt): string {
     `mutation score: ${caught} of ${mutants.length} caught${untried > 0 ? `; interrupted, ${untried} not tried` : ''}`,
   ];
   return `${lines.join('\n')}\n`;
+}
+
+/** The gate is red, but no checker has seen the bug. */
+function isTimeoutOnly(failed: readonly string[]): boolean {
+  return failed.join() === 'limits';
 }

@@ -144,6 +144,7 @@ function gapsOf({ properties, results }: Gate, counted: readonly Attempt[]): Tab
     head: cells(say('gate.what'), say('gate.why')),
     rows: [
       ...undecided.map((id) => cells(id, say('gate.undecided', { what: meaningOf(id, counted) }))),
+      ...(properties.includes('P10') && isDecided('P10') ? [cells('P10', say('gate.open-reads'))] : []),
       ...skipped.map((one) => [nameOf(one), { text: one.reasons[0] ?? '' }]),
       ...(results.notRun.length > 0 ? [cells(say('gate.not-run'), results.notRun.join(', '))] : []),
     ],
@@ -207,7 +208,9 @@ function timesOf(counted: readonly Attempt[]): Table {
 
 /** The same measurement on another node, or after another fault, is one more sample of it. */
 function withoutNames(what: Localized): Localized {
-  return typeof what === 'string' ? what : { ...what, params: { ...what.params, node: say('gate.a-node'), id: 'N' } };
+  return typeof what === 'string'
+    ? what
+    : { ...what, params: { ...what.params, node: say('gate.a-node'), id: 'N' } };
 }
 
 function meaningOf(id: string, attempts: readonly Attempt[]): Localized {

@@ -197,6 +197,7 @@ export const ENGLISH = {
   'gate.met': 'met',
   'gate.never': 'never',
   'gate.a-node': 'a node',
+  'gate.open-reads': 'only the traffic between members is checked; closed reads and TLS of the API are not',
 
   // what the scenarios do
   'scenario.busy-machine': 'keeps the machine at a load of forty for a minute: all nodes converge afterwards',

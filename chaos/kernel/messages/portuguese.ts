@@ -195,6 +195,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'gate.met': 'cumprida',
   'gate.never': 'nunca',
   'gate.a-node': 'um nó',
+  'gate.open-reads': 'só o tráfego entre membros é verificado; leituras fechadas e o TLS da API, não',
 
   'scenario.busy-machine': 'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
   'scenario.clock-jump': 'adianta em dois minutos o relógio de um nó: ele não ganha prioridade nem perde escritas',
