@@ -14,8 +14,6 @@ export interface Checker {
   readonly claim: Localized;
   /** the promises that a pass supports, and a failure breaks */
   readonly promises?: readonly PromiseId[];
-  /** its failure counts even if the run ended early; other checkers need a complete history */
-  readonly failsEarly?: true;
   /** it judges what simulated nodes do not have, and gives no result there */
   readonly needsRealNodes?: boolean;
   begin(nodes: readonly string[], share: Share): Checking;

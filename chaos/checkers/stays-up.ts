@@ -7,7 +7,6 @@ import type { Checker, Finding, Checking, Violation } from './checker.ts';
 export const staysUp: Checker = {
   name: 'stays-up',
   claim: say('claim.stays-up'),
-  failsEarly: true,
   begin: () => new StaysUp(),
 };
 

@@ -37,6 +37,9 @@ export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): 
   lab.progress(`#${id} ${fault.name}: ${fault.means}`);
   const watch = await driver.watch({ id, spec, nodes, holdMs: played.holdMs, isAlone });
   let hold: Hold | null = null;
+  // An injection that fails may have affected nodes from its start.
+  const injectingAt = history.now();
+  let liftingAt = injectingAt;
   const gone = await injectAndHeal(
     fault,
     {
@@ -50,18 +53,19 @@ export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): 
         if (!evidence.ok) mark('unproven');
         lab.proof(say('proof.in-force', named), evidence);
         await hold?.();
-        mark('lifting');
+        liftingAt = mark('lifting');
       },
       lifted: async (epochMs) => {
         const at = mark('lifted', history.timeOf(epochMs));
         lab.progress(`#${id} ${fault.name} healed`);
         await watch.healed?.(at);
-        await played.healed(at);
+        // A restarted node runs again long before its step ends.
+        await played.healed(Math.max(at, liftingAt));
       },
       failed: async (error) => {
         if (error instanceof FaultError) {
           // Play on: a violation that the other steps find still counts, though this run cannot pass any more.
-          if (hold === null) mark('begun');
+          if (hold === null) mark('begun', injectingAt);
           mark('unproven');
           const evidence = evidenceOf([{ claim: error.message, holds: false }], { count: 0, bytes: 0 });
           lab.proof(say('proof.in-force', named), evidence);

@@ -13,6 +13,7 @@ import { isolate } from '../faults/grudges.ts';
 import { History } from '../history/history.ts';
 import type { HistoryLine } from '../history/line.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from './lab.ts';
+import type { Time } from '../kernel/time.ts';
 import { seeded } from '../kernel/seeded.ts';
 import { LatticeDriver } from '../lattice/driver.ts';
 import type { Driver } from './driver.ts';
@@ -35,7 +36,7 @@ async function played(
   changes: Partial<Driver> = {},
 ): Promise<Played> {
   const cluster = breakable(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
-  const real = { fault: cluster.fault.bind(cluster) };
+  const real = { fault: cluster.fault.bind(cluster), time: cluster.time };
   cluster.fault = (spec) => faultOf(real, spec);
   const { time } = cluster;
   const history = new History(null);
@@ -94,13 +95,16 @@ describe('a schedule is played', () => {
         ...fault,
         inject: async () => {
           injections += 1;
-          if (injections === 1) throw new Error('no such rule');
-          return fault.inject();
+          if (injections > 1) return fault.inject();
+          await (real as { readonly time?: Time }).time?.wait(700);
+          throw new Error('no such rule');
         },
       };
     };
     const { lines, proofs } = await played([kill(0, 500, 1_000), kill(1, 2_500, 1_000)], failsOnce);
     expect(phases(lines).slice(0, 4)).toEqual(['#0 begun', '#0 unproven', '#0 lifted', '#0 gone']);
+    const [begun, unproven] = lines.filter(({ type }) => type === 'fault').map(({ at }) => at);
+    expect((unproven ?? 0) - (begun ?? 0)).toBeCloseTo(700, 0);
     expect(phases(lines)).toContain('#1 complete');
     expect(proofs[0]).toMatchObject({
       what: { code: 'proof.in-force', params: { id: 0 } },

@@ -12,7 +12,6 @@ import type { Properties } from '../history/properties.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { Name } from '../kernel/files.ts';
 import { english } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
@@ -24,6 +23,7 @@ import { DIALECT } from '../lattice/dialect.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { contradictionsOfBackend } from '../runner/its-backend.ts';
 import { verdictOf } from '../runner/verdict.ts';
+import { differencesOfSteps, isSame } from './shipped.ts';
 import { readTrouble } from '../reports/trouble.ts';
 
 export interface Judgement {
@@ -69,6 +69,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     differences: [
       ...differencesOfHistory(again, results, book),
       ...differencesOfName(results),
+      ...differencesOfSteps(directory, { ...results, verdict }, again.faultLines),
       ...differencesOfProperties(propertiesOf(again.begun[0]), results, book),
       ...(isUnsupported && !again.mayBeUnsupported
         ? ['it says unsupported, but its history was played']
@@ -99,6 +100,7 @@ interface Again {
   readonly writes: Results['writes'];
   readonly faults: number;
   readonly mayBeUnsupported: boolean;
+  readonly faultLines: readonly LineOf<'fault'>[];
 }
 
 /** One pass over the history. */
@@ -111,14 +113,24 @@ async function readAgain(file: string, results: Results): Promise<Again> {
       results.nodes,
     ));
   let mayBeUnsupported = true;
+  const faultLines: LineOf<'fault'>[] = [];
   for await (const line of readHistory(file)) {
     mayBeUnsupported &&= WATCHING.has(line.type);
     if (line.type === 'run') begun.push(line);
+    if (line.type === 'fault') faultLines.push(line);
     judgementOf().take(line);
   }
   const { tally, measurements } = judgementOf();
   const checks = judgementOf().checks(!hasEndedEarly(results));
-  return { begun, checks, measurements, writes: tally.counts, faults: tally.faults, mayBeUnsupported };
+  return {
+    begun,
+    checks,
+    measurements,
+    writes: tally.counts,
+    faults: tally.faults,
+    mayBeUnsupported,
+    faultLines,
+  };
 }
 
 function propertiesOf(begun: Again['begun'][number] | undefined): Properties {
@@ -188,9 +200,4 @@ function differencesOfChecks(
       return [`${name}: ${now.verdict}, not ${before.verdict}: ${english(now.detail)}`];
     return isSame(before, now) ? [] : [`${name}: ${english(now.detail)}, not: ${english(before.detail)}`];
   });
-}
-
-/** Compares values as JSON keeps them: without undefined. */
-function isSame(one: object | readonly Localized[], other: object | readonly Localized[]): boolean {
-  return isDeepStrictEqual(JSON.parse(JSON.stringify(one)), JSON.parse(JSON.stringify(other)));
 }

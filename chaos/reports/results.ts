@@ -153,6 +153,7 @@ export const Order = z.strictObject({
   nodes: z.int().min(1).max(NODES_MAX).nullable(),
   rounds: Count,
   durationMs: Milliseconds.nullable(),
+  strictTiming: z.boolean().default(false),
   seed: Count,
   schedule: Schedule,
 });

@@ -24,11 +24,9 @@ export function checkersOf(
 export class Judgement {
   readonly tally = new Tally();
   readonly measurements: Measurement[] = [];
-  readonly #checkers: readonly Checker[];
   readonly #checking: CheckerSet;
 
   constructor(checkers: readonly Checker[], nodes: readonly string[]) {
-    this.#checkers = checkers;
     this.#checking = new CheckerSet(checkers, nodes);
   }
 
@@ -40,10 +38,8 @@ export class Judgement {
     this.measurements.push({ what, from, ms: ms ?? Infinity, budgetMs, round });
   }
 
-  /** Called once. @param isWhole false: the run ended early, so only some failures still count */
+  /** Called once. @param isWhole false: the run ended early, so only failures count */
   checks(isWhole: boolean): readonly CheckResult[] {
-    const counts = ({ checker, verdict }: CheckResult): boolean =>
-      verdict === 'fail' && this.#checkers.some(({ name, failsEarly }) => name === checker && failsEarly);
-    return this.#checking.verdicts().filter((check) => isWhole || counts(check));
+    return this.#checking.verdicts().filter((check) => isWhole || check.verdict === 'fail');
   }
 }

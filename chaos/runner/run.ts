@@ -179,9 +179,14 @@ class Running {
 
   #writeOrder(whole: Schedule): void {
     const schedule = { ...whole, settings: this.#secrets.redactAll(whole.settings, true) };
-    const { scenario, backend, nodes, rounds, durationMs, seed } = this.#options;
+    const { scenario, backend, nodes, rounds, durationMs, seed, strictTiming = false } = this.#options;
     const about = { scenario: scenario.name, says: scenario.says, backend, nodes, rounds, durationMs, seed };
-    writeJson(this.#directory, FILES.schedule, { version: VERSION, ...about, schedule } satisfies Order);
+    writeJson(this.#directory, FILES.schedule, {
+      version: VERSION,
+      ...about,
+      strictTiming,
+      schedule,
+    } satisfies Order);
   }
 
   #measured(measurement: Measurement): void {

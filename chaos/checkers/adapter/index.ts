@@ -40,7 +40,7 @@ export function adapterCheckersOf(claims: Claims): readonly Checker[] {
   ];
 }
 
-/** A wrong read is wrong whatever follows. @param kinds each must succeed after the last fault */
+/** @param kinds each must succeed after the last fault */
 function ofReads(
   name: string,
   claim: Localized,
@@ -48,5 +48,5 @@ function ofReads(
   kinds: readonly Operation['f'][],
 ): Checker {
   const begin = observing((observed) => sometimes(check(observed), ...succeededLate(observed, kinds)));
-  return { name, claim, failsEarly: true, begin };
+  return { name, claim, begin };
 }

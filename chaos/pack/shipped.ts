@@ -1,0 +1,46 @@
+/** A run that passed under the name of a shipped scenario must have played that scenario's steps. */
+import { isDeepStrictEqual } from 'node:util';
+import type { LineOf } from '../history/line.ts';
+import { DIALECT } from '../lattice/dialect.ts';
+import { SCENARIOS } from '../lattice/scenarios/index.ts';
+import { isOfTarget } from '../reports/results.ts';
+import type { Results } from '../reports/results.ts';
+import { readOrder } from '../runner/run-directory.ts';
+
+/** Their steps depend on what the machine supports, or on an image that the user names. Neither is in the gate. */
+const UNPREDICTABLE = ['random', 'rolling-upgrade'];
+/** The times of a history are rounded. */
+const ROUNDING_MS = 1;
+
+/** A failed run may have fewer steps, because it was shrunk. @returns in English, what differs */
+export function differencesOfSteps(
+  directory: string,
+  results: Results,
+  faults: readonly LineOf<'fault'>[],
+): readonly string[] {
+  const { scenario: name, verdict, seed, rounds, nodes } = results;
+  const scenario = isOfTarget(results) || UNPREDICTABLE.includes(name) ? undefined : SCENARIOS.get(name);
+  if (scenario === undefined || verdict !== 'pass') return [];
+  const layout = DIALECT.layout(nodes.length);
+  const wanted = scenario.schedule({ layout, seed, rounds, durationMs: null, supports: () => null });
+  const planned = wanted.steps.filter((step) => step.do === 'fault');
+  const wasPlayed = planned.every(({ id, spec, holdMs }) => {
+    const [begun, lifting] = ['begun', 'lifting'].map((phase) =>
+      faults.find((line) => line.id === id && line.phase === phase),
+    );
+    return (
+      isSame(begun?.spec ?? null, spec) && (lifting?.at ?? NaN) - (begun?.at ?? NaN) >= holdMs - ROUNDING_MS
+    );
+  });
+  return [
+    ...(rounds > 0 && isSame(readOrder(directory).schedule, wanted)
+      ? []
+      : [`its schedule is not that of the lab's ${name}`]),
+    ...(wasPlayed ? [] : [`its history lacks faults of the lab's ${name}`]),
+  ];
+}
+
+/** Compares values as JSON keeps them: without undefined. */
+export function isSame(one: object | null, other: object): boolean {
+  return isDeepStrictEqual(JSON.parse(JSON.stringify(one)), JSON.parse(JSON.stringify(other)));
+}
