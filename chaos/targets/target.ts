@@ -24,7 +24,7 @@ const Service = z.strictObject({
     .string()
     .regex(/^(\/[\w.-]{1,100}){1,20}$/, 'must be an absolute path, like /data')
     .optional()
-    .describe('the directory with its data, for power-cut and fill-disk'),
+    .describe('the directory with its data, for power-loss and disk-full'),
   'may-restart': z
     .boolean()
     .optional()

@@ -1,5 +1,5 @@
 name: power-cut
 hypothesis: Nothing acknowledged is lost when all nodes lose their power at once.
 steps:
-  - { power-cut: all, after: 4s, for: 1s }
+  - { power-loss: all, after: 4s, for: 1s }
 except: { availability: no node runs }

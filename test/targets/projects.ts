@@ -43,7 +43,7 @@ void it('fills a disk', async () => {
   const target = await drafted('test/targets/queue/compose.yml');
   writeFileSync(target, readFileSync(target, 'utf8').replace('  queue:\n', '  queue:\n    disk: /data\n'));
   assert.match(
-    await lab(0, ['run', '--target', target, written('{ fill-disk: queue, for: 1s }')]),
+    await lab(0, ['run', '--target', target, written('{ disk-full: queue, for: 1s }')]),
     / 0 bytes free/,
   );
 });

@@ -1,0 +1,11 @@
+import type { ContainerRuntimeClient } from 'testcontainers';
+import { english } from '../../kernel/messages/message.ts';
+import { Disks } from './disks.ts';
+
+it('says what disks need, if the engine refuses the helper', async () => {
+  const createContainer = () => Promise.reject(new Error('denied by policy'));
+  const engine = { container: { dockerode: { createContainer } } } as unknown as ContainerRuntimeClient;
+  const disks = new Disks(engine, 'run');
+  expect(await disks.create()).toBeNull();
+  expect(english(disks.lack ?? '')).toMatch(/allows privileged containers.*denied by policy/);
+});
