@@ -5,6 +5,7 @@
  * `mount -o loop` sets the device's autoclear flag, so the kernel frees the device with its last mount. No clean-up has
  * to know about it.
  */
+import { Serial } from '../kernel/serial.ts';
 
 /** Runs a script with `bash -e`, and `args` as $1 and so on. @returns its output. Throws if it fails. */
 export type Bash = (script: string, ...args: readonly string[]) => Promise<string>;
@@ -28,22 +29,25 @@ mount -t ext4 -o loop "$1.img" "$1"
 rmdir "$1/lost+found"
 sync --file-system "$1"`;
 
-const FREE_BYTES = 'echo $(($(stat --file-system --format "%a * %S" "$1")))';
+/** Without its mount, the directory is on the machine's own disk. The working directory also keeps the mount. */
+const ENTER = 'cd "$1"; mountpoint -q . || { echo "no disk is mounted at $1" >&2; exit 1; }';
+
+const FREE_BYTES = 'echo $(($(stat --file-system --format "%a * %S" .)))';
 
 /** fallocate takes most of the space without writing it. Each dd ends when the disk is full. */
 const FILL = `${CREATE}
-create "$1/lab-filler" sh -c 'fallocate --length "$0" /dev/stdout; dd if=/dev/zero bs=4k; dd if=/dev/zero bs=1' \\
+create lab-filler sh -c 'fallocate --length "$0" /dev/stdout; dd if=/dev/zero bs=4k; dd if=/dev/zero bs=1' \\
   "$(${FREE_BYTES})" 2>/dev/null || true
 ${FREE_BYTES}`;
 
 /**
- * The ioctl is EXT4_IOC_SHUTDOWN (linux/fs/ext4/ext4.h) with EXT4_GOING_FLAGS_NOLOGFLUSH. findmnt fails unless the
- * directory is a mount point, so it never hits the machine's own file system. Descriptor 9 keeps the loop device
- * between the mounts. O_EXCL succeeds once nobody has the device mounted; only then does a mount replay the journal.
+ * The ioctl is EXT4_IOC_SHUTDOWN (linux/fs/ext4/ext4.h) with EXT4_GOING_FLAGS_NOLOGFLUSH. Descriptor 9 keeps the loop
+ * device between the mounts. O_EXCL succeeds once nobody has it mounted; only then does a mount replay the journal.
  */
 const LOSE_POWER = `device=$(findmnt --noheadings --output SOURCE --mountpoint "$1")
 exec 9<"$device"
-perl -e 'open(D, "<", shift) or die $!; my $how = pack("L", 2); ioctl(D, 0x8004587D, $how) or die $!' "$1"
+perl -e 'open(D, "<", shift) or die $!; my $how = pack("L", 2); ioctl(D, 0x8004587D, $how) or die $!' .
+cd /
 umount "$1"
 perl -MFcntl -e 'for (1 .. 600) { exit if sysopen(D, $ARGV[0], O_RDONLY | O_EXCL); select(undef, undef, undef, 0.05) }
   die "the disk is still in use\\n"' "$device"
@@ -55,7 +59,8 @@ export class Disk {
   readonly #run: (script: string) => Promise<string>;
 
   private constructor(bash: Bash, directory: string) {
-    this.#run = (script) => bash(script, directory);
+    const serial = new Serial();
+    this.#run = (script) => serial.run(() => bash(`${ENTER}\n${script}`, directory));
   }
 
   /** Mounts an empty disk at `directory`. Its image is a file beside the directory. Throws if that is not permitted. */
@@ -71,17 +76,17 @@ export class Disk {
 
   /** Undoes `fill`. @returns the free bytes */
   async empty(): Promise<number> {
-    return Number(await this.#run(`rm -f "$1/lab-filler"; ${FREE_BYTES}`));
+    return Number(await this.#run(`rm -f lab-filler; ${FREE_BYTES}`));
   }
 
   /** @returns whether the disk has any file */
   async flush(): Promise<boolean> {
-    return (await this.#run('sync --file-system "$1"; ls -A "$1"')) !== '';
+    return (await this.#run('sync --file-system .; ls -A')) !== '';
   }
 
   /** Writes a file without a flush. Call it before the nodes are killed, so that any later flush shows. */
   async writeUnflushed(): Promise<void> {
-    await this.#run(`${CREATE}; create "$1/lab-canary" echo written, not flushed`);
+    await this.#run(`${CREATE}; create lab-canary echo written, not flushed`);
   }
 
   /**
