@@ -5,6 +5,7 @@ WORKDIR /room
 COPY package.json package-lock.json .npmrc ./
 RUN --mount=type=cache,target=/root/.npm,sharing=locked npm ci --no-audit --no-fund
 COPY tsconfig.json ./
+COPY client client
 COPY node node
 COPY sim sim
 COPY dashboard dashboard

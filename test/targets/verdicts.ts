@@ -100,6 +100,11 @@ const PROJECTS: Readonly<Record<string, Project>> = {
     steps: [{ isolate: 'web', for: '1s' }],
     verdicts: { 'needs-nobody': ['inconclusive'] },
   },
+  'two fronts under a one-way cut': {
+    target: { ...FRONT, services: { web: { ...WEB, replicas: 2 }, store: STORE }, steady: HOME },
+    steps: [{ isolate: 'web-1', direction: 'in', for: '2s' }],
+    verdicts: { none: ['pass'] },
+  },
   'a front that may restart': {
     target: {
       ...FRONT,

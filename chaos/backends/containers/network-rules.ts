@@ -196,7 +196,7 @@ export class NetworkRules {
         await enforced.serial.run(async () => {
           if (!enforced.rendered.has(node.name)) return;
           const standing = await enforced.read(node, sidecar, null).catch(() => null);
-          if (standing !== null) enforced.ended.set(node.name, standing);
+          if (standing !== null) enforced.ended.set(node.name, { ...standing, hasEnded: true });
           enforced.rendered.delete(node.name);
         });
     });
@@ -417,6 +417,8 @@ export interface Standing {
   readonly listing: Listing | null;
   /** chunks that its proxy delayed */
   readonly delayed: number;
+  /** it has ended at least once under this fault */
+  readonly hasEnded: boolean;
   readonly stopped: Stopped;
 }
 
@@ -458,7 +460,15 @@ class Enforced {
     const rendered = this.rendered.get(name) ?? null;
     const delayedNow = rendered?.kind === 'delay' ? await sidecar.delayed(this.table) : 0;
     const delayed = delayedNow + (this.ended.get(name)?.delayed ?? 0);
-    return { node, block, rendered, listing, delayed, stopped: this.stopped(name) };
+    return {
+      node,
+      block,
+      rendered,
+      listing,
+      delayed,
+      hasEnded: this.ended.has(name),
+      stopped: this.stopped(name),
+    };
   }
 
   note(name: string, sidecar: Sidecar, listing: Listing | null): void {

@@ -100,7 +100,11 @@ function rulingOf(spec: Latency, { isForeign }: Equipment): Ruling {
       return pairs.length === 0 ? null : { kind: 'delay', pairs };
     },
     reachOf: () => null,
-    traffic: { isBetween: (a, b) => slowEnds(a, b) > 0 && isBusy(spec, a, b), hitsAt: (one) => one.delayed },
+    traffic: {
+      isBetween: (a, b) => slowEnds(a, b) > 0 && isBusy(spec, a, b),
+      // A node that exits when its connections are reset never gets as far as the proxy.
+      hitsAt: (one) => one.delayed + (one.hasEnded ? one.stopped.packets : 0),
+    },
   };
   // In another project, not every node dials, and the lab knows no request to measure with.
   if (isForeign) return ruling;
