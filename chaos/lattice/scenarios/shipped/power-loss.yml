@@ -1,4 +1,7 @@
 # No node can get its writes back from another one.
 name: power-loss
 steps:
+  # A backup flushes the node's files, as the kernel would in time. A node that never flushes would otherwise lose its
+  # whole store and refuse all reads, and no client would see which writes are missing.
+  - { backup: first, after: 0ms, for: 100ms }
   - { power-loss: all, after: 1s, for: 100ms }
