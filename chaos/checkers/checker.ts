@@ -20,7 +20,7 @@ export interface Checker {
 }
 
 /** Returns the one object of this class that all checkers of a run use. It gets every line before they do. */
-export type Share = <T extends Pick<Checking, 'take'>>(kind: new (nodes: readonly string[]) => T) => T;
+type Share = <T extends Pick<Checking, 'take'>>(kind: new (nodes: readonly string[]) => T) => T;
 
 export interface Checking {
   take(line: HistoryLine): void;

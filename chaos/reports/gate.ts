@@ -30,7 +30,7 @@ export interface Gate {
   readonly directory: string;
 }
 
-export type Tone = 'good' | 'bad' | 'unsure';
+type Tone = 'good' | 'bad' | 'unsure';
 
 export interface Cell {
   readonly text: Localized;

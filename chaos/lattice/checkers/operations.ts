@@ -17,7 +17,7 @@ export interface Write {
 }
 
 /** A request and its answer. */
-export interface Call {
+interface Call {
   readonly isBatch: boolean;
   readonly prefix?: string | undefined;
   readonly ttlMs?: number | undefined;
