@@ -2,6 +2,7 @@
 /** `npm run chaos` and `aethel-chaos`: signals, exit codes, and which command. */
 import { randomInt } from 'node:crypto';
 import { inspect } from 'node:util';
+import { setFlagsFromString } from 'node:v8';
 import { UsageError } from '../sim/usage-error.ts';
 import { parseCommand } from './cli.ts';
 import { BackendUnavailableError } from './kernel/cluster.ts';
@@ -33,6 +34,9 @@ const KNOWN = [
   BadFileError,
   ScenarioUnsupportedError,
 ];
+
+// On a large machine, V8 lets the heap grow to four times what is alive before it collects.
+setFlagsFromString('--heap-growing-percent=30');
 
 const interruption = new AbortController();
 let interruptedAt = 0;

@@ -29,6 +29,8 @@ import type { Play } from './steps.ts';
 import { UniqueFacts } from './workloads/unique-facts.ts';
 
 const RETURN_LIMIT_MS = 60_000;
+/** Clients go on for this long after the last recovery, and then for two more writes, so that a relapse shows. */
+const STABLE_MS = 2_000;
 
 export class LatticeDriver implements Driver {
   readonly #play: Play;
@@ -116,16 +118,24 @@ export class LatticeDriver implements Driver {
       round: 0,
     });
     play.progress('P2P and new writes everywhere');
-    await until(play, say('wait.p2p-between-all'), RETURN_LIMIT_MS, () =>
+    await this.#untilServing();
+  }
+
+  /** Every node has P2P links to all others, takes writes, and shows theirs. */
+  async #untilServing(): Promise<void> {
+    const { members, observer } = this.#play;
+    await until(this.#play, say('wait.p2p-between-all'), RETURN_LIMIT_MS, () =>
       members.every(({ node }) => {
-        const seen = observer.latest(node.name);
-        return seen !== null && isLinkedWithAll(seen.status, members.length);
+        const status = observer.latest(node.name)?.status;
+        return status?.sync_mode === 'P2P' && isLinkedWithAll(status, members.length);
       }),
     );
-    await keepWriting(play, members);
+    await keepWriting(this.#play, members);
   }
 
   async finish(): Promise<void> {
+    await this.#play.time.wait(STABLE_MS, this.#play.signal);
+    await this.#untilServing();
     await this.#clients.stop();
     await readFinals(this.#play);
   }

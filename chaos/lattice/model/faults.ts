@@ -68,6 +68,11 @@ export class Faults {
     return w === undefined ? 1 : w === 'all' ? members : Math.floor(members / 2) + 1;
   }
 
+  /** Whether its `w` has asked for every node. */
+  isOnAll(write: Write): boolean {
+    return this.needOf(write) === this.#nodes.length;
+  }
+
   /** The nodes that a write may have reached by this time, also through others. Only proven faults rule any out. */
   reachOf({ node, invokedAt }: Write, to: number): ReadonlySet<string> {
     const whole = this.#windows.filter(

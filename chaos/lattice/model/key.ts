@@ -22,6 +22,7 @@ interface Moment {
 }
 
 export interface Read extends Moment {
+  readonly key: string;
   readonly via: 'get' | 'list' | 'watch' | 'final';
   /** labels; empty: the key has no value */
   readonly values: readonly string[];
@@ -49,18 +50,17 @@ const CLOCK_ERROR_MS = 50;
 export const CLOCK_AFTERMATH_MS = 10_000;
 
 export class KeyModel {
-  readonly writes: Write[] = [];
-  readonly reads: Read[] = [];
-  readonly #evidence: Evidence[] = [];
+  // A long run has 100,000 keys. `push` would reserve 16 more places in each of their arrays.
+  writes: readonly Write[] = EMPTY;
+  #shown: readonly Evidence[] = EMPTY;
   #replaced: Map<Write, ReadonlySet<Write>> | undefined;
 
   wrote(write: Write): void {
-    this.writes.push(write);
-    if (write.outcome === 'ok') this.saw(write, write);
+    this.writes = this.writes.concat(write);
   }
 
   saw(write: Write, { node, invokedAt, endedAt }: Moment): void {
-    this.#evidence.push({ write, node, invokedAt, endedAt });
+    this.#shown = this.#shown.concat({ write, node, invokedAt, endedAt });
   }
 
   /** Judges a read, and learns from it. Reads come in the order of their ends. @returns null if it is right */
@@ -124,7 +124,7 @@ export class KeyModel {
 
   /** What the node surely knows. Its own answers come first. */
   knownAt({ node, invokedAt, endedAt }: Moment, faults: Faults): readonly Evidence[] {
-    const own = this.#evidence.filter(
+    const own = this.#evidence().filter(
       (one) =>
         one.node === node &&
         one.endedAt <= invokedAt &&
@@ -132,7 +132,7 @@ export class KeyModel {
     );
     const promised = this.#promised().filter(
       (one) =>
-        one.write.call.w === 'all' &&
+        faults.isOnAll(one.write) &&
         one.endedAt <= invokedAt &&
         faults.destroyedCount(-Infinity, endedAt) === 0,
     );
@@ -142,7 +142,7 @@ export class KeyModel {
   /** What some node surely knows in the end. */
   surviving(faults: Faults): readonly Evidence[] {
     return [
-      ...this.#evidence.filter((one) => !faults.mayForget(one.node, one.invokedAt, one.endedAt, Infinity)),
+      ...this.#evidence().filter((one) => !faults.mayForget(one.node, one.invokedAt, one.endedAt, Infinity)),
       ...this.#promised().filter(
         ({ write }) => faults.destroyedCount(write.invokedAt, Infinity) < faults.needOf(write),
       ),
@@ -178,13 +178,23 @@ export class KeyModel {
     return this.writes.filter(({ value }) => value !== null && values.includes(value));
   }
 
+  #evidence(): readonly Evidence[] {
+    const acknowledged = this.writes.filter(({ outcome }) => outcome === 'ok');
+    return [...acknowledged.map(evidenceOf), ...this.#shown];
+  }
+
   #promised(): readonly Evidence[] {
     const promising = this.writes.filter(({ outcome, call }) => outcome === 'ok' && call.w !== undefined);
-    return promising.map((write) => ({ ...write, write, isPromised: true }));
+    return promising.map((write) => ({ ...evidenceOf(write), isPromised: true }));
   }
 }
 
+const EMPTY = [] as const;
 const NONE: ReadonlySet<Write> = new Set();
+
+function evidenceOf(write: Write): Evidence {
+  return { write, node: write.node, invokedAt: write.invokedAt, endedAt: write.endedAt };
+}
 
 export function hasTtl({ call }: Write): boolean {
   return call.ttlMs !== undefined;

@@ -312,6 +312,14 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
     ),
   ],
   [
+    'a member lacks a write with w=all from its long absence',
+    (s) => (
+      stopped(s, 40_000),
+      s.write('a', 35_000, 'x', 2, { w: 'all' }, { type: 'ok', f: 'write', acks: 2 }),
+      s.read('b', 40_100, 'x', [])
+    ),
+  ],
+  [
     'a watch has every change',
     (s) =>
       watch(s, [

@@ -39,6 +39,8 @@ export class StoreModel {
   readonly #writes = new Writes();
   readonly #open = new Map<number, Invoke>();
   readonly #keys = new Map<string, KeyModel>();
+  /** in the order of their ends */
+  readonly #reads: Read[] = [];
   readonly #deaths: LineOf<'died'>[] = [];
   /** batches of puts */
   readonly #batches: (readonly Write[])[] = [];
@@ -74,14 +76,14 @@ export class StoreModel {
     const faults = new Faults(this.#nodes, this.#windows.all);
     this.#faults = faults;
     this.#wrote(this.#writes.unended());
-    for (const [key, model] of this.#keys) {
-      for (const read of model.reads.splice(0)) {
-        this.#report(key, read, model.read(read, faults), faults);
-        const isNewer = ({ write }: { write: Write }): boolean => model.replacedBy(write, faults).size > 0;
-        if (read.values.length > 0 && model.knownAt(read, faults).some(isNewer)) this.#tried('overwrite');
-      }
-      for (const write of model.writes) this.#judgeAnswer(write, model, faults);
+    for (const read of this.#reads.splice(0)) {
+      const model = this.#modelOf(read.key);
+      this.#report(read, model.read(read, faults), faults);
+      const isNewer = ({ write }: { write: Write }): boolean => model.replacedBy(write, faults).size > 0;
+      if (read.values.length > 0 && model.knownAt(read, faults).some(isNewer)) this.#tried('overwrite');
     }
+    for (const model of this.#keys.values())
+      for (const write of model.writes) this.#judgeAnswer(write, model, faults);
     for (const check of this.#later) check(faults);
     return faults;
   }
@@ -97,7 +99,7 @@ export class StoreModel {
     if (invoke === undefined) return;
     const moment = { node: end.node, invokedAt: invoke.at, endedAt: end.at };
     const read = (via: Read['via'], key: string, { values, conflict }: Found): void => {
-      this.#modelOf(key).reads.push({ ...moment, via, values: values.filter((value) => value !== null) });
+      this.#reads.push({ ...moment, key, via, values: values.filter((value) => value !== null) });
       if (conflict !== values.length > 1)
         this.#object('conflicts-surfaced', say('model.flag', { key, node: end.node }), end);
     };
@@ -178,7 +180,7 @@ export class StoreModel {
     );
     const hadValue = others.some((one) => one.value !== null);
     const mayShow = (values: readonly string[]): boolean =>
-      model.explain({ node, invokedAt, endedAt, via: 'get', values }, faults) === null;
+      model.explain({ key, node, invokedAt, endedAt, via: 'get', values }, faults) === null;
     const judge = (property: Property, isRight: boolean, trial?: Trial): void => {
       if (trial !== undefined) this.#tried(trial);
       if (!isRight)
@@ -255,7 +257,8 @@ export class StoreModel {
     this.#modelOf(key);
     this.#final.set(
       key,
-      records.flatMap(({ value }) => value ?? []),
+      // `slice` frees the spare places of the array.
+      records.flatMap(({ value }) => value ?? []).slice(),
     );
   }
 
@@ -263,8 +266,8 @@ export class StoreModel {
     const isFirst = this.unread.size === this.#nodes.length;
     for (const [key, model] of this.#keys) {
       const values = this.#final.get(key) ?? [];
-      const read: Read = { node, invokedAt: at, endedAt: at, via: 'final', values };
-      this.#report(key, read, model.read(read, faults), faults);
+      const read: Read = { key, node, invokedAt: at, endedAt: at, via: 'final', values };
+      this.#report(read, model.read(read, faults), faults);
       for (const write of new Set(model.surviving(faults).map((one) => one.write))) {
         const isShown = write.value !== null && values.includes(write.value);
         if (isFirst) this.#tried(write.value === null ? 'delete' : 'write');
@@ -287,10 +290,10 @@ export class StoreModel {
     this.unread.delete(node);
   }
 
-  #report(key: string, read: Read, anomaly: Anomaly | null, faults: Faults): void {
+  #report(read: Read, anomaly: Anomaly | null, faults: Faults): void {
     if (anomaly === null) return;
-    if (read.via === 'final' && 'evidence' in anomaly) this.lostKeys.add(key);
-    const what = say(`model.via-${read.via}`, { node: read.node, what: describe(key, anomaly) });
+    if (read.via === 'final' && 'evidence' in anomaly) this.lostKeys.add(read.key);
+    const what = say(`model.via-${read.via}`, { node: read.node, what: describe(read.key, anomaly) });
     this.#object(propertyOf(anomaly, read, faults), what, { node: read.node, at: read.endedAt });
   }
 

@@ -7,10 +7,10 @@ export const random = scheduled({
   name: 'random',
   says: say('scenario.random'),
   settings: {
-    /** 50 bulk entries and 25 single writes a second on five nodes: 90,000 in twenty minutes */
+    /** 10 bulk entries and 25 single writes a second on five nodes: 40,000 keys in twenty minutes */
     clients: {
       facts: { writeEveryMs: 500, readEveryMs: 100 },
-      bulk: { everyMs: 1_000, size: 10 },
+      bulk: { everyMs: 1_000, size: 2 },
     },
   },
   steps: (cast) => drawFaults(cast, ['p2p', 'p2p', 'http']),
