@@ -27,8 +27,11 @@ export interface ProcessSteps<Node extends Process = Process> {
   readonly port?: { readonly wanted: Answer; readonly limitMs?: number };
 }
 
-/** A guess: ten times what a busy machine has been seen to take. */
-const RETURN = { everyMs: 50, budgetMs: 10_000 };
+/**
+ * On an overloaded machine, a restarted node took over 10 s to accept a new connection. This only proves that the fault
+ * is gone; the checkers judge how long clients waited.
+ */
+const RETURN = { everyMs: 50, budgetMs: 30_000 };
 const NOTHING_COUNTED = { count: 0, bytes: 0 };
 const PORT_CLAIMS = {
   refused: 'evidence.port-closed',

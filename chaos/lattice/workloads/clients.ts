@@ -1,6 +1,7 @@
 /**
  * The lattice's clients: the set workload on every node, and the scripts in turn. They run from the steady state to the
- * end, whatever faults do. A script starts on time even if earlier ones hang.
+ * end, whatever faults do. A script that hangs holds up no other. It misses its own turns, so the load falls when
+ * the machine is slow.
  */
 import type { Workloads } from '../settings.ts';
 import { Abandoned, Session } from './session.ts';
@@ -11,7 +12,6 @@ import type { WorkloadModules } from './workload.ts';
 
 /** At the default pace, each of these keys is used ten seconds after it was written. */
 const AGED_KEYS = 12;
-const RUNNING_MAX = 100;
 const WARM_UP = { tries: 50, budgetMs: 20_000, pauseMs: 50 };
 
 export class Clients {
@@ -20,7 +20,8 @@ export class Clients {
   readonly #options: Workloads;
   readonly #loops: Loops;
   readonly #stopping = new AbortController();
-  readonly #running = new Set<Promise<unknown>>();
+  /** by script */
+  readonly #running = new Map<string, Promise<unknown>>();
   readonly #aged: string[] = [];
   #runs = 0;
 
@@ -50,11 +51,11 @@ export class Clients {
     let turn = 0;
     this.#loops.every(scriptEveryMs, 0, async () => {
       const next = scripts[turn++ % scripts.length];
-      if (next === undefined || this.#running.size >= RUNNING_MAX) return;
+      if (next === undefined || this.#running.has(next[0])) return;
       const running = this.#run(...next, false);
-      this.#running.add(running);
+      this.#running.set(next[0], running);
       // A run that has met a bug of the lab stays, so that `stop` throws its error.
-      running.then(() => this.#running.delete(running)).catch(() => undefined);
+      running.then(() => this.#running.delete(next[0])).catch(() => undefined);
     });
     if (bulk === undefined) return;
     this.#loops.everyMember(members, bulk.everyMs, (member) => {
@@ -68,8 +69,8 @@ export class Clients {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await Promise.all([this.#loops.stop(), this.#facts.stopWriting()]);
-    await Promise.allSettled(this.#running);
-    await Promise.all(this.#running);
+    await Promise.allSettled(this.#running.values());
+    await Promise.all(this.#running.values());
   }
 
   async #warmUp(prefix: string, script: (run: Session) => Promise<void>): Promise<void> {
