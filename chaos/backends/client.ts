@@ -23,6 +23,8 @@ import { errorMessage } from '../kernel/error-message.ts';
 import { jsonOrText } from '../kernel/json.ts';
 
 export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | 'conflict'> {
+  /** the winner is a delete */
+  readonly deleted?: boolean;
   readonly siblings?: readonly Sibling<unknown>[];
 }
 
@@ -58,6 +60,7 @@ export interface NodeClient {
   get(key: string): Promise<FoundEntry | null>;
   /** For polling: one page of the keys with this prefix that follow `after`. */
   keys(prefix: string, after: string): Promise<readonly string[]>;
+  /** Unlike `get`, it also gives the entry of a key whose delete has won a conflict. */
   prove(key: string): Promise<{ readonly entry: FoundEntry | null; readonly proof: unknown }>;
   /** Its root, from each answer that has it. */
   roots(): Promise<readonly string[]>;
@@ -81,7 +84,7 @@ export interface RawRequest {
   readonly path: string;
   /** default: POST with a body, else GET */
   readonly method?: string;
-  readonly body?: string;
+  readonly body?: string | Buffer;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
@@ -224,7 +227,9 @@ export class LatticeClient implements NodeClient, HttpCalls {
 
   async prove(key: string): ReturnType<NodeClient['prove']> {
     const answer = await this.send({ path: `${keyPath(key)}?proof=1` });
-    return { entry: entryIn(answer), proof: Reflect.get(Object(answer.data), 'proof') ?? null };
+    const lost = EntryResponse.pick({ conflict: true, siblings: true }).safeParse(answer.data).data;
+    const deleted = lost === undefined ? null : { ...lost, value: null, version: '', deleted: true };
+    return { entry: entryIn(answer) ?? deleted, proof: Reflect.get(Object(answer.data), 'proof') ?? null };
   }
 
   async roots(): Promise<readonly string[]> {

@@ -195,7 +195,14 @@ export const HistoryLine = z.discriminatedUnion('type', [
       type: z.literal('probe'),
       at,
       node,
-      check: z.enum(['members-only', 'no-forgery', 'starts-without-p2p', 'newcomer-waits', 'restored-copy']),
+      check: z.enum([
+        'members-only',
+        'no-forgery',
+        'starts-without-p2p',
+        'newcomer-waits',
+        'refuses-when-full',
+        'restored-copy',
+      ]),
       what: Localized,
       wanted: z.array(key).max(10).readonly(),
       found: text.nullable(),
@@ -218,6 +225,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
           p2p: z.int().min(0),
           http: z.int().min(0),
           readable: z.array(z.strictObject({ lung: z.enum(['p2p', 'http']), text: key })).max(100),
+          repeatsKeystream: z.boolean().optional(),
         })
         .nullable(),
     })

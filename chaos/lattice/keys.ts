@@ -10,9 +10,14 @@ export const EXPIRY_PREFIX = 'expiry/';
 export const PAGE_SIZE = 3;
 /** A label with this ending stands for a large value. */
 export const LARGE = '+';
+/** A label with this ending stands for a value of exactly the greatest size. */
+export const LARGEST = '#';
+const VALUE_BYTES_MAX = 65_536;
 
 /** Each write has a label of its own. The history has only the label; the node gets this value. */
 export function valueOf(label: string): Json {
+  if (label.endsWith(LARGEST))
+    return { label, text: '.'.repeat(VALUE_BYTES_MAX - JSON.stringify({ label, text: '' }).length) };
   if (!label.endsWith(LARGE)) return label;
   return { label, text: `${label} é😀"\\`.repeat(400), others: [-1.5e-7, null, true, {}] };
 }

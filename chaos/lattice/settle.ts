@@ -3,6 +3,7 @@
  * machine, a busy one gets its time, and a node that never reacts is seen not to. The checkers judge afterwards.
  */
 import { poll } from '../kernel/poll.ts';
+import { LARGEST } from './keys.ts';
 import type { Play } from './steps.ts';
 import type { Member } from './workloads/member.ts';
 
@@ -23,7 +24,10 @@ export async function settle(play: Play): Promise<void> {
   };
   const untilCarried = async (member: Member): Promise<void> => {
     const readers = (): readonly string[] => now().readersOf(member.node.name);
-    const fact = readers().length === 0 ? null : await facts.writeOne(member);
+    // One lung must be enough for a value of any size.
+    const isCut = readers().some((reader) => now().isCut(member.node.name, reader));
+    const label = play.recorder.label() + (isCut ? LARGEST : '');
+    const fact = readers().length === 0 ? null : await facts.writeOne(member, {}, label);
     if (fact !== null)
       await wait(reachability.recoveryLimitMs, () => readers().every((one) => fact.seenAt.has(one)));
   };

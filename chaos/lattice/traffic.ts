@@ -8,7 +8,7 @@ import { TRIAL_KEYS } from '../backends/trial-keys.ts';
 import type { LineOf } from '../history/line.ts';
 import { errorMessage } from '../kernel/error-message.ts';
 import { poll } from '../kernel/poll.ts';
-import { readableIn } from './capture.ts';
+import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
 import type { Play } from './steps.ts';
 import { capture } from './wire.ts';
@@ -73,5 +73,6 @@ async function measureOnce(play: Play, { node: { name: node }, client }: Member)
       .slice(0, 10)
       .map((text) => ({ lung, text })),
   );
-  return { ...line, captured: { p2p: sent.p2p.bytes, http: sent.http.bytes, readable } };
+  const repeats = repeatsKeystream(sent.http.streams) && { repeatsKeystream: true };
+  return { ...line, captured: { p2p: sent.p2p.bytes, http: sent.http.bytes, readable, ...repeats } };
 }

@@ -134,6 +134,9 @@ function signOf({ results, breaks }: Attempt, id: string): Sign {
   return (Object.keys(SIGNS) as Sign[]).find((sign) => signs.includes(sign)) ?? 'none';
 }
 
+/** The lattice's gate tests only a part of these promises. */
+const WITH_GAPS = ['P1', 'P6', 'P9', 'P10'] as const;
+
 function gapsOf({ properties, results }: Gate, counted: readonly Attempt[]): Table {
   const isDecided = (id: string): boolean =>
     counted.some((one) => !['none', 'unknown'].includes(signOf(one, id)));
@@ -144,7 +147,9 @@ function gapsOf({ properties, results }: Gate, counted: readonly Attempt[]): Tab
     head: cells(say('gate.what'), say('gate.why')),
     rows: [
       ...undecided.map((id) => cells(id, say('gate.undecided', { what: meaningOf(id, counted) }))),
-      ...(properties.includes('P10') && isDecided('P10') ? [cells('P10', say('gate.open-reads'))] : []),
+      ...WITH_GAPS.filter((id) => properties.includes(id) && isDecided(id)).map((id) =>
+        cells(id, say(`gate.gap-${id}`)),
+      ),
       ...skipped.map((one) => [nameOf(one), { text: one.reasons[0] ?? '' }]),
       ...(results.notRun.length > 0 ? [cells(say('gate.not-run'), results.notRun.join(', '))] : []),
     ],

@@ -99,6 +99,7 @@ it('shows what the checkers concluded about each promise, what is not covered, a
       'Not covered',
       'what why',
       'P2 the nodes converge: no scenario has decided this',
+      'P1 all nodes are never killed at the moment at which the disk of a writer is lost',
       'c no disk',
       '',
       'Exceptions',

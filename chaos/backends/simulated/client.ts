@@ -132,7 +132,9 @@ export class SimulatedClient implements NodeClient {
         id: host.id,
         sign: (bytes) => host.signAs(bytes),
       });
-      return { entry: entryOf(state, key), proof: proofDocument(state, key, signed) };
+      const [winner, ...siblings] = contenders(state.live(key)).map(shownOf);
+      const entry = winner === undefined ? null : { ...winner, conflict: siblings.length > 0, siblings };
+      return { entry, proof: proofDocument(state, key, signed) };
     });
   }
 

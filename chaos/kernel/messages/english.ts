@@ -29,6 +29,7 @@ export const ENGLISH = {
   'claim.newcomer-waits': 'a newcomer is not ready, and denies no key, before it has the data',
   'claim.no-forgery': 'no forged record is merged',
   'claim.private-traffic': 'traffic between members shows no key, value, root or node id',
+  'claim.refuses-when-full': 'a node with a full disk refuses writes',
   'claim.restored-copy': 'a restored node replaces no write that it has forgotten',
   'claim.starts-without-p2p': 'a node whose P2P fails to start says so, and serves',
   'claim.stays-up': 'no node crashes',
@@ -116,6 +117,7 @@ export const ENGLISH = {
   'traffic.captured': '{p2p} captures in mode P2P, {http} in mode HTTP',
   'traffic.none': 'no complete capture in mode {mode}',
   'private-traffic.readable': '{node} sent {text} in clear text over {lung}',
+  'private-traffic.keystream': '{node} encrypted two HTTP messages with the same keystream',
   'probe.count': '{count} probes',
   'probe.none': 'no probe was made',
   'probe.unanswered': '{node}, {what}: no answer',
@@ -127,6 +129,7 @@ export const ENGLISH = {
   'no-forgery.genuine': 'has the genuine records of the forger',
   'p2p-start.log': 'its log has "{line}"',
   'p2p-start.status': '`started` and `error` of its status',
+  'refuses-when-full.write': 'the last of up to {count} writes of {bytes} bytes',
   'restored-copy.values': 'the values of the key that {node} wrote',
   'mode-honesty.judged': '{changes} status changes, {periods} periods judged, {other} of them outside P2P',
   'mode-honesty.moment': '{node} reported {said} at {at} ms, while {mode} carried the data',
@@ -197,7 +200,10 @@ export const ENGLISH = {
   'gate.met': 'met',
   'gate.never': 'never',
   'gate.a-node': 'a node',
-  'gate.open-reads': 'only the traffic between members is checked; closed reads and TLS of the API are not',
+  'gate.gap-P1': 'all nodes are never killed at the moment at which the disk of a writer is lost',
+  'gate.gap-P6': 'no member is revoked; `chaos adversaries` does that',
+  'gate.gap-P9': 'no `aethel restore`, no copy older than a purge of tombstones, and no start on a full disk',
+  'gate.gap-P10': 'only the traffic between members is checked; closed reads and TLS of the API are not',
 
   // what the scenarios do
   'scenario.busy-machine': 'keeps the machine at a load of forty for a minute: all nodes converge afterwards',
@@ -206,7 +212,7 @@ export const ENGLISH = {
   'scenario.crowd': 'kills all nodes and restarts them at once: they reconnect without overloading each other',
   'scenario.disk-full': 'fills the disk of one node: it keeps every write that it acknowledged, and recovers',
   'scenario.dns-gone': 'takes name resolution from one node: existing connections keep working',
-  'scenario.forced-modes': 'forces HTTP on two nodes and P2P on one: each reports its lung, and writes leave over it',
+  'scenario.forced-modes': 'forces lungs, then cuts the last lung of a node: each reports its mode, and writes use it',
   'scenario.halves': 'splits the cluster, then isolates a node: it reports NONE, all take writes, conflicts are kept',
   'scenario.intruder': 'tries both lungs and the API without a secret, then a member forges records: all is refused',
   'scenario.liar': 'one more member joins and lies in many ways: nothing is lost, and the others agree and serve',
@@ -228,7 +234,7 @@ export const ENGLISH = {
   'scenario.p2p-start':
     'takes the P2P port of a starting node: it logs that, serves over HTTP both ways, then gets P2P',
   'scenario.partial-cuts':
-    'joins two halves by one node only, then forms a ring: writes reach all nodes during the cuts',
+    'joins two halves by one node, forms a ring, then cuts P2P between halves: writes reach all nodes during the cuts',
   'scenario.power-loss': 'cuts the power of all nodes while clients write: every acknowledged write survives',
   'scenario.restarts':
     'stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost',

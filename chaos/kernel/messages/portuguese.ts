@@ -30,6 +30,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'claim.newcomer-waits': 'um nó novo não fica pronto, nem nega chaves, antes de ter os dados',
   'claim.no-forgery': 'nenhum registro forjado é aceito',
   'claim.private-traffic': 'o tráfego entre membros não revela chave, valor, raiz nem id de nó',
+  'claim.refuses-when-full': 'um nó com o disco cheio recusa escritas',
   'claim.restored-copy': 'um nó restaurado não substitui escritas que esqueceu',
   'claim.starts-without-p2p': 'um nó cujo P2P não inicia informa isso, e atende',
   'claim.stays-up': 'nenhum nó para por erro próprio',
@@ -115,6 +116,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'traffic.captured': '{p2p} capturas no modo P2P, {http} no modo HTTP',
   'traffic.none': 'nenhuma captura completa no modo {mode}',
   'private-traffic.readable': '{node} enviou {text} em texto claro por {lung}',
+  'private-traffic.keystream': '{node} cifrou duas mensagens HTTP com o mesmo fluxo de chave',
   'probe.count': '{count} sondagens',
   'probe.none': 'nenhuma sondagem foi feita',
   'probe.unanswered': '{node}, {what}: sem resposta',
@@ -126,6 +128,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'no-forgery.genuine': 'tem os registros autênticos do falsificador',
   'p2p-start.log': 'seu log contém "{line}"',
   'p2p-start.status': '`started` e `error` do seu status',
+  'refuses-when-full.write': 'a última de até {count} escritas de {bytes} bytes',
   'restored-copy.values': 'os valores da chave que {node} escreveu',
   'mode-honesty.judged': '{changes} mudanças de estado, {periods} períodos julgados, {other} deles fora do P2P',
   'mode-honesty.moment': '{node} informou {said} aos {at} ms, enquanto {mode} transportava os dados',
@@ -195,7 +198,10 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'gate.met': 'cumprida',
   'gate.never': 'nunca',
   'gate.a-node': 'um nó',
-  'gate.open-reads': 'só o tráfego entre membros é verificado; leituras fechadas e o TLS da API, não',
+  'gate.gap-P1': 'nunca todos os nós são derrubados no momento em que se perde o disco de quem escreveu',
+  'gate.gap-P6': 'nenhum membro é revogado; `chaos adversaries` faz isso',
+  'gate.gap-P9': 'sem `aethel restore`, cópia anterior a um expurgo de tombstones, nem início com o disco cheio',
+  'gate.gap-P10': 'só o tráfego entre membros é verificado; leituras fechadas e o TLS da API, não',
 
   'scenario.busy-machine': 'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
   'scenario.clock-jump': 'adianta em dois minutos o relógio de um nó: ele não ganha prioridade nem perde escritas',
@@ -203,7 +209,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'scenario.crowd': 'derruba todos os nós e os reinicia juntos: eles se reconectam sem se sobrecarregar',
   'scenario.disk-full': 'enche o disco de um nó: ele mantém toda escrita que confirmou e se recupera',
   'scenario.dns-gone': 'tira de um nó a resolução de nomes: as conexões existentes continuam',
-  'scenario.forced-modes': 'força HTTP em dois nós e P2P em um: cada um informa seu pulmão, e as escritas saem por ele',
+  'scenario.forced-modes': 'força pulmões e corta o último de um nó: cada um informa seu modo, e as escritas o usam',
   'scenario.halves':
     'divide o cluster, depois isola um nó: ele informa NONE, todos aceitam escritas, conflitos são mantidos',
   'scenario.intruder': 'tenta os dois pulmões e a API sem segredo, depois um membro forja registros: tudo é recusado',
@@ -225,7 +231,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'scenario.p2p-start':
     'ocupa a porta P2P de um nó que inicia: ele registra isso, atende por HTTP nos dois sentidos, depois usa o P2P',
   'scenario.partial-cuts':
-    'liga duas metades por um só nó, depois forma um anel: as escritas chegam a todos durante os cortes',
+    'liga duas metades por um nó, forma um anel e corta o P2P entre metades: as escritas chegam a todos nos cortes',
   'scenario.power-loss': 'corta a energia de todos os nós durante escritas: toda escrita confirmada sobrevive',
   'scenario.restarts':
     'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',

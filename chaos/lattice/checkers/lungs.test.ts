@@ -3,6 +3,7 @@ import { judge } from '../../../test/support/lab/judge.ts';
 import { bridge, isolate } from '../../faults/grudges.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import type { HistoryLine, LineOf } from '../../history/line.ts';
+import { repeatsKeystream } from '../capture.ts';
 import { carried } from './carried.ts';
 import { modeHonesty } from './mode-honesty.ts';
 import { modeTraffic, privateTraffic } from './traffic.ts';
@@ -124,6 +125,15 @@ describe('captured traffic', () => {
     const open = { ...overP2p, readable: [{ lung: 'http', text: 'a root' } as const] };
     expect(judge(privateTraffic, [sent('P2P', overP2p)]).verdict).toBe('pass');
     expect(judge(privateTraffic, [sent('P2P', open)]).verdict).toBe('fail');
+  });
+
+  it('must use no keystream twice', () => {
+    const message = (start: string, sealed: string): string =>
+      `POST / HTTP/1.1\r\n\r\n${start.padEnd(32)}${sealed.repeat(24)}`;
+    const repeats = (...messages: string[]) => repeatsKeystream([Buffer.from(messages.join(''), 'latin1')]);
+    expect(repeats(message('1', 'é'), message('2', 'é'))).toBe(true);
+    expect(repeats(message('1', 'é'), message('1', 'é'), message('2', 'ü'))).toBe(false);
+    expect(judge(privateTraffic, [sent('P2P', { ...overP2p, repeatsKeystream: true })]).verdict).toBe('fail');
   });
 
   it.each([modeTraffic, privateTraffic])('must exist for each mode that was tried: $name', (checker) => {

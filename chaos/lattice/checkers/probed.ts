@@ -15,6 +15,7 @@ export const PROBED: readonly Checker[] = [
   probed('no-forgery', 'P6'),
   probed('starts-without-p2p', 'P4'),
   probed('newcomer-waits', 'P9'),
+  probed('refuses-when-full', 'P9'),
   probed('restored-copy', 'P5'),
 ];
 

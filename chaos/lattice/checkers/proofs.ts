@@ -1,6 +1,6 @@
 /**
  * P8: for every key there is a proof that a third party can check offline. Each proof in the history must lead to a
- * root that its node has signed, and must prove what the node answered.
+ * root that its node has signed, and must prove what the node answered, siblings included.
  */
 import { verifyDocument } from '../../../node/protocol/state/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
@@ -25,10 +25,10 @@ export const proofs: Checker = {
         const { at, node, found, op } = line;
         const key = asked.get(op) ?? '';
         const proven = verifyDocument(line.proof, line.signer as NodeId);
-        const value = proven.ok ? (proven.winner?.value ?? null) : null;
-        const label = value === null ? undefined : labelOf(jsonOrText(value));
-        if (proven.ok && proven.key === key && label === found.values[0])
-          counts[value === null ? 'absent' : 'present'] += 1;
+        const records = proven.ok && proven.winner !== null ? [proven.winner, ...proven.siblings] : [];
+        const labels = records.map(({ value }) => (value === null ? null : labelOf(jsonOrText(value))));
+        if (proven.ok && proven.key === key && textOf(labels) === textOf(found.values))
+          counts[typeof labels[0] === 'string' ? 'present' : 'absent'] += 1;
         else if (proven.ok) violations.push({ what: say('proofs.other', { node, key }), at, node });
         else violations.push({ what: say('proofs.invalid', { node, key, reason: proven.reason }), at, node });
       },
@@ -41,3 +41,8 @@ export const proofs: Checker = {
     };
   },
 };
+
+/** The winner, and all values. Readers need not be told of deletes that hide no value. */
+function textOf(labels: readonly (string | null)[]): string {
+  return JSON.stringify([labels[0] ?? null, ...labels.filter((label) => label !== null)]);
+}

@@ -31,7 +31,7 @@ export const modeTraffic: Checker = {
   ),
 };
 
-/** P10: that traffic shows no key, value, root or node id. */
+/** P10: that traffic shows no key, value, root or node id, and uses no keystream twice. */
 export const privateTraffic: Checker = {
   name: 'private-traffic',
   claim: say('claim.private-traffic'),
@@ -40,11 +40,10 @@ export const privateTraffic: Checker = {
   begin: ofTraffic((lines) =>
     judged(
       lines.flatMap(({ node, at, captured }) =>
-        (captured?.readable ?? []).map(({ lung, text }) => ({
-          what: say('private-traffic.readable', { node, lung, text }),
-          at,
-          node,
-        })),
+        [
+          ...(captured?.readable ?? []).map((found) => say('private-traffic.readable', { node, ...found })),
+          ...(captured?.repeatsKeystream === true ? [say('private-traffic.keystream', { node })] : []),
+        ].map((what) => ({ what, at, node })),
       ),
       say('traffic.captured', countsOf(lines)),
     ),

@@ -167,6 +167,8 @@ export class KeyModel {
     // It has found the key without a value, and nothing removes a value of this key.
     if (later.call.expects === null && !this.writes.some((one) => one.value === null || hasTtl(one)))
       return false;
+    // It has found the value that the other one replaces.
+    if (typeof later.call.expects === 'string' && later.call.expects === earlier.call.expects) return false;
     return faults.reachOf(earlier, later.endedAt).has(later.node);
   }
 

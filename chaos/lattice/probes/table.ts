@@ -5,6 +5,7 @@ import type { LineOf } from '../../history/line.ts';
 import type { Injection } from '../../nemesis/driver.ts';
 import type { Play } from '../steps.ts';
 import { forgery } from './forgery.ts';
+import { fullDisk } from './full-disk.ts';
 import { newcomer } from './newcomer.ts';
 import { p2pStart } from './p2p-start.ts';
 import type { FaultProbe, ProbeSteps } from './probe.ts';
@@ -13,6 +14,7 @@ import { afterRestore, aroundBackup } from './restored-copy.ts';
 const PROBES: Partial<Record<FaultName, readonly [LineOf<'probe'>['check'], FaultProbe]>> = {
   'p2p-port-taken': ['starts-without-p2p', p2pStart],
   wipe: ['newcomer-waits', newcomer],
+  'disk-full': ['refuses-when-full', fullDisk],
   backup: ['restored-copy', aroundBackup],
   restore: ['restored-copy', afterRestore],
   liar: ['no-forgery', forgery],

@@ -15,6 +15,10 @@ const post = (path: string, body: unknown): RawRequest => ({ path, body: JSON.st
 const CASES: Readonly<Record<string, Case>> = {
   'malformed JSON': (key, value) => ({ path: ENTRY, body: JSON.stringify({ key, value }).slice(0, -1) }),
   'no JSON': (key, value) => ({ ...post(ENTRY, { key, value }), headers: { 'content-type': 'text/plain' } }),
+  'a body that is no UTF-8': (key, value) => ({
+    path: ENTRY,
+    body: Buffer.from(JSON.stringify({ key, value: `${value}\xFF` }), 'latin1'),
+  }),
   'no value': (key) => post(ENTRY, { key }),
   'an unknown field': (key, value) => post(ENTRY, { key, value, ttl: 1 }),
   'a value over 64 KiB': (key, value) => post(ENTRY, { key, value: value.padEnd(65_535) }),

@@ -179,8 +179,11 @@ export class Recorder {
 
 export function foundOf(entry: FoundEntry | null): Found {
   if (entry === null) return { values: [], conflict: false };
-  const siblings = (entry.siblings ?? []).map(({ deleted, value }) => (deleted ? null : labelOf(value)));
-  return { values: [labelOf(entry.value), ...siblings], conflict: entry.conflict };
+  const records = [entry, ...(entry.siblings ?? [])];
+  return {
+    values: records.map(({ deleted, value }) => (deleted ? null : labelOf(value))),
+    conflict: entry.conflict,
+  };
 }
 
 function recorded({ over, ...plain }: WriteOptions) {

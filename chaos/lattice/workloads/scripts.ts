@@ -79,11 +79,16 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
     await run.get(here, run.key());
   },
 
-  /** If two nodes both find the key without a value, neither write knew the other: a conflict without a partition. */
+  /**
+   * If two nodes both find a key without a value, or with the same old one, neither write knew the other: a conflict
+   * without a partition.
+   */
   async 'claim/'(run) {
+    const over = await run.put(run.here, run.key('old'));
     const claims = await run.together(run.nodes.map((node) => run.tryPut(node, run.key(), { over: null })));
     await run.pause();
-    await run.get(run.here, run.key());
+    await run.together(run.nodes.map((node) => run.tryPut(node, run.key('old'), { over })));
+    await run.prove(run.here, run.key());
     if (claims.filter((claim) => claim !== 'fail').length < 2) throw new Abandoned();
   },
 
@@ -120,6 +125,8 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
   async 'delete-race/'(run) {
     const key = await run.agedKey();
     await run.together<unknown>([run.tryPut(run.here, key), run.delete(run.there, key)]);
+    await run.pause();
+    await run.prove(run.here, key);
   },
 
   /** Presence, absence, and a deleted key. */

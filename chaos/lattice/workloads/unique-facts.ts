@@ -97,11 +97,15 @@ export class UniqueFacts {
   }
 
   /** Writes once, outside the regular pace. @returns null when it was not acknowledged */
-  async writeOne(member: Member, options: Pick<WriteOptions, 'w'> = {}): Promise<Fact | null> {
+  async writeOne(
+    member: Member,
+    options: Pick<WriteOptions, 'w'> = {},
+    label?: string,
+  ): Promise<Fact | null> {
     const { name: node } = member.node;
     this.#count += 1;
     const key = `${prefixOf(node)}${String(this.#count).padStart(8, '0')}`;
-    const written = await this.#modules.recorder.put(member, key, options);
+    const written = await this.#modules.recorder.put(member, key, options, label);
     if (typeof written === 'string') return null;
     const { invokedAt, endedAt: ackedAt } = written;
     const fact = { key, node, invokedAt, ackedAt, seenAt: new Map(), isLocal: options.w === undefined };

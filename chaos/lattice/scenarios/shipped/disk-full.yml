@@ -2,3 +2,4 @@
 name: disk-full
 steps:
   - { disk-full: first, at: 500ms, for: 6s }
+claims: { refuses-when-full: true }

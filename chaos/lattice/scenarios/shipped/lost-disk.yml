@@ -7,6 +7,7 @@ steps:
   - { restore: first, at: 500ms, for: 100ms }
   - { wipe: second, after: 0ms, for: 100ms }
   # This node cannot have reached a majority, and then joins as a newcomer that has to wait for its data.
-  - { isolate: third, after: 0ms, for: 2500ms }
+  # After a silent cut, TCP could deliver its lost writes much later, during the final reads.
+  - { isolate: third, how: reset, after: 0ms, for: 2500ms }
   - { wipe: third, at: 2s, for: 100ms }
 claims: { restored-copy: true, newcomer-waits: true }

@@ -1,7 +1,9 @@
-# Some nodes reach each other only through others.
+# Some nodes reach each other only through others, or only over HTTP.
 name: partial-cuts
 steps:
   - { bridge: first, after: 0ms, for: 2s }
   # Every node reaches a majority, but no two nodes reach the same one.
   - { ring: all, after: 0ms, for: 2s }
+  # Every node stays in the mode P2P.
+  - { halves: all, ports: [p2p], after: 0ms, for: 1500ms }
 claims: { recovery: budget }
