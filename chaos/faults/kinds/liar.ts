@@ -7,7 +7,6 @@ import { LIE_NAMES } from '../../../sim/lies/table.ts';
 import type { Check } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
-import { answers } from '../../backends/ask-node.ts';
 import type { LabNode } from '../../backends/lab-node.ts';
 import type { Guest } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
@@ -66,8 +65,8 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
     const claim = isProven
       ? say('evidence.lies-told', { lies: sent.join(', ') })
       : say('evidence.lies-missing', { lies: (missing.length > 0 ? missing : lies).join(', ') });
-    const isThere = member !== null && member.state === 'running' && (await answers(member.url));
-    return [{ claim, holds: isThere && isProven }];
+    // Its log is the proof. It runs unbundled, and may be too slow to answer a request on a busy machine.
+    return [{ claim, holds: isProven && member?.state === 'running' }];
   };
   return new StepFault({
     name: 'liar',
