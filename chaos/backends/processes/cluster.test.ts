@@ -123,8 +123,18 @@ describe('the process cluster', () => {
     expect((await cut.heal()).ok).toBe(true);
   });
 
-  it('proves a cut by what the lab itself dials where the nodes have nothing to say, and tells so', async () => {
-    const cut = cluster.fault(isolated('both'));
+  it('leaves a cut of P2P unproven if it stops none of the nodes’ own traffic', async () => {
+    const cut = cluster.fault(isolated('p2p'));
+    await cut.inject(UNPROBED);
+    const { checks } = await cut.evidence(UNPROBED);
+    await cut.heal(UNPROBED);
+    expect(checks.filter(({ holds }) => !holds)).toEqual([
+      { claim: say('evidence.own-traffic', { count: 0 }), holds: false },
+    ]);
+  });
+
+  it('proves a cut of the idle HTTP port by what the lab itself dials, and tells so', async () => {
+    const cut = cluster.fault(isolated('http'));
     await cut.inject(UNPROBED);
     for (const evidence of [await cut.evidence(UNPROBED), await cut.evidence(UNPROBED)]) {
       expect(evidence.ok).toBe(true);

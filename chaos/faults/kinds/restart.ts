@@ -66,7 +66,7 @@ function stepsOf({ how }: z.infer<typeof schema>): ProcessSteps {
     heal: async (node) => (await node.start()).launchedAt,
     check: (node, { life }, before) => ({
       claim: say('evidence.new-process', { node }),
-      holds: life !== null && life !== before.life,
+      holds: life !== null && before.life !== null && life !== before.life,
     }),
     port: { wanted: 'answered' },
   };
