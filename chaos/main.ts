@@ -61,11 +61,12 @@ process.on('uncaughtException', (error) => {
   if (interruption.signal.aborted) return;
   console.error(prefixed('chaos: ', `${inspect(error)}\ncleaning up`));
   interruption.abort(new UncaughtError(`uncaught: ${inspect(error)}`));
-  // The error may have dropped something that the clean-up waits for.
+  // The error may have dropped something that the clean-up waits for. An idle process then ends at once.
+  process.exitCode = EXIT_CODES.error;
   setTimeout(() => {
     console.error(`chaos: the clean-up hangs; \`${PROGRAM} clean\` removes what is left`);
     endProcess(EXIT_CODES.error);
-  }, CLEAN_UP_LIMIT_MS);
+  }, CLEAN_UP_LIMIT_MS).unref();
 });
 
 try {
