@@ -1,6 +1,7 @@
 /**
  * Watches how the nodes react to each fault: their modes, the lung that carries, and the probes that go with the fault.
  */
+import { allOrFirstError } from '../kernel/settle.ts';
 import type { Claims } from '../history/properties.ts';
 import type { Injection } from '../nemesis/driver.ts';
 import { BUDGETS_MS } from './budgets.ts';
@@ -54,8 +55,7 @@ export class Reactions {
     if (this.#hasDepartures) await forgetDeparted(this.#play);
     this.#hasDepartures = false;
     const waits = [recover(), perform(probes, 'recovering')];
-    await Promise.allSettled(waits);
-    await Promise.all(waits);
+    await allOrFirstError(waits);
     await perform(probes, 'recovered');
     const since = ({ node }: Play['members'][number]): number => observer.latest(node.name)?.modeSince ?? 0;
     const last = members.toSorted((a, b) => since(a) - since(b)).at(-1);

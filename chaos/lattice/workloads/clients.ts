@@ -3,6 +3,7 @@
  * end, whatever faults do. A script that hangs holds up no other. It misses its own turns, so the load falls when
  * the machine is slow.
  */
+import { allOrFirstError } from '../../kernel/settle.ts';
 import type { Workloads } from '../settings.ts';
 import { Abandoned, Session } from './session.ts';
 import { SCRIPTS } from './scripts.ts';
@@ -69,8 +70,7 @@ export class Clients {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await Promise.all([this.#loops.stop(), this.#facts.stopWriting()]);
-    await Promise.allSettled(this.#running.values());
-    await Promise.all(this.#running.values());
+    await allOrFirstError([...this.#running.values()]);
   }
 
   async #warmUp(prefix: string, script: (run: Session) => Promise<void>): Promise<void> {

@@ -2,6 +2,7 @@
  * What one run of a script can do. It has keys of its own, and each step waits until its node runs. So a step may come
  * right after a restart. The run ends at the first write with an unknown outcome, which may still take effect later.
  */
+import { allOrFirstError } from '../../kernel/settle.ts';
 import type { Range } from '../../../client/index.ts';
 import { shuffled } from '../../kernel/seeded.ts';
 import type { Member } from './member.ts';
@@ -107,8 +108,7 @@ export class Session {
 
   /** Does all at the same time, and waits for all of them in any case. */
   async together<T>(steps: readonly Promise<T>[]): Promise<readonly T[]> {
-    await Promise.allSettled(steps);
-    return Promise.all(steps);
+    return allOrFirstError(steps);
   }
 
   /** Waits until the node runs. */
