@@ -1,4 +1,5 @@
 /** Follows the engine's events about the containers of one compose project: each start and each end. */
+import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
@@ -19,12 +20,14 @@ export async function watchContainers(
   const stream = await engine.container.dockerode.getEvents({
     filters: { type: ['container'], event: ['start', 'die'], label: [`${PROJECT_LABEL}=${project}`] },
   });
-  const readable = Readable.from(stream);
+  assert(stream instanceof Readable, "the engine's answer is a stream that can be destroyed");
   // Either we closed the stream, or the engine is gone and every other call fails too.
-  readable.on('error', () => undefined);
-  createInterface({ input: readable }).on('line', (line) => {
-    const actor = ContainerEvent.safeParse(jsonOrText(line)).data?.Actor;
-    if (actor !== undefined) tell(actor.ID, actor.Attributes.exitCode);
-  });
-  return () => readable.destroy();
+  stream.on('error', () => undefined);
+  createInterface({ input: stream })
+    .on('error', () => undefined)
+    .on('line', (line) => {
+      const actor = ContainerEvent.safeParse(jsonOrText(line)).data?.Actor;
+      if (actor !== undefined) tell(actor.ID, actor.Attributes.exitCode);
+    });
+  return () => stream.destroy();
 }
