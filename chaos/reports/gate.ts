@@ -68,7 +68,7 @@ export function tablesOf(gate: Gate): readonly Table[] {
     gapsOf(gate, counted),
     exceptionsOf(counted),
     reasonsOf(gate),
-    timesOf(counted),
+    timesOf(gate, counted),
   ];
   return tables.filter(({ rows }) => rows.length > 0);
 }
@@ -181,17 +181,23 @@ function reasonsOf({ attempts }: Gate): Table {
   };
 }
 
-function timesOf(counted: readonly Attempt[]): Table {
+/** Recoveries without a budget get a row too, because the slowest recovery of a gate is often among them. */
+function timesOf({ results }: Gate, counted: readonly Attempt[]): Table {
   const all = counted.flatMap(({ results: { measurements, messages } }) => {
     const book = new Phrasebook(messages);
-    return measurements.flatMap(({ what, ms, budgetMs }) =>
-      budgetMs === null ? [] : { what: withoutNames(book.read(what)), ms: ms ?? Infinity, budgetMs },
-    );
+    return measurements
+      .map(({ what, ms, budgetMs }) => ({
+        what: withoutNames(book.read(what)),
+        ms: ms ?? Infinity,
+        budgetMs,
+      }))
+      .filter(({ what, budgetMs }) => budgetMs !== null || isRecovery(what));
   });
   const shown = (ms: number): Localized => (Number.isFinite(ms) ? `${Math.round(ms)} ms` : say('gate.never'));
   const kinds = Map.groupBy(all, ({ what, budgetMs }) => `${english(what)} ${budgetMs}`);
   return {
     title: say('gate.times'),
+    ...(results.target === undefined && results.backend !== 'simulated' && { note: say('gate.budgets') }),
     head: cells(
       say('gate.what'),
       say('gate.median'),
@@ -200,15 +206,22 @@ function timesOf(counted: readonly Attempt[]): Table {
       say('gate.met'),
     ),
     rows: Array.from(kinds.values(), (samples) => {
-      const { what = '', budgetMs = 0 } = samples[0] ?? {};
+      const { what = '', budgetMs = null } = samples[0] ?? {};
       const times = samples.map(({ ms }) => ms);
+      const measured = cells(what, shown(quantile(times, 0.5)), shown(Math.max(...times)));
+      if (budgetMs === null) return [...measured, ...cells(say('gate.no-budget'), '')];
       const met = times.filter((ms) => ms <= budgetMs).length;
       return [
-        ...cells(what, shown(quantile(times, 0.5)), shown(Math.max(...times)), shown(budgetMs)),
+        ...measured,
+        { text: shown(budgetMs) },
         { text: `${met}/${times.length}`, tone: met === times.length ? 'good' : 'unsure' },
       ];
     }),
   };
+}
+
+function isRecovery(what: Localized): boolean {
+  return typeof what !== 'string' && what.code === 'measured.recovered';
 }
 
 /** The same measurement on another node, or after another fault, is one more sample of it. */

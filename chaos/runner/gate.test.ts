@@ -99,7 +99,7 @@ it('shows what the checkers concluded about each promise, what is not covered, a
       'Not covered',
       'what why',
       'P2 the nodes converge: no scenario has decided this',
-      'P1 all nodes are never killed at the moment at which the disk of a writer is lost',
+      'P1 no scenario kills all nodes at the moment when a writer loses its disk',
       'c no disk',
       '',
       'Exceptions',
@@ -108,6 +108,27 @@ it('shows what the checkers concluded about each promise, what is not covered, a
     ].join('\n'),
   );
   expect(text).toMatch(/^P2P dropped → sync_mode HTTP +989 ms +989 ms +1500 ms +3\/3$/m);
+});
+
+it('shows the slowest recovery, even if its scenario sets no budget', async () => {
+  const message = say('measured.recovered');
+  const what = english(message);
+  const recovery = (ms: number, budgetMs: number | null): Partial<Results> => ({
+    ...PASS,
+    measurements: [{ what, from: 0, ms, budgetMs, round: 0 }],
+    messages: [{ text: what, message }],
+  });
+  const { text } = await gateOf({ a: [recovery(8_000, 2_000)], b: [recovery(27_000, null)] });
+  expect(text).toMatch(/^healed .* 8000 ms +2000 ms +0\/1\nhealed .* 27000 ms +no budget$/m);
+});
+
+it.each([
+  [{ backend: 'processes' }, true],
+  [{ backend: 'simulated' }, false],
+  [{ target: 'shop' }, false],
+] as const)('with %j, it says that a missed budget may pass: %s', async (options, isSaid) => {
+  const { text } = await gateOf({ a: [PASS] }, options);
+  expect(text.includes(english(say('gate.budgets')))).toBe(isSaid);
 });
 
 it('links its page to the runs, and lets no text become markup', async () => {

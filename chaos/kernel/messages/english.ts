@@ -188,6 +188,8 @@ export const ENGLISH = {
   'gate.known': 'known to break here, and must break',
   'gate.reasons': 'Why runs did not pass',
   'gate.times': 'Measured times and budgets',
+  'gate.budgets':
+    'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
   'gate.scenario': 'scenario',
   'gate.verdict': 'verdict',
   'gate.took': 'took',
@@ -197,12 +199,14 @@ export const ENGLISH = {
   'gate.median': 'median',
   'gate.slowest': 'slowest',
   'gate.budget': 'budget',
+  'gate.no-budget': 'no budget',
   'gate.met': 'met',
   'gate.never': 'never',
   'gate.a-node': 'a node',
-  'gate.gap-P1': 'all nodes are never killed at the moment at which the disk of a writer is lost',
-  'gate.gap-P6': 'no member is revoked; `chaos adversaries` does that',
-  'gate.gap-P9': 'no `aethel restore`, no copy older than a purge of tombstones, and no start on a full disk',
+  'gate.gap-P1': 'no scenario kills all nodes at the moment when a writer loses its disk',
+  'gate.gap-P6': 'only one member lies; no member is revoked (`chaos adversaries` does that)',
+  'gate.gap-P9':
+    'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge',
   'gate.gap-P10': 'only the traffic between members is checked; closed reads and TLS of the API are not',
 
   // what the scenarios do

@@ -186,6 +186,8 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'gate.known': 'sabidamente violada aqui, e deve ser violada',
   'gate.reasons': 'Por que execuções não foram aprovadas',
   'gate.times': 'Tempos medidos e metas',
+  'gate.budgets':
+    'As metas são para máquina sem carga. Sem --strict-timing, nós reais só reprovam acima de um limite generoso.',
   'gate.scenario': 'cenário',
   'gate.verdict': 'veredito',
   'gate.took': 'levou',
@@ -195,12 +197,15 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'gate.median': 'mediana',
   'gate.slowest': 'pior',
   'gate.budget': 'meta',
+  'gate.no-budget': 'sem meta',
   'gate.met': 'cumprida',
   'gate.never': 'nunca',
   'gate.a-node': 'um nó',
-  'gate.gap-P1': 'nunca todos os nós são derrubados no momento em que se perde o disco de quem escreveu',
-  'gate.gap-P6': 'nenhum membro é revogado; `chaos adversaries` faz isso',
-  'gate.gap-P9': 'sem `aethel restore`, cópia anterior a um expurgo de tombstones, nem início com o disco cheio',
+  'gate.gap-P1': 'nenhum cenário derruba todos os nós no momento em que quem escreveu perde o disco',
+  'gate.gap-P6': 'só um membro mente; nenhum membro é revogado (`chaos adversaries` faz isso)',
+  'gate.gap-P9':
+    'sem atualização, mudança de escala, memória cheia, `aethel restore`, início com o disco cheio, ' +
+    'nem cópia anterior a um expurgo de tombstones',
   'gate.gap-P10': 'só o tráfego entre membros é verificado; leituras fechadas e o TLS da API, não',
 
   'scenario.busy-machine': 'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
