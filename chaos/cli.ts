@@ -97,7 +97,7 @@ const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'plan', 'stri
 /** By name and arguments, in Commander's syntax. */
 const COMMANDS: Readonly<Record<string, Definition>> = {
   gate: {
-    says: 'run all scenarios of the resilience gate (default command)',
+    says: 'run all scenarios of the resilience gate (default command; `help gate` lists its options)',
     options: [...OF_A_RUN, 'quick', 'failFast', 'allowSkip'],
     read: ({ failFast, allowSkip, ...given }, _, seed) => ({
       command: 'gate',
@@ -120,7 +120,10 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
       from: given.from,
     }),
   },
-  list: { says: 'list all scenarios', read: () => ({ command: 'list' }) },
+  list: {
+    says: 'list all scenarios; the gate runs those marked gate or quick, and --quick only the latter',
+    read: () => ({ command: 'list' }),
+  },
   'replay <run>': {
     says: 'repeat a run: same scenario, backend, nodes and seed',
     options: ['target', 'results', 'plan'],
@@ -233,7 +236,10 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
         ? refuse('countersign needs --trust: anybody can pack a history that fits its verdict')
         : { command: 'countersign', pack, trust, key },
   },
-  doctor: { says: 'check what this machine supports', read: () => ({ command: 'doctor' }) },
+  doctor: {
+    says: 'check which faults this machine supports; builds a helper image and starts a few containers',
+    read: () => ({ command: 'doctor' }),
+  },
   clean: {
     says: 'remove what killed runs left behind',
     options: ['force'],
@@ -242,8 +248,8 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
 };
 
 const EXITS = `
-Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen),
-            3 error of the lab or wrong usage, 130 interrupted`;
+Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen)
+            or unsupported, 3 error of the lab or wrong usage, 130 interrupted`;
 
 /** @throws UsageError */
 export function parseCommand(args: readonly string[], randomSeed: () => number): Command {
