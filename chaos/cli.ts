@@ -10,7 +10,7 @@ import { KEY_FILE } from './pack/key.ts';
 const OPTIONS = {
   cluster: new Option(
     '--cluster <backend>',
-    'where the nodes run (default: containers; processes without Docker)',
+    'where the nodes run (default: containers; processes without Docker, and for mutants)',
   ).choices(['containers', 'processes', 'simulated']),
   target: new Option('--target <file>', 'break the compose project that this file describes').conflicts([
     'cluster',
