@@ -11,9 +11,9 @@ import { nodes } from '../schema.ts';
 
 const schema = z.strictObject({ kind: z.literal('disk-full'), nodes });
 
-/** A store has free space inside its own file. Each check writes large values to use it up. */
+/** A store has up to some megabytes free inside its own files. The check writes up to 10 MB to use them up. */
 const LARGE = 50_000;
-const WRITES_PER_LOOK = 20;
+const WRITES_MAX = 200;
 const SMALL = 10;
 
 export const diskFull: FaultKind<typeof schema> = {
@@ -59,7 +59,7 @@ function fullDisk({ name, disk, users }: UsedDisk): StepFault {
 async function tryWrites(node: DiskUser, isFull: boolean): Promise<readonly Check[]> {
   if (node.tryWrite === undefined) return [];
   let { taken, said } = await node.tryWrite(isFull ? LARGE : SMALL);
-  for (let count = 1; isFull && taken && count < WRITES_PER_LOOK; count += 1)
+  for (let count = 1; isFull && taken && count < WRITES_MAX; count += 1)
     ({ taken, said } = await node.tryWrite(LARGE));
   const code = isFull ? 'evidence.write-refused' : 'evidence.write-taken';
   return [{ claim: say(code, { node: node.name, answer: said }), holds: taken !== isFull }];
