@@ -134,7 +134,7 @@ module.exports = {
     {
       name: 'libp2p-lives-in-one-room',
       severity: 'error',
-      from: { pathNot: ['^node/lungs/p2p/', '^test/', '^bench/'] },
+      from: { pathNot: ['^node/lungs/p2p/', '^test/'] },
       to: { path: 'node_modules/(@libp2p|libp2p|@chainsafe|@multiformats)/' },
     },
   ],

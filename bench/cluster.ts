@@ -1,5 +1,5 @@
 /**
- * What a replicated write costs: five nodes of ours beside five members of etcd and five servers of NATS JetStream, all
+ * What a replicated write costs: five nodes of ours beside five members of etcd, all
  * on this machine, in turns. README.md says how it measures and what an acknowledged write means for each.
  */
 import { spawnSync } from 'node:child_process';
@@ -7,62 +7,38 @@ import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { startAethel } from './cluster/aethel.ts';
 import type { Contender } from './cluster/contender.ts';
-import { deltaRow } from './cluster/delta.ts';
 import { startEtcd } from './cluster/etcd.ts';
 import { Results } from './cluster/figures.ts';
 import { Ground } from './cluster/ground.ts';
 import { alone, gap, idle, one, overwrite, readable, spread, warmUp } from './cluster/measures.ts';
-import { startNats } from './cluster/nats.ts';
-import { profileRows } from './cluster/profile.ts';
-import { inContainers, inProcesses } from './cluster/profiled.ts';
 import { InterruptedError, type Row, type RunOptions, type Suite } from './suite.ts';
-import { snapshotRows } from './sync-snapshot.ts';
 
 /** Measured in turns, round after round, by the names that `--only` takes. */
 const IN_ROUNDS = { one, spread, alone, readable } as const;
-const PARTS: readonly string[] = ['idle', ...Object.keys(IN_ROUNDS), 'overwrite', 'gap', 'delta', 'snapshot'];
-/** These start no cluster. */
-const OWN_PARTS: readonly string[] = ['delta', 'snapshot'];
+const PARTS: readonly string[] = ['idle', ...Object.keys(IN_ROUNDS), 'overwrite', 'gap'];
 const ALL = 'all';
-/** These run only on request, because they compare nothing. */
-const PROFILES = new Map([
-  ['profile', inProcesses],
-  ['profile-containers', inContainers],
-]);
-const EXTRAS = [...PROFILES.keys()];
-const SNAPSHOT_RECORDS = 100_000;
 const WITH_MAJORITY = ', w=majority';
 /** These parts also run with `w=majority`, to match etcd's guarantee. The others do not depend on `w`. */
 const MAJORITY_PARTS: readonly string[] = ['one', 'spread', 'alone'];
 
 export const cluster: Suite = {
   name: 'cluster',
-  describe: 'what a replicated write costs: five nodes beside etcd and NATS JetStream',
+  describe: 'what a replicated write costs: five nodes beside etcd',
   packages: [],
   size: { what: 'rounds', usual: 2 },
-  options: { only: { value: ALL, describe: `one part of it: ${PARTS.join(', ')}; or ${EXTRAS.join(', ')}` } },
+  options: { only: { value: ALL, describe: `one part of it: ${PARTS.join(', ')}` } },
   bars: [],
   run,
 };
 
 async function run({ n, say, note, options }: RunOptions): Promise<readonly Row[]> {
   const only = options['only'] ?? ALL;
-  if (![ALL, ...EXTRAS, ...PARTS].includes(only))
-    throw new UsageError(`--only is one of ${[...PARTS, ...EXTRAS].join(', ')}, not ${JSON.stringify(only)}`);
+  if (![ALL, ...PARTS].includes(only))
+    throw new UsageError(`--only is one of ${PARTS.join(', ')}, not ${JSON.stringify(only)}`);
   const parts = PARTS.filter((part) => only === ALL || only === part);
   const { signal, exitCode } = listenForInterrupts();
   try {
-    const world = PROFILES.get(only);
-    if (world !== undefined) return await profileRows(world, say, signal);
-    const rows: Row[] = [];
-    if (!OWN_PARTS.includes(only)) rows.push(...(await compare({ parts, rounds: n, say, note, signal })));
-    if (parts.includes('delta')) {
-      say('a delta is merged');
-      rows.push(await deltaRow(signal));
-    }
-    if (!parts.includes('snapshot')) return rows;
-    const taken = await snapshotRows(SNAPSHOT_RECORDS, { rounds: 1, say, signal });
-    return [...rows, ...taken];
+    return await compare({ parts, rounds: n, say, note, signal });
   } catch (error) {
     if (signal.aborted) throw new InterruptedError(exitCode());
     throw error;
@@ -83,14 +59,9 @@ async function compare({ parts, rounds, say, note, signal }: Comparison): Promis
     say('starting five of each');
     const [ours, majority] = await startAethel(ground);
     contenders.push(ours);
-    for (const [program, start] of [
-      ['etcd', startEtcd],
-      ['nats-server', startNats],
-    ] as const) {
-      const version = versionOf(program);
-      note(version ?? `${program} is not installed and is left out`);
-      if (version !== null) contenders.push(await start(ground));
-    }
+    const version = versionOf('etcd');
+    note(version ?? 'etcd is not installed and is left out');
+    if (version !== null) contenders.push(await startEtcd(ground));
     const peers = contenders.slice(1).map(({ name }) => name);
     for (const { name, about } of [ours, majority, ...contenders.slice(1)]) note(`${name}: ${about}`);
 

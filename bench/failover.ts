@@ -1,7 +1,6 @@
 /**
  * Measures failover and failback on real nodes: many rounds of every fault with quantiles, false mode switches on a
- * saturated machine, the cost of an idle node, and what libp2p and gossipsub do on their own when the same port is
- * dropped. README.md says how it measures.
+ * saturated machine, and the cost of an idle node. README.md says how it measures.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -13,8 +12,6 @@ import type { Cluster } from '../chaos/faults/cluster.ts';
 import { BUDGETS_MS, IDLE_BUDGET_PERCENT } from '../chaos/lattice/budgets.ts';
 import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
 import { saturate } from './failover-busy.ts';
-import { blackHoleOfDefaults } from './failover-defaults.ts';
-import type { DefaultsTimes } from './failover-defaults.ts';
 import { Facts, unseenMs } from './failover-facts.ts';
 import { quantile } from '../chaos/checkers/quantile.ts';
 import { renderCurves, renderRounds, timesOf } from './failover-report.ts';
@@ -37,21 +34,14 @@ const IDLE_MS = 20_000;
 const SETTLE_MS = 6_000;
 const BUSY_PROCESSES = 4;
 const SATURATED_SECONDS = 60;
-/** One round of a peer takes up to a minute. */
-const ROUNDS_PER_PEER_ROUND = 10;
-
-const DEFAULTS = 'libp2p';
-const KEPT = 'libp2p, keep-alive';
 
 const READABLE = 'write → readable on all';
 const SWITCHES = 'false switches, cores saturated';
 const IDLE = 'idle node';
-const CARRIES = 'black hole lifted → gossip carries';
-const NOTICED = 'black hole → noticed by both ends';
 
 export const failover: Suite = {
   name: 'failover',
-  describe: 'times of failover and failback under faults, compared with plain libp2p and gossipsub',
+  describe: 'times of failover and failback under faults',
   packages: [],
   size: { what: 'rounds of each fault', usual: 20 },
   options: {
@@ -97,15 +87,10 @@ async function run({ n, say, options }: RunOptions): Promise<readonly Row[]> {
   const interrupt = listenForInterrupts();
   try {
     const ours = await measureOurs(backend, n, saturatedMs, say, interrupt.signal);
-    say('the same black hole with libp2p and gossipsub at their defaults');
-    const defaults = await measureDefaults(
-      Math.max(1, Math.floor(n / ROUNDS_PER_PEER_ROUND)),
-      interrupt.signal,
-    );
     console.log(`\n${renderRounds(ours.rounds)}`);
     tellTroubles(ours);
-    keep(options['out'] ?? '', backend, { ...ours, defaults });
-    return rowsOf(ours, defaults);
+    keep(options['out'] ?? '', backend, ours);
+    return rowsOf(ours);
   } catch (error) {
     if (interrupt.signal.aborted) throw new InterruptedError(interrupt.exitCode());
     throw error;
@@ -248,40 +233,10 @@ async function seeFalseSwitches(setting: Setting, ms: number): Promise<readonly 
   return watches.all.flatMap((watch) => switchesOf(watch, from));
 }
 
-interface Defaults {
-  readonly plain: readonly DefaultsTimes[];
-  readonly kept: readonly DefaultsTimes[];
-}
-
-/** Runs both variants at the same time, because they mostly wait. */
-async function measureDefaults(rounds: number, signal: AbortSignal): Promise<Defaults> {
-  const measured: { plain: DefaultsTimes; kept: DefaultsTimes }[] = [];
-  for (let round = 0; round < rounds; round += 1) {
-    const [plain, kept] = await Promise.all([
-      blackHoleOfDefaults({ keepAlive: false }, signal),
-      blackHoleOfDefaults({ keepAlive: true }, signal),
-    ]);
-    measured.push({ plain, kept });
-  }
-  return { plain: measured.map(({ plain }) => plain), kept: measured.map(({ kept }) => kept) };
-}
-
-function rowsOf(ours: Ours, defaults: Defaults): readonly Row[] {
+function rowsOf(ours: Ours): readonly Row[] {
   const { rounds } = ours;
   const p99 = (kind: Strike, measure: Parameters<typeof timesOf>[2]): number =>
     quantile(timesOf(rounds, kind, measure), 0.99);
-  const p50 = (kind: Strike, measure: Parameters<typeof timesOf>[2]): number =>
-    quantile(timesOf(rounds, kind, measure), 0.5);
-  const peers = (field: keyof DefaultsTimes): Row['peers'] => ({
-    [DEFAULTS]: quantile(
-      defaults.plain.map((times) => times[field]),
-      0.5,
-    ),
-    [KEPT]: quantile(
-      defaults.kept.map((times) => times[field]),
-      0.5,
-    ),
-  });
   const cuts = (['black-hole', 'one-way'] as const).flatMap((kind) => [
     row(`${kind} → sync_mode HTTP, p99`, p99(kind, 'flip')),
     row(`${kind}, longest unseen fresh write, p99`, p99(kind, 'unseen')),
@@ -303,8 +258,6 @@ function rowsOf(ours: Ours, defaults: Defaults): readonly Row[] {
     { ...row(SWITCHES, ours.saturatedSwitches.length), unit: 'switches' },
     { ...row('false switches, in all rounds', falseSwitches), unit: 'switches' },
     { ...row(IDLE, Math.max(...ours.idle)), unit: '% of a core' },
-    { ...row(NOTICED, p50('black-hole', 'detect')), peers: peers('noticedMs') },
-    { ...row(CARRIES, p50('black-hole', 'relinked')), peers: peers('carriesMs') },
   ];
 }
 
@@ -327,7 +280,7 @@ function tellTroubles({ rounds, saturatedSwitches }: Ours): void {
   }
 }
 
-function keep(directory: string, backend: Backend, measured: Ours & { readonly defaults: Defaults }): void {
+function keep(directory: string, backend: Backend, measured: Ours): void {
   mkdirSync(directory, { recursive: true });
   const file = path.join(directory, `failover-${backend}`);
   writeFileSync(`${file}.json`, `${JSON.stringify({ backend, nodes: NODES, ...measured }, null, 2)}\n`);

@@ -33,7 +33,6 @@ ${SUITES.map(({ name, describe }) => `  ${name.padEnd(10)}${describe}`).join('\n
   --save       make these numbers the baseline (bench/baseline.json)
   --help       this text
 ${SUITES.map(optionsText).join('')}
-Peers are installed by: npm ci --prefix bench
 
 Exit status: 0 ok, 1 a bar missed with --gate, 3 wrong usage or something not installed,
 130 interrupted.`;

@@ -40,6 +40,3 @@ export function limitMs(what: keyof typeof LIMITS_MS, backend: string): number {
 
 /** The CPU time that an idle node may use, in % of a core. */
 export const IDLE_BUDGET_PERCENT = 1;
-
-/** What a node may need to catch up after a partition: round trips, and bytes beyond those of the missing records. */
-export const RECONCILIATION_BUDGET = { roundTrips: 1, bytesPerMember: 100, shareOfRecords: 0.02 } as const;

@@ -13,7 +13,7 @@ export const STORAGE_KNOBS = {
   threadRecordsPerSecond: 1_500,
   /**
    * This many records of other members within a second start it too. Default 16384: a snapshot. In place they take
-   * about 4 µs each. With 4096, gossip started it on every member of a busy cluster (COST.md).
+   * about 4 µs each. With 4096, gossip started it on every member of a busy cluster.
    */
   threadOthersPerSecond: 16_384,
 

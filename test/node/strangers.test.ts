@@ -1,6 +1,5 @@
 /**
- * What a stranger tries on a real node. The numbers are those of the adversarial review (docs/FINDINGS.md). How fast
- * the node answers under the flood, and with how much memory, is for `npm run bench -- strangers`.
+ * What a stranger tries on a real node. The numbers are those of the adversarial review (docs/FINDINGS.md).
  */
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
