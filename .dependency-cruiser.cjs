@@ -78,7 +78,14 @@ module.exports = {
       name: 'only-compose-composes',
       severity: 'error',
       from: { path: '^node/(runtime|lungs|storage|signing|http|observe|protocol)/' },
-      to: { path: '^node/((main|compose|config)\\.ts$|(compose|config)/)' },
+      to: { path: '^node/((main|create-node)\\.ts$|(compose|config|cli)/)' },
+    },
+    {
+      name: 'system-knows-no-module',
+      comment: 'every adapter may import system/, so it imports only the interfaces and the errors',
+      severity: 'error',
+      from: { path: '^node/system/', pathNot: TESTS },
+      to: { path: '^node/', pathNot: '^node/(system/|(ports|errors)\\.ts$)' },
     },
     {
       name: 'sim-imports-protocol',

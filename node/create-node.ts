@@ -9,9 +9,9 @@
  * It takes the settings of docs/OPERATIONS.md from here only, not from the environment, and handles no signals. Once it
  * has stopped, another one can be created for the same state directory.
  */
-import { DEFAULT_ENV_FILE, loadConfig } from './config.ts';
+import { DEFAULT_ENV_FILE, loadConfig } from './config/config.ts';
 import { disk } from './config/exposure.ts';
-import { composeNode } from './compose.ts';
+import { composeNode } from './compose/compose.ts';
 import { HttpServer } from './http/server.ts';
 import { createLogger } from './observe/logger.ts';
 

@@ -395,6 +395,16 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/**
+ * The code of a system error, such as `ENOENT`, or else its name. It goes by shape, because Node's own errors may come
+ * from another realm.
+ */
+export function codeOf(error: unknown): string {
+  if (typeof error !== 'object' || error === null) return 'error';
+  if ('code' in error && typeof error.code === 'string') return error.code;
+  return 'name' in error && typeof error.name === 'string' ? error.name : 'error';
+}
+
 /** The node sent records that are not genuine, or that do not have its signed root. Another try would not help. */
 export class DamagedBackupError extends CommandError {
   constructor(cause: { readonly reason: string }) {

@@ -4,7 +4,7 @@ import { readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../test/support/directory.ts';
 import { lockFile } from './file-lock.ts';
-import { runToken } from './token-command.ts';
+import { runToken } from './cli/token-command.ts';
 
 let directory: string;
 let file: string;
@@ -41,7 +41,7 @@ it('lets token commands run at once without losing a change', async () => {
   const both = await Promise.all(
     ["['revoke', 'old' + n]", "['add', 'new' + n, 'read']"].map(async (words) =>
       ready(
-        'token-command.ts',
+        'cli/token-command.ts',
         'runToken',
         '',
         `for (const n of [${numbers.join()}]) runToken(${words}, file);`,

@@ -7,26 +7,23 @@
  *   0 stopped as asked   1 crashed   2 configuration, or too few file descriptors   3 store or identity
  *   4 HTTP port taken    130 stopped by a second signal
  */
-import { exitOnStop, handleSignals } from './signals.ts';
-import './quick-ticks.ts';
+import { exitOnStop, handleSignals } from './compose/signals.ts';
 import { enableCompileCache } from 'node:module';
-import { afterAwakeMs } from './awake-timer.ts';
-import { crash } from './crash.ts';
-import { connectionsFor, shortOfDescriptors } from './descriptors.ts';
-import { endProcess } from './end-process.ts';
-import type { Config } from './config.ts';
+import { afterAwakeMs } from './system/timers.ts';
+import { crash } from './compose/crash.ts';
+import { connectionsFor, shortOfDescriptors } from './system/descriptors.ts';
+import { endProcess } from './system/end-process.ts';
+import type { Config } from './config/config.ts';
 import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
-import { inTurn, loadCompose } from './load.ts';
-import { memoryLimitBytes } from './memory.ts';
-import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './reload.ts';
-import { tuneCompilers, tuneHeap } from './v8-flags.ts';
+import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './compose/reload.ts';
+import { setV8Flags } from './compose/v8-flags.ts';
 
 enableCompileCache();
 
 async function runNode(): Promise<void> {
   const short = shortOfDescriptors();
   if (short !== null) return fail(EXIT.config, short);
-  const { loadConfig } = await import('./config.ts');
+  const { loadConfig } = await import('./config/config.ts');
   const { disk } = await import('./config/exposure.ts');
   const { marking } = await import('./config/file-marks.ts');
   const fileMarks = new Map<string, string | null>();
@@ -52,7 +49,7 @@ async function runNode(): Promise<void> {
   await server.secure(config.tls);
   const refusal = await server.listen().then(() => null, messageOf);
 
-  const { createLogger } = await inTurn(() => import('./observe/logger.ts'));
+  const { createLogger } = await import('./observe/logger.ts');
   const { guardOutput } = await import('./observe/guard-output.ts');
   const logger = createLogger({ ...config.log, node: config.nodeName });
   process.on('exit', () => logger.flush());
@@ -78,8 +75,8 @@ async function runNode(): Promise<void> {
     return failLater(EXIT.listen, `cannot listen for HTTP on ${host}:${port}: ${refusal}`);
   }
 
-  const { composeNode } = await loadCompose();
-  const heap = tuneHeap(memoryLimitBytes(config.memoryMax));
+  const { composeNode } = await import('./compose/compose.ts');
+  setV8Flags();
   let reloadFailure: string | null = null;
   let node: Awaited<ReturnType<typeof composeNode>>;
   try {
@@ -87,7 +84,6 @@ async function runNode(): Promise<void> {
       logger,
       server,
       end: () => void setTimeout(() => void stop(EXIT.ok, 'left the cluster'), FLUSH_MS),
-      stepped: (records) => heap.stepped(records),
       settings: {
         get config() {
           return config;
@@ -110,8 +106,6 @@ async function runNode(): Promise<void> {
   } catch (error) {
     return failLater(exitCodeOf(error), messageOf(error));
   }
-  heap.reset();
-  tuneCompilers();
 
   let isStopping = false;
   const stop = async (code: number, why: string): Promise<void> => {

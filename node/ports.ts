@@ -1,6 +1,6 @@
 /**
  * What the runtime needs of the world, and what the world may ask of the runtime. Adapters (lungs, storage, signing,
- * http, observe) implement or use these types and do not know one another; compose.ts connects them.
+ * http, observe) implement or use these types and do not know one another; compose/ connects them.
  */
 import type { Held } from './protocol/backup/format.ts';
 import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/border.ts';
@@ -257,11 +257,8 @@ export interface Clock {
   wallMs(): number;
   /** ms since some start; never goes back */
   monotonicMs(): number;
-  /**
-   * @param slackMs how much later it may run, together with another timer; some clocks ignore it
-   * @returns a function that cancels
-   */
-  after(ms: number, run: () => void, slackMs?: number): () => void;
+  /** @returns a function that cancels */
+  after(ms: number, run: () => void): () => void;
   /** how late timers were recently, in ms; absent when nobody measures it */
   lagMs?(): number;
 }

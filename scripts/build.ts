@@ -2,7 +2,7 @@
  * `npm run build -- [DIRECTORY] [--library]`: bundles one node into dist/. That directory runs anywhere with the pinned
  * Node.
  *
- *   aethel-node.mjs     the program, and beside it the chunks that it loads later (node/load.ts)
+ *   aethel-node.mjs     the program, and beside it the chunks that it loads later
  *   *-worker.mjs        the programs of its threads
  *   create-node.mjs     with --library: the node for use in other programs
  *   node_modules/       packages with native code, which cannot be bundled, in the versions of the lock file

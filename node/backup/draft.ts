@@ -9,7 +9,7 @@ import { createWriteStream, lstatSync, mkdirSync, readdirSync, renameSync, rmSyn
 import { dirname, join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { flushDirectory } from '../flush-directory.ts';
+import { flushDirectory } from '../system/files.ts';
 import { BackupWriter, HELD_AUTHORS_MAX, type BackupPart, type Held } from '../protocol/backup/format.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { NodeId, RecordId } from '../protocol/ids.ts';

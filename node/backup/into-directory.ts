@@ -7,7 +7,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { BackupError } from '../errors.ts';
-import { flushDirectory } from '../flush-directory.ts';
+import { flushDirectory } from '../system/files.ts';
 import type { StoreMeta } from '../ports.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';

@@ -1,8 +1,7 @@
 /** `audit`: prints what operators did with a node, and checks that nothing was changed or removed. */
 import { join } from 'node:path';
 import { readFileSync } from 'node:fs';
-import { codeOf } from '../config/values.ts';
-import { CommandError, EXIT } from '../errors.ts';
+import { codeOf, CommandError, EXIT } from '../errors.ts';
 import type { EntriesResponse } from '../http/schemas.ts';
 import { checkAuditLog, describeProblem, type AuditProblem } from '../observe/audit-check.ts';
 import { AUDIT_FILE } from '../observe/audit-log.ts';

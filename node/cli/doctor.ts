@@ -4,7 +4,7 @@
  */
 import { existsSync, statfsSync } from 'node:fs';
 import { disk } from '../config/exposure.ts';
-import { inspectConfig } from '../config.ts';
+import { inspectConfig } from '../config/config.ts';
 import { EXIT, lineOf, messageOf } from '../errors.ts';
 import type { StatusResponse } from '../http/schemas.ts';
 import { VERSION } from '../version.ts';

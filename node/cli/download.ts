@@ -4,8 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BackupDraft } from '../backup/draft.ts';
-import { codeOf } from '../config/values.ts';
-import { CommandError, DamagedBackupError, EXIT, messageOf, RefusedError } from '../errors.ts';
+import { codeOf, CommandError, DamagedBackupError, EXIT, messageOf, RefusedError } from '../errors.ts';
 import { BackupReader } from '../protocol/backup/format.ts';
 import type { Call } from './command.ts';
 

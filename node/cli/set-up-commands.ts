@@ -1,12 +1,12 @@
 /** `config check`, `keygen`, `key …`, `token …`, `tls …`, `operator init`, `member …`: setting a cluster up. */
-import { makeTokenFile } from '../api-token.ts';
+import { makeTokenFile } from './api-token.ts';
 import { checkConfig } from '../config/check.ts';
 import { disk } from '../config/exposure.ts';
-import { inspectConfig } from '../config.ts';
+import { inspectConfig } from '../config/config.ts';
 import { CommandError, EXIT } from '../errors.ts';
-import type { KeyStep } from '../key-change.ts';
-import { makeKeyFile } from '../keygen.ts';
-import { certify, initOperator } from '../operator.ts';
+import type { KeyStep } from './key-change.ts';
+import { makeKeyFile } from './keygen.ts';
+import { certify, initOperator } from './operator.ts';
 import type { Word } from '../protocol/members/certificate.ts';
 import type { Call, Command } from './command.ts';
 
@@ -78,7 +78,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
       'certificate is valid for a year. Run the command again to renew it; running nodes notice that.',
     examples: ['aethel tls init lattice.example 192.0.2.1 --authority ~/aethel-authority --out .aethel'],
     run: async (call) => {
-      const { initTls } = await import('../certificates.ts');
+      const { initTls } = await import('./certificates.ts');
       const made = await initTls(needed(call, 'authority', 'DIR'), needed(call, 'out', 'DIR'), call.args);
       const settings = `AETHEL_TLS_CERT_FILE=${made.node}\nAETHEL_TLS_KEY_FILE=${made.node}`;
       call.say(`# for ${made.names.join(', ')}; give ${made.ca} to clients\n${settings}`, made);
@@ -94,7 +94,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     help: 'To give it roles, run `token add NAME ROLE… --certificate` with the same name.',
     examples: ['(umask 077; aethel tls client billing --authority ~/aethel-authority > billing.pem)'],
     run: async (call) => {
-      const { clientCertificate } = await import('../certificates.ts');
+      const { clientCertificate } = await import('./certificates.ts');
       const pem = await clientCertificate(needed(call, 'authority', 'DIR'), call.args[0] ?? '');
       call.say(pem.trimEnd(), { pem });
       return EXIT.ok;
@@ -137,7 +137,7 @@ function keyStep(step: KeyStep, summary: string): Command {
       const file = value('file') ?? inspectConfig(process.env, disk).clusterKeyFile;
       if (file === null) throw new CommandError('key needs --file FILE, or AETHEL_CLUSTER_KEY_FILE');
       // The file's lock needs a package with native code, which other commands do not load.
-      const { changeKey } = await import('../key-change.ts');
+      const { changeKey } = await import('./key-change.ts');
       const { keys, advice } = await changeKey(step, file);
       const lines = keys.map(({ fingerprint, use }) => `${fingerprint}  ${use}`);
       say([...lines, ...(advice === null ? [] : [advice])].join('\n'), { keys });
@@ -166,7 +166,7 @@ function tokenStep(verb: 'add' | 'list' | 'revoke', args: string | undefined, su
       const file = value('file') ?? inspectConfig(process.env, disk).apiTokensFile;
       if (file === null) throw new CommandError('token needs --file FILE, or AETHEL_API_TOKENS_FILE');
       const isCertificate = has('certificate');
-      const { runToken } = await import('../token-command.ts');
+      const { runToken } = await import('./token-command.ts');
       const text = runToken([verb, ...names], file, isCertificate);
       const added = { name: names[0], token: isCertificate ? null : text };
       say(text, verb === 'add' ? added : text.split('\n'));

@@ -1,5 +1,5 @@
 import { disk } from '../config/exposure.ts';
-import { inspectConfig } from '../config.ts';
+import { inspectConfig } from '../config/config.ts';
 import { CommandError, lineOf } from '../errors.ts';
 
 /** The value that a node started here would use. @returns null when it is not set, or is not a string */

@@ -5,7 +5,7 @@
  * A token is never an argument, because every user of the machine can read the arguments of all processes.
  */
 import { readFileSync } from 'node:fs';
-import { inspectConfig } from '../config.ts';
+import { inspectConfig } from '../config/config.ts';
 import { disk } from '../config/exposure.ts';
 import { clip, unreadable } from '../config/values.ts';
 import { CommandError, EXIT, lineOf } from '../errors.ts';

@@ -2,7 +2,7 @@
  * Everything that can be wrong with a running node, each with its remedy. This one table feeds `/ready`, the status,
  * the log, the metrics and `aethel doctor`. OPERATIONS.md, "Health", lists the names.
  */
-import type { Config } from '../config.ts';
+import type { Config } from '../config/config.ts';
 import { expiring, notValid } from '../config/tls.ts';
 import type { Check } from '../observe/condition-watch.ts';
 import type { ReadView } from '../protocol/read-view.ts';

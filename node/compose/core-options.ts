@@ -2,8 +2,8 @@
  * The core's options for a node's settings. Operators set three durations: the heartbeat, the suspicion and the HTTP
  * poll. The failure detector's other timings are derived from them here.
  */
-import type { Config } from '../config.ts';
-import { hotKeysMaxOf, memoryLimitBytes, stateBytesMaxOf } from '../memory.ts';
+import type { Config } from '../config/config.ts';
+import { hotKeysMaxOf, memoryLimitBytes, stateBytesMaxOf } from '../config/memory.ts';
 
 import { CORE_DEFAULTS, type CoreOptions } from '../protocol/defaults.ts';
 

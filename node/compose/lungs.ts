@@ -1,6 +1,6 @@
 /** Builds both lungs of a node from its settings. */
 import { randomBytes } from 'node:crypto';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/config.ts';
 import { fingerprintOf } from '../config/key-file.ts';
 import { scopedKeysOf } from '../config/scope.ts';
 import { Holders } from '../lungs/http/holders.ts';

@@ -2,18 +2,15 @@
 import { lookup, Resolver } from 'node:dns/promises';
 import { availableParallelism, networkInterfaces } from 'node:os';
 import { watchedClock } from '../observe/lag.ts';
-import { sharedWakes } from '../observe/shared-wakes.ts';
 
-export const systemClock = sharedWakes(
-  watchedClock({
-    wallMs: () => Date.now(),
-    monotonicMs: () => performance.now(),
-    after: (ms, run) => {
-      const timer = setTimeout(run, ms);
-      return () => clearTimeout(timer);
-    },
-  }),
-);
+export const systemClock = watchedClock({
+  wallMs: () => Date.now(),
+  monotonicMs: () => performance.now(),
+  after: (ms, run) => {
+    const timer = setTimeout(run, ms);
+    return () => clearTimeout(timer);
+  },
+});
 
 /** Three threads verify about as many signatures as the node's own thread can merge. */
 const VERIFYING_THREADS_MAX = 3;

@@ -3,7 +3,7 @@
  * lung. Members tell each other about further members. A DNS name may list them all.
  */
 import { isIPv4, isIPv6 } from 'node:net';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/config.ts';
 import { CALM, headStartMs } from '../lungs/pace.ts';
 import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type Logger, type ToldMember } from '../ports.ts';
 import type { Core } from '../protocol/core.ts';

@@ -6,7 +6,7 @@
 import { hkdfSync } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/config.ts';
 import { scopedKeysOf } from '../config/scope.ts';
 import type { Identity, Keeper, Logger, Storage, StoreFault } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
@@ -49,15 +49,8 @@ export interface OpenState {
   readonly loss: Loss | null;
 }
 
-/**
- * @param loaded called now and then, with the number of records that were loaded meanwhile
- * @throws StartError, and the system's own errors
- */
-export async function openState(
-  given: Config,
-  logger: Logger,
-  loaded?: (records: number) => void,
-): Promise<OpenState> {
+/** @throws StartError, and the system's own errors */
+export async function openState(given: Config, logger: Logger): Promise<OpenState> {
   assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
   const { config, slot } = await takeDirectory(given, logger);
   const { stateDir } = config;
@@ -86,7 +79,6 @@ export async function openState(
       newCore: () => newCore(config, identity, storage, reserve),
       clock: systemClock,
       turn: letAnswer,
-      loaded,
     };
     const restored = await restore(modules, { stateDir, isAlone: !maySalvage });
     storage.endLogAfterLoss();

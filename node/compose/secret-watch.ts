@@ -1,12 +1,11 @@
 /**
- * Checks about once a second whether a file with secrets has changed. A change counts when two checks in a row see the
+ * Checks twice a second whether a file with secrets has changed. A change counts when two checks in a row see the
  * same file, so that nobody reads a file that is still being written.
  */
 import { markOf } from '../config/file-marks.ts';
-import { lookAgain } from '../look-again.ts';
+import { repeat } from '../system/timers.ts';
 import type { Clock } from '../ports.ts';
 
-/** Half of the pause is slack, so that a check seldom wakes an idle node. */
 const LOOK_MS = 500;
 
 export interface SecretWatchModules {
@@ -31,7 +30,7 @@ export class SecretWatch {
   }
 
   start(): void {
-    this.#cancel = lookAgain(this.#modules.clock, LOOK_MS, () => this.#look(), LOOK_MS);
+    this.#cancel = repeat(this.#modules.clock, LOOK_MS, () => this.#look());
   }
 
   stop(): void {

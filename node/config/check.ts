@@ -2,7 +2,7 @@
  * `config check`: prints the settings that a node would start with here, and all problems and warnings. It starts
  * nothing and creates no files.
  */
-import type { Inspection } from '../config.ts';
+import type { Inspection } from './config.ts';
 import { lineOf, type ConfigProblem } from '../errors.ts';
 import { foreseeLogFile } from './log-file.ts';
 import { SECRETS } from './secrets.ts';

@@ -2,7 +2,7 @@
  * Mistakes that concern more than one value: misspelt names, quotes or other settings that became part of a value, and
  * contradicting settings.
  */
-import { memoryLimitBytes, stateBytesMaxOf, stateBytesThatFit } from '../memory.ts';
+import { memoryLimitBytes, stateBytesMaxOf, stateBytesThatFit } from './memory.ts';
 import { nearest } from './nearest.ts';
 import { normalized, swallowed } from './env-file.ts';
 import { PROXY_VARIABLES } from './proxies.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
-import { loadConfig } from '../config.ts';
+import { loadConfig } from './config.ts';
 import { doorsOf } from './doors.ts';
 import { CLOSED } from './exposure.ts';
 import type { Env } from './values.ts';

@@ -1,5 +1,5 @@
 /** Who may use the HTTP API, for the log at the start. */
-import type { Config } from '../config.ts';
+import type { Config } from './config.ts';
 
 export type Who = 'everybody' | 'clients with a token' | 'clients on this machine';
 

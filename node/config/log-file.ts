@@ -1,7 +1,8 @@
 /** Checks at the start whether `AETHEL_LOG_FILE` can be written, so that a mistake is reported in one line. */
 import { accessSync, closeSync, constants, mkdirSync, openSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { clip, codeOf } from './values.ts';
+import { codeOf } from '../errors.ts';
+import { clip } from './values.ts';
 
 const FULL = new Set(['ENOSPC', 'EDQUOT']);
 

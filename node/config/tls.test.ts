@@ -1,6 +1,6 @@
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../test/support/throw-away-ca.ts';
-import { inspectConfig } from '../config.ts';
+import { inspectConfig } from './config.ts';
 import { CLOSED, type Exposure } from './exposure.ts';
 
 const CERT = { AETHEL_TLS_CERT_FILE: 'cert' };

@@ -1,7 +1,8 @@
 /** The certificate of the HTTP API and its key, and the authority whose certificates clients need. All PEM. */
 import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
+import { codeOf } from '../errors.ts';
 import { isClosedEnough, type SecretContext } from './secrets.ts';
-import { clip, codeOf, unreadable } from './values.ts';
+import { clip, unreadable } from './values.ts';
 
 export interface TlsFiles {
   /** with its intermediate certificates; null: the API speaks plain HTTP */

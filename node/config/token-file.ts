@@ -1,14 +1,15 @@
 /**
  * The file of AETHEL_API_TOKENS_FILE: who has a token, what it allows, and its salted hash. `token add` writes it
- * (token-command.ts). A token cannot be recovered from its hash, so others may read the file, but not write it.
+ * (cli/token-command.ts). A token cannot be recovered from its hash, so others may read the file, but not write it.
  *
  *   {"version": 1, "tokens": [{"id": "1f3a9c2e", "name": "billing", "roles": ["read", "write:bills/"], "salt": …}]}
  */
 import * as z from 'zod';
 import { subjectOf, type ApiTokens, type Rights } from '../http/tokens.ts';
+import { codeOf } from '../errors.ts';
 import type { Exposure, Files } from './exposure.ts';
 import { isClosedEnough, type SecretContext } from './secrets.ts';
-import { clip, codeOf, unreadable } from './values.ts';
+import { clip, unreadable } from './values.ts';
 
 /** Guesses: more than people manage by hand, and few enough to search for each request. */
 const TOKENS_MAX = 256;

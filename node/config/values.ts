@@ -1,6 +1,7 @@
 /** Parsers for the values of settings. Each takes text and returns the value or a problem. */
 import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
+import { codeOf } from '../errors.ts';
 import { isNodeId } from '../protocol/ids.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;
@@ -169,11 +170,4 @@ export function shownItems(items: readonly string[], whole: string): string {
 /** The problem with a file of secrets. It leaves out the path, where people put the secret itself by mistake. */
 export function unreadable(error: unknown): string {
   return `the file cannot be read (${codeOf(error)}); its path is not shown, in case it is the secret itself`;
-}
-
-/** Recognised by shape, because Node's own errors may come from another realm. */
-export function codeOf(error: unknown): string {
-  if (typeof error !== 'object' || error === null) return 'error';
-  if ('code' in error && typeof error.code === 'string') return error.code;
-  return 'name' in error && typeof error.name === 'string' ? error.name : 'error';
 }

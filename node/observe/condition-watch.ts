@@ -1,5 +1,5 @@
 /** Runs the checks of compose/conditions.ts for whoever asks, and logs when a condition begins or ends. */
-import { lookAgain } from '../look-again.ts';
+import { repeat } from '../system/timers.ts';
 import type { Clock, Condition, Logger } from '../ports.ts';
 
 export interface Check {
@@ -33,7 +33,7 @@ export class ConditionWatch {
   }
 
   start(): void {
-    this.#cancel = lookAgain(this.#clock, LOOK_MS, () => this.#log());
+    this.#cancel = repeat(this.#clock, LOOK_MS, () => this.#log());
   }
 
   stop(): void {

@@ -3,10 +3,9 @@
  * status at each scrape, and durations are passed in. Labels have few fixed values: never a peer, a key or free text.
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
-import type { CountBytes, LatticeApi, NodeStatus, OperatorAction, TrafficKind } from '../ports.ts';
+import type { CountBytes, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
 import type { Check } from './condition-watch.ts';
 import type { DroppedLines } from './logger.ts';
-import { Durations } from './durations.ts';
 import type { WriteOutcome } from '../protocol/border.ts';
 import type { DatedEvent, LinkState, LungName, SyncMode } from '../protocol/events.ts';
 import { VERSION } from '../version.ts';
@@ -49,11 +48,6 @@ const STEP_BUCKETS = [0.000_01, 0.000_05, 0.000_1, 0.000_5, 0.001, 0.005, 0.01, 
 /** A flush takes 0.2–0.3 ms on the reference machine. */
 const COMMIT_BUCKETS = [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2];
 const EXCHANGE_BUCKETS = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
-
-interface Carried {
-  readonly labels: { readonly lung: LungName; readonly direction: 'in' | 'out'; readonly kind: TrafficKind };
-  bytes: number;
-}
 
 export class NodeMetrics {
   readonly #registry = new Registry();
@@ -129,18 +123,13 @@ export class NodeMetrics {
     'outcome',
   ]);
 
-  /** written entries that are not in the counter yet, because updating the counter is slow */
-  #written = 0;
-  /** bytes since the last scrape. A counter with labels would cost as much as the rest of a heartbeat */
-  readonly #carried: Carried[] = [];
-
-  readonly #step = new Durations('aethel_step_duration_seconds', 'One step of the core', STEP_BUCKETS);
-  readonly #commit = new Durations(
+  readonly #step = this.#histogram('aethel_step_duration_seconds', 'One step of the core', STEP_BUCKETS);
+  readonly #commit = this.#histogram(
     'aethel_commit_duration_seconds',
     'Time from the request of a commit until it is durable',
     COMMIT_BUCKETS,
   );
-  readonly #write = new Durations(
+  readonly #write = this.#histogram(
     'aethel_write_duration_seconds',
     'Time from the request of a write until it is acknowledged',
     COMMIT_BUCKETS,
@@ -288,39 +277,22 @@ export class NodeMetrics {
   }
 
   observeWrite(outcome: WriteResult, entries: number, seconds: number): void {
-    if (outcome === 'ok') this.#written += entries;
-    else this.#writes.inc({ outcome }, entries);
+    this.#writes.inc({ outcome }, entries);
     if (outcome === 'ok') this.#write.observe(seconds);
   }
 
   /** The function with which a lung reports the bytes that it sends and receives. */
   bytesOf(lung: LungName): CountBytes {
-    const sums = new Map<string, Carried>();
-    return (direction, kind, bytes) => {
-      const name = direction + kind;
-      let sum = sums.get(name);
-      if (sum === undefined) {
-        sums.set(name, (sum = { labels: { lung, direction, kind }, bytes: 0 }));
-        this.#carried.push(sum);
-      }
-      sum.bytes += bytes;
-    };
+    return (direction, kind, bytes) => this.#bytes.inc({ lung, direction, kind }, bytes);
   }
 
   /** Prometheus text format 0.0.4. */
-  async text(): Promise<string> {
+  text(): Promise<string> {
     this.#readStatus();
-    for (const sum of this.#carried) {
-      if (sum.bytes > 0) this.#bytes.inc(sum.labels, sum.bytes);
-      sum.bytes = 0;
-    }
     this.#logLines.reset();
     for (const { sink, reason, lines } of this.#modules.dropped?.() ?? [])
       this.#logLines.inc({ sink, reason }, lines);
-    if (this.#written > 0) this.#writes.inc({ outcome: 'ok' }, this.#written);
-    this.#written = 0;
-    const durations = [this.#step, this.#commit, this.#write].map((one) => one.text());
-    return [await this.#registry.metrics(), ...durations].join('\n');
+    return this.#registry.metrics();
   }
 
   #readStatus(): void {

@@ -252,20 +252,6 @@ describe('the driver', () => {
     for (const record of told) expect(verifyRecord(record)).not.toBeNull();
   });
 
-  it.each([
-    [1, 1],
-    [59_000, 58],
-  ])('reports what a step stores and sends: a value of %i bytes as %i', async (bytes, weight) => {
-    const moved: number[] = [];
-    const { driver, store } = make({ stepped: (_seconds, records) => moved.push(records) });
-    linkPeer(driver);
-    const writes = [1, 2, 3].map((n) => driver.write([{ key: `k${n}`, value: '1'.repeat(bytes) }], null));
-    await store.asked(1);
-    store.finish();
-    await Promise.all(writes);
-    expect(moved.filter((records) => records > 0)).toEqual([(3 + 3) * weight]);
-  });
-
   it('stores with a commit no knowledge of records that come during it', async () => {
     const { driver, store, core } = make();
     const writing = driver.write([{ key: 'k', value: '1' }], null);
@@ -809,7 +795,7 @@ interface MakeOptions {
   readonly isWatched?: () => boolean;
   /** that it knows from an earlier life; the first is that of `linkPeer`. Default 1: to meet one takes a commit. */
   readonly members?: number;
-  readonly stepped?: (seconds: number, records: number) => void;
+  readonly stepped?: () => void;
 }
 
 function make(options: MakeOptions = {}) {
@@ -870,9 +856,9 @@ function make(options: MakeOptions = {}) {
       isWatched,
       emit: () => {},
       lungs: { http: lung, p2p: lung },
-      stepped: (seconds, records) => {
+      stepped: () => {
         steps += 1;
-        stepped?.(seconds, records);
+        stepped?.();
       },
     },
     DRIVER_DEFAULTS,

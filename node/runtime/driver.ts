@@ -45,8 +45,8 @@ export interface DriverModules {
   readonly emit: (event: LatticeEvent) => void;
   /** ends the process when a step throws, before any caller can catch the error. Absent: the caller gets it */
   readonly crash?: (error: unknown) => never;
-  /** duration of a step, and how many records it stores, or sends to single members; large ones count per KiB */
-  readonly stepped?: (seconds: number, records: number) => void;
+  /** duration of a step */
+  readonly stepped?: (seconds: number) => void;
   /** duration of a commit */
   readonly committed?: (seconds: number) => void;
   /** see `CommitterModules` */
@@ -148,7 +148,7 @@ export class Driver {
     const startedAt = performance.now();
     if (input.type === 'asked' && recordsOf(input.message).length > 0) this.#offers.add(input.exchange);
     const effects = this.#modules.core.step(input, this.now());
-    this.#modules.stepped?.((performance.now() - startedAt) / 1000, recordsMovedBy(effects));
+    this.#modules.stepped?.((performance.now() - startedAt) / 1000);
     let changes: Extract<Effect, { readonly type: 'persist' }> | null = null;
     for (const effect of effects) {
       if (effect.type === 'persist') changes = effect;
@@ -399,19 +399,4 @@ export class Driver {
     });
     this.#timers.set(timer, cancel);
   }
-}
-
-function recordsMovedBy(effects: readonly Effect[]): number {
-  let records = 0;
-  for (const effect of effects) {
-    if (effect.type === 'persist') for (const { record } of effect.put) records += weightOf(record);
-    else if (effect.type === 'ask' || effect.type === 'answer')
-      for (const record of recordsOf(effect.message)) records += weightOf(record);
-  }
-  return records;
-}
-
-/** A small record leaves about as much garbage as 1 KiB of a large one. */
-function weightOf({ bytes }: { readonly bytes: Uint8Array }): number {
-  return Math.ceil(bytes.length / 1_024);
 }

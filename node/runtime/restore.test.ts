@@ -31,15 +31,6 @@ describe('a restore', () => {
     expect(core.state.root()).toBe(atOnce.state.root());
   });
 
-  it('reports roughly how many records it loads', async () => {
-    const storage = await storageWith(RECORDS);
-    let reported = 0;
-    const loaded = (records: number): void => void (reported += records);
-    await restore({ storage, newCore, clock: clockOf(25), turn: async () => undefined, loaded }, options);
-    expect(reported).toBeGreaterThan(0.9 * RECORDS);
-    expect(reported).toBeLessThan(2 * RECORDS);
-  });
-
   it('keeps its known members, and drops its version vector, when the store lost a record', async () => {
     const storage = new MemoryStorage();
     const vector = new VersionVector();

@@ -12,7 +12,6 @@ import { ACCEPT_LOSS_FILE, type Clock, type Storage, type StoreFault, type Store
 import type { Core } from '../protocol/core.ts';
 import type { Pieces } from '../protocol/pieces.ts';
 import { canonicalOf, isBuried } from '../protocol/state/kept-record.ts';
-import { LOADED_PIECE_RECORDS } from '../protocol/state/knobs.ts';
 import { decodeKnowledge, membersOnly } from '../protocol/state/knowledge.ts';
 import { dotHint, Loss } from '../protocol/state/loss.ts';
 import type { Dot } from '../protocol/state/record.ts';
@@ -35,8 +34,6 @@ export interface RestoreModules {
   readonly clock: Clock;
   /** resolves after a turn of the event loop */
   readonly turn: () => Promise<void>;
-  /** called at each pause, with roughly the number of records that were handled since the last one */
-  readonly loaded?: ((records: number) => void) | undefined;
 }
 
 export interface Restored {
@@ -93,14 +90,10 @@ function extentOf(faults: readonly StoreFault[]): { records: number | null; dots
   return { records, dots };
 }
 
-async function inTurns(pieces: Pieces<void>, { clock, turn, loaded }: RestoreModules): Promise<void> {
+async function inTurns(pieces: Pieces<void>, { clock, turn }: RestoreModules): Promise<void> {
   let since = clock.monotonicMs();
-  let records = 0;
   while (pieces.next().done !== true) {
-    records += LOADED_PIECE_RECORDS;
     if (clock.monotonicMs() - since < TURN_EVERY_MS) continue;
-    loaded?.(records);
-    records = 0;
     await turn();
     since = clock.monotonicMs();
   }

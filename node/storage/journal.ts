@@ -29,7 +29,7 @@ import {
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
-import { flushDirectory } from '../flush-directory.ts';
+import { flushDirectory } from '../system/files.ts';
 import { assertLinked } from './open-file.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 

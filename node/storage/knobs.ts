@@ -69,10 +69,7 @@ export const STORAGE_KNOBS = {
   /** Kept of each damaged record. Default 640 bytes, which include its dot and the longest key. */
   faultBytesMax: 640,
 
-  /**
-   * Longest pause between two checks of the state directory (state-watch.ts). Default 500 ms. Most checks run together
-   * with a heartbeat.
-   */
+  /** Pause between two checks of the state directory (state-watch.ts). Default 500 ms. */
   watchMs: 500,
 
   /**

@@ -6,7 +6,7 @@ import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
 import { StorageCorruptError } from '../errors.ts';
-import { flushDirectory } from '../flush-directory.ts';
+import { flushDirectory } from '../system/files.ts';
 import { failureOfSync } from './lmdb-failure.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 import { seal, unseal } from './seal.ts';

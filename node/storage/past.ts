@@ -18,7 +18,7 @@ import {
 import { join } from 'node:path';
 import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
-import { flushDirectory } from '../flush-directory.ts';
+import { flushDirectory } from '../system/files.ts';
 import { FILE_NAME } from './lmdb-salvage.ts';
 
 /** In the state directory. */

@@ -7,14 +7,11 @@
  * again.
  */
 import { statSync } from 'node:fs';
-import { lookAgain } from '../look-again.ts';
+import { repeat } from '../system/timers.ts';
 import type { Clock, Logger } from '../ports.ts';
 import type { StorageFailedError } from '../errors.ts';
 import { goneError, OpenFile } from './open-file.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
-
-/** Half of the pause is slack, so that a check seldom wakes an idle node. */
-const LOOK_MS = STORAGE_KNOBS.watchMs / 2;
 
 export class StateWatch {
   readonly #clock: Clock;
@@ -39,7 +36,7 @@ export class StateWatch {
   }
 
   start(): void {
-    this.#cancel = lookAgain(this.#clock, LOOK_MS, () => this.#look(), LOOK_MS);
+    this.#cancel = repeat(this.#clock, STORAGE_KNOBS.watchMs, () => this.#look());
   }
 
   stop(): void {

@@ -5,7 +5,7 @@ import { checkAuditLog } from '../../node/observe/audit-check.ts';
 import { AuditLog } from '../../node/observe/audit-log.ts';
 import { useClosables } from '../support/closables.ts';
 import { testIdentity } from '../support/records.ts';
-import { runToken } from '../../node/token-command.ts';
+import { runToken } from '../../node/cli/token-command.ts';
 import { newDirectory } from '../support/directory.ts';
 import { NodeProcess, startedNode, until } from '../support/node-process.ts';
 import { talk } from '../support/talk.ts';

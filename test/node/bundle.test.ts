@@ -2,13 +2,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { HEAP_GROWTH } from '../../node/heap-growth.ts';
 import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { environment, freePort, NodeProcess, startedNode } from '../support/node-process.ts';
 import { talk } from '../support/talk.ts';
 
 const BUDGET_MS = 30_000;
+const RECORDS = 6_000;
 const BATCH = 500;
 const SOURCES = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
 /** Loaded into the node: at a signal, it says which of two modules Node has loaded. */
@@ -42,7 +42,7 @@ it(
       AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${await freePort()}`,
     });
     await node.says('LATTICE READY', BUDGET_MS);
-    for (let from = 0; from < 3 * HEAP_GROWTH.busyRecords; from += BATCH) {
+    for (let from = 0; from < RECORDS; from += BATCH) {
       const entries = Array.from({ length: BATCH }, (_, n) => ({ key: `k${from + n}`, value: 1 }));
       expect((await talk(`${url}/api/lattice/state`, 'POST', { entries })).status).toBe(200);
     }

@@ -1,6 +1,6 @@
 /** Tokens with rights of their own, made and revoked while a node runs. */
 import { join } from 'node:path';
-import { runToken } from '../../node/token-command.ts';
+import { runToken } from '../../node/cli/token-command.ts';
 import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../support/node-process.ts';

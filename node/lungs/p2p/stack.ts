@@ -8,7 +8,7 @@
  */
 import { hash } from 'node:crypto';
 import type { Server } from 'node:net';
-import { connectionsFor } from '../../descriptors.ts';
+import { connectionsFor } from '../../system/descriptors.ts';
 import { BACKLOG, withLobby } from '../../lobby.ts';
 import { MESSAGE_BYTES_MAX } from '../../ports.ts';
 import type { Clock, Identity } from '../../ports.ts';

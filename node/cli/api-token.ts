@@ -3,12 +3,12 @@
  * AETHEL_API_TOKEN is set, the file gets that token. Otherwise a random token is generated once and then kept.
  */
 import { readFileSync, realpathSync } from 'node:fs';
-import { disk } from './config/exposure.ts';
-import { readSecret } from './config/secrets.ts';
-import type { Env } from './config/values.ts';
-import { KeygenError } from './errors.ts';
+import { disk } from '../config/exposure.ts';
+import { readSecret } from '../config/secrets.ts';
+import type { Env } from '../config/values.ts';
+import { KeygenError } from '../errors.ts';
 import { makeKeyFile, reasonOf, type KeygenOutcome } from './keygen.ts';
-import { replaceFile } from './replace-file.ts';
+import { replaceFile } from '../system/files.ts';
 
 /** @throws KeygenError */
 export function makeTokenFile(file: string, env: Env): KeygenOutcome | 'changed' {

@@ -11,13 +11,13 @@
 import { randomBytes } from 'node:crypto';
 import { realpathSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fingerprintOf, keyFileText } from './config/key-file.ts';
-import { clusterKeyOf } from './config/secrets.ts';
-import { KeygenError } from './errors.ts';
-import { lockFile } from './file-lock.ts';
+import { fingerprintOf, keyFileText } from '../config/key-file.ts';
+import { clusterKeyOf } from '../config/secrets.ts';
+import { KeygenError } from '../errors.ts';
+import { lockFile } from '../file-lock.ts';
 import { readKeyFile, reasonOf } from './keygen.ts';
-import type { ClusterKeys } from './ports.ts';
-import { replaceFile } from './replace-file.ts';
+import type { ClusterKeys } from '../ports.ts';
+import { replaceFile } from '../system/files.ts';
 
 export type KeyStep = 'list' | 'add' | 'use' | 'remove';
 

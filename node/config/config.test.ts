@@ -1,13 +1,13 @@
 import fc from 'fast-check';
-import { CODE_POINT } from '../test/support/code-point.ts';
-import { CLUSTER_KEY as KEY, OTHER_CLUSTER_KEY } from '../test/support/cluster-keys.ts';
+import { CODE_POINT } from '../../test/support/code-point.ts';
+import { CLUSTER_KEY as KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { inspectConfig, loadConfig } from './config.ts';
-import { checkConfig } from './config/check.ts';
-import { ConfigError, lineOf } from './errors.ts';
+import { checkConfig } from './check.ts';
+import { ConfigError, lineOf } from '../errors.ts';
 import type { Config, Inspection } from './config.ts';
-import { CLOSED, type Exposure, type Files } from './config/exposure.ts';
-import type { Env } from './config/values.ts';
-import { volume } from '../test/support/volume.ts';
+import { CLOSED, type Exposure, type Files } from './exposure.ts';
+import type { Env } from './values.ts';
+import { volume } from '../../test/support/volume.ts';
 
 const PEER = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN';
 

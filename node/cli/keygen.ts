@@ -3,22 +3,12 @@
  * whole file or none. An existing key is never replaced, and an existing file without a key is refused.
  */
 import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  linkSync,
-  mkdirSync,
-  openSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { disk } from './config/exposure.ts';
-import { readSecret, type Secret } from './config/secrets.ts';
-import { codeOf } from './config/values.ts';
-import { KeygenError } from './errors.ts';
-import { flushDirectory } from './flush-directory.ts';
+import { disk } from '../config/exposure.ts';
+import { readSecret, type Secret } from '../config/secrets.ts';
+import { KeygenError } from '../errors.ts';
+import { createFile } from '../system/files.ts';
 
 export type KeygenOutcome = 'made' | 'kept';
 
@@ -31,52 +21,6 @@ export function makeKeyFile(file: string): KeygenOutcome {
   } catch (error) {
     if (error instanceof KeygenError) throw error;
     throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
-  }
-}
-
-/**
- * Writes a draft, flushes it, and links it to its name. Unlike a rename, a link never replaces an existing file.
- *
- * @returns false if the file exists
- */
-export function createFile(file: string, text: string): boolean {
-  const draft = `${file}.${randomBytes(8).toString('hex')}.tmp`;
-  try {
-    writeFlushed(draft, text);
-    linkSync(draft, file);
-  } catch (error) {
-    if (codeOf(error) === 'EEXIST') return false;
-    if (!NO_LINKS.has(codeOf(error))) throw error;
-    if (!createInPlace(file, text)) return false;
-  } finally {
-    rmSync(draft, { force: true });
-  }
-  flushDirectory(dirname(file));
-  return true;
-}
-
-/** Errors of file systems without hard links. */
-const NO_LINKS = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EINVAL']);
-
-/** For such file systems. A kill in between leaves a partial file, which the next run refuses. */
-function createInPlace(file: string, text: string): boolean {
-  try {
-    writeFlushed(file, text);
-    return true;
-  } catch (error) {
-    if (codeOf(error) === 'EEXIST') return false;
-    rmSync(file, { force: true });
-    throw error;
-  }
-}
-
-export function writeFlushed(file: string, text: string): void {
-  const descriptor = openSync(file, 'wx', 0o400);
-  try {
-    writeFileSync(descriptor, text);
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
   }
 }
 

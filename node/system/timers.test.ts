@@ -1,4 +1,4 @@
-import { afterAwakeMs } from './awake-timer.ts';
+import { afterAwakeMs } from './timers.ts';
 
 it('a timer of waking time stands still while the process cannot work', async () => {
   const { promise, resolve } = Promise.withResolvers<number>();

@@ -5,12 +5,12 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { parseTokenFile, Role, TokenName, tokenFileText, type TokenEntry } from './config/token-file.ts';
-import { TokenError } from './errors.ts';
-import { lockFile } from './file-lock.ts';
-import { saltedHash } from './http/tokens.ts';
-import { createFile, reasonOf } from './keygen.ts';
-import { replaceFile } from './replace-file.ts';
+import { parseTokenFile, Role, TokenName, tokenFileText, type TokenEntry } from '../config/token-file.ts';
+import { TokenError } from '../errors.ts';
+import { lockFile } from '../file-lock.ts';
+import { saltedHash } from '../http/tokens.ts';
+import { reasonOf } from './keygen.ts';
+import { createFile, replaceFile } from '../system/files.ts';
 
 /** A guess. Another command needs the file for milliseconds, unless it is frozen. */
 const PATIENCE_MS = 10_000;

@@ -8,7 +8,7 @@
  * values, the worst case, takes up to 270 MB beside the records (measured, ADR 22).
  */
 import { totalmem } from 'node:os';
-import { HOT_KEYS_MAX } from './protocol/state/memory/hot-keys.ts';
+import { HOT_KEYS_MAX } from '../protocol/state/memory/hot-keys.ts';
 
 const MIB = 1_048_576;
 const NODE_BYTES = 256 * MIB;

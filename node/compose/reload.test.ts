@@ -1,7 +1,7 @@
-import { CLUSTER_KEY, OTHER_CLUSTER_KEY } from '../test/support/cluster-keys.ts';
-import { loadConfig } from './config.ts';
-import type { Config } from './config.ts';
-import { CLOSED } from './config/exposure.ts';
+import { CLUSTER_KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
+import { loadConfig } from '../config/config.ts';
+import type { Config } from '../config/config.ts';
+import { CLOSED } from '../config/exposure.ts';
 import { changesKeys, planReload, withSecretsOf } from './reload.ts';
 
 it('takes over what can be exchanged in a running node', () => {

@@ -2,12 +2,12 @@
  * What an operator signs: who is a member. The operator's key lives in a directory that no node uses. A node with
  * AETHEL_OPERATOR_KEY believes only what this key signed about members (ADR 39).
  */
-import { CertifyResponse } from './http/schemas.ts';
-import { IdentityError, OperatorError } from './errors.ts';
-import type { Identity } from './ports.ts';
-import { isNodeId, type NodeId } from './protocol/ids.ts';
-import { signCertificate, type Word } from './protocol/members/certificate.ts';
-import { loadOrCreateIdentity } from './storage/identity.ts';
+import { CertifyResponse } from '../http/schemas.ts';
+import { IdentityError, OperatorError } from '../errors.ts';
+import type { Identity } from '../ports.ts';
+import { isNodeId, type NodeId } from '../protocol/ids.ts';
+import { signCertificate, type Word } from '../protocol/members/certificate.ts';
+import { loadOrCreateIdentity } from '../storage/identity.ts';
 
 /** Creates the operator's key, unless the directory has one. @returns the public key @throws IdentityError */
 export async function initOperator(dir: string): Promise<NodeId> {

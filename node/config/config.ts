@@ -5,7 +5,7 @@
  */
 import { hostname } from 'node:os';
 import * as z from 'zod';
-import { readEnvFile, type EnvFileFinding } from './config/env-file.ts';
+import { readEnvFile, type EnvFileFinding } from './env-file.ts';
 import {
   complainOfLargeState,
   complainOfNames,
@@ -16,10 +16,10 @@ import {
   describeInjected,
   shownName,
   withoutSwallowed,
-} from './config/complaints.ts';
-import { withoutInjected } from './config/injected.ts';
-import { CLOSED, type Exposure, type Files } from './config/exposure.ts';
-import { readProxies, withProxies, type Proxies } from './config/proxies.ts';
+} from './complaints.ts';
+import { withoutInjected } from './injected.ts';
+import { CLOSED, type Exposure, type Files } from './exposure.ts';
+import { readProxies, withProxies, type Proxies } from './proxies.ts';
 import {
   clusterKeyOf,
   isClosedEnough,
@@ -28,14 +28,14 @@ import {
   SECRETS,
   type Secret,
   type SecretName,
-} from './config/secrets.ts';
-import { readTls, type Validity, type TlsFiles } from './config/tls.ts';
-import { readTokens } from './config/token-file.ts';
-import { clip, codeOf, type Complain, type Env } from './config/values.ts';
-import { READ, Variables } from './config/variables.ts';
-import { ConfigError, type ConfigProblem } from './errors.ts';
-import type { ApiTokens } from './http/tokens.ts';
-import type { NodeId } from './protocol/ids.ts';
+} from './secrets.ts';
+import { readTls, type Validity, type TlsFiles } from './tls.ts';
+import { readTokens } from './token-file.ts';
+import { clip, type Complain, type Env } from './values.ts';
+import { READ, Variables } from './variables.ts';
+import { codeOf, ConfigError, type ConfigProblem } from '../errors.ts';
+import type { ApiTokens } from '../http/tokens.ts';
+import type { NodeId } from '../protocol/ids.ts';
 
 export interface Config {
   readonly nodeName: string;

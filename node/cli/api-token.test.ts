@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../test/support/directory.ts';
+import { newDirectory } from '../../test/support/directory.ts';
 import { makeTokenFile } from './api-token.ts';
 
 it('makes a token once, and takes another one where the environment has it', () => {

@@ -1,9 +1,9 @@
 import { chmodSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLUSTER_KEY } from '../test/support/cluster-keys.ts';
-import { newDirectory } from '../test/support/directory.ts';
-import { fingerprintOf } from './config/key-file.ts';
-import { KeygenError } from './errors.ts';
+import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { fingerprintOf } from '../config/key-file.ts';
+import { KeygenError } from '../errors.ts';
 import { changeKey, type KeyStep } from './key-change.ts';
 
 const OLD = fingerprintOf(Buffer.from(CLUSTER_KEY, 'hex'));

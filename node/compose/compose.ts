@@ -1,44 +1,44 @@
 /**
- * The composition root. Only this file and node/compose/ name concrete classes; everything else knows the interfaces of
+ * The composition root. Only the files of this folder name concrete classes; everything else knows the interfaces of
  * ports.ts.
  *
  * A start: open the state directory and restore the core → make the lungs → connect the driver between core, store and
  * lungs → mount the API. Nothing runs before the caller starts the returned lifecycle.
  */
 import { join } from 'node:path';
-import type { Config } from './config.ts';
-import { checksOf, type CheckedParts } from './compose/conditions.ts';
-import { makeLungs, type Lungs } from './compose/lungs.ts';
-import { systemClock as clock, verifyingThreads } from './compose/machine.ts';
-import { makeMeetings, membersToTell } from './compose/meetings.ts';
-import { openState, type OpenState } from './compose/open-state.ts';
-import { SecretWatch } from './compose/secret-watch.ts';
+import type { Config } from '../config/config.ts';
+import { checksOf, type CheckedParts } from './conditions.ts';
+import { makeLungs, type Lungs } from './lungs.ts';
+import { systemClock as clock, verifyingThreads } from './machine.ts';
+import { makeMeetings, membersToTell } from './meetings.ts';
+import { openState, type OpenState } from './open-state.ts';
+import { SecretWatch } from './secret-watch.ts';
 import { crash } from './crash.ts';
-import { createApp } from './http/app.ts';
-import type { HttpServer, ServedApp } from './http/server.ts';
-import { askerOf } from './lungs/http/askers.ts';
-import { isSync } from './lungs/http/member.ts';
-import { memberRoutes } from './lungs/http/member-routes.ts';
-import { AUDIT_FILE, AuditLog } from './observe/audit-log.ts';
-import { ConditionWatch } from './observe/condition-watch.ts';
-import { EventLog } from './observe/events.ts';
-import type { NodeLogger } from './observe/logger.ts';
-import { meteredApi, NodeMetrics } from './observe/metrics.ts';
-import { Traces } from './observe/traces.ts';
-import type { Keeper, LatticeApi, NodeStatus, OperatorAction } from './ports.ts';
-import type { LatticeEvent } from './protocol/events.ts';
-import type { NodeId } from './protocol/ids.ts';
-import { auditEndIn, auditEndKey } from './protocol/members/audit-end.ts';
-import { Api } from './runtime/api.ts';
-import { ChangeLog } from './runtime/change-log.ts';
-import { Driver, DRIVER_DEFAULTS } from './runtime/driver.ts';
-import { Healing } from './runtime/healing.ts';
-import { Intake } from './runtime/intake.ts';
-import { Leaving } from './runtime/leaving.ts';
-import { Lifecycle } from './runtime/lifecycle.ts';
-import { Turns, TURNS_DEFAULTS } from './runtime/turns.ts';
-import { VERIFICATION_DEFAULTS } from './runtime/verification.ts';
-import { VERIFYING_DEFAULTS, VerifyingThreads } from './signing/verifying-threads.ts';
+import { createApp } from '../http/app.ts';
+import type { HttpServer, ServedApp } from '../http/server.ts';
+import { askerOf } from '../lungs/http/askers.ts';
+import { isSync } from '../lungs/http/member.ts';
+import { memberRoutes } from '../lungs/http/member-routes.ts';
+import { AUDIT_FILE, AuditLog } from '../observe/audit-log.ts';
+import { ConditionWatch } from '../observe/condition-watch.ts';
+import { EventLog } from '../observe/events.ts';
+import type { NodeLogger } from '../observe/logger.ts';
+import { meteredApi, NodeMetrics } from '../observe/metrics.ts';
+import { Traces } from '../observe/traces.ts';
+import type { Keeper, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
+import type { LatticeEvent } from '../protocol/events.ts';
+import type { NodeId } from '../protocol/ids.ts';
+import { auditEndIn, auditEndKey } from '../protocol/members/audit-end.ts';
+import { Api } from '../runtime/api.ts';
+import { ChangeLog } from '../runtime/change-log.ts';
+import { Driver, DRIVER_DEFAULTS } from '../runtime/driver.ts';
+import { Healing } from '../runtime/healing.ts';
+import { Intake } from '../runtime/intake.ts';
+import { Leaving } from '../runtime/leaving.ts';
+import { Lifecycle } from '../runtime/lifecycle.ts';
+import { Turns, TURNS_DEFAULTS } from '../runtime/turns.ts';
+import { VERIFICATION_DEFAULTS } from '../runtime/verification.ts';
+import { VERIFYING_DEFAULTS, VerifyingThreads } from '../signing/verifying-threads.ts';
 
 /**
  * Time in which a stopping node may finish acknowledged work, in ms. The contract allows five seconds for the whole
@@ -57,8 +57,6 @@ export interface Outside {
   /** by path: the marks of these files when the settings were read */
   readonly fileMarks: ReadonlyMap<string, string | null>;
   readonly onSecretChange: () => void;
-  /** called after each step of the core, with the number of records that it loads, stores or sends */
-  readonly stepped?: (records: number) => void;
   /** ends the process, as SIGTERM does */
   readonly end: () => void;
 }
@@ -75,7 +73,7 @@ export interface ComposedNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lu
  * @throws StartError, and the system's own errors
  */
 export async function composeNode(config: Config, outside: Outside): Promise<ComposedNode> {
-  const state = await openState(config, outside.logger, outside.stepped);
+  const state = await openState(config, outside.logger);
   try {
     return connect(state, outside);
   } catch (error) {
@@ -127,10 +125,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
       emit,
       crash: (error) => crash(logger, error),
       lungs: p2p === null ? { http } : { http, p2p },
-      stepped: (seconds, records) => {
-        metrics.observeStep(seconds);
-        outside.stepped?.(records);
-      },
+      stepped: (seconds) => metrics.observeStep(seconds),
       committed: (seconds) => metrics.observeCommit(seconds),
       kept: (group) => changes.kept(group),
       isWatched: (): boolean => changes.isWatched,

@@ -8,10 +8,10 @@ import { createPrivateKey, KeyObject, webcrypto } from 'node:crypto';
 import { chmodSync, existsSync, lstatSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, join } from 'node:path';
-import { TokenName } from './config/token-file.ts';
-import { CertificateError } from './errors.ts';
-import { createFile, reasonOf } from './keygen.ts';
-import { replaceFile } from './replace-file.ts';
+import { TokenName } from '../config/token-file.ts';
+import { CertificateError } from '../errors.ts';
+import { reasonOf } from './keygen.ts';
+import { createFile, replaceFile } from '../system/files.ts';
 
 /** All TLS libraries and browsers support this algorithm. Browsers do not support Ed25519. */
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;

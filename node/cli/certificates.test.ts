@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { lstatSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../test/support/directory.ts';
+import { newDirectory } from '../../test/support/directory.ts';
 import { initTls } from './certificates.ts';
 
 it('makes one authority if several commands start at once', async () => {

@@ -2,9 +2,9 @@
  * Ends the process after an internal error. The state in memory may hold half a change, so no more code may run that
  * could sign, store or send it. Everything acknowledged is on disk, as after SIGKILL.
  */
-import { endProcess } from './end-process.ts';
-import { EXIT } from './errors.ts';
-import type { Logger } from './ports.ts';
+import { endProcess } from '../system/end-process.ts';
+import { EXIT } from '../errors.ts';
+import type { Logger } from '../ports.ts';
 
 /** Time for Node's thread pool to write the last log lines, while this thread is blocked. A guess. */
 const FLUSH_MS = 200;

@@ -3,9 +3,9 @@
  * restart, and the log names the ones that changed. When a file with secrets changes, the secrets alone are reloaded.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Config } from './config.ts';
-import { LOOKS_CUT_OFF } from './config/key-file.ts';
-import { ConfigError } from './errors.ts';
+import type { Config } from '../config/config.ts';
+import { LOOKS_CUT_OFF } from '../config/key-file.ts';
+import { ConfigError } from '../errors.ts';
 
 export interface ReloadPlan {
   /** the configuration that runs from now on */

@@ -1,10 +1,10 @@
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../test/support/directory.ts';
-import { CLOSED, disk, type Files } from './config/exposure.ts';
-import { readTokens } from './config/token-file.ts';
-import { TokenError } from './errors.ts';
-import { rightsOf, type Rights } from './http/tokens.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { CLOSED, disk, type Files } from '../config/exposure.ts';
+import { readTokens } from '../config/token-file.ts';
+import { TokenError } from '../errors.ts';
+import { rightsOf, type Rights } from '../http/tokens.ts';
 import { runToken } from './token-command.ts';
 
 let file: string;

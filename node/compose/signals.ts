@@ -9,7 +9,7 @@
  *
  * Node ignores SIGPIPE by itself. Signals that nobody sends by hand (SIGALRM, SIGSEGV, …) keep their meaning.
  */
-import { endProcess } from './end-process.ts';
+import { endProcess } from '../system/end-process.ts';
 
 interface SignalHandlers {
   readonly stop: (signal: NodeJS.Signals) => void;

@@ -2,11 +2,11 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { KeygenError } from './errors.ts';
+import { KeygenError } from '../errors.ts';
 import { makeKeyFile } from './keygen.ts';
-import { newDirectory } from '../test/support/directory.ts';
+import { newDirectory } from '../../test/support/directory.ts';
 
-const MAIN = fileURLToPath(new URL('./main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../main.ts', import.meta.url));
 
 let directory: string;
 let file: string;
