@@ -26,7 +26,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
-import type { Metafile, Plugin } from 'esbuild';
+import type { Metafile } from 'esbuild';
 import { noticeOf } from './licences.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -39,48 +39,6 @@ const { dist: DIST, isLibrary } = readArguments();
 const NATIVE = ['fs-native-extensions', 'lmdb', 'sodium-native'];
 /** The folder of this platform's prebuilt binaries, as prebuildify names it. */
 const PREBUILT = `${process.platform}-${process.arch}`;
-
-/**
- * Loads node:http by `require`. An ES import reads every export of the module, and reading `WebSocket` makes Node load
- * undici, which costs 40 ms of a start.
- */
-const required: Plugin = {
-  name: 'required',
-  setup(bundling) {
-    bundling.onResolve({ filter: /^(node:)?https?$/ }, ({ path: name, kind }) =>
-      kind === 'import-statement' ? { path: name, namespace: 'required' } : null,
-    );
-    bundling.onLoad({ filter: /.*/, namespace: 'required' }, ({ path: name }) => ({
-      contents: `module.exports = require('${name}');`,
-    }));
-  },
-};
-
-/**
- * Parts of packages that a node never uses, and what the bundle has in their place. They would lengthen every start,
- * and V8 keeps all source text in memory (ADR 18).
- */
-const UNUSED: readonly (readonly [file: RegExp, replace: (source: string) => string])[] = [
-  // Express only passes these parsers on. The node reads bodies itself (node/http/body.ts).
-  [/node_modules\/body-parser\/index\.js$/, () => ''],
-  // A node serves no files, so Express needs only the types of its answers.
-  [/mime-db\/db\.json$/, textTypesIn],
-  // axios uses node:http here. Its look at `Request` or `FormData` would make Node load undici.
-  [/axios\/lib\/adapters\/fetch\.js$/, () => 'export const getFetch = () => false;'],
-  [/axios\/lib\/utils\.js$/, (source) => source.replace("typeof G.FormData !== 'undefined'", 'false')],
-];
-
-const unused: Plugin = {
-  name: 'unused',
-  setup(bundling) {
-    for (const [filter, replace] of UNUSED) {
-      bundling.onLoad({ filter }, ({ path: file }) => ({
-        contents: replace(readFileSync(file, 'utf8')),
-        loader: 'default',
-      }));
-    }
-  },
-};
 
 rmSync(DIST, { recursive: true, force: true });
 const bundled = [
@@ -103,13 +61,6 @@ console.log(
     `and ${copied.size} packages beside them`,
 );
 
-/** The entries of mime-db that have a charset, in the same format. All of `text/` have one by default. */
-function textTypesIn(database: string): string {
-  const types = Object.entries(JSON.parse(database) as Record<string, { readonly charset?: string }>);
-  const texts = types.filter(([type, { charset }]) => type.startsWith('text/') || charset !== undefined);
-  return JSON.stringify(Object.fromEntries(texts));
-}
-
 async function bundle(name: string, source: string): Promise<Metafile> {
   const { metafile } = await build({
     absWorkingDir: ROOT,
@@ -124,7 +75,6 @@ async function bundle(name: string, source: string): Promise<Metafile> {
     format: 'esm',
     target: 'node24',
     external: NATIVE,
-    plugins: [required, unused],
     // Names and lines stay, so that a stack trace can be read.
     minifyWhitespace: true,
     lineLimit: 160,

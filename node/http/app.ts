@@ -6,10 +6,9 @@
  */
 import express from 'express';
 import type { IncomingMessage } from 'node:http';
-import type { RequestHandler, Response, Router } from 'express';
+import type { RequestHandler, Response } from 'express';
 import type { LatticeApi, Logger, OperatorAction } from '../ports.ts';
 import { eventRoutes } from './event-routes.ts';
-import { setSecurityHeaders } from './answer.ts';
 import { readerCheck, writerCheck } from './auth.ts';
 import { isOpen } from './calls.ts';
 import { docRoutes } from './doc-routes.ts';
@@ -21,14 +20,12 @@ import { monitorRoutes } from './monitor-routes.ts';
 import { nodeRoutes } from './node-routes.ts';
 import { REPLAYS_DEFAULTS, type ReplaysOptions } from './idempotency.ts';
 import { PAGES_DEFAULTS, type PagesOptions } from './pages.ts';
-import { HttpProblem } from '../errors.ts';
-import { problemHandler } from './problems.ts';
+import { problemHandler, unknownRoute } from './problems.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX, WAIT_SECONDS_MAX } from './schemas.ts';
 import type { RouteContext } from './route-context.ts';
 import { CLOSING } from './server.ts';
 import type { ServedApp } from './server.ts';
-import { shortWay, type Guard } from './short-way.ts';
-import { stateRoutes } from './state-routes.ts';
+import { securityHeaders } from './security-headers.ts';
 import type { ApiTokens, Tokens } from './tokens.ts';
 import { watchRoutes } from './watch-routes.ts';
 
@@ -38,10 +35,7 @@ export interface AppModules {
   readonly logger: Logger;
   /** mounted before the routes, after the security headers */
   readonly extensions?: readonly RequestHandler[];
-  /**
-   * tells which requests the extensions handle. All others may bypass Express. Default: with extensions, every request
-   * goes through Express.
-   */
+  /** tells which requests claim to come from a member. An extension must refuse false claims. Default: none */
   readonly isExtensions?: (request: IncomingMessage) => boolean;
   /** tells which answers go to a member that an extension has authenticated; default: none */
   readonly isForMember?: (response: Response) => boolean;
@@ -118,12 +112,6 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     },
     hostNames: options.hostNames ?? [],
   });
-  /** Runs before a route, whether or not the request goes through Express. */
-  const guard: Guard = (request, path) => {
-    modules.began?.(request);
-    const isRead = request.method === 'GET' || request.method === 'HEAD';
-    if (isRead && !isOpen(path)) reader.assertReader(request, path);
-  };
   const context: RouteContext = {
     api: modules.api,
     metricsText: modules.metricsText,
@@ -148,52 +136,23 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     },
   };
 
-  app.use((_request, response, next) => {
-    setSecurityHeaders(response);
-    next();
-  });
-  const extensions = modules.extensions ?? [];
-  for (const extension of extensions) app.use(extension);
+  app.use(securityHeaders, ...(modules.extensions ?? []));
   app.use((request, response, next) => {
-    if (modules.isForMember?.(response) !== true) guard(request, request.path);
+    if (modules.isForMember?.(response) === true) return next();
+    modules.began?.(request);
+    const isRead = request.method === 'GET' || request.method === 'HEAD';
+    if (isRead && !isOpen(request.path)) reader.assertReader(request, request.path);
     next();
   });
-  const hot = { ...keyRoutes(context), ...monitorRoutes(context) };
-  const router = newRouter();
-  nodeRoutes(router, context, hot);
-  stateRoutes(router, context, hot);
-  logRoutes(router, context);
-  eventRoutes(router, context);
-  watchRoutes(router, context);
-  docRoutes(router);
-  backupRoutes(router, context, modules.logger);
-  app.use(router);
-  app.use(({ path }, _response, next) => {
-    const hint = path.startsWith('/api/lattice/state/')
-      ? ' A slash in a key is %2F. If a proxy decodes that, use /api/lattice/entry.'
-      : '';
-    next(
-      new HttpProblem('unknown-route', `There is no route ${path.slice(0, 200)}; see /openapi.json.${hint}`),
-    );
-  });
+  app.use(keyRoutes(context));
+  app.use(monitorRoutes(context));
+  app.use(nodeRoutes(context));
+  app.use(logRoutes(context));
+  app.use(eventRoutes(context));
+  app.use(watchRoutes(context));
+  app.use(backupRoutes(context, modules.logger));
+  app.use(docRoutes());
+  app.use(unknownRoute);
   app.use(problemHandler(modules.logger));
-  const isExtensions = modules.isExtensions ?? (() => extensions.length > 0);
-  return Object.assign(app, {
-    shortWay: shortWay({
-      routes: hot,
-      guard,
-      logger: modules.logger,
-      isExtensions,
-    }),
-    // An extension handles only requests that claim to come from a member, and must refuse false claims.
-    isMembers: (request: IncomingMessage) => modules.isExtensions?.(request) === true,
-  });
-}
-
-/**
- * Paths are matched exactly: case-sensitively, and without an optional trailing slash. So no key can match the route of
- * the whole state.
- */
-function newRouter(): Router {
-  return express.Router({ strict: true, caseSensitive: true });
+  return Object.assign(app, { isMembers: modules.isExtensions ?? (() => false) });
 }

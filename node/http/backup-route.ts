@@ -12,18 +12,19 @@ import { readBody } from './body.ts';
 import { PATIENCE_BEATS } from './event-streams.ts';
 import { stoppingProblem } from './problems.ts';
 import { parseQuery } from './query.ts';
-import { onlyMethods } from './route-context.ts';
-import type { RouteContext } from './route-context.ts';
+import { onlyMethods } from './methods.ts';
+import { newRouter, type RouteContext } from './route-context.ts';
 import { BackupQuery, NoQuery, RestoreRequest } from './schemas.ts';
 import type { RestoreResponse } from './schemas.ts';
 
+/** Both calls are for operators. */
 export function backupRoutes(
-  router: Router,
   { api, closing, assertOperator, audit, limits }: RouteContext,
   logger: Pick<Logger, 'warn'>,
-): void {
+): Router {
   let isTaken = false;
   const isIncomplete = (): boolean => api.conditions().some(({ name }) => name === 'missing_records');
+  const router = newRouter();
 
   router
     .route('/api/lattice/backup')
@@ -68,6 +69,8 @@ export function backupRoutes(
       response.json({ success: true });
     })
     .all(onlyMethods('POST'));
+
+  return router;
 
   async function send(response: Response, held: Held): Promise<void> {
     const pieces = api.backup(held);

@@ -9,7 +9,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HttpProblem } from '../errors.ts';
 import type { LatticeApi, Span } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import type { Headers } from './answer.ts';
 
 /** The pauses double from 1 ms up to this one, 511 ms in all: five times the budget of gossip. */
 const PAUSE_MS_MAX = 256;
@@ -46,7 +45,7 @@ export function sessionHeader(
   api: LatticeApi,
   { headers }: IncomingMessage,
   writes: Parameters<LatticeApi['spansOf']>[0],
-): Headers {
+): Readonly<Record<string, string>> {
   const spans = headers['aethel-session'] === undefined ? [] : api.spansOf(writes).slice(0, SPANS_SENT_MAX);
   const token = spans.map(({ author, run, from, to }) => `${author}.${run}.${from}.${to}`).join();
   return token === '' ? {} : { 'Aethel-Session': token };

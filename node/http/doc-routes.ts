@@ -5,20 +5,21 @@ import { docsPage } from './docs-page.ts';
 import { inline, sendPage, table } from './html.ts';
 import { openApiDocument } from './openapi.ts';
 import { LANGUAGES, PROBLEM_HELP, type Language } from './problem-help.ts';
-import { parseQuery } from './query.ts';
-import { onlyMethods } from './route-context.ts';
-import { NoQuery } from './schemas.ts';
+import { noQuery } from './query.ts';
+import { onlyMethods } from './methods.ts';
+import { newRouter } from './route-context.ts';
 
 const TITLES: Readonly<Record<Language, string>> = { en: 'Problems', 'pt-BR': 'Problemas' };
 
-export function docRoutes(router: Router): void {
+/** These routes need no token. */
+export function docRoutes(): Router {
   let json: string | null = null;
   let docs: string | null = null;
+  const router = newRouter();
 
   router
     .route('/openapi.json')
-    .get((request, response) => {
-      parseQuery(request, NoQuery);
+    .get(noQuery, (_request, response) => {
       json ??= JSON.stringify(openApiDocument());
       response.type('application/json').send(json);
     })
@@ -26,8 +27,7 @@ export function docRoutes(router: Router): void {
 
   router
     .route('/docs')
-    .get((request, response) => {
-      parseQuery(request, NoQuery);
+    .get(noQuery, (_request, response) => {
       docs ??= docsPage();
       sendPage(response, { title: 'Aethel Lattice API', body: docs });
     })
@@ -35,8 +35,7 @@ export function docRoutes(router: Router): void {
 
   router
     .route('/problems')
-    .get((request, response) => {
-      parseQuery(request, NoQuery);
+    .get(noQuery, (request, response) => {
       const language = languageOf(request);
       const rows = PROBLEM_SLUGS.map((slug) => [
         `\`${slug}\``,
@@ -54,9 +53,8 @@ export function docRoutes(router: Router): void {
 
   router
     .route('/problems/:name')
-    .get((request, response) => {
-      parseQuery(request, NoQuery);
-      const { name } = request.params;
+    .get(noQuery, (request, response) => {
+      const name = String(request.params['name']);
       if (!isProblem(name)) throw new HttpProblem('not-found', 'There is no such problem; see /problems.');
       const language = languageOf(request);
       const help = PROBLEM_HELP[name][LANGUAGES.indexOf(language)] ?? '';
@@ -66,6 +64,8 @@ export function docRoutes(router: Router): void {
       sendPage(response, { title: titleOf(name), language, body });
     })
     .all(onlyMethods('GET, HEAD'));
+
+  return router;
 }
 
 function languageOf(request: Request): Language {

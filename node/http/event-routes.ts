@@ -6,24 +6,26 @@
 import type { Request, Response, Router } from 'express';
 import type { DatedEvent } from '../protocol/events.ts';
 import { EventStreams } from './event-streams.ts';
-import { parseQuery } from './query.ts';
-import { onlyMethods } from './route-context.ts';
-import type { RouteContext } from './route-context.ts';
-import { NoQuery } from './schemas.ts';
+import { noQuery } from './query.ts';
+import { onlyMethods } from './methods.ts';
+import { newRouter, type RouteContext } from './route-context.ts';
 import { statusView } from './views.ts';
 
-export function eventRoutes(router: Router, context: RouteContext): void {
+/** `GET /api/lattice/events` */
+export function eventRoutes(context: RouteContext): Router {
   const { api, limits } = context;
   const streams = new EventStreams(context, limits.streamsMax);
+  const router = newRouter();
 
   router
     .route('/api/lattice/events')
-    .get((request, response) => {
-      parseQuery(request, NoQuery);
+    .get(noQuery, (request, response) => {
       streams.admit(request, response);
       stream(request, response);
     })
     .all(onlyMethods('GET, HEAD'));
+
+  return router;
 
   function stream(request: Request, response: Response): void {
     const send = (text: string): void => {

@@ -3,7 +3,6 @@ import { CODE_POINT } from '../../test/support/code-point.ts';
 import { createApp } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
-import type { Answer } from '../../test/support/http-client.ts';
 import { isExactNumber } from './json-scan.ts';
 import { CALLS } from './calls.ts';
 import { statusesOf } from './openapi.ts';
@@ -13,32 +12,20 @@ import { volume } from '../../test/support/volume.ts';
 
 const ignore = (): void => undefined;
 
-/** An extension that does nothing sends every request through Express. */
-function serverOf(lattice: FakeLattice, way: 'short' | 'long'): HttpServer {
-  const app = createApp(
-    {
-      api: lattice,
-      metricsText: async () => '',
-      logger: { error: ignore, warn: ignore, info: ignore, debug: ignore },
-      extensions: way === 'short' ? [] : [(_request, _response, next) => next()],
-    },
-    { apiToken: null, insecure: false, waitMaxMs: 5 },
-  );
-  const server = new HttpServer({ host: '127.0.0.1', port: 0 });
-  server.serve(app);
-  return server;
-}
-
 const lattice = new FakeLattice();
-const twin = new FakeLattice();
-const servers = [serverOf(lattice, 'short'), serverOf(twin, 'long')] as const;
+const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
+server.serve(
+  createApp(
+    { api: lattice, metricsText: async () => '', logger },
+    { apiToken: null, insecure: false, waitMaxMs: 5 },
+  ),
+);
 let port = 0;
-let longPort = 0;
 beforeAll(async () => {
-  port = await servers[0].listen();
-  longPort = await servers[1].listen();
+  port = await server.listen();
 });
-afterAll(() => Promise.all(servers.map((server) => server.close())));
+afterAll(() => server.close());
 
 /** Any characters that a request line may contain. */
 const pathText = fc
@@ -143,23 +130,6 @@ it('never fails internally, answers every refusal with a problem, and changes no
   );
 });
 
-it('answers the same through Express and past it', async () => {
-  await fc.assert(
-    fc.asyncProperty(method, path, headers, body, async (verb, target, extra, content) => {
-      const sent = { headers: extra, body: content };
-      lattice.clear();
-      twin.clear();
-      const [short, long] = await Promise.all([
-        call(port, verb, target, sent),
-        call(longPort, verb, target, sent),
-      ]);
-      expect(comparable(short)).toEqual(comparable(long));
-      expect(lattice.root()).toBe(twin.root());
-    }),
-    { numRuns: volume(100, 400) },
-  );
-});
-
 it('returns every accepted value exactly', async () => {
   const value = fc.jsonValue({ maxDepth: 4 });
   await fc.assert(
@@ -204,13 +174,6 @@ function expectedStatuses(verb: string, target: string): readonly number[] {
   // Broken encoding in a path is refused before the method is checked.
   if (documented === undefined) return isKey ? [204, 405, 400] : [204, 405];
   return statusesOf(documented);
-}
-
-/** An answer without the parts that depend on the time. */
-function comparable({ status, headers, text }: Answer): unknown {
-  const { date: _, ...rest } = headers;
-  const timeless = text.replace(/"(timestamp|at)":\d+/g, '');
-  return { status, headers: { ...rest, 'content-length': timeless.length }, text: timeless };
 }
 
 /**

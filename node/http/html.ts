@@ -1,7 +1,6 @@
 /** HTML pages that the node renders. They load no scripts or other files, so they work offline. */
 import { hash } from 'node:crypto';
-import type { ServerResponse } from 'node:http';
-import { sendText } from './answer.ts';
+import type { Response } from 'express';
 
 const STYLE =
   ':root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-serif;max-width:62rem;' +
@@ -14,7 +13,7 @@ const STYLE_HASH = `'sha256-${hash('sha256', STYLE, 'base64')}'`;
 
 /** @param body HTML */
 export function sendPage(
-  response: ServerResponse,
+  response: Response,
   {
     title,
     language = 'en',
@@ -24,9 +23,8 @@ export function sendPage(
   const text =
     `<!doctype html><html lang="${language}"><head><meta charset="utf-8"><title>${escaped(title)}</title>` +
     `<meta name="viewport" content="width=device-width"><style>${STYLE}</style></head><body>${body}</body></html>`;
-  sendText(response, 200, 'text/html; charset=utf-8', text, {
-    'Content-Security-Policy': `default-src 'none'; style-src ${STYLE_HASH}; frame-ancestors 'none'`,
-  });
+  const policy = `default-src 'none'; style-src ${STYLE_HASH}; frame-ancestors 'none'`;
+  response.set('Content-Security-Policy', policy).type('html').send(text);
 }
 
 export function escaped(text: string): string {

@@ -11,14 +11,13 @@
  */
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import type { Headers } from './answer.ts';
 import { HttpProblem } from '../errors.ts';
 
 export interface Reply {
   readonly status: number;
   /** JSON */
   readonly text: string;
-  readonly headers: Headers;
+  readonly headers: Readonly<Record<string, string>>;
 }
 
 export interface ReplaysOptions {

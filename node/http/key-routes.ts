@@ -1,19 +1,8 @@
-/**
- * Reads and writes of keys. These routes do not use Express, so requests can reach them with or without it
- * (short-way.ts).
- */
-import type { IncomingMessage, ServerResponse } from 'node:http';
+/** Reads and writes of keys: one by one, in batches, and by prefix. */
+import type { Request, Response, Router } from 'express';
 import type { ProofDocument, ReadEntry, WriteAnswer } from '../ports.ts';
 import type { AckDemand, Precondition, WriteEntry, Written } from '../protocol/border.ts';
 import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../protocol/state/key-range.ts';
-import {
-  prepareJson,
-  sendJson,
-  sendNotModified,
-  sendPrepared,
-  type Headers,
-  type Prepared,
-} from './answer.ts';
 import { assertCovered } from './auth.ts';
 import { Backpressure } from './backpressure.ts';
 import { parseBody, readBody } from './body.ts';
@@ -22,9 +11,10 @@ import { etag, ifMatch, ifNoneMatch, includes, preconditionOf, weakTagsNote } fr
 import { Replays, type Reply } from './idempotency.ts';
 import type { ExactJson } from './json.ts';
 import { HttpProblem } from '../errors.ts';
-import { describeIssues, sendProblem } from './problems.ts';
-import { hasQuery, parseQuery } from './query.ts';
-import type { PlainHandler, RouteContext } from './route-context.ts';
+import { describeIssues } from './problems.ts';
+import { parseQuery } from './query.ts';
+import { onlyMethods } from './methods.ts';
+import { newRouter, type RouteContext } from './route-context.ts';
 import {
   BATCH_ENTRIES_MAX,
   BatchRequest,
@@ -36,20 +26,9 @@ import {
   PutRequest,
 } from './schemas.ts';
 import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
+import { stateHandler } from './state-routes.ts';
 import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
 import { ackDemandOf, acksText, LOCAL, write } from './writes.ts';
-
-export interface KeyRoutes {
-  readonly get: PlainHandler;
-  readonly put: PlainHandler;
-  readonly remove: PlainHandler;
-  /** as `get`, with the key in the query */
-  readonly getEntry: PlainHandler;
-  /** as `put` or `remove`, with the key in the body */
-  readonly postEntry: PlainHandler;
-  readonly batch: PlainHandler;
-  readonly removePrefix: PlainHandler;
-}
 
 /** A proof waits for the commit under way. With sixteen large siblings it holds 3 MB meanwhile (ADR 77). */
 const PROOFS: SemaphoreOptions = { weightMax: 16, waitingMax: 4_096, waitMsMax: 10_000 };
@@ -57,24 +36,22 @@ const PROOFS: SemaphoreOptions = { weightMax: 16, waitingMax: 4_096, waitMsMax: 
 /** Two keys fit, even if each of their bytes is escaped. */
 const PREFIX_BODY_BYTES_MAX = 8_192;
 
-export function keyRoutes(context: RouteContext): KeyRoutes {
+/** `/api/lattice/state`, `/api/lattice/state/:key`, `/api/lattice/entry` and `/api/lattice/delete-prefix` */
+export function keyRoutes(context: RouteContext): Router {
   const { api, assertWriter, limits } = context;
   const replays = new Replays(context.credentialOf, limits.replays);
   const backpressure = new Backpressure(limits.bodyBytesMax, limits.backpressure);
   const proofs = new Semaphore(PROOFS);
+  const router = newRouter();
 
-  return {
-    get(request, response, key) {
-      const isProofWanted = hasQuery(request) && parseQuery(request, EntryQuery).proof === '1';
-      return whenConsistent(api, response, () => readKey(request, response, key, isProofWanted));
-    },
-
-    getEntry(request, response) {
-      const { key, proof } = parseQuery(request, KeyQuery);
-      return whenConsistent(api, response, () => readKey(request, response, key, proof === '1'));
-    },
-
-    put(request, response, key) {
+  router
+    .route('/api/lattice/state/:key')
+    .get((request, response) => {
+      const { proof } = parseQuery(request, EntryQuery);
+      return whenConsistent(api, response, () => readKey(request, response, request.params.key, proof === '1'));
+    })
+    .put((request, response) => {
+      const { key } = request.params;
       const writable = assertWriter(request);
       const acks = ackDemandOf(context, request);
       assertKey(key);
@@ -84,9 +61,9 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       return backpressure.withBody(request, 1, (json) =>
         writeOne(request, response, entryOf(key, json, parseBody(json, PutRequest)), precondition, acks),
       );
-    },
-
-    remove(request, response, key) {
+    })
+    .delete((request, response) => {
+      const { key } = request.params;
       const writable = assertWriter(request);
       const acks = ackDemandOf(context, request);
       assertKey(key);
@@ -95,9 +72,17 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       return backpressure.withoutBody(1, () =>
         writeOne(request, response, { key, value: null }, precondition, acks),
       );
-    },
+    })
+    .all(onlyMethods('GET, HEAD, PUT, DELETE'));
 
-    postEntry(request, response) {
+  // The same calls with the key in the query or the body, because proxies may rewrite paths.
+  router
+    .route('/api/lattice/entry')
+    .get((request, response) => {
+      const { key, proof } = parseQuery(request, KeyQuery);
+      return whenConsistent(api, response, () => readKey(request, response, key, proof === '1'));
+    })
+    .post((request, response) => {
       const writable = assertWriter(request);
       const acks = ackDemandOf(context, request);
       const precondition = preconditionOf(request);
@@ -106,21 +91,24 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
         assertCovered(writable, entry.key);
         return writeOne(request, response, entry, precondition, acks);
       });
-    },
+    })
+    .all(onlyMethods('GET, HEAD, POST'));
 
-    batch(request, response) {
-      const writable = assertWriter(request);
-      const acks = ackDemandOf(context, request);
-      assertUnconditional(request);
-      return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
-        // mutation point: read-batch
-        const entries = readBatch(json);
-        for (const { key } of entries) assertCovered(writable, key);
-        return answerOnce(response, entries, () => writeBatch(request, entries, acks));
-      });
-    },
+  router.route('/api/lattice/state').get(stateHandler(context)).post((request, response) => {
+    const writable = assertWriter(request);
+    const acks = ackDemandOf(context, request);
+    assertUnconditional(request);
+    return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
+      // mutation point: read-batch
+      const entries = readBatch(json);
+      for (const { key } of entries) assertCovered(writable, key);
+      return answerOnce(response, entries, () => writeBatch(request, entries, acks));
+    });
+  }).all(onlyMethods('GET, HEAD, POST'));
 
-    async removePrefix(request, response) {
+  router
+    .route('/api/lattice/delete-prefix')
+    .post(async (request, response) => {
       const writable = assertWriter(request);
       const acks = ackDemandOf(context, request);
       assertUnconditional(request);
@@ -135,12 +123,14 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
           return writeBatch(request, entries, acks, `,"next_after":${JSON.stringify(next)}`);
         }),
       );
-    },
-  };
+    })
+    .all(onlyMethods('POST'));
+
+  return router;
 
   function readKey(
-    request: IncomingMessage,
-    response: ServerResponse,
+    request: Request,
+    response: Response,
     key: string,
     isProofWanted: boolean,
   ): Promise<void> | void {
@@ -149,13 +139,12 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
     const noneMatch = ifNoneMatch(request);
     const show = (entry: ReadEntry | null, proof: ProofDocument | null): void => {
       const extraText = proof === null ? '' : proofText(proof);
-      // A miss is as common as a hit, and throwing is slow.
-      if (entry === null || entry.value === null) return sendProblem(response, absent(entry, extraText));
+      if (entry === null || entry.value === null) throw absent(entry, extraText);
       if (match !== null && !includes(match, entry.version)) throw unmatched(request, entry.version);
-      // The proof changes with the root, so the key's version cannot be the ETag of this answer.
-      if (proof !== null) return sendJson(response, 200, entryResponseText(entry, extraText));
-      if (includes(noneMatch, entry.version)) sendNotModified(response, tagged(entry));
-      else sendPrepared(response, 200, answerOf(entry));
+      // A proof changes with the root, so the key's version cannot be the ETag of an answer with a proof.
+      if (proof === null) response.set({ ETag: etag(entry.version), 'Cache-Control': 'no-cache' });
+      if (proof === null && includes(noneMatch, entry.version)) response.status(304).end();
+      else response.type('json').send(entryResponseText(entry, extraText));
     };
     if (isProofWanted) return prove(key, show);
     const read = api.read(key);
@@ -184,7 +173,7 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
 
   /** @param content what the request writes, to recognise a repetition */
   async function answerOnce(
-    response: ServerResponse,
+    response: Response,
     content: unknown,
     act: () => Promise<Reply>,
   ): Promise<void> {
@@ -193,11 +182,11 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
       () => JSON.stringify(content),
       () => Promise.resolve(whenConsistent(api, response, act)),
     );
-    sendJson(response, reply.status, reply.text, reply.headers);
+    response.status(reply.status).set(reply.headers).type('json').send(reply.text);
   }
 
   async function writeBatch(
-    request: IncomingMessage,
+    request: Request,
     entries: readonly WriteEntry[],
     acks: AckDemand | null,
     extraText = '',
@@ -211,8 +200,8 @@ export function keyRoutes(context: RouteContext): KeyRoutes {
   }
 
   function writeOne(
-    request: IncomingMessage,
-    response: ServerResponse,
+    request: Request,
+    response: Response,
     entry: WriteEntry,
     precondition: Precondition | null,
     acks: AckDemand | null,
@@ -287,25 +276,10 @@ function assertNoDots(key: string): void {
   );
 }
 
-/** Repeated reads get the same entry object, and so the same prepared answer. */
-const answers = new WeakMap<ReadEntry, Prepared>();
-
-function answerOf(entry: ReadEntry): Prepared {
-  const known = answers.get(entry);
-  if (known !== undefined) return known;
-  const answer = prepareJson(entryResponseText(entry, ''), tagged(entry));
-  answers.set(entry, answer);
-  return answer;
-}
-
-function tagged({ version }: ReadEntry): Headers {
-  return { ETag: etag(version), 'Cache-Control': 'no-cache' };
-}
-
 /**
  * A condition on a batch would concern the root of the whole state, which is not supported. Ignoring it would mislead.
  */
-function assertUnconditional(request: IncomingMessage): void {
+function assertUnconditional(request: Request): void {
   for (const name of ['If-Match', 'If-None-Match']) {
     if (request.headers[name.toLowerCase()] === undefined) continue;
     throw new HttpProblem(
@@ -325,7 +299,7 @@ function absent(entry: ReadEntry | null, extraText: string): HttpProblem {
   return new HttpProblem('not-found', detail, { extraText: texts.join(',') });
 }
 
-function unmatched(request: IncomingMessage, version: string): HttpProblem {
+function unmatched(request: Request, version: string): HttpProblem {
   const detail = `The key is at version ${version}.${weakTagsNote(request)}`;
   return new HttpProblem('precondition-failed', detail, { extra: { version } });
 }

@@ -2,11 +2,10 @@
  * Listings: pages of entries, of keys, or only their number, for a range of keys. Keys whose winner is a tombstone are
  * left out, whatever siblings they have. Clients can still read such keys one by one.
  */
-import type { ServerResponse } from 'node:http';
+import type { Response } from 'express';
 import { HttpProblem } from '../errors.ts';
 import type { LatticeApi, Listed } from '../ports.ts';
 import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix, type KeyRange } from '../protocol/state/key-range.ts';
-import { sendJson } from './answer.ts';
 import { cursorAfter, keyOfCursor } from './cursor.ts';
 import type { Pages } from './pages.ts';
 import { COUNTED_MAX, PAGE_ENTRIES_DEFAULT } from './schemas.ts';
@@ -35,7 +34,7 @@ export function assertNoListing(query: StateQuery): void {
 export async function sendPage(
   api: LatticeApi,
   pages: Pages,
-  response: ServerResponse,
+  response: Response,
   query: StateQuery,
 ): Promise<void> {
   if (query.wait !== undefined || query.note !== undefined)
@@ -58,7 +57,7 @@ export async function sendPage(
   };
   const text = `${JSON.stringify(head).slice(0, -1)}${page.text}}`;
   weighs(text.length);
-  sendJson(response, 200, text);
+  response.type('json').send(text);
 
   async function pageOf(): Promise<{
     readonly count: number;

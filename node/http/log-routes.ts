@@ -6,10 +6,14 @@ import type { CommitLog } from '../protocol/state/commit-log.ts';
 import { verifierKey } from '../protocol/state/signed-note.ts';
 import { base64 } from '../protocol/state/strict-json.ts';
 import { parseQuery } from './query.ts';
-import { onlyMethods, type RouteContext } from './route-context.ts';
+import { onlyMethods } from './methods.ts';
+import { newRouter, type RouteContext } from './route-context.ts';
 import { LogQuery, type LogResponse } from './schemas.ts';
 
-export function logRoutes(router: Router, { api }: RouteContext): void {
+/** Answers `not-in-log` for sizes and sequences that the node does not keep. */
+export function logRoutes({ api }: RouteContext): Router {
+  const router = newRouter();
+
   router
     .route('/api/lattice/log')
     .get(async (request, response: Response<LogResponse>) => {
@@ -35,6 +39,8 @@ export function logRoutes(router: Router, { api }: RouteContext): void {
       });
     })
     .all(onlyMethods('GET, HEAD'));
+
+  return router;
 }
 
 function consistencyOf(log: CommitLog, from: number, size: number): LogResponse['consistency'] {

@@ -1,33 +1,25 @@
 /**
- * The classes of one server's requests and responses. They must be real subclasses. If a function calls its base, V8
- * reserves no room for the base's fields and turns each message into a dictionary: 47 µs a request instead of 32.
+ * Joins tiny chunks of a request's body. All limits on bodies count bytes, but a body in chunks of one byte takes 200
+ * times its size while it waits unread. Forty such clients took a node beyond 900 MiB.
+ *
+ * This relies on Node's parser handing each chunk to `request.push`, which is not documented.
  */
-import { IncomingMessage, ServerResponse } from 'node:http';
+import { IncomingMessage } from 'node:http';
 
 /** The first pieces of a body are passed on as they arrive. Most bodies have one. */
 const UNJOINED_PIECES = 8;
 /** Later pieces are joined up to this size. A Buffer takes about 200 bytes beside its content. */
 const BLOCK_BYTES = 2_048;
 
-interface JoiningRequest extends IncomingMessage {
-  pieces: number;
-  block: { readonly bytes: Buffer; length: number } | null;
+/** For the option `IncomingMessage` of `createServer`. */
+export class CoalescingRequest extends IncomingMessage {
+  pieces = 0;
+  block: { readonly bytes: Buffer; length: number } | null = null;
+  /** A field and not a method, because Express replaces the prototype of each request. */
+  override push = pushJoined;
 }
 
-export function requestClass(): typeof IncomingMessage {
-  return class Request extends IncomingMessage implements JoiningRequest {
-    pieces = 0;
-    block = null;
-    override push = pushJoined;
-  };
-}
-
-export function responseClass(): typeof ServerResponse {
-  return class Response<Request extends IncomingMessage> extends ServerResponse<Request> {};
-}
-
-/** All limits of bodies count bytes. Without this, a body in chunks of one byte would take 200 times its size. */
-function pushJoined(this: JoiningRequest, piece: Buffer | null): boolean {
+function pushJoined(this: CoalescingRequest, piece: Buffer | null): boolean {
   this.pieces += 1;
   if (piece === null || piece.length >= BLOCK_BYTES || this.pieces <= UNJOINED_PIECES) {
     pushBlock(this);
@@ -39,7 +31,7 @@ function pushJoined(this: JoiningRequest, piece: Buffer | null): boolean {
   return wantsMore;
 }
 
-function pushBlock(request: JoiningRequest): boolean {
+function pushBlock(request: CoalescingRequest): boolean {
   const { block } = request;
   request.block = null;
   return (

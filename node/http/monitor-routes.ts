@@ -1,45 +1,52 @@
-/**
- * The routes that monitors poll: health, readiness and status. They do not use Express, so requests can reach them with
- * or without it (short-way.ts).
- */
-import { sendJson } from './answer.ts';
-import { hasQuery, parseQuery } from './query.ts';
-import type { PlainHandler, RouteContext } from './route-context.ts';
-import { NoQuery, type ReadyResponse } from './schemas.ts';
+/** The routes that monitors poll: health, readiness, status and metrics. */
+import type { Response, Router } from 'express';
+import { onlyMethods } from './methods.ts';
+import { noQuery } from './query.ts';
+import { newRouter, type RouteContext } from './route-context.ts';
+import type { ReadyResponse } from './schemas.ts';
 import { HEALTHY } from './starting.ts';
 import { statusView, warningsView } from './views.ts';
-
-export interface MonitorRoutes {
-  readonly health: PlainHandler;
-  readonly ready: PlainHandler;
-  readonly status: PlainHandler;
-}
 
 /** Replaces the reasons for clients that may not see them. */
 const HIDDEN = 'send a token that may read to see the reasons';
 
-export function monitorRoutes({ api, mayKnowReasons }: RouteContext): MonitorRoutes {
-  return {
-    health(request, response) {
-      if (hasQuery(request)) parseQuery(request, NoQuery);
-      sendJson(response, 200, HEALTHY);
-    },
+/** `/health`, `/ready`, `/api/lattice/p2p/status` and `/metrics`. */
+export function monitorRoutes({ api, mayKnowReasons, metricsText }: RouteContext): Router {
+  const router = newRouter();
 
-    ready(request, response) {
-      if (hasQuery(request)) parseQuery(request, NoQuery);
+  router
+    .route('/health')
+    .get(noQuery, (_request, response) => {
+      response.json(HEALTHY);
+    })
+    .all(onlyMethods('GET, HEAD'));
+
+  router
+    .route('/ready')
+    .get(noQuery, (request, response: Response<ReadyResponse>) => {
       const conditions = api.conditions();
       const reasons = conditions.filter((one) => one.blocksReadiness).map(({ text }) => text);
       const isReady = reasons.length === 0;
-      const told = mayKnowReasons(request)
+      const details = mayKnowReasons(request)
         ? { reasons, warnings: warningsView(conditions) }
         : { reasons: isReady ? [] : [HIDDEN], warnings: [] };
-      const answer: ReadyResponse = { status: isReady ? 'ready' : 'not ready', ...told };
-      sendJson(response, isReady ? 200 : 503, JSON.stringify(answer));
-    },
+      response.status(isReady ? 200 : 503).json({ status: isReady ? 'ready' : 'not ready', ...details });
+    })
+    .all(onlyMethods('GET, HEAD'));
 
-    status(request, response) {
-      if (hasQuery(request)) parseQuery(request, NoQuery);
-      sendJson(response, 200, JSON.stringify(statusView(api.status())));
-    },
-  };
+  router
+    .route('/api/lattice/p2p/status')
+    .get(noQuery, (_request, response) => {
+      response.json(statusView(api.status()));
+    })
+    .all(onlyMethods('GET, HEAD'));
+
+  router
+    .route('/metrics')
+    .get(noQuery, async (_request, response) => {
+      response.type('text/plain; version=0.0.4; charset=utf-8').send(await metricsText());
+    })
+    .all(onlyMethods('GET, HEAD'));
+
+  return router;
 }

@@ -1,12 +1,11 @@
-/** The node's own status, and the switch for operators. */
+/** The node's identity and peers, and the calls of operators. */
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../errors.ts';
 import { isNodeId, type NodeId } from '../protocol/ids.ts';
 import { readBody } from './body.ts';
-import { parseQuery } from './query.ts';
-import type { MonitorRoutes } from './monitor-routes.ts';
-import { mounted, onlyMethods } from './route-context.ts';
-import type { RouteContext } from './route-context.ts';
+import { noQuery, parseQuery } from './query.ts';
+import { onlyMethods } from './methods.ts';
+import { newRouter, type RouteContext } from './route-context.ts';
 import { GapRequest, MembersRequest, NoQuery, SwitchQuery } from './schemas.ts';
 import type {
   CertifyResponse,
@@ -19,19 +18,14 @@ import type {
 
 const FORCED = { p2p: 'P2P', http: 'HTTP', auto: null } as const;
 
-export function nodeRoutes(router: Router, context: RouteContext, hot: MonitorRoutes): void {
-  const { api, metricsText, assertOperator, audit } = context;
-
-  router.route('/health').get(mounted(hot.health)).all(onlyMethods('GET, HEAD'));
-
-  router.route('/ready').get(mounted(hot.ready)).all(onlyMethods('GET, HEAD'));
-
-  router.route('/api/lattice/p2p/status').get(mounted(hot.status)).all(onlyMethods('GET, HEAD'));
+/** The identity, the list of nodes, the choice of the lung, membership, and gaps in the audit log. */
+export function nodeRoutes(context: RouteContext): Router {
+  const { api, assertOperator, audit } = context;
+  const router = newRouter();
 
   router
     .route('/api/lattice/p2p/identity')
-    .get((request, response: Response<IdentityResponse>) => {
-      parseQuery(request, NoQuery);
+    .get(noQuery, (_request, response: Response<IdentityResponse>) => {
       const status = api.status();
       response.json({
         success: true,
@@ -43,8 +37,7 @@ export function nodeRoutes(router: Router, context: RouteContext, hot: MonitorRo
 
   router
     .route('/api/lattice/nodes')
-    .get((request, response: Response<NodesResponse>) => {
-      parseQuery(request, NoQuery);
+    .get(noQuery, (_request, response: Response<NodesResponse>) => {
       const nodes = [...api.status().httpUrls];
       response.json({ success: true, nodes, count: nodes.length });
     })
@@ -100,13 +93,7 @@ export function nodeRoutes(router: Router, context: RouteContext, hot: MonitorRo
     })
     .all(onlyMethods('POST'));
 
-  router
-    .route('/metrics')
-    .get(async (request, response) => {
-      parseQuery(request, NoQuery);
-      response.type('text/plain; version=0.0.4; charset=utf-8').send(await metricsText());
-    })
-    .all(onlyMethods('GET, HEAD'));
+  return router;
 }
 
 function peerId(text: string): NodeId {

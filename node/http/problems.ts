@@ -2,8 +2,8 @@
  * Turns every failure into one RFC 9457 problem. Routes throw an HttpProblem. Any other error is translated here, so
  * that all failures look alike and no internals leak.
  */
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { ErrorRequestHandler } from 'express';
+import type { ServerResponse } from 'node:http';
+import type { ErrorRequestHandler, RequestHandler } from 'express';
 import type { z } from 'zod';
 import {
   HttpProblem,
@@ -13,7 +13,12 @@ import {
   StorageFailedError,
 } from '../errors.ts';
 import type { Logger } from '../ports.ts';
-import { sendText } from './answer.ts';
+import { setSecurityHeaders } from './security-headers.ts';
+
+const PROBLEM_TYPE = 'application/problem+json; charset=utf-8';
+/** How long a refused upload may pause, and go on. Guesses; nginx allows 5 s and 30 s. */
+const LINGER_IDLE_MS = 1_000;
+const LINGER_MS_MAX = 10_000;
 
 /** The first problems of a schema check, as one sentence that tells the caller what to correct. */
 export function describeIssues(issues: readonly z.core.$ZodIssue[]): string {
@@ -26,39 +31,59 @@ export function describeIssues(issues: readonly z.core.$ZodIssue[]): string {
   return clip(shown.join('; ') + (hidden > 0 ? `; and ${hidden} more` : ''));
 }
 
-/** The last handler of the app. */
+/** Mount it behind all routes. */
+export const unknownRoute: RequestHandler = ({ path }) => {
+  const hint = path.startsWith('/api/lattice/state/')
+    ? ' A slash in a key is %2F. If a proxy decodes that, use /api/lattice/entry.'
+    : '';
+  throw new HttpProblem('unknown-route', `There is no route ${path.slice(0, 200)}; see /openapi.json.${hint}`);
+};
+
+/** The app's error handler. If an answer has already begun, Express closes the connection instead. */
 export function problemHandler(logger: Logger): ErrorRequestHandler {
   return (error: unknown, request, response, next) => {
-    if (!answerFailure(logger, error, request, response)) next(error);
+    const problem = problemOf(error);
+    if (problem.slug === 'internal') {
+      logger.error('request failed', {
+        method: request.method,
+        path: clip(request.url.split('?', 1)[0] ?? ''),
+        error: describe(error),
+      });
+    }
+    if (response.headersSent) return next(error);
+    response.removeHeader('ETag');
+    sendProblem(response, problem);
   };
 }
 
-/** Answers with the problem that matches the error. @returns false when an answer had already begun */
-export function answerFailure(
-  logger: Logger,
-  error: unknown,
-  request: IncomingMessage,
-  response: ServerResponse,
-): boolean {
-  const problem = problemOf(error);
-  if (problem.slug === 'internal') {
-    logger.error('request failed', {
-      method: request.method,
-      path: clip(request.url?.split('?', 1)[0] ?? ''),
-      error: describe(error),
-    });
-  }
-  if (response.headersSent) return false;
-  response.removeHeader('ETag');
-  sendProblem(response, problem);
-  return true;
+/** Needs no Express, because the server also refuses requests before the app exists. */
+export function sendProblem(response: ServerResponse, problem: HttpProblem): void {
+  const { req: request } = response;
+  const text = problem.text();
+  response.statusCode = problem.status;
+  setSecurityHeaders(response);
+  response.setHeaders(new Map(Object.entries(problem.headers)));
+  response.setHeader('Content-Type', PROBLEM_TYPE).setHeader('Content-Length', Buffer.byteLength(text));
+  const willClose = !response.shouldKeepAlive || problem.headers['Connection'] === 'close';
+  if (willClose && !request.complete && !request.readableEnded) {
+    response.write(text);
+    endAfterUpload(response);
+  } else response.end(text);
 }
 
-export function sendProblem(response: ServerResponse, problem: HttpProblem): void {
-  sendText(response, problem.status, 'application/problem+json; charset=utf-8', problem.text(), {
-    'Cache-Control': 'no-store',
-    ...problem.headers,
-  });
+/**
+ * A lingering close (RFC 9112, 9.6): drops the rest of the body first. A close with unread data resets the connection,
+ * and the client would get EPIPE instead of the answer.
+ */
+function endAfterUpload(response: ServerResponse): void {
+  const end = (): void => void response.end();
+  const idle = setTimeout(end, LINGER_IDLE_MS);
+  const limit = setTimeout(end, LINGER_MS_MAX);
+  response.once('close', () => [idle, limit].forEach(clearTimeout));
+  response.req
+    .on('data', () => idle.refresh())
+    .once('end', end)
+    .resume();
 }
 
 /** A problem as raw HTTP, for requests that Node could not parse (broken framing, oversized headers). */
@@ -66,7 +91,7 @@ export function rawProblem(problem: HttpProblem): string {
   const body = problem.text();
   return [
     `HTTP/1.1 ${problem.status} ${problem.body().title}`,
-    'Content-Type: application/problem+json; charset=utf-8',
+    `Content-Type: ${PROBLEM_TYPE}`,
     `Content-Length: ${Buffer.byteLength(body)}`,
     'Connection: close',
     '',
@@ -74,6 +99,7 @@ export function rawProblem(problem: HttpProblem): string {
   ].join('\r\n');
 }
 
+/** The answer of a stopping node. It says that nothing was written only if that is certain. */
 export function stoppingProblem({ mayBeWritten }: Pick<NodeStoppingError, 'mayBeWritten'>): HttpProblem {
   return new HttpProblem('stopping', 'The node is stopping. Use another node.', {
     headers: { Connection: 'close', 'Retry-After': '1' },

@@ -3,10 +3,19 @@
  * `wiat=30` or a second `mode=` would pass unnoticed.
  */
 import type { IncomingMessage } from 'node:http';
+import type { RequestHandler } from 'express';
 import type { z } from 'zod';
 import { HttpProblem } from '../errors.ts';
 import { describeIssues } from './problems.ts';
+import { NoQuery } from './schemas.ts';
 
+/** Middleware for routes that take no parameters. */
+export const noQuery: RequestHandler = (request, _response, next) => {
+  parseQuery(request, NoQuery);
+  next();
+};
+
+/** @throws HttpProblem if the query does not fit the schema */
 export function parseQuery<S extends z.ZodType>(request: IncomingMessage, schema: S): z.infer<S> {
   const parsed = schema.safeParse(Object.fromEntries(parametersOf(request)));
   if (!parsed.success) throw new HttpProblem('bad-request', `Query: ${describeIssues(parsed.error.issues)}`);
@@ -28,10 +37,6 @@ export function parametersOf(request: IncomingMessage): ReadonlyMap<string, stri
     given.set(name, equals < 0 ? '' : decode(part.slice(equals + 1)));
   }
   return given;
-}
-
-export function hasQuery(request: IncomingMessage): boolean {
-  return (request.url ?? '').includes('?');
 }
 
 function decode(text: string): string {

@@ -24,8 +24,7 @@ afterEach(async () => {
 const LIMITED: Rights = { read: ['shared/', 'own/'], write: ['own/'], operate: false };
 const OPERATOR: Rights = { read: [], write: [], operate: true };
 
-/** Through Express, and past it. */
-describe.each([[false], [true]])('with extensions: %s', (hasExtensions) => {
+describe('a token with limited rights', () => {
   it.each<[string, Rights, string, string, unknown, number]>([
     ['writes its keys', LIMITED, 'PUT', `${STATE}/own%2Fa`, value, 201],
     ['writes no other key', LIMITED, 'PUT', `${STATE}/shared%2Fa`, value, 403],
@@ -80,7 +79,7 @@ describe.each([[false], [true]])('with extensions: %s', (hasExtensions) => {
     ['reads no keys as an operator', OPERATOR, 'GET', `${STATE}/own%2Fa`, undefined, 403],
     ['writes no keys as an operator', OPERATOR, 'PUT', `${STATE}/own%2Fa`, value, 403],
   ])('%s', async (_name, rights, method, path, body, status) => {
-    const { port, lattice } = await start(rights, hasExtensions, {});
+    const { port, lattice } = await start(rights, {});
     const answer = await call(port, method, path, { body, headers: BEARER });
     expect(`${answer.status} ${answer.text}`).toMatch(new RegExp(`^${status} `));
     if (status === 403) expect(lattice.values.size).toBe(0);
@@ -90,7 +89,7 @@ describe.each([[false], [true]])('with extensions: %s', (hasExtensions) => {
 it.each(['/api/lattice/watch#&prefix=own/', 'http://x&prefix=own%2F@localhost/api/lattice/watch'])(
   'takes no prefix from outside the query: %s',
   async (target) => {
-    const { port } = await start(LIMITED, true, {});
+    const { port } = await start(LIMITED, {});
     expect((await open(port, target)).status).toBe('403');
   },
 );
@@ -98,7 +97,7 @@ it.each(['/api/lattice/watch#&prefix=own/', 'http://x&prefix=own%2F@localhost/ap
 it('ends a watch when its token is revoked', async () => {
   const hash = saltedHash('', `aethel_00000001_${SECRET}`);
   const apiTokens = new Map([['00000001', { salt: '', hash, rights: LIMITED }]]);
-  const { port } = await start(LIMITED, true, { apiTokens, streamHeartbeatMs: 10 });
+  const { port } = await start(LIMITED, { apiTokens, streamHeartbeatMs: 10 });
   const { status, socket } = await open(port, '/api/lattice/watch?prefix=own%2F');
   expect(status).toBe('200');
   apiTokens.clear();
@@ -108,7 +107,7 @@ it('ends a watch when its token is revoked', async () => {
 it('cuts a backup off when its token is revoked', async () => {
   const hash = saltedHash('', `aethel_00000001_${SECRET}`);
   const apiTokens = new Map([['00000001', { salt: '', hash, rights: OPERATOR }]]);
-  const { port, lattice } = await start(OPERATOR, true, { apiTokens, closedReads: false });
+  const { port, lattice } = await start(OPERATOR, { apiTokens, closedReads: false });
   const { promise: revoked, resolve } = Promise.withResolvers<void>();
   lattice.backup = async function* () {
     yield Buffer.from('before');
@@ -122,7 +121,7 @@ it('cuts a backup off when its token is revoked', async () => {
 });
 
 it('gives up on a backup that nobody reads, so that the next one can run', async () => {
-  const { port, lattice } = await start(OPERATOR, true, { closedReads: false, streamHeartbeatMs: 10 });
+  const { port, lattice } = await start(OPERATOR, { closedReads: false, streamHeartbeatMs: 10 });
   const { promise: ended, resolve } = Promise.withResolvers<void>();
   lattice.backup = async function* () {
     try {
@@ -137,7 +136,7 @@ it('gives up on a backup that nobody reads, so that the next one can run', async
 });
 
 it('tells everybody whether it is ready, and clients with a token why not', async () => {
-  const { port, lattice } = await start(LIMITED, true, {});
+  const { port, lattice } = await start(LIMITED, {});
   expect(JSON.parse((await call(port, 'GET', '/ready')).text)).toEqual({
     status: 'ready',
     reasons: [],
@@ -151,10 +150,10 @@ it('tells everybody whether it is ready, and clients with a token why not', asyn
 });
 
 it('has a switch of its own for metrics', async () => {
-  const open = await start(LIMITED, true, { closedMetrics: false });
+  const open = await start(LIMITED, { closedMetrics: false });
   expect((await call(open.port, 'GET', '/metrics')).status).toBe(200);
   expect((await call(open.port, 'GET', STATE)).status).toBe(401);
-  const closed = await start(LIMITED, true, { closedReads: false, closedMetrics: true });
+  const closed = await start(LIMITED, { closedReads: false, closedMetrics: true });
   expect((await call(closed.port, 'GET', '/metrics')).status).toBe(401);
   expect((await call(closed.port, 'GET', STATE)).status).toBe(200);
 });
@@ -177,7 +176,6 @@ async function open(
 
 async function start(
   rights: Rights,
-  hasExtensions: boolean,
   options: Partial<AppOptions>,
 ): Promise<{ readonly port: number; readonly lattice: FakeLattice }> {
   const lattice = new FakeLattice();
@@ -187,7 +185,6 @@ async function start(
       api: lattice,
       metricsText: async () => '',
       logger: { error: ignore, warn: ignore, info: ignore, debug: ignore },
-      extensions: hasExtensions ? [(_request, _response, next) => next()] : [],
     },
     {
       apiToken: null,

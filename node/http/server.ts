@@ -15,20 +15,15 @@ import { addressGroup, Connections, limitsFor, type ConnectionsOptions } from '.
 import { HttpProblem } from '../errors.ts';
 import { afterArrivals, BACKLOG, withLobby } from '../lobby.ts';
 import { Lull } from './lull.ts';
-import { requestClass, responseClass } from './messages.ts';
+import { CoalescingRequest } from './messages.ts';
 import { Pipelining } from './pipelining.ts';
 import { rawProblem, sendProblem } from './problems.ts';
-import type { ShortWay } from './short-way.ts';
 import { answerStarting } from './starting.ts';
 import type { TlsDoor, TlsOptions } from './tls-door.ts';
 import { UnsentAnswers } from './unsent-answers.ts';
 
-/**
- * An Express app. `shortWay` answers hot routes without Express, and `isMembers` tells which requests claim to come
- * from a member.
- */
+/** An Express app. `isMembers` tells which requests claim to come from a member. */
 export type ServedApp = Express & {
-  readonly shortWay?: ShortWay;
   readonly isMembers?: (request: IncomingMessage) => boolean;
 };
 
@@ -66,8 +61,6 @@ type Partially<T> = { readonly [Name in keyof T]: T[Name] | null };
 export class HttpServer {
   readonly #options: HttpServerOptions;
   readonly #server: Server;
-  readonly #Request = requestClass();
-  readonly #Response = responseClass();
   readonly #pipelining = new Pipelining();
   readonly #lull = new Lull();
   readonly #unsent = new UnsentAnswers();
@@ -89,8 +82,7 @@ export class HttpServer {
     const requestTimeout = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
     this.#server = createServer(
       {
-        IncomingMessage: this.#Request,
-        ServerResponse: this.#Response,
+        IncomingMessage: CoalescingRequest,
         requestTimeout,
         headersTimeout: requestTimeout / 3,
         keepAliveTimeout: KEEP_ALIVE_MS,
@@ -166,7 +158,7 @@ export class HttpServer {
       }
     }
     this.#unsent.watch(response);
-    if (app.shortWay?.(request, response) !== true) app(request, response);
+    app(request, response);
   }
 
   #problemOf(request: IncomingMessage): HttpProblem | null {
@@ -199,9 +191,6 @@ export class HttpServer {
 
   /** Hands over to the app from the next request on. Call it once. */
   serve(app: ServedApp): void {
-    // Express replaces the prototype of every message whose prototype is not its own. That would be half of its cost.
-    app.request = Object.setPrototypeOf(this.#Request.prototype, app.request) as Express['request'];
-    app.response = Object.setPrototypeOf(this.#Response.prototype, app.response) as Express['response'];
     this.#app = app;
   }
 

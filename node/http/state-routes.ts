@@ -1,15 +1,10 @@
-/**
- * The replicated state over HTTP: its signed root, which can be awaited, and its entries in pages. key-routes.ts has
- * single keys.
- */
-import type { Request, Response, Router } from 'express';
+/** The whole state: its signed root, which can be awaited, and its entries in pages. */
+import type { Request, RequestHandler, Response } from 'express';
 import { whenConsistent } from './consistency.ts';
 import { etag, ifNoneMatch, includes } from './etags.ts';
-import type { KeyRoutes } from './key-routes.ts';
 import { assertNoListing, sendPage } from './listing.ts';
 import { Pages } from './pages.ts';
 import { parseQuery } from './query.ts';
-import { mounted, onlyMethods } from './route-context.ts';
 import type { RouteContext } from './route-context.ts';
 import { StateQuery } from './schemas.ts';
 import type { StateResponse } from './schemas.ts';
@@ -17,38 +12,21 @@ import { signRoot } from '../protocol/state/proof-document.ts';
 import { writeStateNote } from '../protocol/state/state-note.ts';
 import type { StateSummary } from '../ports.ts';
 
-export function stateRoutes(router: Router, context: RouteContext, hot: KeyRoutes): void {
+/** The handler of `GET /api/lattice/state`. */
+export function stateHandler(context: RouteContext): RequestHandler {
   const { api, limits } = context;
   const pages = new Pages(limits.pages);
   let parked = 0;
 
-  router
-    .route('/api/lattice/state')
-    .get(async (request, response) => {
-      const query = parseQuery(request, StateQuery);
-      if (query.entries === '1') {
-        await whenConsistent(api, response, () => sendPage(api, pages, response, query));
-        return;
-      }
-      assertNoListing(query);
-      await sendRoot(request, response, Number(query.wait ?? 0) * 1000, query.note === '1');
-    })
-    .post(mounted(hot.batch))
-    .all(onlyMethods('GET, HEAD, POST'));
-
-  router
-    .route('/api/lattice/state/:key')
-    .get(mounted(hot.get))
-    .put(mounted(hot.put))
-    .delete(mounted(hot.remove))
-    .all(onlyMethods('GET, HEAD, PUT, DELETE'));
-
-  router
-    .route('/api/lattice/entry')
-    .get(mounted(hot.getEntry))
-    .post(mounted(hot.postEntry))
-    .all(onlyMethods('GET, HEAD, POST'));
-  router.route('/api/lattice/delete-prefix').post(mounted(hot.removePrefix)).all(onlyMethods('POST'));
+  return async (request, response) => {
+    const query = parseQuery(request, StateQuery);
+    if (query.entries === '1') {
+      await whenConsistent(api, response, () => sendPage(api, pages, response, query));
+      return;
+    }
+    assertNoListing(query);
+    await sendRoot(request, response, Number(query.wait ?? 0) * 1000, query.note === '1');
+  };
 
   /**
    * Sends the signed root. With `waitMs`, the answer is held while the root equals one of the client's tags (without

@@ -7,8 +7,8 @@ import type { Watch, Watched } from '../ports.ts';
 import { checkContact } from './consistency.ts';
 import { EventStreams, PATIENCE_BEATS } from './event-streams.ts';
 import { parseQuery } from './query.ts';
-import { onlyMethods } from './route-context.ts';
-import type { RouteContext } from './route-context.ts';
+import { onlyMethods } from './methods.ts';
+import { newRouter, type RouteContext } from './route-context.ts';
 import { WatchQuery } from './schemas.ts';
 
 /** Bytes of keys and values in one chunk; a single entry may be larger. A guess: larger chunks are hardly faster. */
@@ -20,12 +20,14 @@ const TURN_MS_MAX = 8;
 /** How often a stream says that the node is cut off. The failure detector needs about as long. */
 const CONTACT_MS = 1_000;
 
-export function watchRoutes(router: Router, context: RouteContext): void {
+/** `GET /api/lattice/watch` */
+export function watchRoutes(context: RouteContext): Router {
   const { api, limits } = context;
   const streams = new EventStreams(context, limits.watchersMax);
   /** each builds the next chunk for one reader */
   const due: (() => void)[] = [];
   let isWorking = false;
+  const router = newRouter();
 
   router
     .route('/api/lattice/watch')
@@ -38,6 +40,8 @@ export function watchRoutes(router: Router, context: RouteContext): void {
       stream(request, response, next, prefix, lastEventId(request) ?? from);
     })
     .all(onlyMethods('GET, HEAD'));
+
+  return router;
 
   function soon(send: () => void): void {
     due.push(send);

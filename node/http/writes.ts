@@ -9,7 +9,7 @@ import { sessionHeader } from './consistency.ts';
 import { weakTagsNote } from './etags.ts';
 import { HttpProblem } from '../errors.ts';
 import { stoppingProblem } from './problems.ts';
-import { hasQuery, parseQuery } from './query.ts';
+import { parseQuery } from './query.ts';
 import type { RouteContext } from './route-context.ts';
 import { ACK_TIMEOUT_MS, WriteQuery } from './schemas.ts';
 import { standingView } from './views.ts';
@@ -29,7 +29,6 @@ export function ackDemandOf(
   { assertReaderOfAll }: Pick<RouteContext, 'assertReaderOfAll'>,
   request: IncomingMessage,
 ): AckDemand | null {
-  if (!hasQuery(request)) return null;
   const { w = '1', timeout_ms: timeout, signatures } = parseQuery(request, WriteQuery);
   const timeoutMs = timeout === undefined ? ACK_TIMEOUT_MS : Number(timeout);
   if (signatures !== '1') return w === '1' ? null : { ...parseW(w), timeoutMs };

@@ -1,5 +1,4 @@
-/** The build leaves parts of packages out (scripts/build.ts). They must stay out, and clients must not notice. */
-import { writeFileSync } from 'node:fs';
+/** The bundle (scripts/build.ts) must behave as the sources do. */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { useClosables } from '../support/closables.ts';
@@ -11,13 +10,6 @@ const BUDGET_MS = 30_000;
 const RECORDS = 6_000;
 const BATCH = 500;
 const SOURCES = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
-/** Loaded into the node: at a signal, it says which of two modules Node has loaded. */
-const PROBE = `
-process.on('SIGWINCH', () => {
-  const has = (name) => process.moduleLoadList.includes('NativeModule ' + name);
-  console.error('http: ' + has('http') + ', undici: ' + has('internal/deps/undici/undici'));
-});
-`;
 const PATHS = [
   '/metrics',
   '/openapi.json',
@@ -55,24 +47,6 @@ it(
     await again.says('LATTICE READY', BUDGET_MS);
 
     expect(new Set(again.output.match(/was (accepted|rejected)/g))).toEqual(new Set(['was accepted']));
-  },
-  3 * BUDGET_MS,
-);
-
-it(
-  'starts both lungs without loading undici',
-  async () => {
-    const probe = join(newDirectory(), 'probe.cjs');
-    writeFileSync(probe, PROBE);
-    const { node } = await startedNode(nodes, {
-      NODE_OPTIONS: `--require ${probe}`,
-      AETHEL_P2P_ENABLED: 'true',
-      AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${await freePort()}`,
-    });
-    await node.says('LATTICE READY', BUDGET_MS);
-    node.kill('SIGWINCH');
-    await node.says('undici: ', BUDGET_MS);
-    expect(node.output).toContain('http: true, undici: false');
   },
   3 * BUDGET_MS,
 );
