@@ -37,6 +37,9 @@ it('replaces an earlier build behind a symbolic link, and keeps the link', () =>
   expect(spawnSync(process.execPath, [BUILD, link]).status).toBe(0);
   expect(lstatSync(link).isSymbolicLink()).toBe(true);
   expect(readdirSync(real)).not.toContain('create-node.mjs');
+  expect(readdirSync(join(real, 'node_modules/swagger-ui-dist'))).toEqual(
+    expect.arrayContaining(['package.json', 'swagger-ui-bundle.js', 'swagger-ui.css']),
+  );
 }, 120_000);
 
 it("builds into the project's own dist/ although that holds only the demo's page", () => {

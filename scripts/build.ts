@@ -5,7 +5,7 @@
  *   aethel-node.mjs     the program, and beside it the chunks that it loads later
  *   *-worker.mjs        the programs of its threads
  *   create-node.mjs     with --library: the node for use in other programs
- *   node_modules/       packages with native code, which cannot be bundled, in the versions of the lock file
+ *   node_modules/       what cannot be bundled: packages with native code, and the files of Swagger UI
  *   NOTICE              the licences of all of them (scripts/licences.ts)
  *
  * A bundle of some dozens of files starts three times as fast as a thousand small modules.
@@ -37,6 +37,8 @@ const BUILT =
   /^(NOTICE|node_modules|(aethel-node|create-node|(verifying|writing)-worker|.+-[A-Z2-7]{8})\.mjs(\.map)?)$/;
 const { dist: DIST, isLibrary } = readArguments();
 const NATIVE = ['fs-native-extensions', 'lmdb', 'sodium-native'];
+/** The files of Swagger UI that `/docs` serves, and their licences. The rest of the package takes 10 MB. */
+const SWAGGER_UI = /^(|package\.json|LICENSE|NOTICE|swagger-ui\.css|swagger-ui-bundle\.js(\.LICENSE\.txt)?)$/;
 /** The folder of this platform's prebuilt binaries, as prebuildify names it. */
 const PREBUILT = `${process.platform}-${process.arch}`;
 
@@ -52,6 +54,7 @@ const bundled = [
 chmodSync(path.join(DIST, 'aethel-node.mjs'), 0o755);
 const copied = new Set<string>();
 for (const name of NATIVE) copyPackage(name, ROOT);
+copySwaggerUi();
 writeFileSync(path.join(DIST, 'NOTICE'), noticeOf([...copied, ...bundled.flatMap(packagesIn)]));
 const files = readdirSync(DIST).filter((name) => name.endsWith('.mjs'));
 for (const name of files) toAscii(path.join(DIST, name));
@@ -129,6 +132,15 @@ function copyPackage(name: string, importer: string): void {
   for (const needed of Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies })) {
     copyPackage(needed, source);
   }
+}
+
+function copySwaggerUi(): void {
+  const source = path.join(ROOT, 'node_modules/swagger-ui-dist');
+  copied.add(source);
+  cpSync(source, path.join(DIST, 'node_modules/swagger-ui-dist'), {
+    recursive: true,
+    filter: (file) => SWAGGER_UI.test(path.relative(source, file)),
+  });
 }
 
 /** Finds a package as Node does: in the nearest node_modules upwards. */

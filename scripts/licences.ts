@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 
 const STANDARD_TEXTS = fileURLToPath(new URL('./licences', import.meta.url));
 const LICENCE_FILE = /^(licen[cs]e|copying|copyright|notice)/i;
-/** C libraries compiled into a package's binary, with the files that hold their licences. */
+/** Libraries compiled into a package's binary or bundle, with the files that hold their licences. */
 const COMPILED_IN: Readonly<Record<string, readonly string[]>> = {
   lmdb: [
     'dependencies/lmdb/libraries/liblmdb/COPYRIGHT',
@@ -19,6 +19,7 @@ const COMPILED_IN: Readonly<Record<string, readonly string[]>> = {
     'dependencies/lz4/lib/LICENSE',
   ],
   'sodium-native': [path.join(STANDARD_TEXTS, 'libsodium.txt')],
+  'swagger-ui-dist': ['swagger-ui-bundle.js.LICENSE.txt'],
 };
 
 interface Manifest {

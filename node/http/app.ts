@@ -18,7 +18,7 @@ import { keyRoutes } from './key-routes.ts';
 import { logRoutes } from './log-routes.ts';
 import { monitorRoutes } from './monitor-routes.ts';
 import { nodeRoutes } from './node-routes.ts';
-import { REPLAYS_DEFAULTS, type ReplaysOptions } from './idempotency.ts';
+import { IDEMPOTENCY_DEFAULTS, type IdempotencyOptions } from './idempotency.ts';
 import { PAGES_DEFAULTS, type PagesOptions } from './pages.ts';
 import { problemHandler, unknownRoute } from './problems.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX, WAIT_SECONDS_MAX } from './schemas.ts';
@@ -26,6 +26,7 @@ import type { RouteContext } from './route-context.ts';
 import { CLOSING } from './server.ts';
 import type { ServedApp } from './server.ts';
 import { securityHeaders } from './security-headers.ts';
+import { swaggerUi } from './swagger-ui.ts';
 import type { ApiTokens, Tokens } from './tokens.ts';
 import { watchRoutes } from './watch-routes.ts';
 
@@ -73,7 +74,7 @@ export interface AppOptions {
   /** limits of the memory for listings */
   readonly pages?: Partial<PagesOptions>;
   /** limits of the table for Idempotency-Key */
-  readonly replays?: Partial<ReplaysOptions>;
+  readonly idempotency?: Partial<IdempotencyOptions>;
   /** clients of the event stream at a time; default 64 (a guess) */
   readonly streamsMax?: number;
   /** clients that watch keys at a time; default 256 (a guess): each may take 80 KiB */
@@ -128,7 +129,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
       parkedMax: options.parkedMax ?? 1024,
       backpressure: { ...BACKPRESSURE_DEFAULTS, ...options.backpressure },
       pages: { ...PAGES_DEFAULTS, ...options.pages },
-      replays: { ...REPLAYS_DEFAULTS, ...options.replays },
+      idempotency: { ...IDEMPOTENCY_DEFAULTS, ...options.idempotency },
       streamsMax: options.streamsMax ?? 64,
       watchersMax: options.watchersMax ?? 256,
       streamBufferBytesMax: options.streamBufferBytesMax ?? 1_048_576,
@@ -151,7 +152,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
   app.use(eventRoutes(context));
   app.use(watchRoutes(context));
   app.use(backupRoutes(context, modules.logger));
-  app.use(docRoutes());
+  app.use(docRoutes(), swaggerUi());
   app.use(unknownRoute);
   app.use(problemHandler(modules.logger));
   return Object.assign(app, { isMembers: modules.isExtensions ?? (() => false) });

@@ -154,8 +154,8 @@ function rightsIn(request: IncomingMessage, tokens: Tokens): Rights {
 
 /**
  * A token takes precedence over a client certificate. A browser presents its certificate for any page, so the
- * certificate grants no rights to a script unless its page came from loopback. This does not affect the node's own
- * pages, which have no scripts and no forms.
+ * certificate grants no rights to a script unless its page came from loopback. So calls from `/docs` under another
+ * host need a token to write.
  */
 function rightsShown(request: IncomingMessage, tokens: Tokens): Rights | null {
   const given = bearerOf(request);

@@ -402,6 +402,7 @@ export const CALLS: readonly Call[] = [
     id: 'getDocs',
     tag: 'Documents',
     summary: 'Show this description as a page',
+    description: 'Swagger UI. The node serves all its files, so it works offline.',
     query: NoQuery,
     answers: { 200: 'An HTML page.' },
     problems: [],
@@ -451,8 +452,9 @@ const OPEN: ReadonlySet<string> = new Set([
   '/problems/{name}',
 ]);
 
+/** Whether everybody may read this path. */
 export function isOpen(path: string): boolean {
-  return OPEN.has(path) || path.startsWith('/problems/');
+  return OPEN.has(path) || path.startsWith('/problems/') || path.startsWith('/docs/');
 }
 
 /** Every problem that the call can be answered with. */

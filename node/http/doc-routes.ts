@@ -1,7 +1,6 @@
-/** Serves the API documentation: for programs at `/openapi.json`, for people at `/docs` and `/problems`. */
+/** Serves the API documentation: for programs at `/openapi.json`, for people at `/problems`. */
 import type { Request, Router } from 'express';
 import { HttpProblem, isProblem, PROBLEM_SLUGS, statusOf, titleOf } from '../errors.ts';
-import { docsPage } from './docs-page.ts';
 import { inline, sendPage, table } from './html.ts';
 import { openApiDocument } from './openapi.ts';
 import { LANGUAGES, PROBLEM_HELP, type Language } from './problem-help.ts';
@@ -14,7 +13,6 @@ const TITLES: Readonly<Record<Language, string>> = { en: 'Problems', 'pt-BR': 'P
 /** These routes need no token. */
 export function docRoutes(): Router {
   let json: string | null = null;
-  let docs: string | null = null;
   const router = newRouter();
 
   router
@@ -22,14 +20,6 @@ export function docRoutes(): Router {
     .get(noQuery, (_request, response) => {
       json ??= JSON.stringify(openApiDocument());
       response.type('application/json').send(json);
-    })
-    .all(onlyMethods('GET, HEAD'));
-
-  router
-    .route('/docs')
-    .get(noQuery, (_request, response) => {
-      docs ??= docsPage();
-      sendPage(response, { title: 'Aethel Lattice API', body: docs });
     })
     .all(onlyMethods('GET, HEAD'));
 

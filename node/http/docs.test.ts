@@ -44,12 +44,17 @@ describe('the pages', () => {
   });
   afterAll(() => server.close());
 
-  it('show every call, to everybody, and load nothing else', async () => {
+  it('show the API to everybody, with files from the node alone', async () => {
     const { status, text, headers } = await get('/docs');
     expect(status).toBe(200);
-    for (const { id } of CALLS) expect(text).toContain(`<details id="${id}">`);
-    expect(text).not.toMatch(/<script|src=|<link|url\(/);
-    expect(headers['content-security-policy']).toMatch(/^default-src 'none'; style-src 'sha256-/);
+    const paths = Array.from(text.matchAll(/(?:src|href)="([^"]*)"/g), ([, path = '']) => path);
+    const files = await Promise.all(paths.map((path) => get(path)));
+    expect(files.map((file) => `${file.status} ${file.headers['content-type']}`)).toEqual([
+      '200 text/css; charset=utf-8',
+      '200 application/json; charset=utf-8',
+      '200 text/javascript; charset=utf-8',
+    ]);
+    expect(headers['content-security-policy']).toMatch(/^default-src 'none'; script-src 'self' 'sha256-/);
   });
 
   it.each(PROBLEM_SLUGS)('explain the problem %s in both languages', async (slug) => {

@@ -3,6 +3,7 @@
  * client has a bounded backlog. A client that cannot keep up is disconnected and gets a new snapshot when it returns,
  * so a slow reader cannot fill the node's memory.
  */
+import { encode, encodeComment } from 'eventsource-encoder';
 import type { Request, Response, Router } from 'express';
 import type { DatedEvent } from '../protocol/events.ts';
 import { EventStreams } from './event-streams.ts';
@@ -38,15 +39,15 @@ export function eventRoutes(context: RouteContext): Router {
     const mayWrite = streams.begin(
       request,
       response,
-      () => send(': still here\n\n'),
+      () => send(encodeComment('still here')),
       () => unsubscribe(),
     );
     if (!mayWrite) return;
-    send(`event: snapshot\ndata: ${status}\n\n`);
+    send(encode({ event: 'snapshot', data: status }));
     unsubscribe = api.subscribe((dated) => send(eventText(dated)));
   }
 }
 
 function eventText(dated: DatedEvent): string {
-  return `id: ${dated.id}\nevent: ${dated.event.type}\ndata: ${JSON.stringify(dated)}\n\n`;
+  return encode({ event: dated.event.type, id: String(dated.id), data: JSON.stringify(dated) });
 }

@@ -12,15 +12,9 @@ const PRIVATE = /(^|\.)(localhost|local|internal|cluster\.local|svc)$/;
 /** @param names of this node, in lower case, in addition to the safe ones; `*` means every name */
 export function hostCheck(names: readonly string[]): (host: string) => boolean {
   const own = new Set(names);
-  // Most clients send the same header again and again.
-  let last = '';
   return (host) => {
-    if (host === last) return true;
     const name = nameIn(host);
-    const isOurs =
-      own.has('*') || own.has(name) || isIP(name) > 0 || !name.includes('.') || PRIVATE.test(name);
-    if (isOurs) last = host;
-    return isOurs;
+    return own.has('*') || own.has(name) || isIP(name) > 0 || !name.includes('.') || PRIVATE.test(name);
   };
 }
 

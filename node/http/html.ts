@@ -1,24 +1,18 @@
-/** HTML pages that the node renders. They load no scripts or other files, so they work offline. */
+/** The HTML of the pages that explain problems. They load no scripts or other files, so they work offline. */
 import { hash } from 'node:crypto';
 import type { Response } from 'express';
 
 const STYLE =
   ':root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-serif;max-width:62rem;' +
   'margin:2rem auto;padding:0 1rem}' +
-  'code{font:0.9em ui-monospace,monospace}pre{overflow-x:auto;padding:.6rem;border:1px solid #8886}' +
-  'table{border-collapse:collapse;width:100%}td,th{border:1px solid #8886;padding:.3rem .5rem;text-align:left;' +
-  'vertical-align:top}summary{cursor:pointer;padding:.4rem 0}details{border-top:1px solid #8886}' +
-  'details>:not(summary){margin-left:1rem}.method{display:inline-block;min-width:4.5rem;font-weight:bold}';
+  'code{font:0.9em ui-monospace,monospace}table{border-collapse:collapse;width:100%}' +
+  'td,th{border:1px solid #8886;padding:.3rem .5rem;text-align:left;vertical-align:top}';
 const STYLE_HASH = `'sha256-${hash('sha256', STYLE, 'base64')}'`;
 
 /** @param body HTML */
 export function sendPage(
   response: Response,
-  {
-    title,
-    language = 'en',
-    body,
-  }: { readonly title: string; readonly language?: string; readonly body: string },
+  { title, language, body }: { readonly title: string; readonly language: string; readonly body: string },
 ): void {
   const text =
     `<!doctype html><html lang="${language}"><head><meta charset="utf-8"><title>${escaped(title)}</title>` +
@@ -27,18 +21,11 @@ export function sendPage(
   response.set('Content-Security-Policy', policy).type('html').send(text);
 }
 
-export function escaped(text: string): string {
+function escaped(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('"', '&quot;');
 }
 
-/** Text with `code` and blank lines between paragraphs, the only Markdown that descriptions use. */
-export function prose(text: string): string {
-  return text
-    .split('\n\n')
-    .map((paragraph) => `<p>${inline(paragraph)}</p>`)
-    .join('');
-}
-
+/** Escapes the text, and shows what stands in backticks as code. */
 export function inline(text: string): string {
   return escaped(text).replaceAll(/`([^`]+)`/g, '<code>$1</code>');
 }

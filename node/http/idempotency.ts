@@ -2,8 +2,8 @@
  * `Idempotency-Key`: a client that lost an answer can repeat the write. The node then sends the first answer again
  * instead of writing twice, or refusing the repetition because of the first write (If-Match, a second DELETE).
  *
- * The table is in this node's memory and bounded. A restart clears it, and other nodes do not have it. Each token has
- * its own keys. When the table is full, the token that uses most of it loses its oldest key. Requests that wrote
+ * The cache is in this node's memory and bounded. A restart clears it, and other nodes do not have it. Each token has
+ * its own keys. When the cache is full, the token that uses most of it loses its oldest key. Requests that wrote
  * nothing (4xx, bad clock, too few members) are not kept, so the client may try them again. Neither are requests with
  * an unknown outcome (the store failed).
  *
@@ -11,8 +11,10 @@
  */
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import { LRUCache } from 'lru-cache';
 import { HttpProblem } from '../errors.ts';
 
+/** The successful answer to a write. */
 export interface Reply {
   readonly status: number;
   /** JSON */
@@ -20,7 +22,9 @@ export interface Reply {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-export interface ReplaysOptions {
+/** Limits of the cache, for all tokens together. */
+export interface IdempotencyOptions {
+  /** how long a key is kept; above 0 */
   readonly windowMs: number;
   readonly keysMax: number;
   /** of all kept answers together */
@@ -30,32 +34,32 @@ export interface ReplaysOptions {
 /**
  * Guesses: clients give up within minutes, and `bytesMax` fits 10,000 answers to single writes or some large batches.
  */
-export const REPLAYS_DEFAULTS: ReplaysOptions = { windowMs: 600_000, keysMax: 10_000, bytesMax: 8_388_608 };
+export const IDEMPOTENCY_DEFAULTS: IdempotencyOptions = {
+  windowMs: 600_000,
+  keysMax: 10_000,
+  bytesMax: 8_388_608,
+};
 
-interface Kept {
+interface Entry {
   readonly fingerprint: string;
-  readonly since: number;
   readonly reply: Promise<Reply>;
-  bytes: number;
 }
 
-/** What one token has in the table. */
-interface Share {
-  /** oldest first */
-  readonly kept: Map<string, Kept>;
-  bytes: number;
-}
+/** The entries of one token, by Idempotency-Key. */
+type Cache = LRUCache<string, Entry>;
 
 /** A string of RFC 8941, or the same without quotes, as many clients send it. */
 const KEY = /^(?:"([\x21\x23-\x5b\x5d-\x7e]{1,255})"|([\x21\x23-\x5b\x5d-\x7e]{1,255}))$/;
 const REPLAYED = { 'Idempotency-Replayed': 'true' };
 
-export class Replays {
-  readonly #options: ReplaysOptions;
+/** Remembers the answers to writes that carry an `Idempotency-Key`. */
+export class IdempotencyCache {
+  readonly #options: IdempotencyOptions;
   readonly #credentialOf: (request: IncomingMessage) => string;
-  readonly #shares = new Map<string, Share>();
+  /** by credential. Only valid tokens get here, so there are no more caches than tokens */
+  readonly #caches = new Map<string, Cache>();
 
-  constructor(credentialOf: (request: IncomingMessage) => string, options: ReplaysOptions) {
+  constructor(credentialOf: (request: IncomingMessage) => string, options: IdempotencyOptions) {
     this.#credentialOf = credentialOf;
     this.#options = options;
   }
@@ -78,54 +82,47 @@ export class Replays {
     fingerprint: string,
     act: () => Promise<Reply>,
   ): Promise<Reply> {
-    this.#trim();
-    const share = this.#shares.get(credential) ?? { kept: new Map<string, Kept>(), bytes: 0 };
-    const before = share.kept.get(key);
-    if (before !== undefined) {
-      if (before.fingerprint !== fingerprint) throw reused();
-      const reply = await before.reply.catch((error: unknown) => {
-        throw isWritten(error) ? error.withHeaders(REPLAYED) : error;
-      });
-      return { ...reply, headers: { ...reply.headers, ...REPLAYED } };
-    }
-    const kept: Kept = { fingerprint, since: performance.now(), reply: act(), bytes: 0 };
-    this.#shares.set(credential, share);
-    share.kept.set(key, kept);
+    const cache = this.#cacheOf(credential);
+    const first = cache.peek(key);
+    if (first !== undefined) return replay(first, fingerprint);
+    const entry: Entry = { fingerprint, reply: act() };
+    cache.set(key, entry, { size: key.length });
     try {
-      const reply = await kept.reply;
-      kept.bytes = key.length + reply.text.length;
-      if (share.kept.get(key) === kept) share.bytes += kept.bytes;
-      this.#trim();
+      const reply = await entry.reply;
+      // The cache takes a new size only with a new value.
+      if (cache.peek(key) === entry) cache.set(key, { ...entry }, { size: key.length + reply.text.length });
       return reply;
     } catch (error) {
-      if (!isWritten(error) && share.kept.get(key) === kept) share.kept.delete(key);
+      if (!isWritten(error) && cache.peek(key) === entry) cache.delete(key);
       throw error;
+    } finally {
+      this.#limit(this.#options.keysMax, ({ size }) => size);
+      this.#limit(this.#options.bytesMax, ({ calculatedSize }) => calculatedSize);
+      for (const [one, { size }] of this.#caches) if (size === 0) this.#caches.delete(one);
     }
   }
 
-  #trim(): void {
-    const { windowMs, keysMax, bytesMax } = this.#options;
-    const expiredAt = performance.now() - windowMs;
-    for (const [credential, share] of this.#shares) {
-      while ((share.kept.values().next().value?.since ?? Infinity) < expiredAt) dropOldest(share);
-      if (share.kept.size === 0) this.#shares.delete(credential);
-    }
-    this.#limit(keysMax, ({ kept }) => kept.size);
-    this.#limit(bytesMax, ({ bytes }) => bytes);
+  #cacheOf(credential: string): Cache {
+    const { windowMs: ttl, bytesMax: maxSize } = this.#options;
+    const cache = this.#caches.get(credential) ?? new LRUCache({ ttl, ttlAutopurge: true, maxSize });
+    this.#caches.set(credential, cache);
+    return cache;
   }
 
-  #limit(max: number, useOf: (share: Share) => number): void {
-    const shares = [...this.#shares.values()];
-    while (shares.reduce((sum, share) => sum + useOf(share), 0) > max)
-      dropOldest(shares.reduce((a, b) => (useOf(b) > useOf(a) ? b : a)));
+  /** Takes from the token that uses most, so that a busy token cannot push out the keys of a quiet one. */
+  #limit(max: number, useOf: (cache: Cache) => number): void {
+    const caches = [...this.#caches.values()];
+    while (caches.reduce((sum, cache) => sum + useOf(cache), 0) > max)
+      caches.reduce((a, b) => (useOf(b) > useOf(a) ? b : a)).pop();
   }
 }
 
-function dropOldest(share: Share): void {
-  const [oldest] = share.kept;
-  if (oldest === undefined) return;
-  share.kept.delete(oldest[0]);
-  share.bytes -= oldest[1].bytes;
+async function replay(first: Entry, fingerprint: string): Promise<Reply> {
+  if (first.fingerprint !== fingerprint) throw reused();
+  const reply = await first.reply.catch((error: unknown) => {
+    throw isWritten(error) ? error.withHeaders(REPLAYED) : error;
+  });
+  return { ...reply, headers: { ...reply.headers, ...REPLAYED } };
 }
 
 function keyOf({ headers }: IncomingMessage): string | null {

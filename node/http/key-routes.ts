@@ -8,7 +8,7 @@ import { Backpressure } from './backpressure.ts';
 import { parseBody, readBody } from './body.ts';
 import { sessionHeader, whenConsistent } from './consistency.ts';
 import { etag, ifMatch, ifNoneMatch, includes, preconditionOf, weakTagsNote } from './etags.ts';
-import { Replays, type Reply } from './idempotency.ts';
+import { IdempotencyCache, type Reply } from './idempotency.ts';
 import type { ExactJson } from './json.ts';
 import { HttpProblem } from '../errors.ts';
 import { describeIssues } from './problems.ts';
@@ -39,7 +39,7 @@ const PREFIX_BODY_BYTES_MAX = 8_192;
 /** `/api/lattice/state`, `/api/lattice/state/:key`, `/api/lattice/entry` and `/api/lattice/delete-prefix` */
 export function keyRoutes(context: RouteContext): Router {
   const { api, assertWriter, limits } = context;
-  const replays = new Replays(context.credentialOf, limits.replays);
+  const idempotency = new IdempotencyCache(context.credentialOf, limits.idempotency);
   const backpressure = new Backpressure(limits.bodyBytesMax, limits.backpressure);
   const proofs = new Semaphore(PROOFS);
   const router = newRouter();
@@ -48,7 +48,9 @@ export function keyRoutes(context: RouteContext): Router {
     .route('/api/lattice/state/:key')
     .get((request, response) => {
       const { proof } = parseQuery(request, EntryQuery);
-      return whenConsistent(api, response, () => readKey(request, response, request.params.key, proof === '1'));
+      return whenConsistent(api, response, () =>
+        readKey(request, response, request.params.key, proof === '1'),
+      );
     })
     .put((request, response) => {
       const { key } = request.params;
@@ -94,17 +96,21 @@ export function keyRoutes(context: RouteContext): Router {
     })
     .all(onlyMethods('GET, HEAD, POST'));
 
-  router.route('/api/lattice/state').get(stateHandler(context)).post((request, response) => {
-    const writable = assertWriter(request);
-    const acks = ackDemandOf(context, request);
-    assertUnconditional(request);
-    return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
-      // mutation point: read-batch
-      const entries = readBatch(json);
-      for (const { key } of entries) assertCovered(writable, key);
-      return answerOnce(response, entries, () => writeBatch(request, entries, acks));
-    });
-  }).all(onlyMethods('GET, HEAD, POST'));
+  router
+    .route('/api/lattice/state')
+    .get(stateHandler(context))
+    .post((request, response) => {
+      const writable = assertWriter(request);
+      const acks = ackDemandOf(context, request);
+      assertUnconditional(request);
+      return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
+        // mutation point: read-batch
+        const entries = readBatch(json);
+        for (const { key } of entries) assertCovered(writable, key);
+        return answerOnce(response, entries, () => writeBatch(request, entries, acks));
+      });
+    })
+    .all(onlyMethods('GET, HEAD, POST'));
 
   router
     .route('/api/lattice/delete-prefix')
@@ -172,12 +178,8 @@ export function keyRoutes(context: RouteContext): Router {
   }
 
   /** @param content what the request writes, to recognise a repetition */
-  async function answerOnce(
-    response: Response,
-    content: unknown,
-    act: () => Promise<Reply>,
-  ): Promise<void> {
-    const reply = await replays.once(
+  async function answerOnce(response: Response, content: unknown, act: () => Promise<Reply>): Promise<void> {
+    const reply = await idempotency.once(
       response.req,
       () => JSON.stringify(content),
       () => Promise.resolve(whenConsistent(api, response, act)),

@@ -22,6 +22,7 @@ export function statusesOf(call: Call): readonly number[] {
   return [...new Set([...Object.keys(call.answers).map(Number), ...problems])].sort((a, b) => a - b);
 }
 
+/** The document that `/openapi.json` serves. */
 export function openApiDocument(): Readonly<Record<string, unknown>> {
   const paths: Record<string, Record<string, unknown>> = {};
   for (const call of CALLS) {
@@ -39,7 +40,7 @@ export function openApiDocument(): Readonly<Record<string, unknown>> {
         '`application/problem+json` (RFC 9457) with `"success": false`. Unknown paths are answered with 404, ' +
         'other methods with 405.\n\nWrites and operator calls need an API token as a bearer token where there ' +
         'are any. Without tokens, only clients on the same machine may make them. Reads need a token only if ' +
-        '`AETHEL_API_READS` says so.',
+        '`AETHEL_API_READS` says so.\n\n[/problems](/problems) explains each problem type, also in Portuguese.',
     },
     tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),
     paths,
@@ -47,7 +48,7 @@ export function openApiDocument(): Readonly<Record<string, unknown>> {
   };
 }
 
-/** For pages that people read: each reference is replaced by its schema. */
+/** For docs/HTTP.md: each reference is replaced by its schema. */
 export function inlinedDocument(): unknown {
   const named = components();
   const inlined = (value: unknown): unknown =>

@@ -126,7 +126,7 @@ describe('an Idempotency-Key', () => {
   it('belongs to one token, and a busier token does not push it out', async () => {
     const busy = `aethel_00000001_${'s'.repeat(43)}`;
     const apiTokens = new Map([['00000001', { salt: '', hash: saltedHash('', busy), rights: EVERYTHING }]]);
-    const { send } = await start({ apiToken: 'quiet', apiTokens, replays: { keysMax: 3 } });
+    const { send } = await start({ apiToken: 'quiet', apiTokens, idempotency: { keysMax: 3 } });
     const replayed = async (token: string, key: string): Promise<unknown> => {
       const headers = { Authorization: `Bearer ${token}`, 'Idempotency-Key': key };
       return (await send('PUT', KEY, put(1, headers))).headers['idempotency-replayed'];
@@ -137,8 +137,8 @@ describe('an Idempotency-Key', () => {
   });
 
   it('is forgotten by age, by count and by bytes, the oldest first', async () => {
-    const replays = { keysMax: 2 };
-    const { send } = await start({ replays });
+    const idempotency = { keysMax: 2 };
+    const { send } = await start({ idempotency });
     for (const key of ['1', '2', '3']) await send('PUT', KEY, put(1, { 'Idempotency-Key': key }));
     const replayed = async (key: string): Promise<unknown> =>
       (await send('PUT', KEY, put(1, { 'Idempotency-Key': key }))).headers['idempotency-replayed'];
@@ -147,12 +147,15 @@ describe('an Idempotency-Key', () => {
       'true',
       undefined,
     ]);
-    const small = await start({ replays: { bytesMax: 1 } });
+    const small = await start({ idempotency: { bytesMax: 1 } });
     await small.send('PUT', KEY, put(1, once));
     expect((await small.send('PUT', KEY, put(1, once))).status).toBe(200);
-    const brief = await start({ replays: { windowMs: 0 } });
+    const brief = await start({ idempotency: { windowMs: 1 } });
     await brief.send('PUT', KEY, put(1, once));
-    expect((await brief.send('PUT', KEY, put(1, once))).status).toBe(200);
+    let status = 201;
+    for (const end = Date.now() + 10_000; status === 201 && Date.now() < end;)
+      ({ status } = await brief.send('PUT', KEY, put(1, once)));
+    expect(status).toBe(200);
   });
 
   it.each(['', '"', '"a', 'a b', 'a, b', '"a"b"', 'é', 'x'.repeat(256)])('cannot be %j', async (key) => {

@@ -36,7 +36,10 @@ export const unknownRoute: RequestHandler = ({ path }) => {
   const hint = path.startsWith('/api/lattice/state/')
     ? ' A slash in a key is %2F. If a proxy decodes that, use /api/lattice/entry.'
     : '';
-  throw new HttpProblem('unknown-route', `There is no route ${path.slice(0, 200)}; see /openapi.json.${hint}`);
+  throw new HttpProblem(
+    'unknown-route',
+    `There is no route ${path.slice(0, 200)}; see /openapi.json.${hint}`,
+  );
 };
 
 /** The app's error handler. If an answer has already begun, Express closes the connection instead. */

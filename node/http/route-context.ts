@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { Router } from 'express';
 import type { LatticeApi, OperatorAction } from '../ports.ts';
 import type { BackpressureOptions } from './backpressure.ts';
-import type { ReplaysOptions } from './idempotency.ts';
+import type { IdempotencyOptions } from './idempotency.ts';
 import type { PagesOptions } from './pages.ts';
 import type { ReaderCheck, WriterCheck } from './auth.ts';
 
@@ -32,7 +32,7 @@ interface RouteLimits {
   readonly parkedMax: number;
   readonly backpressure: BackpressureOptions;
   readonly pages: PagesOptions;
-  readonly replays: ReplaysOptions;
+  readonly idempotency: IdempotencyOptions;
   readonly streamsMax: number;
   readonly watchersMax: number;
   readonly streamBufferBytesMax: number;

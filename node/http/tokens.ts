@@ -3,11 +3,11 @@
  *
  *   aethel_1f3a9c2e_<43 characters>    the token's id and 256 random bits in base64url
  *
- * The id leads to the token's salted hash, so a check costs one SHA-256 at most, however many tokens there are. Random
+ * The id leads to the token's salted hash, so a check takes the same time however many tokens there are. Random
  * bits cannot be guessed, so they need no slow hash as passwords do. The plain-text token in `AETHEL_API_TOKEN` allows
  * everything.
  */
-import { hash } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 
 /** Key prefixes that a client may use. An empty prefix allows all keys; an empty list allows none. */
 export type Prefixes = readonly string[];
@@ -55,7 +55,8 @@ export function hasTokens({ apiToken, apiTokens }: Tokens): boolean {
 /** @returns null for a token that is not ours */
 export function rightsOf(given: string, { apiToken, apiTokens }: Tokens): Rights | null {
   const token = apiTokens?.get(given.slice(ID_FROM, ID_TO));
-  if (token !== undefined && isTextOf(token, given)) return token.rights;
+  if (token !== undefined && SHAPE.test(given) && isSame(saltedHash(token.salt, given), token.hash))
+    return token.rights;
   return apiToken !== null && isSame(given, apiToken) ? EVERYTHING : null;
 }
 
@@ -69,28 +70,12 @@ export function saltedHash(salt: string, token: string): string {
   return hash('sha256', `${salt}${token}`);
 }
 
+/** Whether the key begins with one of the prefixes. */
 export function covers(prefixes: Prefixes, key: string): boolean {
   return prefixes.some((prefix) => key.startsWith(prefix));
 }
 
-/** A hash costs a twentieth of a write, so a verified token is cached until the file is read again. */
-const proven = new WeakMap<ApiToken, string>();
-
-function isTextOf(token: ApiToken, given: string): boolean {
-  const text = proven.get(token);
-  if (text !== undefined) return isSame(given, text);
-  const isRight = SHAPE.test(given) && isSame(saltedHash(token.salt, given), token.hash);
-  if (isRight) proven.set(token, given);
-  return isRight;
-}
-
-/**
- * The time depends on the length of `given` alone, so it tells nothing of the secret. `timingSafeEqual` needs two
- * buffers, and allocating them takes longer than this comparison.
- */
+/** Compares digests, because `timingSafeEqual` needs equal lengths, and the secret's length is a secret too. */
 function isSame(given: string, secret: string): boolean {
-  let difference = given.length ^ secret.length;
-  for (let i = 0; i < given.length; i += 1)
-    difference |= given.charCodeAt(i) ^ secret.charCodeAt(i % secret.length);
-  return difference === 0;
+  return timingSafeEqual(hash('sha256', given, 'buffer'), hash('sha256', secret, 'buffer'));
 }

@@ -2,6 +2,7 @@
  * Changes of keys as server-sent events (ADR 48). The next chunk of the stream is built only after the kernel has
  * accepted the previous one, so a reader costs the same memory whatever its speed and the rate of writes.
  */
+import { encode, encodeComment } from 'eventsource-encoder';
 import type { NextFunction, Request, Response, Router } from 'express';
 import type { Watch, Watched } from '../ports.ts';
 import { checkContact } from './consistency.ts';
@@ -80,7 +81,7 @@ export function watchRoutes(context: RouteContext): Router {
     // Runs before the headers are flushed, so that a failure can still be answered with a problem.
     send();
     // Without a cursor, a reader that began with `now` would begin with `now` again after a break, and miss changes.
-    if (!isSending) response.write(`id: ${watch.cursor}\n\n`);
+    if (!isSending) response.write(encode({ id: watch.cursor }));
     response.flushHeaders();
 
     function send(): void {
@@ -105,14 +106,15 @@ export function watchRoutes(context: RouteContext): Router {
     function tellContact(): void {
       if (response.writableEnded || response.destroyed || response.writableNeedDrain) return;
       const isCutOff = api.isCutOff();
-      if (isCutOff || wasCutOff) response.write(`event: ${isCutOff ? 'cut-off' : 'contact'}\ndata: {}\n\n`);
+      if (isCutOff || wasCutOff)
+        response.write(encode({ event: isCutOff ? 'cut-off' : 'contact', data: '{}' }));
       wasCutOff = isCutOff;
     }
 
     /** The heartbeat carries the cursor, so that a reader whose keys rarely change can still resume. */
     function beat(): void {
       if (response.writableEnded || response.destroyed) return;
-      if (!isSending) response.write(`: still here\nid: ${watch.cursor}\n\n`);
+      if (!isSending) response.write(encodeComment('still here') + encode({ id: watch.cursor }));
       else if ((beatsUnread += 1) >= PATIENCE_BEATS) response.destroy();
     }
   }
@@ -125,10 +127,10 @@ function lastEventId(request: Request): string | null {
 }
 
 function eventText(told: Watched): string {
-  return `id: ${told.cursor}\nevent: ${told.type}\ndata: ${dataText(told)}\n\n`;
+  return encode({ event: told.type, id: told.cursor, data: dataText(told) });
 }
 
-/** Values are inserted as they are stored. A line break, which only a hostile member sends, would end the data. */
+/** Values are inserted as they are stored. A line break, which only a hostile member sends, would split the line. */
 function dataText(told: Watched): string {
   switch (told.type) {
     case 'put': {

@@ -29,10 +29,10 @@ it('writes each kind of event with its cursor, on lines of its own', async () =>
   await eventually(() => stream.text.includes('w1.d'));
   const put = '{"key":"a/k","value":{"x":  1},"version":"v","author":"a","timestamp":1,"conflict":false}';
   for (const event of [
-    'id: w1.a\nevent: snapshot\ndata: {}\n\n',
-    `id: w1.b\nevent: put\ndata: ${put}\n\n`,
-    'id: w1.c\nevent: live\ndata: {}\n\n',
-    'id: w1.d\nevent: delete\ndata: {"key":"a/\\""}\n\n',
+    'event: snapshot\nid: w1.a\ndata: {}\n\n',
+    `event: put\nid: w1.b\ndata: ${put}\n\n`,
+    'event: live\nid: w1.c\ndata: {}\n\n',
+    'event: delete\nid: w1.d\ndata: {"key":"a/\\""}\n\n',
   ])
     expect(stream.text).toContain(event);
   stream.socket.destroy();
@@ -52,7 +52,7 @@ it('goes on from Last-Event-ID, then from `from`, and refuses a `from` that no n
 it('tells a quiet reader how far it is', async () => {
   const { port } = await start({ streamHeartbeatMs: 10 });
   const stream = open(port);
-  await eventually(() => stream.text.includes(': still here\nid: w1.fake\n\n'));
+  await eventually(() => stream.text.includes(': still here\n\nid: w1.fake\n\n'));
 });
 
 it('disconnects a reader that takes nothing, and ends when the node can no longer tell the truth', async () => {

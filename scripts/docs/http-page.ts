@@ -1,7 +1,7 @@
 /** docs/HTTP.md: the OpenAPI document of the node as a page for people. */
 import { inlinedDocument } from '../../node/http/openapi.ts';
-import { describe, rowsOf, type Schema } from '../../node/http/schema-rows.ts';
 import { anchorOf } from './links.ts';
+import { describe, rowsOf, type Schema } from './schema-rows.ts';
 
 interface Body {
   readonly content?: Readonly<Record<string, { readonly schema: Schema }>>;

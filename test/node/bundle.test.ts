@@ -14,6 +14,8 @@ const PATHS = [
   '/metrics',
   '/openapi.json',
   '/docs',
+  '/docs/swagger-ui-bundle.js',
+  '/docs/swagger-ui.css',
   '/problems',
   '/problems/not-found',
   '/api/lattice/nodes',

@@ -66,7 +66,8 @@ it(
 );
 
 it('the node explains its calls, and its problems in two languages', async () => {
-  expect(await textOf('/docs')).toContain('/api/lattice/watch');
+  expect(await textOf('/docs')).toContain("url: '/openapi.json'");
+  expect(await textOf('/openapi.json')).toContain('/api/lattice/watch');
   const absent = await fetch(`${url}/api/lattice/state/absent`, {
     headers: { Authorization: `Bearer ${TOKEN}` },
   });

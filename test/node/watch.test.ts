@@ -53,7 +53,7 @@ it(
     await until(async () => ((await talk(`${second}/ready`)).status === 200 ? true : null), nodes, BUDGET_MS);
     const anew = await watch(second, `?prefix=a%2F&from=${again.lastId()}`);
     await until(async () => ([1, 2, 3, 4, 5].every((n) => anew.has(`a/${n}`, n)) ? true : null), nodes);
-    expect(anew.text).toMatch(/^id: \S+\nevent: snapshot\n/);
+    expect(anew.text).toMatch(/^event: snapshot\nid: \S+\n/);
   },
   3 * BUDGET_MS,
 );

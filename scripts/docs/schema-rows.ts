@@ -1,4 +1,4 @@
-/** JSON Schemas as rows of a table, for docs/HTTP.md and the page at `/docs`. */
+/** JSON Schemas as rows of a table, for docs/HTTP.md. */
 export interface Schema {
   readonly type?: string | readonly string[];
   readonly description?: string;
