@@ -339,7 +339,7 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'page-of-entries',
         code: () => `
-          const { entries: more, next } = await api.entries(listed, limit + 1, pages.bytesMax);
+          const { entries: more, next } = await api.entries(listed, limit + 1, pageBytesMax);
           const entries = more.slice(0, limit);`,
       },
     ],

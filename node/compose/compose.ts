@@ -206,6 +206,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     metrics,
     logger,
     settings,
+    server,
     traces,
     audit,
   });
@@ -263,7 +264,7 @@ function makeTraces({ traces, nodeName }: Config, self: NodeId): Traces | null {
   return url === null ? null : new Traces({ clock }, { url, share: percent / 100, self, name: nodeName });
 }
 
-interface AppParts extends Pick<Outside, 'logger' | 'settings'> {
+interface AppParts extends Pick<Outside, 'logger' | 'settings' | 'server'> {
   readonly traces: Traces | null;
   readonly audit: AuditLog;
   readonly api: LatticeApi;
@@ -277,6 +278,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
   return createApp(
     {
       api,
+      admission: parts.server.admission,
       metricsText: () => metrics.text(),
       logger,
       extensions: memberRoutes({

@@ -3,7 +3,8 @@ import { setFlagsFromString } from 'node:v8';
 
 /**
  * How far the heap may grow between two full garbage collections. Without a fixed value, garbage grows to several times
- * the heap on a machine with much memory. ADR 60 has the measurements for 30, 70 and 150.
+ * the heap on a machine with much memory. With 30, 70 and 150 %, a flood took 31, 50 and 72 MiB, and full collections
+ * took 22, 9.6 and 4.4 % of a snapshot (one run each).
  */
 const HEAP_GROWING_PERCENT = 70;
 

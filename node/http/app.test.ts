@@ -1,9 +1,8 @@
 import { connect } from 'node:net';
 import type { z } from 'zod';
+import { apiServer, appFor, type ApiOptions } from '../../test/support/api-server.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { NodeStoppingError, StorageFailedError } from '../errors.ts';
-import { createApp } from './app.ts';
-import type { AppOptions } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import type { Answer, CallOptions } from '../../test/support/http-client.ts';
@@ -594,7 +593,7 @@ describe('the root', () => {
   });
 
   it('is held for a limited number of clients', async () => {
-    const { get, lattice } = await start({ parkedMax: 1 });
+    const { get, lattice } = await start({ pools: { longPolls: { capacity: 1 } } });
     const held = get('/api/lattice/state?wait=30');
     await eventually(() => lattice.waiting === 1);
     expect((await get('/api/lattice/state?wait=30')).status).toBe(200);
@@ -637,7 +636,7 @@ describe('the event stream', () => {
   });
 
   it('refuses clients beyond its limit', async () => {
-    const { port, lattice, get } = await start({ streamsMax: 1 });
+    const { port, lattice, get } = await start({ pools: { eventStreams: { capacity: 1 } } });
     const socket = connect(port, '127.0.0.1').resume();
     socket.write('GET /api/lattice/events HTTP/1.1\r\nHost: x\r\n\r\n');
     await eventually(() => lattice.listeners === 1);
@@ -703,11 +702,8 @@ describe('the server', () => {
     ['GET', '/api/lattice/backup', undefined],
     ['GET', '/api/lattice/events', undefined],
   ])('refuses %s %s in the same way while it stops', async (method, path, body) => {
-    const app = createApp(
-      { api: new FakeLattice(), metricsText: async () => '', logger: quiet([]) },
-      { apiToken: null, insecure: false },
-    );
     const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+    const app = appFor(server, { api: new FakeLattice() });
     server.serve(app);
     servers.push(server);
     app.emit(CLOSING);
@@ -717,7 +713,7 @@ describe('the server', () => {
   });
 
   it('cuts requests that outlast the drain time', async () => {
-    const { port, server, lattice } = await start({}, { drainMs: 50 });
+    const { port, server, lattice } = await start({ drainMs: 50 });
     const stuck = connect(port, '127.0.0.1').resume();
     stuck.on('error', () => undefined);
     stuck.write(
@@ -738,24 +734,16 @@ describe('the server', () => {
   });
 
   it('mounts extensions before the routes, and turns their failures into problems', async () => {
-    const lattice = new FakeLattice();
-    const app = createApp(
-      {
-        api: lattice,
-        metricsText: async () => '',
-        logger: quiet([]),
-        extensions: [
-          (request, response, next) => {
-            if (request.path === '/api/lattice/sync') response.json({ mine: true });
-            else if (request.path === '/broken') throw new Error('inside');
-            else next();
-          },
-        ],
-      },
-      { apiToken: null, insecure: false },
-    );
-    const server = new HttpServer({ host: '127.0.0.1', port: 0 });
-    server.serve(app);
+    const server = apiServer({
+      api: new FakeLattice(),
+      extensions: [
+        (request, response, next) => {
+          if (request.path === '/api/lattice/sync') response.json({ mine: true });
+          else if (request.path === '/broken') throw new Error('inside');
+          else next();
+        },
+      ],
+    });
     servers.push(server);
     const port = await server.listen();
     expect((await call(port, 'POST', '/api/lattice/sync')).text).toBe('{"mine":true}');
@@ -771,24 +759,17 @@ describe('the server', () => {
   });
 });
 
-async function start(options: Partial<AppOptions> = {}, serverOptions: { drainMs?: number } = {}) {
+async function start(options: ApiOptions = {}) {
   const lattice = new FakeLattice();
   const logged: string[] = [];
-  const server = new HttpServer({ host: '127.0.0.1', port: 0, ...serverOptions });
-  server.serve(appOf(lattice, options, logged));
+  const modules = { api: lattice, metricsText: async () => 'aethel_up 1\n', logger: quiet(logged) };
+  const server = apiServer(modules, options);
   servers.push(server);
   const port = await server.listen();
   const send = (method: string, path: string, more?: CallOptions): Promise<Answer> =>
     call(port, method, path, more);
   const get = (path: string, more?: CallOptions): Promise<Answer> => call(port, 'GET', path, more);
   return { lattice, logged, server, port, send, get };
-}
-
-function appOf(lattice: FakeLattice, options: Partial<AppOptions>, logged: string[]) {
-  return createApp(
-    { api: lattice, metricsText: async () => 'aethel_up 1\n', logger: quiet(logged) },
-    { apiToken: null, insecure: false, ...options },
-  );
 }
 
 function quiet(logged: string[]) {

@@ -12,14 +12,13 @@ import { eventRoutes } from './event-routes.ts';
 import { readerCheck, writerCheck } from './auth.ts';
 import { isOpen } from './calls.ts';
 import { docRoutes } from './doc-routes.ts';
-import { BACKPRESSURE_DEFAULTS, type BackpressureOptions } from './backpressure.ts';
+import type { Admission } from './admission/admission.ts';
 import { backupRoutes } from './backup-route.ts';
 import { keyRoutes } from './key-routes.ts';
 import { logRoutes } from './log-routes.ts';
 import { monitorRoutes } from './monitor-routes.ts';
 import { nodeRoutes } from './node-routes.ts';
 import { IDEMPOTENCY_DEFAULTS, type IdempotencyOptions } from './idempotency.ts';
-import { PAGES_DEFAULTS, type PagesOptions } from './pages.ts';
 import { problemHandler, unknownRoute } from './problems.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX, WAIT_SECONDS_MAX } from './schemas.ts';
 import type { RouteContext } from './route-context.ts';
@@ -30,8 +29,11 @@ import { swaggerUi } from './swagger-ui.ts';
 import type { ApiTokens, Tokens } from './tokens.ts';
 import { watchRoutes } from './watch-routes.ts';
 
+/** What the app works with. */
 export interface AppModules {
   readonly api: LatticeApi;
+  /** of the server that will serve this app */
+  readonly admission: Admission;
   readonly metricsText: () => Promise<string>;
   readonly logger: Logger;
   /** mounted before the routes, after the security headers */
@@ -46,6 +48,7 @@ export interface AppModules {
   readonly audit?: (action: OperatorAction) => void;
 }
 
+/** Who may use the API, and the sizes and times of single requests. admission/limits.ts limits their sum. */
 export interface AppOptions {
   /** a bearer token that allows everything; null: there is none. Read on each call, because it may change */
   readonly apiToken: string | null;
@@ -67,24 +70,15 @@ export interface AppOptions {
   readonly bodyBytesMax?: number;
   /** longest hold of `GET /api/lattice/state?wait=`; default WAIT_SECONDS_MAX */
   readonly waitMaxMs?: number;
-  /** held requests at a time; any beyond are answered at once, like a short poll; default 1024 (a guess) */
-  readonly parkedMax?: number;
-  /** limits of the memory for writes */
-  readonly backpressure?: Partial<BackpressureOptions>;
-  /** limits of the memory for listings */
-  readonly pages?: Partial<PagesOptions>;
   /** limits of the table for Idempotency-Key */
   readonly idempotency?: Partial<IdempotencyOptions>;
-  /** clients of the event stream at a time; default 64 (a guess) */
-  readonly streamsMax?: number;
-  /** clients that watch keys at a time; default 256 (a guess): each may take 80 KiB */
-  readonly watchersMax?: number;
   /** unsent bytes after which an event client is disconnected; default 1 MiB */
   readonly streamBufferBytesMax?: number;
   /** default 15000: less than the 30–60 s after which proxies close silent connections */
   readonly streamHeartbeatMs?: number;
 }
 
+/** Builds the app. Hand it to `HttpServer.serve`. */
 export function createApp(modules: AppModules, options: AppOptions): ServedApp {
   const app = express();
   app.disable('x-powered-by');
@@ -115,6 +109,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
   });
   const context: RouteContext = {
     api: modules.api,
+    admission: modules.admission,
     metricsText: modules.metricsText,
     audit: (request, by, action, detail = {}) =>
       modules.audit?.({ action, by, from: request.socket.remoteAddress ?? null, detail }),
@@ -126,12 +121,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
       valueBytesMax: options.valueBytesMax ?? VALUE_BYTES_MAX,
       bodyBytesMax: options.bodyBytesMax ?? 1_048_576,
       waitMaxMs: Math.min(options.waitMaxMs ?? WAIT_SECONDS_MAX * 1000, WAIT_SECONDS_MAX * 1000),
-      parkedMax: options.parkedMax ?? 1024,
-      backpressure: { ...BACKPRESSURE_DEFAULTS, ...options.backpressure },
-      pages: { ...PAGES_DEFAULTS, ...options.pages },
       idempotency: { ...IDEMPOTENCY_DEFAULTS, ...options.idempotency },
-      streamsMax: options.streamsMax ?? 64,
-      watchersMax: options.watchersMax ?? 256,
       streamBufferBytesMax: options.streamBufferBytesMax ?? 1_048_576,
       streamHeartbeatMs: options.streamHeartbeatMs ?? 15_000,
     },
@@ -152,7 +142,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
   app.use(eventRoutes(context));
   app.use(watchRoutes(context));
   app.use(backupRoutes(context, modules.logger));
-  app.use(docRoutes(), swaggerUi());
+  app.use(docRoutes(), swaggerUi(context));
   app.use(unknownRoute);
   app.use(problemHandler(modules.logger));
   return Object.assign(app, { isMembers: modules.isExtensions ?? (() => false) });

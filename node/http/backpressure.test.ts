@@ -1,24 +1,25 @@
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
-import { connect, type Socket } from 'node:net';
+import { connect, Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
+import { apiServer, type ApiOptions } from '../../test/support/api-server.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
-import { createApp } from './app.ts';
-import { Backpressure, BACKPRESSURE_DEFAULTS, type BackpressureOptions } from './backpressure.ts';
-import { HttpServer } from './server.ts';
+import { Admission } from './admission/admission.ts';
+import { Backpressure } from './admission/backpressure.ts';
+import type { HttpServer } from './server.ts';
 
 const { jest } = import.meta;
 
-const ONE_AT_A_TIME = { weightMax: 1, waitingMax: 1, waitMsMax: 60_000 };
+const ONE_AT_A_TIME = { capacity: 1, queueMax: 1, waitMs: 60_000 };
 const LARGE = 'v'.repeat(20_000);
 const servers = useClosables<HttpServer>();
 
-it.each(['receiving', 'largeWrites'])(
+it.each(['uploads', 'largeWrites'])(
   'delays a large write, and refuses the next, while %s is full',
-  async (room) => {
-    const { api, put } = await serve({ [room]: ONE_AT_A_TIME });
+  async (pool) => {
+    const { api, put } = await serve({ [pool]: ONE_AT_A_TIME });
     const answers = ['a', 'b', 'c'].map((key) => put(key, LARGE));
     expect(await Promise.race(answers)).toMatchObject({ status: 503, headers: { 'retry-after': '1' } });
     expect(api.begun).toBe(1);
@@ -31,7 +32,7 @@ it.each(['receiving', 'largeWrites'])(
 );
 
 it('counts a small write until it ends, also after its client has hung up', async () => {
-  const { api, put, port } = await serve({ smallWrites: { ...ONE_AT_A_TIME, waitingMax: 0 } });
+  const { api, put, port } = await serve({ smallWrites: { ...ONE_AT_A_TIME, queueMax: 0 } });
   const client = send(port, 11, '{"value":1}');
   await eventually(() => api.begun === 1);
   client.resetAndDestroy();
@@ -40,8 +41,8 @@ it('counts a small write until it ends, also after its client has hung up', asyn
   expect((await put('later', 'v')).status).toBe(201);
 });
 
-it('gets back the room of clients that hang up while they send or wait', async () => {
-  const { api, put, port, requests } = await serve({ receiving: ONE_AT_A_TIME });
+it('gets back the memory of clients that hang up while they send or wait', async () => {
+  const { api, put, port, requests } = await serve({ uploads: ONE_AT_A_TIME });
   api.disk.resolve();
   const sending = send(port, 50_000, LARGE);
   await eventually(() => requests[0]?.readableDidRead === true);
@@ -54,8 +55,8 @@ it('gets back the room of clients that hang up while they send or wait', async (
   expect((await put('k', LARGE)).status).toBe(201);
 });
 
-it('gets back the room of writes that fail', async () => {
-  const { api, put, port } = await serve({ receiving: ONE_AT_A_TIME, largeWrites: ONE_AT_A_TIME });
+it('gets back the memory of writes that fail', async () => {
+  const { api, put, port } = await serve({ uploads: ONE_AT_A_TIME, largeWrites: ONE_AT_A_TIME });
   api.disk.resolve();
   expect((await call(port, 'PUT', '/api/lattice/state/k', { body: LARGE })).status).toBe(400);
   api.failure = new Error('broken');
@@ -64,7 +65,7 @@ it('gets back the room of writes that fail', async () => {
   expect((await put('k', LARGE)).status).toBe(201);
 });
 
-it('refuses stalled uploads when another large write waits for their room', async () => {
+it('refuses stalled uploads when another large write waits for their memory', async () => {
   const { api, put, port, requests } = await serve({});
   api.disk.resolve();
   const stalled = Array.from({ length: 32 }, () => send(port, 1_048_576, LARGE));
@@ -75,7 +76,7 @@ it('refuses stalled uploads when another large write waits for their room', asyn
   for (const socket of stalled) socket.destroy();
 }, 30_000);
 
-describe('an upload that holds all the room', () => {
+describe('an upload that holds all the memory', () => {
   beforeEach(() => void jest.useFakeTimers({ doNotFake: ['nextTick'] }));
   afterEach(() => void jest.useRealTimers());
 
@@ -99,11 +100,17 @@ describe('an upload that holds all the room', () => {
   });
 });
 
-/** @returns a function that begins a chunked upload. All uploads share room for one */
+/** @returns a function that begins a chunked upload. All uploads share memory for one */
 function uploader() {
-  const backpressure = new Backpressure(100_000, { ...BACKPRESSURE_DEFAULTS, receiving: ONE_AT_A_TIME });
+  const admission = new Admission({ pools: { uploads: ONE_AT_A_TIME } });
+  const backpressure = new Backpressure(admission, 100_000);
   return () => {
-    const body = Object.assign(new PassThrough(), { headers: { 'content-type': 'application/json' } });
+    const socket = new Socket();
+    admission.connections.add(socket);
+    const body = Object.assign(new PassThrough(), {
+      socket,
+      headers: { 'content-type': 'application/json' },
+    });
     body.write(' '.repeat(5_000));
     const written = backpressure.withBody(body as unknown as IncomingMessage, 1, async () => undefined);
     return {
@@ -127,18 +134,11 @@ class StalledLattice extends FakeLattice {
   }
 }
 
-async function serve(backpressure: Partial<BackpressureOptions>) {
+async function serve(pools: NonNullable<ApiOptions['pools']>) {
   const api = new StalledLattice();
   const requests: IncomingMessage[] = [];
-  const logger = { error() {}, warn() {}, info() {}, debug() {} };
-  const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+  const server = apiServer({ api, began: (request) => requests.push(request) }, { pools });
   servers.push(server);
-  server.serve(
-    createApp(
-      { api, logger, metricsText: async () => '', began: (request) => requests.push(request) },
-      { apiToken: null, insecure: false, backpressure },
-    ),
-  );
   const port = await server.listen();
   const put = (key: string, value: string) =>
     call(port, 'PUT', `/api/lattice/state/${key}`, { body: { value } });

@@ -11,18 +11,16 @@ import { describeIssues } from './problems.ts';
 /** No two `*` can match the same spaces, which would make backtracking take quadratic time. */
 const JSON_TYPE = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
 
-/** This much of a body is read without asking for room. All connections together then hold 16 MiB. */
+/** This much of a body is read without a lease. All connections together then hold 16 MiB. */
 const UNASKED_BYTES = 4_096;
 
-/** A body that is still arriving. */
-export interface Upload {
-  readonly receivedBytes: () => number;
-  /** Rejects the read, frees what has arrived, and drops the rest. */
-  readonly refuse: (problem: HttpProblem) => void;
-}
-
-/** Resolves when there is memory for a body of this size. Rejects with HttpProblem when there is none. */
-type MakeRoom = (bytes: number, upload: Upload) => Promise<void>;
+/**
+ * Resolves when there is memory for a body of this size. Rejects with HttpProblem when there is none.
+ *
+ * @param refuse rejects the read, frees what has arrived, and drops the rest
+ * @returns a function that is called with the size of each further chunk
+ */
+type Admit = (bytes: number, refuse: (problem: HttpProblem) => void) => Promise<(chunkBytes: number) => void>;
 
 /** Reads a body that must fit the schema. Rejects with HttpProblem. */
 export async function readBody<S extends z.ZodType>(
@@ -41,13 +39,13 @@ export function parseBody<S extends z.ZodType>({ value }: ExactJson, schema: S):
 }
 
 /**
- * @param makeRoom called once for a large body. Reading pauses meanwhile, and the result never settles earlier
+ * @param admit called once for a large body. Reading pauses meanwhile, and the result never settles earlier
  * @throws HttpProblem, or rejects with it
  */
 export function readJsonBytes(
   request: IncomingMessage,
   bytesMax: number,
-  makeRoom?: MakeRoom,
+  admit?: Admit,
 ): Promise<Uint8Array> {
   const type = request.headers['content-type'] ?? '';
   if (type !== 'application/json' && !JSON_TYPE.test(type.trimEnd())) {
@@ -61,7 +59,7 @@ export function readJsonBytes(
     );
   }
   if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw tooLarge(bytesMax);
-  return request.readableEnded ? Promise.resolve(new Uint8Array()) : readBytes(request, bytesMax, makeRoom);
+  return request.readableEnded ? Promise.resolve(new Uint8Array()) : readBytes(request, bytesMax, admit);
 }
 
 /** @throws HttpProblem */
@@ -70,13 +68,15 @@ export function parseJsonBody(bytes: Uint8Array): ExactJson {
   return parseJsonExactly(bytes);
 }
 
-function readBytes(request: IncomingMessage, bytesMax: number, makeRoom?: MakeRoom): Promise<Uint8Array> {
+function readBytes(request: IncomingMessage, bytesMax: number, admit?: Admit): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
   /** null: the rest of the body is dropped */
   let chunks: Buffer[] | null = [];
   let length = 0;
-  let room: Promise<unknown> | null = null;
-  const afterRoom = (settle: () => void): void => (room === null ? settle() : void room.then(settle));
+  let admission: Promise<unknown> | null = null;
+  let onProgress: ((chunkBytes: number) => void) | undefined;
+  const afterAdmission = (settle: () => void): void =>
+    admission === null ? settle() : void admission.then(settle);
   const fail = (problem: unknown): void => {
     chunks = null;
     reject(problem);
@@ -84,24 +84,24 @@ function readBytes(request: IncomingMessage, bytesMax: number, makeRoom?: MakeRo
   const onData = (chunk: Buffer): void => {
     length += chunk.length;
     chunks?.push(chunk);
+    onProgress?.(chunk.length);
     if (length > bytesMax) {
       request.off('data', onData);
       fail(tooLarge(bytesMax));
-    } else if (length > UNASKED_BYTES && room === null && makeRoom !== undefined) {
+    } else if (length > UNASKED_BYTES && admission === null && admit !== undefined) {
       request.pause();
-      const upload = { receivedBytes: () => length, refuse: fail };
       // A refused body is read to its end too, so that its client gets the answer instead of a reset.
-      room = makeRoom(Number(request.headers['content-length'] ?? bytesMax), upload)
-        .catch(fail)
+      admission = admit(Number(request.headers['content-length'] ?? bytesMax), fail)
+        .then((listener) => (onProgress = listener), fail)
         .then(() => request.resume());
     }
   };
   const onEnd = (): void => {
     // An idle connection keeps its last request, and these listeners would keep the body.
     if (length > UNASKED_BYTES) request.off('data', onData).off('end', onEnd).off('error', onError);
-    afterRoom(() => resolve(joined(chunks?.splice(0) ?? [])));
+    afterAdmission(() => resolve(joined(chunks?.splice(0) ?? [])));
   };
-  const onError = (): void => afterRoom(() => fail(cutShort()));
+  const onError = (): void => afterAdmission(() => fail(cutShort()));
   request.on('data', onData).on('end', onEnd).on('error', onError);
   return promise;
 }

@@ -1,6 +1,7 @@
 /** The calls of the API, one entry each: what it takes, what it answers, and which problems it can run into. */
 import * as z from 'zod';
 import type { ProblemSlug } from '../errors.ts';
+import { PROBE_PATHS } from './admission/admission.ts';
 import * as schemas from './schemas.ts';
 
 /** Groups of calls, in the order in which pages show them. */
@@ -440,8 +441,6 @@ const ANYWHERE: readonly ProblemSlug[] = [
 ];
 /** Served while the node starts. Every other call is answered with `starting` until then. */
 const EARLY: ReadonlySet<string> = new Set(['/health', '/ready']);
-/** Served however many connections there are. Every other call can be answered with `unavailable`. */
-const VITAL: ReadonlySet<string> = new Set([...EARLY, '/api/lattice/p2p/status']);
 
 /** Reads that are always public. Other reads may need a token (`AETHEL_API_READS`) or a known host name. */
 const OPEN: ReadonlySet<string> = new Set([
@@ -462,6 +461,6 @@ export function problemsOf({ method, path, problems }: Call): readonly ProblemSl
   const inTrouble: ProblemSlug[] = [];
   if (method === 'get' && !OPEN.has(path)) inTrouble.push('unauthorized', 'forbidden', 'unknown-host');
   if (!EARLY.has(path)) inTrouble.push('starting');
-  if (!VITAL.has(path)) inTrouble.push('unavailable');
+  if (!PROBE_PATHS.has(path)) inTrouble.push('unavailable');
   return [...new Set([...ANYWHERE, ...inTrouble, ...problems])];
 }

@@ -1,10 +1,11 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { createApp } from './app.ts';
-import { addressGroup, limitsFor } from './connections.ts';
+import { addressGroup } from './admission/connections.ts';
+import { limitsOf } from './admission/limits.ts';
+import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { eventually } from '../../test/support/http-client.ts';
-import { HttpServer, type HttpServerOptions } from './server.ts';
+import type { HttpServer } from './server.ts';
 
 const HEALTH = '/health';
 const STATUS = '/api/lattice/p2p/status';
@@ -21,7 +22,7 @@ afterEach(async () => {
 
 describe('connections beyond the limit', () => {
   it('replace the connections that were idle longest', async () => {
-    const { open, get } = await start({ max: 4, perAddressMax: 4 });
+    const { open, get } = await start({ connectionsMax: 4 });
     const idle = [await open(), await open(), await open(), await open()];
     expect(await get(idle[0], HEALTH)).toBe('200');
     const late = await open();
@@ -31,8 +32,8 @@ describe('connections beyond the limit', () => {
     expect(await get(idle[0], HEALTH)).toBe('200');
   });
 
-  it('replace only connections of their own address when that one is at its limit', async () => {
-    const { open, get } = await start({ max: 6, perAddressMax: 4 });
+  it('replace only connections of their own address when that one has the most', async () => {
+    const { open, get } = await start({ connectionsMax: 5 });
     const other = await open('127.0.0.2');
     const crowd: Client[] = [];
     for (let i = 0; i < 20; i += 1) crowd.push(await open('127.0.0.1'));
@@ -42,7 +43,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('replace connections of the address that has the most', async () => {
-    const { open, get } = await start({ max: 5, perAddressMax: 4 });
+    const { open, get } = await start({ connectionsMax: 5 });
     const few = [await open('127.0.0.2')];
     for (let i = 0; i < 4; i += 1) await open('127.0.0.1');
     for (let i = 0; i < 2; i += 1) few.push(await open('127.0.0.2'));
@@ -50,7 +51,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('are served only health, readiness, status and member calls while all others are busy', async () => {
-    const { open, get, busy } = await start({ max: 3, perAddressMax: 3, reserve: 2 });
+    const { open, get, busy } = await start({ connectionsMax: 5, requests: 3 });
     for (let i = 0; i < 3; i += 1) await busy();
     for (const path of [HEALTH, STATUS, '/ready']) expect(await get(await open(), path)).toBe('200');
     expect(await get(await open(), '/api/lattice/state', MEMBER)).toBe('200');
@@ -62,7 +63,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('get a place on the same connection once there is room', async () => {
-    const { open, get, busy } = await start({ max: 1, perAddressMax: 1, reserve: 2 });
+    const { open, get, busy } = await start({ connectionsMax: 3 });
     const first = await busy();
     const late = await open();
     expect(await get(late, HEALTH)).toBe('200');
@@ -72,7 +73,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('do not close the idle connection of a member that was answered', async () => {
-    const { open, get } = await start({ max: 2, perAddressMax: 2 });
+    const { open, get } = await start({ connectionsMax: 2 });
     const member = await open();
     expect(await get(member, '/api/lattice/state', MEMBER)).toBe('200');
     for (let i = 0; i < 5; i += 1) await open();
@@ -80,40 +81,42 @@ describe('connections beyond the limit', () => {
   });
 
   it('close the idle connection of a client that only claims to be a member', async () => {
-    const { open, get } = await start({ max: 2, perAddressMax: 2 });
+    const { open, get } = await start({ connectionsMax: 2 });
     const liar = await open();
     expect(await get(liar, `${KEY}/none`, MEMBER)).toBe('404');
     for (let i = 0; i < 2; i += 1) await open();
     await eventually(() => liar.isClosed);
   });
 
-  it('are answered from the reserve, however many come', async () => {
-    const { open, get, busy } = await start({ max: 1, perAddressMax: 1, reserve: 3 });
-    await busy();
+  it('close no busy connection while one is idle, however many come', async () => {
+    const { open, get, busy } = await start({ connectionsMax: 4 });
+    const writer = await busy();
     for (let i = 0; i < 30; i += 1) await open();
     expect(await get(await open(), HEALTH)).toBe('200');
+    expect(writer.isClosed).toBe(false);
   });
 });
 
-it('leave members and health served beside 4,200 idle connections of one address, at the default limits', async () => {
+it('leave members and health served beside 4,300 idle connections of one address, at the default limits', async () => {
   const { open, get } = await start({});
   const crowd: Client[] = [];
   // In waves that fit the listen queue of the socket.
-  while (crowd.length < 4_200)
+  while (crowd.length < 4_300)
     crowd.push(...(await Promise.all(Array.from({ length: 100 }, () => open('127.0.0.1')))));
-  await eventually(() => crowd.filter(({ isClosed }) => !isClosed).length === 3_072);
+  await eventually(() => crowd.filter(({ isClosed }) => !isClosed).length === 4_224);
   expect(await get(await open('127.0.0.1'), HEALTH)).toBe('200');
   expect(await get(await open('127.0.0.1'), '/api/lattice/state', MEMBER)).toBe('200');
   expect(await get(await open('127.0.0.2'), KEY)).toBe('404');
 });
 
 it.each([
-  [Infinity, { max: 4096, perAddressMax: 3072, reserve: 128 }],
-  [4100, { max: 3972, perAddressMax: 2979, reserve: 128 }],
-  [480, { max: 465, perAddressMax: 349, reserve: 15 }],
-  [16, { max: 12, perAddressMax: 9, reserve: 4 }],
-])('derives the limits from %d connections', (most, limits) => {
-  expect(limitsFor(most)).toEqual(limits);
+  [Infinity, 4224, 4096],
+  [4100, 4100, 3976],
+  [480, 480, 466],
+  [16, 16, 12],
+])('a process that can afford %d connections takes %d, and %d requests', (most, connections, requests) => {
+  const { connectionsMax, pools } = limitsOf({ connectionsMax: most });
+  expect([connectionsMax, pools.requests.capacity]).toEqual([connections, requests]);
 });
 
 it.each([
@@ -135,28 +138,24 @@ interface Client {
   isClosed: boolean;
 }
 
-async function start(connections: NonNullable<HttpServerOptions['connections']>) {
+async function start({ connectionsMax = Infinity, requests = 0 }) {
   const ignore = (): void => undefined;
-  const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
-  const server = new HttpServer({ host: '127.0.0.1', port: 0, drainMs: 50, connections });
-  servers.push(server);
-  const app = createApp(
+  const pools = requests === 0 ? {} : { requests: { capacity: requests } };
+  const server = apiServer(
     {
       api: new FakeLattice(),
-      metricsText: async () => '',
-      logger,
-      // Like the route that unseals requests, this one replaces the headers.
+      // Like the route that unseals requests, this one replaces the headers of a member's request.
       extensions: [
         (request, _response, next) => {
-          request.headers = { host: request.headers.host };
+          if (request.headers['x-member'] !== undefined) request.headers = { host: request.headers.host };
           next();
         },
       ],
       isExtensions: ({ headers }) => headers['x-member'] !== undefined,
     },
-    { apiToken: null, insecure: true },
+    { insecure: true, drainMs: 50, connectionsMax, pools },
   );
-  server.serve(app);
+  servers.push(server);
   const port = await server.listen();
 
   const open = async (localAddress = '127.0.0.1'): Promise<Client> => {

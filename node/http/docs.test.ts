@@ -1,12 +1,12 @@
 /** The description of the API: complete for programs, readable for people, and whole without a network. */
 import * as z from 'zod';
+import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, type Answer } from '../../test/support/http-client.ts';
 import { HttpProblem, PROBLEM_SLUGS } from '../errors.ts';
-import { createApp } from './app.ts';
 import { CALLS } from './calls.ts';
 import { EXAMPLES } from './examples.ts';
-import { HttpServer } from './server.ts';
+import type { HttpServer } from './server.ts';
 
 describe('each call', () => {
   it('has an id of its own', () => {
@@ -30,15 +30,7 @@ describe('the pages', () => {
   let server: HttpServer;
   let get: (path: string, language?: string) => Promise<Answer>;
   beforeAll(async () => {
-    const ignore = (): void => undefined;
-    const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
-    server = new HttpServer({ host: '127.0.0.1', port: 0 });
-    server.serve(
-      createApp(
-        { api: new FakeLattice(), metricsText: async () => '', logger },
-        { apiToken: 'secret', insecure: false, closedReads: true },
-      ),
-    );
+    server = apiServer({ api: new FakeLattice() }, { apiToken: 'secret', closedReads: true });
     const port = await server.listen();
     get = (path, language = 'en') => call(port, 'GET', path, { headers: { 'Accept-Language': language } });
   });

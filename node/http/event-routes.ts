@@ -15,7 +15,7 @@ import { statusView } from './views.ts';
 /** `GET /api/lattice/events` */
 export function eventRoutes(context: RouteContext): Router {
   const { api, limits } = context;
-  const streams = new EventStreams(context, limits.streamsMax);
+  const streams = new EventStreams(context, 'eventStreams');
   const router = newRouter();
 
   router

@@ -6,8 +6,6 @@
  */
 import type { Request, Response } from 'express';
 import { HttpProblem } from '../errors.ts';
-import { addressGroup } from './connections.ts';
-import { Places } from './places.ts';
 import { stoppingProblem } from './problems.ts';
 import type { RouteContext } from './route-context.ts';
 
@@ -17,28 +15,26 @@ export const PATIENCE_BEATS = 4;
 /** Proxies would hold events back to buffer or to compress them. */
 const UNBUFFERED = { 'X-Accel-Buffering': 'no', 'Cache-Control': 'no-store, no-transform' };
 
+/** The streams of one route. */
 export class EventStreams {
   readonly #context: RouteContext;
-  readonly #places: Places;
+  readonly #pool: 'eventStreams' | 'watchers';
 
-  /** @param max clients at a time */
-  constructor(context: RouteContext, max: number) {
+  /** @param pool limits the clients at a time */
+  constructor(context: RouteContext, pool: 'eventStreams' | 'watchers') {
     this.#context = context;
-    this.#places = new Places(max);
+    this.#pool = pool;
   }
 
-  /** Holds a slot until the answer ends. @throws HttpProblem when no slot is free */
+  /** Holds a place until the answer ends. @throws HttpProblem when no place is free */
   admit(request: Request, response: Response): void {
     if (this.#context.closing.aborted) throw stoppingProblem({ mayBeWritten: false });
-    const address = addressGroup(request.socket.remoteAddress ?? '');
     const mayOperate = succeeds(() => this.#context.assertOperator(request));
-    const leave = this.#places.take(address, mayOperate);
-    if (leave === null) {
+    if (!this.#context.admission.tryHold(this.#pool, response, mayOperate)) {
       throw new HttpProblem('unavailable', 'Too many clients are subscribed to the events of this node.', {
         headers: { 'Retry-After': '5' },
       });
     }
-    response.once('close', leave);
   }
 
   /**

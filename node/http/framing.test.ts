@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net';
-import { createApp } from './app.ts';
+import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { eventually } from '../../test/support/http-client.ts';
-import { HttpServer } from './server.ts';
+import type { HttpServer } from './server.ts';
 
 const BODY = '{"value":42}';
 const PUT = [
@@ -161,13 +161,9 @@ function statuses(heard: string): readonly string[] {
 
 async function start() {
   const ignore = (): void => undefined;
-  const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
   const lattice = new FakeLattice();
-  const server = new HttpServer({ host: '127.0.0.1', port: 0, drainMs: 50 });
+  const server = apiServer({ api: lattice }, { insecure: true, drainMs: 50 });
   servers.push(server);
-  server.serve(
-    createApp({ api: lattice, metricsText: async () => '', logger }, { apiToken: null, insecure: true }),
-  );
   const port = await server.listen();
   const say = (text: string, ending?: 'and ends') => {
     const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true });

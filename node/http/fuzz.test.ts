@@ -1,26 +1,16 @@
 import fc from 'fast-check';
 import { CODE_POINT } from '../../test/support/code-point.ts';
-import { createApp } from './app.ts';
+import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
 import { isExactNumber } from './json-scan.ts';
 import { CALLS } from './calls.ts';
 import { statusesOf } from './openapi.ts';
 import { Problem } from './schemas.ts';
-import { HttpServer } from './server.ts';
 import { volume } from '../../test/support/volume.ts';
 
-const ignore = (): void => undefined;
-
 const lattice = new FakeLattice();
-const server = new HttpServer({ host: '127.0.0.1', port: 0 });
-const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
-server.serve(
-  createApp(
-    { api: lattice, metricsText: async () => '', logger },
-    { apiToken: null, insecure: false, waitMaxMs: 5 },
-  ),
-);
+const server = apiServer({ api: lattice }, { waitMaxMs: 5 });
 let port = 0;
 beforeAll(async () => {
   port = await server.listen();

@@ -4,7 +4,7 @@ import type { ProofDocument, ReadEntry, WriteAnswer } from '../ports.ts';
 import type { AckDemand, Precondition, WriteEntry, Written } from '../protocol/border.ts';
 import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../protocol/state/key-range.ts';
 import { assertCovered } from './auth.ts';
-import { Backpressure } from './backpressure.ts';
+import { Backpressure } from './admission/backpressure.ts';
 import { parseBody, readBody } from './body.ts';
 import { sessionHeader, whenConsistent } from './consistency.ts';
 import { etag, ifMatch, ifNoneMatch, includes, preconditionOf, weakTagsNote } from './etags.ts';
@@ -25,23 +25,18 @@ import {
   KeyQuery,
   PutRequest,
 } from './schemas.ts';
-import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
 import { stateHandler } from './state-routes.ts';
 import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
 import { ackDemandOf, acksText, LOCAL, write } from './writes.ts';
-
-/** A proof waits for the commit under way. With sixteen large siblings it holds 3 MB meanwhile (ADR 77). */
-const PROOFS: SemaphoreOptions = { weightMax: 16, waitingMax: 4_096, waitMsMax: 10_000 };
 
 /** Two keys fit, even if each of their bytes is escaped. */
 const PREFIX_BODY_BYTES_MAX = 8_192;
 
 /** `/api/lattice/state`, `/api/lattice/state/:key`, `/api/lattice/entry` and `/api/lattice/delete-prefix` */
 export function keyRoutes(context: RouteContext): Router {
-  const { api, assertWriter, limits } = context;
+  const { api, admission, assertWriter, limits } = context;
   const idempotency = new IdempotencyCache(context.credentialOf, limits.idempotency);
-  const backpressure = new Backpressure(limits.bodyBytesMax, limits.backpressure);
-  const proofs = new Semaphore(PROOFS);
+  const backpressure = new Backpressure(admission, limits.bodyBytesMax);
   const router = newRouter();
 
   router
@@ -71,7 +66,7 @@ export function keyRoutes(context: RouteContext): Router {
       assertKey(key);
       assertCovered(writable, key);
       const precondition = preconditionOf(request);
-      return backpressure.withoutBody(1, () =>
+      return backpressure.withoutBody(request, 1, () =>
         writeOne(request, response, { key, value: null }, precondition, acks),
       );
     })
@@ -121,7 +116,7 @@ export function keyRoutes(context: RouteContext): Router {
       const { prefix, after = null } = await readBody(request, DeletePrefixRequest, PREFIX_BODY_BYTES_MAX);
       assertCovered(writable, prefix);
       const range = inBoth(keysWithPrefix(prefix), after === null ? ALL_KEYS : keysBehind(after));
-      await backpressure.withoutBody(BATCH_ENTRIES_MAX, () =>
+      await backpressure.withoutBody(request, BATCH_ENTRIES_MAX, () =>
         answerOnce(response, [prefix, after], async () => {
           await api.caughtUp('all');
           const { keys, next } = await api.keys(range, BATCH_ENTRIES_MAX);
@@ -152,28 +147,25 @@ export function keyRoutes(context: RouteContext): Router {
       if (proof === null && includes(noneMatch, entry.version)) response.status(304).end();
       else response.type('json').send(entryResponseText(entry, extraText));
     };
-    if (isProofWanted) return prove(key, show);
+    if (isProofWanted) return prove(request, key, show);
     const read = api.read(key);
     if (read instanceof Promise) return read.then((entry) => show(entry, null));
     return show(read, null);
   }
 
   async function prove(
+    request: Request,
     key: string,
     show: (entry: ReadEntry | null, proof: ProofDocument) => void,
   ): Promise<void> {
     await api.caughtUp('absence');
-    if (!(await proofs.acquire(1))) {
-      throw new HttpProblem('unavailable', 'Too many proofs are under way.', {
-        headers: { 'Retry-After': '1' },
-      });
-    }
+    const lease = await admission.acquire('proofs', request, 1, 'Too many proofs are under way.');
     try {
       // Both start in this turn, so they read the same state.
       show(...(await Promise.all([api.read(key, { isForProof: true }), api.proof(key)])));
     } finally {
-      // Other requests run first, and the connections of slow readers close (unsent-answers.ts).
-      setImmediate(() => proofs.release(1));
+      // Other requests run first, and the connections of slow readers close.
+      setImmediate(() => lease.release());
     }
   }
 

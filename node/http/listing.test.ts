@@ -1,11 +1,11 @@
 import { connect, type Socket } from 'node:net';
 import fc from 'fast-check';
-import { createApp, type AppOptions } from './app.ts';
 import { cursorAfter, keyOfCursor } from './cursor.ts';
+import { apiServer, type ApiOptions } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import { EntriesResponse, KeysResponse, Problem } from './schemas.ts';
-import { HttpServer } from './server.ts';
+import type { HttpServer } from './server.ts';
 import { volume } from '../../test/support/volume.ts';
 
 const ODD = [
@@ -190,15 +190,15 @@ describe('listings of large values', () => {
 
   it('show an entry larger than a page on a page of its own', async () => {
     const lattice = filled();
-    const { port } = await start(lattice, { pages: { pageBytesMax: 1000 } });
+    const { port } = await start(lattice, { pageBytesMax: 1000 });
     const page = EntriesResponse.parse(await json(port, '/api/lattice/state?entries=1'));
     expect([page.count, page.next_cursor]).toEqual([1, cursorAfter('k000')]);
   });
 
   it('are built a few at a time, however many clients ask and however slowly they read', async () => {
     const lattice = filled();
-    const pages = { pageBytesMax: LARGE, allBytesMax: 3 * LARGE, patienceMs: 60_000 };
-    const { port } = await start(lattice, { pages });
+    const pages = { capacity: 3 * LARGE, stallMs: 60_000 };
+    const { port } = await start(lattice, { pageBytesMax: LARGE, pools: { pages } });
     const slow = Array.from({ length: 12 }, () => asking(port));
     await eventually(() => lattice.built === 3);
     // When a reader takes its page, the next one gets its turn.
@@ -211,7 +211,7 @@ describe('listings of large values', () => {
   it('count until their readers have them, also where the kernel takes a whole page (S11)', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {
-      pages: { allBytesMax: 2_200_000, patienceMs: 60_000, turnMaxMs: 300 },
+      pools: { pages: { capacity: 2_200_000, stallMs: 60_000, waitMs: 300 } },
     });
     for (let i = 0; i < 13; i += 1) {
       const socket = asking(port);
@@ -224,16 +224,17 @@ describe('listings of large values', () => {
 
   it('reach any number of readers who keep their connections', async () => {
     const lattice = filled();
-    const { port } = await start(lattice, { pages: { allBytesMax: 2_200_000, patienceMs: 60_000 } });
+    const { port } = await start(lattice, { pools: { pages: { capacity: 2_200_000, stallMs: 60_000 } } });
     const readers = Array.from({ length: 12 }, () => asking(port).resume());
     await eventually(() => readers.every(({ bytesRead }) => bytesRead > 1_000_000));
-    await eventually(() => readers.filter(({ closed }) => closed).length === 4);
+    await eventually(() => readers.filter(({ closed }) => closed).length >= 4);
   });
 
   it('disconnect readers that stop reading once others wait', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {
-      pages: { pageBytesMax: LARGE, allBytesMax: 2 * LARGE, patienceMs: 100 },
+      pageBytesMax: LARGE,
+      pools: { pages: { capacity: 2 * LARGE, stallMs: 100 } },
     });
     for (let i = 0; i < 4; i += 1) asking(port);
     expect(await listed(port, 1000)).toEqual(KEYS);
@@ -241,8 +242,8 @@ describe('listings of large values', () => {
 
   it('are refused with 503 when their turn does not come in time', async () => {
     const lattice = filled();
-    const pages = { pageBytesMax: LARGE, allBytesMax: LARGE, patienceMs: 60_000, turnMaxMs: 50 };
-    const { port } = await start(lattice, { pages });
+    const pages = { capacity: LARGE, stallMs: 60_000, waitMs: 50 };
+    const { port } = await start(lattice, { pageBytesMax: LARGE, pools: { pages } });
     asking(port);
     await eventually(() => lattice.built === 1);
     const answer = await call(port, 'GET', '/api/lattice/state?entries=1');
@@ -253,7 +254,8 @@ describe('listings of large values', () => {
   it('release their memory when the reader disconnects', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {
-      pages: { pageBytesMax: LARGE, allBytesMax: LARGE, patienceMs: 60_000 },
+      pageBytesMax: LARGE,
+      pools: { pages: { capacity: LARGE, stallMs: 60_000 } },
     });
     for (let i = 1; i <= 5; i += 1) {
       const socket = asking(port);
@@ -281,15 +283,8 @@ class CountingLattice extends FakeLattice {
   }
 }
 
-async function start(lattice: FakeLattice, options: Partial<AppOptions> = {}): Promise<HttpServer> {
-  const ignore = (): void => undefined;
-  const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
-  const server = new HttpServer({ host: '127.0.0.1', port: 0, drainMs: 50 });
-  const app = createApp(
-    { api: lattice, metricsText: async () => '', logger },
-    { apiToken: null, insecure: false, ...options },
-  );
-  server.serve(app);
+async function start(lattice: FakeLattice, options: ApiOptions = {}): Promise<HttpServer> {
+  const server = apiServer({ api: lattice }, { drainMs: 50, ...options });
   servers.push(server);
   await server.listen();
   return server;

@@ -4,10 +4,10 @@
  */
 import type { Response } from 'express';
 import { HttpProblem } from '../errors.ts';
-import type { LatticeApi, Listed } from '../ports.ts';
+import type { Listed } from '../ports.ts';
 import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix, type KeyRange } from '../protocol/state/key-range.ts';
 import { cursorAfter, keyOfCursor } from './cursor.ts';
-import type { Pages } from './pages.ts';
+import type { RouteContext } from './route-context.ts';
 import { COUNTED_MAX, PAGE_ENTRIES_DEFAULT } from './schemas.ts';
 import type { StateQuery } from './schemas.ts';
 import { entryText } from './views.ts';
@@ -26,14 +26,15 @@ const OF_LISTINGS = [
   'count',
 ] as const;
 
+/** @throws HttpProblem if the query has a parameter of listings */
 export function assertNoListing(query: StateQuery): void {
   const given = OF_LISTINGS.find((name) => query[name] !== undefined);
   if (given !== undefined) throw refused(`${given} requires entries=1.`);
 }
 
+/** Answers with one page. Rejects with HttpProblem for a contradictory query, and if the node is too busy. */
 export async function sendPage(
-  api: LatticeApi,
-  pages: Pages,
+  { api, admission }: RouteContext,
   response: Response,
   query: StateQuery,
 ): Promise<void> {
@@ -44,20 +45,19 @@ export async function sendPage(
   const listed = listedBy(query);
   const limit = Number(query.limit ?? PAGE_ENTRIES_DEFAULT);
   await api.caughtUp('absence');
-  const weighs = await pages.turn(response);
-  if (response.destroyed) return;
-  const [page, state] = await Promise.all([pageOf(), api.state()]);
-  const head = {
-    success: true,
-    // mutation point: report-root
-    merkle_root: state.root,
-    state_size: state.size,
-    count: page.count,
-    next_cursor: page.next === null ? null : cursorAfter(page.next),
-  };
-  const text = `${JSON.stringify(head).slice(0, -1)}${page.text}}`;
-  weighs(text.length);
-  response.type('json').send(text);
+  const { pageBytesMax } = admission.limits;
+  await admission.sendPage(response.type('json'), async () => {
+    const [page, state] = await Promise.all([pageOf(), api.state()]);
+    const head = {
+      success: true,
+      // mutation point: report-root
+      merkle_root: state.root,
+      state_size: state.size,
+      count: page.count,
+      next_cursor: page.next === null ? null : cursorAfter(page.next),
+    };
+    return Buffer.from(`${JSON.stringify(head).slice(0, -1)}${page.text}}`);
+  });
 
   async function pageOf(): Promise<{
     readonly count: number;
@@ -73,7 +73,7 @@ export async function sendPage(
       return { count: keys.length, next, text: `,"keys":${JSON.stringify(keys)}` };
     }
     // mutation point: page-of-entries
-    const { entries, next } = await api.entries(listed, limit, pages.bytesMax);
+    const { entries, next } = await api.entries(listed, limit, pageBytesMax);
     return { count: entries.length, next, text: `,"entries":[${entries.map(entryText).join(',')}]` };
   }
 }

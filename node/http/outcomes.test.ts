@@ -2,8 +2,8 @@
  * The answers to writes tell a writer whether the stored write is its own, what it replaced, and which node checked the
  * condition.
  */
+import { apiServer, type ApiOptions } from '../../test/support/api-server.ts';
 import { useClosables } from '../../test/support/closables.ts';
-import { createApp, type AppOptions } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually, type Answer, type CallOptions } from '../../test/support/http-client.ts';
 import {
@@ -14,7 +14,7 @@ import {
   VALUE_BYTES_MAX,
   WriteResponse,
 } from './schemas.ts';
-import { HttpServer } from './server.ts';
+import type { HttpServer } from './server.ts';
 import { EVERYTHING, saltedHash } from './tokens.ts';
 
 const KEY = '/api/lattice/state/k';
@@ -282,18 +282,10 @@ async function json(answer: Promise<Answer>, status: number): Promise<unknown> {
   return JSON.parse(text) as unknown;
 }
 
-async function start(options: Partial<AppOptions> = {}) {
-  const ignore = (): void => undefined;
-  const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
+async function start(options: ApiOptions = {}) {
   const lattice = new FakeLattice();
-  const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+  const server = apiServer({ api: lattice }, options);
   servers.push(server);
-  server.serve(
-    createApp(
-      { api: lattice, metricsText: async () => '', logger },
-      { apiToken: null, insecure: false, ...options },
-    ),
-  );
   const port = await server.listen();
   const send = (method: string, path: string, more?: CallOptions): Promise<Answer> =>
     call(port, method, path, more);

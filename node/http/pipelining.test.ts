@@ -1,10 +1,10 @@
 import { connect } from 'node:net';
 import { once } from 'node:events';
+import { apiServer } from '../../test/support/api-server.ts';
 import { useClosables } from '../../test/support/closables.ts';
-import { createApp } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { eventually } from '../../test/support/http-client.ts';
-import { HttpServer } from './server.ts';
+import type { HttpServer } from './server.ts';
 
 const servers = useClosables<HttpServer>();
 
@@ -30,11 +30,7 @@ class HeldLattice extends FakeLattice {
 async function start() {
   const lattice = new HeldLattice();
   const ignore = (): void => undefined;
-  const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
-  const server = new HttpServer({ host: '127.0.0.1', port: 0, drainMs: 50 });
-  server.serve(
-    createApp({ api: lattice, metricsText: async () => '', logger }, { apiToken: null, insecure: false }),
-  );
+  const server = apiServer({ api: lattice }, { drainMs: 50 });
   servers.push(server);
   const socket = connect(await server.listen(), '127.0.0.1');
   let heard = '';

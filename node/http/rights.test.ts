@@ -1,11 +1,10 @@
 /** What tokens with limited rights may do with the whole API. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { createApp } from './app.ts';
-import type { AppOptions } from './app.ts';
+import { apiServer, type ApiOptions } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
-import { HttpServer } from './server.ts';
+import type { HttpServer } from './server.ts';
 import { saltedHash, type Rights } from './tokens.ts';
 
 const SECRET = 's'.repeat(43);
@@ -176,26 +175,12 @@ async function open(
 
 async function start(
   rights: Rights,
-  options: Partial<AppOptions>,
+  options: ApiOptions,
 ): Promise<{ readonly port: number; readonly lattice: FakeLattice }> {
   const lattice = new FakeLattice();
   const hash = saltedHash('', `aethel_00000001_${SECRET}`);
-  const app = createApp(
-    {
-      api: lattice,
-      metricsText: async () => '',
-      logger: { error: ignore, warn: ignore, info: ignore, debug: ignore },
-    },
-    {
-      apiToken: null,
-      apiTokens: new Map([['00000001', { salt: '', hash, rights }]]),
-      insecure: true,
-      closedReads: true,
-      ...options,
-    },
-  );
-  const server = new HttpServer({ host: '127.0.0.1', port: 0 });
-  server.serve(app);
+  const apiTokens = new Map([['00000001', { salt: '', hash, rights }]]);
+  const server = apiServer({ api: lattice }, { apiTokens, insecure: true, closedReads: true, ...options });
   servers.push(server);
   return { port: await server.listen(), lattice };
 }

@@ -2,7 +2,7 @@
  * Every odd key and every kind of value comes back unchanged, whichever call writes or reads it. Invalid ones are
  * refused everywhere.
  */
-import { createApp } from './app.ts';
+import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
 import type { Answer } from '../../test/support/http-client.ts';
@@ -14,21 +14,9 @@ import {
   VALUE_BYTES_MAX,
   WriteResponse,
 } from './schemas.ts';
-import { HttpServer } from './server.ts';
 
-const ignore = (): void => undefined;
 const lattice = new FakeLattice();
-const server = new HttpServer({ host: '127.0.0.1', port: 0 });
-server.serve(
-  createApp(
-    {
-      api: lattice,
-      metricsText: async () => '',
-      logger: { error: ignore, warn: ignore, info: ignore, debug: ignore },
-    },
-    { apiToken: null, insecure: false },
-  ),
-);
+const server = apiServer({ api: lattice });
 let port = 0;
 beforeAll(async () => {
   port = await server.listen();

@@ -2,14 +2,14 @@
 import type { IncomingMessage } from 'node:http';
 import { Router } from 'express';
 import type { LatticeApi, OperatorAction } from '../ports.ts';
-import type { BackpressureOptions } from './backpressure.ts';
+import type { Admission } from './admission/admission.ts';
 import type { IdempotencyOptions } from './idempotency.ts';
-import type { PagesOptions } from './pages.ts';
 import type { ReaderCheck, WriterCheck } from './auth.ts';
 
 /** What routes need from the app. */
 export interface RouteContext extends WriterCheck, ReaderCheck {
   readonly api: LatticeApi;
+  readonly admission: Admission;
   readonly metricsText: () => Promise<string>;
   /** records an operator's action in the audit log */
   readonly audit: (
@@ -29,12 +29,7 @@ interface RouteLimits {
   readonly valueBytesMax: number;
   readonly bodyBytesMax: number;
   readonly waitMaxMs: number;
-  readonly parkedMax: number;
-  readonly backpressure: BackpressureOptions;
-  readonly pages: PagesOptions;
   readonly idempotency: IdempotencyOptions;
-  readonly streamsMax: number;
-  readonly watchersMax: number;
   readonly streamBufferBytesMax: number;
   readonly streamHeartbeatMs: number;
 }

@@ -9,39 +9,34 @@ import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { Express } from 'express';
-import { addressGroup, Connections, limitsFor, type ConnectionsOptions } from './connections.ts';
 import { HttpProblem } from '../errors.ts';
-import { afterArrivals, BACKLOG, withLobby } from '../lobby.ts';
-import { Lull } from './lull.ts';
-import { CoalescingRequest } from './messages.ts';
-import { Pipelining } from './pipelining.ts';
+import { answerHalfClosed, CoalescingRequest } from '../internals/http-server.ts';
+import { Admission } from './admission/admission.ts';
+import type { LimitOverrides } from './admission/limits.ts';
+import { DrainTimer } from './drain-timer.ts';
 import { rawProblem, sendProblem } from './problems.ts';
 import { answerStarting } from './starting.ts';
 import type { TlsDoor, TlsOptions } from './tls-door.ts';
-import { UnsentAnswers } from './unsent-answers.ts';
 
 /** An Express app. `isMembers` tells which requests claim to come from a member. */
 export type ServedApp = Express & {
   readonly isMembers?: (request: IncomingMessage) => boolean;
 };
 
-export interface HttpServerOptions {
+/** Where to listen, and how much to take from clients. */
+export interface HttpServerOptions extends LimitOverrides {
   readonly host: string;
   /** 0: any free port */
   readonly port: number;
   /** longest time that running requests get to finish on close; a guess below the 5 s in which a container must stop */
   readonly drainMs?: number;
-  /** connections at a time; connections.ts decides which one is closed for a new one; default and at most 4224 */
-  readonly connectionsMax?: number;
   /**
    * a request must arrive completely in this time, and its headers in a third of it, so that slow senders cannot occupy
    * sockets; default 30000
    */
   readonly requestTimeoutMs?: number;
-  /** overrides the limits that `limitsFor` derives from `connectionsMax` */
-  readonly connections?: Partial<ConnectionsOptions>;
 }
 
 /** Emitted on the app when its server begins to close. */
@@ -51,22 +46,20 @@ const DRAIN_MS = 2000;
 const REQUEST_TIMEOUT_MS = 30_000;
 const KEEP_ALIVE_MS = 65_000;
 const REFUSED_TOLD_MS = 60_000;
-/** Served however many connections there are, so that monitoring does not take a busy node for dead. */
-const VITAL: ReadonlySet<string> = new Set(['/health', '/ready', '/api/lattice/p2p/status']);
+/** Connections that the system keeps until they are accepted. With Node's 511, further ones retry after a second. */
+const BACKLOG = 4_096;
 /** Header fields of one request; the default of Apache and Envoy. Each takes about 150 bytes beside its text. */
 const HEADERS_MAX = 100;
 
 type Partially<T> = { readonly [Name in keyof T]: T[Name] | null };
 
+/** Listens, checks the framing of requests, and hands those that admission control admits to the app. */
 export class HttpServer {
+  /** The app takes further leases from it. */
+  readonly admission: Admission;
   readonly #options: HttpServerOptions;
   readonly #server: Server;
-  readonly #pipelining = new Pipelining();
-  readonly #lull = new Lull();
-  readonly #unsent = new UnsentAnswers();
-  /** the last answer on each connection; it may still be in progress */
-  readonly #lastAnswers = new WeakMap<Duplex, ServerResponse>();
-  readonly #connections: Connections;
+  readonly #drainTimer = new DrainTimer();
   #door: TlsDoor | null = null;
   #app: ServedApp | null = null;
   readonly #isMembers = (request: IncomingMessage): boolean => this.#app?.isMembers?.(request) ?? false;
@@ -99,18 +92,10 @@ export class HttpServer {
     );
     // Node drops further headers silently. One more than the limit shows that the request must be refused.
     this.#server.maxHeadersCount = HEADERS_MAX + 1;
-    const connections = { ...limitsFor(options.connectionsMax ?? Infinity), ...options.connections };
-    this.#connections = new Connections(connections, {
-      isVital: ({ url }) => VITAL.has(url ?? ''),
-      isMembers: this.#isMembers,
-    });
+    this.admission = new Admission(options);
     // Connections that are being replaced still exist for a moment.
-    this.#server.maxConnections = Math.ceil(1.25 * (connections.max + connections.reserve));
-    withLobby(this.#server, {
-      groupOf: addressGroup,
-      hasRoomFor: (waiting) => waiting + this.#connections.size <= connections.max + connections.reserve,
-    });
-    this.#server.on('connection', (socket) => this.#connections.opened(socket));
+    this.#server.maxConnections = Math.ceil(1.25 * this.admission.limits.connectionsMax);
+    this.#server.on('connection', (socket) => this.admission.connections.add(socket));
     answerHalfClosed(this.#server);
     this.#server.on('clientError', (error, socket) => this.#refuseBroken(error, socket));
     this.#server.on('checkExpectation', (request: IncomingMessage, response: ServerResponse) => {
@@ -121,44 +106,25 @@ export class HttpServer {
 
   /** @param refusal the answer, if it is known already */
   #receive(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
-    this.#lastAnswers.set(request.socket, response);
-    // A response has no socket while an earlier answer is still being sent on its connection.
-    if (response.socket !== null) this.#answer(request, response, refusal);
-    else this.#pipelining.wait(request, response, () => this.#answer(request, response, refusal));
+    const claimsMember = this.#isMembers(request);
+    this.admission.admit(response, claimsMember, (overload) => {
+      if (isWrite(request) && !claimsMember) this.#drainTimer.noteWrite(performance.now());
+      if (this.#closing !== null) response.setHeader('Connection', 'close');
+      const problem = overload ?? refusal ?? this.#problemOf(request);
+      if (problem !== null) sendProblem(response, problem);
+      else if (this.#app === null) answerStarting(request, response);
+      else this.#app(request, response);
+    });
   }
 
   /** Complete requests before the broken one are answered first, so that an applied write never gets a 400. */
   #refuseBroken(error: NodeJS.ErrnoException, socket: Duplex): void {
-    const answer = this.#lastAnswers.get(socket);
+    const answer = this.admission.connections.of(socket).response;
     // The upload was refused, and its client has stopped sending.
     if (answer?.headersSent === true && !answer.req.complete) return void socket.end(() => socket.destroy());
-    const isUnderWay = answer !== undefined && answer.req.complete && !answer.writableFinished;
+    const isUnderWay = answer !== null && answer.req.complete && !answer.writableFinished;
     if (isUnderWay && socket.writable) answer.once('finish', () => refuseBrokenRequest(error, socket));
     else refuseBrokenRequest(error, socket);
-  }
-
-  #answer(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
-    if (isWrite(request) && !this.#isMembers(request)) this.#lull.noteWrite(performance.now());
-    if (this.#closing !== null) response.setHeader('Connection', 'close');
-    const problem = this.#connections.admits(request, response)
-      ? (refusal ?? this.#problemOf(request))
-      : crowded();
-    if (problem !== null) sendProblem(response, problem);
-    else if (this.#app === null) answerStarting(request, response);
-    else this.#route(this.#app, request, response);
-  }
-
-  #route(app: ServedApp, request: IncomingMessage, response: ServerResponse): void {
-    if (request.method !== 'PUT' && request.method !== 'POST' && !this.#isMembers(request)) {
-      // No route reads such a body, and Node would keep 128 KiB of it while the request waits.
-      if (!request.readableEnded) request.resume();
-      if (this.#unsent.isFull) {
-        setImmediate(() => request.socket.destroyed || this.#route(app, request, response));
-        return;
-      }
-    }
-    this.#unsent.watch(response);
-    app(request, response);
   }
 
   #problemOf(request: IncomingMessage): HttpProblem | null {
@@ -181,7 +147,9 @@ export class HttpServer {
     const options = { cert, key, clientCa };
     // Loaded only here: most nodes have no certificate.
     const { TlsDoor } = await import('./tls-door.ts');
-    this.#door = new TlsDoor(this.#server, options, (raw, socket) => this.#connections.secured(raw, socket));
+    this.#door = new TlsDoor(this.#server, options, (raw, socket) =>
+      this.admission.connections.secured(raw, socket),
+    );
   }
 
   /** Replaces the certificates, if TLS is on. @throws as `secure` does; the old ones then stay */
@@ -229,9 +197,10 @@ export class HttpServer {
   async awaitLull(limitMs: number): Promise<void> {
     const endsAt = performance.now() + limitMs;
     for (;;) {
-      // After a long turn of the event loop, requests may be waiting unread.
-      await new Promise<void>(afterArrivals);
-      const leftMs = Math.min(this.#lull.beginsAt, endsAt) - performance.now();
+      // After a long turn of the event loop, requests may be waiting unread. Only the second turn is a whole one.
+      await nextTurn();
+      await nextTurn();
+      const leftMs = Math.min(this.#drainTimer.drainedAt, endsAt) - performance.now();
       if (leftMs <= 0) return;
       await sleep(leftMs);
     }
@@ -261,14 +230,6 @@ function isWrite({ method }: IncomingMessage): boolean {
   return method === 'PUT' || method === 'POST' || method === 'DELETE';
 }
 
-/**
- * A client that half-closes after its request (FIN after the body, as `nc -N` does) still gets its answer; Node would
- * close both directions. Long polls and event streams end by themselves then.
- */
-function answerHalfClosed(server: Server & { httpAllowHalfOpen?: boolean }): void {
-  server.httpAllowHalfOpen = true;
-}
-
 function headersProblem({ rawHeaders }: IncomingMessage): HttpProblem | null {
   return rawHeaders.length <= 2 * HEADERS_MAX ? null : headersTooLarge();
 }
@@ -293,15 +254,6 @@ function hostProblem({ headers: { host }, httpVersion }: IncomingMessage): HttpP
     {
       headers: { Connection: 'close' },
     },
-  );
-}
-
-function crowded(): HttpProblem {
-  return new HttpProblem(
-    'unavailable',
-    'Too many connections, in total or from your address. This connection can only ask for health, readiness ' +
-      'and status.',
-    { headers: { Connection: 'close', 'Retry-After': '1' } },
   );
 }
 

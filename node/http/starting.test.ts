@@ -1,12 +1,11 @@
 import { Agent, request as ask } from 'node:http';
 import type { ClientRequest, IncomingHttpHeaders } from 'node:http';
 import { connect } from 'node:net';
-import { createApp } from './app.ts';
+import { appFor } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import { Problem, ReadyResponse } from './schemas.ts';
 import { HttpServer } from './server.ts';
-import type { ServedApp } from './server.ts';
 
 const KEY = '/api/lattice/state/k';
 
@@ -24,7 +23,7 @@ describe('a node that is starting', () => {
     const early = [await call(port, method, '/health'), await call(port, method, '/ready')] as const;
     const lattice = new FakeLattice();
     lattice.reasons = ['starting'];
-    server.serve(appOf(lattice));
+    server.serve(appFor(server, { api: lattice }));
     const late = [await call(port, method, '/health'), await call(port, method, '/ready')] as const;
     expect(early.map(({ status }) => status)).toEqual([200, 503]);
     expect(early.map(({ status, text }) => [status, text])).toEqual(
@@ -73,7 +72,7 @@ describe('a node that is starting', () => {
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     const lattice = new FakeLattice();
     expect(await on(agent, port, { value: 1 })).toMatchObject({ status: 503, reused: false });
-    server.serve(appOf(lattice));
+    server.serve(appFor(server, { api: lattice }));
     expect(await on(agent, port, { value: 2 })).toMatchObject({ status: 201, reused: true });
     expect(lattice.values.size).toBe(1);
     agent.destroy();
@@ -85,7 +84,7 @@ describe('a node that is starting', () => {
     socket.on('data', (chunk) => (got += String(chunk)));
     socket.write('GET /health HTTP/1.1\r\nHost: x\r\n\r\nGET /api/lattice/nodes HTT');
     await eventually(() => got.includes('healthy'));
-    server.serve(appOf(new FakeLattice()));
+    server.serve(appFor(server, { api: new FakeLattice() }));
     socket.write('P/1.1\r\nHost: x\r\n\r\n');
     await eventually(() => got.includes('"nodes"'));
     expect(got.match(/HTTP\/1\.1 \d+/g)).toEqual(['HTTP/1.1 200', 'HTTP/1.1 200']);
@@ -102,18 +101,6 @@ describe('a node that is starting', () => {
     await expect(call(port, 'GET', '/health')).rejects.toThrow(/ECONNREFUSED/);
   });
 });
-
-function appOf(lattice: FakeLattice): ServedApp {
-  const ignore = (): void => undefined;
-  return createApp(
-    {
-      api: lattice,
-      metricsText: async () => '',
-      logger: { error: ignore, warn: ignore, info: ignore, debug: ignore },
-    },
-    { apiToken: null, insecure: false },
-  );
-}
 
 function dateless(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   return { ...headers, date: 'now' };

@@ -3,7 +3,6 @@ import type { Request, RequestHandler, Response } from 'express';
 import { whenConsistent } from './consistency.ts';
 import { etag, ifNoneMatch, includes } from './etags.ts';
 import { assertNoListing, sendPage } from './listing.ts';
-import { Pages } from './pages.ts';
 import { parseQuery } from './query.ts';
 import type { RouteContext } from './route-context.ts';
 import { StateQuery } from './schemas.ts';
@@ -14,14 +13,12 @@ import type { StateSummary } from '../ports.ts';
 
 /** The handler of `GET /api/lattice/state`. */
 export function stateHandler(context: RouteContext): RequestHandler {
-  const { api, limits } = context;
-  const pages = new Pages(limits.pages);
-  let parked = 0;
+  const { api, admission, limits } = context;
 
   return async (request, response) => {
     const query = parseQuery(request, StateQuery);
     if (query.entries === '1') {
-      await whenConsistent(api, response, () => sendPage(api, pages, response, query));
+      await whenConsistent(api, response, () => sendPage(context, response, query));
       return;
     }
     assertNoListing(query);
@@ -41,7 +38,11 @@ export function stateHandler(context: RouteContext): RequestHandler {
     const known = ifNoneMatch(request);
     let state = await api.state();
     const hold = Math.min(waitMs, limits.waitMaxMs);
-    if (hold > 0 && (known === null || includes(known, state.root)) && parked < limits.parkedMax) {
+    if (
+      hold > 0 &&
+      (known === null || includes(known, state.root)) &&
+      admission.tryHold('longPolls', response)
+    ) {
       state = await park(response, state.root, hold);
     }
     if (response.destroyed) return;
@@ -59,14 +60,12 @@ export function stateHandler(context: RouteContext): RequestHandler {
     // A client that closes, or half-closes, is answered at once.
     if (response.socket?.readableEnded === true) leave();
     response.socket?.once('end', leave);
-    parked += 1;
     try {
       return await api.stateUnlike(root, waitMs, signal);
     } catch (error) {
       if (signal.aborted) return await api.state();
       throw error;
     } finally {
-      parked -= 1;
       response.off('close', leave);
       response.socket?.off('end', leave);
     }

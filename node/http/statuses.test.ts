@@ -1,8 +1,7 @@
 import { connect } from 'node:net';
+import { appFor, type ApiOptions } from '../../test/support/api-server.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { NodeHealingError, StorageFailedError } from '../errors.ts';
-import { createApp } from './app.ts';
-import type { AppOptions } from './app.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import type { CallOptions } from '../../test/support/http-client.ts';
@@ -17,7 +16,7 @@ const BIG = 'x'.repeat(1_100_000);
 
 /** How to provoke one status of a call. The rest of the request is valid. */
 interface Way {
-  readonly options?: Partial<AppOptions>;
+  readonly options?: ApiOptions;
   readonly query?: string;
   readonly more?: CallOptions;
   /** prepares the lattice before the call */
@@ -72,7 +71,7 @@ const READS: Readonly<Record<number, Way>> = {
 const MISMATCH: Way = { given: present, more: { headers: { 'If-Match': '"other"' } } };
 
 /** Every read but that of probes and of the API's description. */
-const DOORS: Readonly<Record<number, Way>> = {
+const GUARDED_READS: Readonly<Record<number, Way>> = {
   401: { options: { apiToken: 'secret', closedReads: true } },
   403: {
     options: { apiTokens: new Map([['00000001', USELESS]]), closedReads: true },
@@ -85,13 +84,13 @@ const DOORS: Readonly<Record<number, Way>> = {
 const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
   'get /health': { 200: {} },
   'get /ready': { 200: {}, 503: { given: (lattice) => (lattice.reasons = ['no lung']) }, ...INTERNAL },
-  'get /api/lattice/p2p/status': { 200: {}, ...DOORS, ...INTERNAL },
-  'get /api/lattice/p2p/identity': { 200: {}, ...DOORS, ...INTERNAL },
-  'get /api/lattice/nodes': { 200: {}, ...DOORS, ...INTERNAL },
+  'get /api/lattice/p2p/status': { 200: {}, ...GUARDED_READS, ...INTERNAL },
+  'get /api/lattice/p2p/identity': { 200: {}, ...GUARDED_READS, ...INTERNAL },
+  'get /api/lattice/nodes': { 200: {}, ...GUARDED_READS, ...INTERNAL },
   'get /api/lattice/state': {
     200: {},
     304: { more: { headers: { 'If-None-Match': `"${ROOT}"` } } },
-    ...DOORS,
+    ...GUARDED_READS,
     ...READS,
   },
   'post /api/lattice/state': {
@@ -106,7 +105,7 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     304: { given: present, more: { headers: { 'If-None-Match': '*' } } },
     404: {},
     412: MISMATCH,
-    ...DOORS,
+    ...GUARDED_READS,
     ...READS,
   },
   'put /api/lattice/state/{key}': {
@@ -124,7 +123,7 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
       304: { given: present, more: { headers: { 'If-None-Match': '*' } } },
       404: {},
       412: MISMATCH,
-      ...DOORS,
+      ...GUARDED_READS,
       ...READS,
     }).map(([status, way]) => [status, { ...way, query: '?key=k' }]),
   ),
@@ -177,19 +176,24 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
   'get /api/lattice/backup': {
     200: {},
     403: { more: { headers: { Origin: 'https://evil.example' } } },
-    ...DOORS,
+    ...GUARDED_READS,
     ...INTERNAL,
     503: { given: (lattice) => (lattice.broken = new NodeHealingError('healing')) },
   },
-  'get /api/lattice/log': { 200: { given: present }, 404: {}, ...DOORS, ...INTERNAL },
-  'get /api/lattice/events': { 200: {}, 503: { options: { streamsMax: 0 } }, ...DOORS, ...INTERNAL },
-  'get /api/lattice/watch': {
+  'get /api/lattice/log': { 200: { given: present }, 404: {}, ...GUARDED_READS, ...INTERNAL },
+  'get /api/lattice/events': {
     200: {},
-    503: { options: { watchersMax: 0 } },
-    ...DOORS,
+    503: { options: { pools: { eventStreams: { capacity: 0 } } } },
+    ...GUARDED_READS,
     ...INTERNAL,
   },
-  'get /metrics': { 200: {}, ...DOORS, ...INTERNAL },
+  'get /api/lattice/watch': {
+    200: {},
+    503: { options: { pools: { watchers: { capacity: 0 } } } },
+    ...GUARDED_READS,
+    ...INTERNAL,
+  },
+  'get /metrics': { 200: {}, ...GUARDED_READS, ...INTERNAL },
   'get /openapi.json': { 200: {} },
   'get /docs': { 200: {} },
   'get /problems': { 200: {} },
@@ -253,7 +257,7 @@ describe.each(CALLS.map((one) => [`${one.method} ${one.path}`, one] as const))('
     const long = { headers: { 'X-Long': 'x'.repeat(20_000) } };
     expect((await call(port, method, pathOf(one), long)).status).toBe(431);
     const unfinished = requestText(one).slice(0, -2);
-    const impatient = await start(new FakeLattice(), {}, 300);
+    const impatient = await start(new FakeLattice(), { requestTimeoutMs: 300 });
     expect(await firstLine(impatient, unfinished)).toMatch(/^HTTP\/1\.1 408 /);
   });
 });
@@ -282,31 +286,19 @@ function withBody(ways: Readonly<Record<number, Way>>, body: unknown): Readonly<
   );
 }
 
-async function start(
-  lattice: FakeLattice,
-  options: Partial<AppOptions> = {},
-  requestTimeoutMs?: number,
-): Promise<number> {
-  const ignore = (): void => undefined;
-  const app = createApp(
-    {
-      api: lattice,
-      metricsText: async () => {
-        if (lattice.broken !== null) throw lattice.broken;
-        return '';
-      },
-      logger: { error: ignore, warn: ignore, info: ignore, debug: ignore },
-    },
-    { apiToken: null, insecure: false, ...options },
-  );
-  const server = newServer(requestTimeoutMs);
-  server.serve(app);
+async function start(lattice: FakeLattice, options: ApiOptions = {}): Promise<number> {
+  const metricsText = async (): Promise<string> => {
+    if (lattice.broken !== null) throw lattice.broken;
+    return '';
+  };
+  const server = newServer(options);
+  server.serve(appFor(server, { api: lattice, metricsText }, options));
   return await server.listen();
 }
 
 /** By default, no request times out, however slow this machine is. */
-function newServer(requestTimeoutMs = 60_000): HttpServer {
-  const server = new HttpServer({ host: '127.0.0.1', port: 0, requestTimeoutMs });
+function newServer(options: ApiOptions = {}): HttpServer {
+  const server = new HttpServer({ host: '127.0.0.1', port: 0, requestTimeoutMs: 60_000, ...options });
   servers.push(server);
   return server;
 }

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import type { Router } from 'express';
 import { onlyMethods } from './methods.ts';
 import { noQuery } from './query.ts';
-import { newRouter } from './route-context.ts';
+import { newRouter, type RouteContext } from './route-context.ts';
 
 const FILES = [
   ['swagger-ui-bundle.js', 'js'],
@@ -35,7 +35,7 @@ const POLICY = [
 ].join('; ');
 
 /** `/docs` and its files. They need no token. */
-export function swaggerUi(): Router {
+export function swaggerUi({ admission }: RouteContext): Router {
   const router = newRouter();
 
   router
@@ -48,12 +48,11 @@ export function swaggerUi(): Router {
   for (const [name, type] of FILES) {
     // Read once. `express.static` would hold a file descriptor for each slow client.
     let bytes: Buffer | undefined;
+    const read = (): Buffer =>
+      (bytes ??= readFileSync(createRequire(import.meta.url).resolve(`swagger-ui-dist/${name}`)));
     router
       .route(`/docs/${name}`)
-      .get(noQuery, (_request, response) => {
-        bytes ??= readFileSync(createRequire(import.meta.url).resolve(`swagger-ui-dist/${name}`));
-        response.type(type).send(bytes);
-      })
+      .get(noQuery, (_request, response) => admission.sendPage(response.type(type), read))
       .all(onlyMethods('GET, HEAD'));
   }
 

@@ -4,12 +4,12 @@ import type { IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
+import { apiServer } from '../../test/support/api-server.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
 import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../test/support/throw-away-ca.ts';
-import { createApp } from './app.ts';
-import { HttpServer } from './server.ts';
+import type { HttpServer } from './server.ts';
 import { TlsDoor, type TlsOptions } from './tls-door.ts';
 
 const STATUS = '/api/lattice/p2p/status';
@@ -94,12 +94,8 @@ const STATUS = '/api/lattice/p2p/status';
   });
 
   async function start(more: Partial<TlsOptions> = {}): Promise<{ port: number; server: HttpServer }> {
-    const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+    const server = apiServer({ api: new FakeLattice() });
     servers.push(server);
-    const ignore = (): void => undefined;
-    const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
-    const modules = { api: new FakeLattice(), metricsText: async () => '', logger };
-    server.serve(createApp(modules, { apiToken: null, insecure: false }));
     await server.secure({ ...optionsOf(ca), ...more });
     return { port: await server.listen(), server };
   }

@@ -23,8 +23,8 @@ const CONTACT_MS = 1_000;
 
 /** `GET /api/lattice/watch` */
 export function watchRoutes(context: RouteContext): Router {
-  const { api, limits } = context;
-  const streams = new EventStreams(context, limits.watchersMax);
+  const { api } = context;
+  const streams = new EventStreams(context, 'watchers');
   /** each builds the next chunk for one reader */
   const due: (() => void)[] = [];
   let isWorking = false;

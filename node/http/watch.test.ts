@@ -1,12 +1,12 @@
 /** The stream of GET /api/lattice/watch, above a lattice that tells what the test says. */
 import { connect, type Socket } from 'node:net';
+import { apiServer, type ApiOptions } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import { NodeHealingError } from '../errors.ts';
 import type { ReadEntry } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { createApp, type AppOptions } from './app.ts';
-import { HttpServer } from './server.ts';
+import type { HttpServer } from './server.ts';
 
 const PATH = '/api/lattice/watch';
 const servers: HttpServer[] = [];
@@ -74,7 +74,7 @@ it('disconnects a reader that takes nothing, and ends when the node can no longe
 });
 
 it('gives one address half of the places, and ends all streams when the server closes', async () => {
-  const { lattice, port, server } = await start({ watchersMax: 4, apiToken: 'secret' });
+  const { lattice, port, server } = await start({ pools: { watchers: { capacity: 4 } }, apiToken: 'secret' });
   open(port);
   open(port);
   await eventually(() => lattice.watching.length === 2);
@@ -88,19 +88,11 @@ function entry(value: string): ReadEntry {
 }
 
 async function start(
-  options: Partial<AppOptions> = {},
+  options: ApiOptions = {},
 ): Promise<{ lattice: FakeLattice; port: number; server: HttpServer }> {
-  const ignore = (): void => undefined;
-  const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
   const lattice = new FakeLattice();
-  const server = new HttpServer({ host: '127.0.0.1', port: 0, drainMs: 50 });
+  const server = apiServer({ api: lattice }, { drainMs: 50, ...options });
   servers.push(server);
-  server.serve(
-    createApp(
-      { api: lattice, metricsText: async () => '', logger },
-      { apiToken: null, insecure: false, ...options },
-    ),
-  );
   return { lattice, server, port: await server.listen() };
 }
 

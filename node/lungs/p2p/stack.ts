@@ -7,9 +7,6 @@
  * and idle timeouts and yamux's keep-alive (beats decide who is alive).
  */
 import { hash } from 'node:crypto';
-import type { Server } from 'node:net';
-import { connectionsFor } from '../../system/descriptors.ts';
-import { BACKLOG, withLobby } from '../../lobby.ts';
 import { MESSAGE_BYTES_MAX } from '../../ports.ts';
 import type { Clock, Identity } from '../../ports.ts';
 import { identityFromSeed } from '../../protocol/state/signature.ts';
@@ -28,7 +25,7 @@ import type { protect as Protect } from './pnet.ts';
 import { PrivateNetwork } from './private-network.ts';
 import { messageOf } from './recipients.ts';
 import { skipSlowPeers } from './slow-peers.ts';
-import type { Gater, MakeProtector, MakeTransport, Stack } from './types.ts';
+import type { Gater, MakeProtector, Stack } from './types.ts';
 
 /** Room for the protobuf around one message. Our RPCs never carry two. */
 const RPC_BYTES_MAX = MESSAGE_BYTES_MAX + 65_536;
@@ -51,8 +48,8 @@ const STRAINED_TIMES = 5;
 /** Twice our own longest timeout (pace.ts), for the answer and for the handshake, and a margin. */
 const DIAL_LIMIT_MS = 40_000;
 
-/** Inbound connections in the lobby, where the process may open enough files. A guess: a second of work. */
-const WAITING_MAX = 1024;
+/** Connections that the system keeps until they are accepted. With Node's 511, further ones retry after a second. */
+const BACKLOG = 4_096;
 
 /** Progress event of a dial: the other machine has accepted the connection, and its process may answer. */
 export const ACCEPTED = 'aethel:accepted';
@@ -111,9 +108,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     privateKey,
     addresses: { listen: [...options.listen] },
     transports: [
-      behindLobby(
-        tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: BACKLOG }),
-      ),
+      tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: BACKLOG }),
     ],
     connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.arrivals),
     connectionEncrypters: [withEarlyMuxer(withQuickLengths(noise({ crypto: noiseCrypto })))],
@@ -200,22 +195,6 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
   forgetPastPeers(stack, 2 * options.connectionsMax);
   clearCachesWhenClockGoesBack(stack);
   return Object.assign(stack, { multiaddr });
-}
-
-/** libp2p spends a millisecond on each connection that it accepts. Its listener keeps the server in a private field. */
-function behindLobby(make: MakeTransport): MakeTransport {
-  const waitingMax = Math.min(WAITING_MAX, connectionsFor() / 4);
-  return (components) => {
-    const transport = make(components);
-    const createListener = transport.createListener.bind(transport);
-    transport.createListener = (options) => {
-      const listener = createListener(options);
-      const { server } = listener as unknown as { readonly server: Server };
-      withLobby(server, { groupOf: (address) => address, hasRoomFor: (waiting) => waiting <= waitingMax });
-      return listener;
-    };
-    return transport;
-  };
 }
 
 type Protector = ReturnType<MakeProtector>;

@@ -34,7 +34,6 @@ export type MakeMuxers = NonNullable<Libp2pOptions['streamMuxers']>[number];
 export type Muxer = ReturnType<ReturnType<MakeMuxers>['createStreamMuxer']>;
 /** a connection after Noise and before multiplexing */
 export type SecuredConnection = Parameters<ReturnType<MakeMuxers>['createStreamMuxer']>[0];
-export type MakeTransport = NonNullable<Libp2pOptions['transports']>[number];
 export type Gater = NonNullable<Libp2pOptions['connectionGater']>;
 /** encrypts a socket with the private network's key */
 export type ConnectionProtector = ReturnType<MakeProtector>;

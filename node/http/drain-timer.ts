@@ -11,12 +11,13 @@ const SILENCE_MS_PER_WRITE = 10;
 /** As long as a stop waits by default. A longer gap between two writes starts the count anew. */
 const SILENCE_MS_MAX = 2_000;
 
-export class Lull {
+/** The server notes each write of a client here. */
+export class DrainTimer {
   #lastWriteAt = Number.NEGATIVE_INFINITY;
   #silenceMs = 0;
 
   /** When the clients count as gone, unless another write arrives. On the clock of `noteWrite`. */
-  get beginsAt(): number {
+  get drainedAt(): number {
     return this.#lastWriteAt + this.#silenceMs;
   }
 

@@ -1,4 +1,4 @@
-import { Lull } from './lull.ts';
+import { DrainTimer } from './drain-timer.ts';
 
 const times = (count: number, gapMs: number): number[] => Array.from({ length: count }, (_, i) => i * gapMs);
 
@@ -8,8 +8,8 @@ it.each([
   ['a distant client that keeps writing', times(51, 200), 10_750],
   ['a burst', times(1_001, 1), 3_000],
   ['one write long after a burst', [...times(1_001, 1), 5_000], 5_250],
-])('begins at the right time after %s', (_what, writes, beginsAt) => {
-  const lull = new Lull();
-  for (const at of writes) lull.noteWrite(at);
-  expect(lull.beginsAt).toBe(beginsAt);
+])('counts clients as gone at the right time after %s', (_what, writes, drainedAt) => {
+  const timer = new DrainTimer();
+  for (const at of writes) timer.noteWrite(at);
+  expect(timer.drainedAt).toBe(drainedAt);
 });
