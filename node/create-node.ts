@@ -12,7 +12,7 @@
 import { DEFAULT_ENV_FILE, loadConfig } from './config/config.ts';
 import { disk } from './config/exposure.ts';
 import { composeNode } from './compose/compose.ts';
-import { HttpServer } from './http/server.ts';
+import { HttpServer } from './http/server/server.ts';
 import { createLogger } from './observe/logger.ts';
 
 /** Keyed by variable name, such as `AETHEL_HTTP_PORT`. The cluster's key is required. */

@@ -44,7 +44,7 @@ async function runNode(): Promise<void> {
   const endEarly = (): void => endProcess(EXIT.ok);
   process.on('disconnect', endEarly);
 
-  const { HttpServer } = await import('./http/server.ts');
+  const { HttpServer } = await import('./http/server/server.ts');
   const server = new HttpServer({ ...config.http, connectionsMax: connectionsFor() });
   await server.secure(config.tls);
   const refusal = await server.listen().then(() => null, messageOf);

@@ -19,7 +19,7 @@ export const PATIENT = [
   'client/balancer.test.ts',
   'client/client.test.ts',
   'client/cut-off.test.ts',
-  'node/http/connections.test.ts',
+  'node/http/admission/connections.test.ts',
   'node/lungs/http/ask-state.test.ts',
   'node/lungs/p2p/claimed-addresses.test.ts',
   'node/lungs/p2p/muxer-limits.test.ts',

@@ -1,5 +1,5 @@
 /** Extracts parts of JSON text verbatim. Parsing and serialising a value may change it (node-client.ts). */
-import { endOfString } from '../http/json-scan.ts';
+import { endOfString } from '../http/request/json-scan.ts';
 
 /** The members of an object. @param text its JSON without blanks between the parts, as nodes write it */
 export function membersOf(text: string): ReadonlyMap<string, string> {

@@ -4,7 +4,7 @@ import { newDirectory } from '../../test/support/directory.ts';
 import { CLOSED, disk, type Files } from '../config/exposure.ts';
 import { readTokens } from '../config/token-file.ts';
 import { TokenError } from '../errors.ts';
-import { rightsOf, type Rights } from '../http/tokens.ts';
+import { rightsOf, type Rights } from '../http/auth/tokens.ts';
 import { runToken } from './token-command.ts';
 
 let file: string;

@@ -8,7 +8,7 @@ import { dirname } from 'node:path';
 import { parseTokenFile, Role, TokenName, tokenFileText, type TokenEntry } from '../config/token-file.ts';
 import { TokenError } from '../errors.ts';
 import { lockFile } from '../file-lock.ts';
-import { saltedHash } from '../http/tokens.ts';
+import { saltedHash } from '../http/auth/tokens.ts';
 import { reasonOf } from './keygen.ts';
 import { createFile, replaceFile } from '../system/files.ts';
 

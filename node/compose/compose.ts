@@ -15,7 +15,7 @@ import { openState, type OpenState } from './open-state.ts';
 import { SecretWatch } from './secret-watch.ts';
 import { crash } from './crash.ts';
 import { createApp } from '../http/app.ts';
-import type { HttpServer, ServedApp } from '../http/server.ts';
+import type { HttpServer, ServedApp } from '../http/server/server.ts';
 import { askerOf } from '../lungs/http/askers.ts';
 import { isSync } from '../lungs/http/member.ts';
 import { memberRoutes } from '../lungs/http/member-routes.ts';
@@ -226,7 +226,7 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
           server.serve(app);
           return server.port;
         },
-        awaitLull: (limitMs) => server.awaitLull(limitMs),
+        awaitDrained: (limitMs) => server.awaitDrained(limitMs),
         close: () => server.close(),
       },
       http,

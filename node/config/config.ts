@@ -34,7 +34,7 @@ import { readTokens } from './token-file.ts';
 import { clip, type Complain, type Env } from './values.ts';
 import { READ, Variables } from './variables.ts';
 import { codeOf, ConfigError, type ConfigProblem } from '../errors.ts';
-import type { ApiTokens } from '../http/tokens.ts';
+import type { ApiTokens } from '../http/auth/tokens.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
 export interface Config {

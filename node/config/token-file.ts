@@ -5,7 +5,7 @@
  *   {"version": 1, "tokens": [{"id": "1f3a9c2e", "name": "billing", "roles": ["read", "write:bills/"], "salt": …}]}
  */
 import * as z from 'zod';
-import { subjectOf, type ApiTokens, type Rights } from '../http/tokens.ts';
+import { subjectOf, type ApiTokens, type Rights } from '../http/auth/tokens.ts';
 import { codeOf } from '../errors.ts';
 import type { Exposure, Files } from './exposure.ts';
 import { isClosedEnough, type SecretContext } from './secrets.ts';

@@ -24,7 +24,7 @@ import {
   TooFewAcksProblem,
   WriteResponse,
 } from './schemas.ts';
-import { CLOSING, HttpServer } from './server.ts';
+import { CLOSING, HttpServer } from './server/server.ts';
 
 const servers = useClosables<HttpServer>();
 

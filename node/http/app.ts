@@ -1,33 +1,32 @@
 /**
  * The node's HTTP API as one Express app (DESIGN, "Contract: HTTP"). It reads and writes through LatticeApi.
  *
- * Order: security headers, extensions (the HTTP lung's member check and sync route), routes, 404 and 405, and last the
- * one place that turns failures into problems.
+ * Order: security headers, the HTTP lung's routes for members, the check of readers, the routers, 404, and last the one
+ * handler that turns failures into problems.
  */
 import express from 'express';
 import type { IncomingMessage } from 'node:http';
 import type { RequestHandler, Response } from 'express';
 import type { LatticeApi, Logger, OperatorAction } from '../ports.ts';
-import { eventRoutes } from './event-routes.ts';
-import { readerCheck, writerCheck } from './auth.ts';
-import { isOpen } from './calls.ts';
-import { docRoutes } from './doc-routes.ts';
 import type { Admission } from './admission/admission.ts';
-import { backupRoutes } from './backup-route.ts';
-import { keyRoutes } from './key-routes.ts';
-import { logRoutes } from './log-routes.ts';
-import { monitorRoutes } from './monitor-routes.ts';
-import { nodeRoutes } from './node-routes.ts';
-import { IDEMPOTENCY_DEFAULTS, type IdempotencyOptions } from './idempotency.ts';
-import { problemHandler, unknownRoute } from './problems.ts';
+import { readerCheck, writerCheck } from './auth/auth.ts';
+import type { ApiTokens, Tokens } from './auth/tokens.ts';
+import { problemHandler, unknownRoute } from './middleware/problems.ts';
+import { securityHeaders } from './middleware/security-headers.ts';
+import { isOpen } from './openapi/calls.ts';
+import { backupRoutes } from './routes/backup.ts';
+import type { RouteContext } from './routes/context.ts';
+import { docRoutes } from './routes/docs.ts';
+import { eventRoutes } from './routes/events.ts';
+import { IDEMPOTENCY_DEFAULTS, type IdempotencyOptions } from './routes/idempotency-cache.ts';
+import { keyRoutes } from './routes/keys.ts';
+import { logRoutes } from './routes/log.ts';
+import { monitorRoutes } from './routes/monitoring.ts';
+import { nodeRoutes } from './routes/node.ts';
+import { swaggerUi } from './routes/swagger-ui.ts';
+import { watchRoutes } from './routes/watch.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX, WAIT_SECONDS_MAX } from './schemas.ts';
-import type { RouteContext } from './route-context.ts';
-import { CLOSING } from './server.ts';
-import type { ServedApp } from './server.ts';
-import { securityHeaders } from './security-headers.ts';
-import { swaggerUi } from './swagger-ui.ts';
-import type { ApiTokens, Tokens } from './tokens.ts';
-import { watchRoutes } from './watch-routes.ts';
+import { CLOSING, type ServedApp } from './server/server.ts';
 
 /** What the app works with. */
 export interface AppModules {
@@ -70,7 +69,7 @@ export interface AppOptions {
   readonly bodyBytesMax?: number;
   /** longest hold of `GET /api/lattice/state?wait=`; default WAIT_SECONDS_MAX */
   readonly waitMaxMs?: number;
-  /** limits of the table for Idempotency-Key */
+  /** limits of the cache for Idempotency-Key */
   readonly idempotency?: Partial<IdempotencyOptions>;
   /** unsent bytes after which an event client is disconnected; default 1 MiB */
   readonly streamBufferBytesMax?: number;

@@ -3,9 +3,9 @@ import { CODE_POINT } from '../../test/support/code-point.ts';
 import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
-import { isExactNumber } from './json-scan.ts';
-import { CALLS } from './calls.ts';
-import { statusesOf } from './openapi.ts';
+import { isExactNumber } from './request/json-scan.ts';
+import { CALLS } from './openapi/calls.ts';
+import { statusesOf } from './openapi/document.ts';
 import { Problem } from './schemas.ts';
 import { volume } from '../../test/support/volume.ts';
 

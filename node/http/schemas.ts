@@ -1,6 +1,6 @@
 /**
  * The HTTP contract as schemas, in the snake_case of the wire. The routes check requests with them, the chaos lab and
- * the dashboard check answers, and openapi.ts makes the OpenAPI document from them. They need nothing but zod.
+ * the dashboard check answers, and openapi/ makes the OpenAPI document from them. They need nothing but zod.
  *
  * Requests are strict, and answers may grow: readers ignore fields they don't know.
  */

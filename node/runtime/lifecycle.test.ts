@@ -7,7 +7,7 @@ it('keeps the driver and its heartbeats running until the clients have left', as
   const lull = Promise.withResolvers<void>();
   const modules = {
     driver: { finishWrites: does('refuse writes'), stop: does('stop driver') },
-    server: { awaitLull: () => lull.promise, close: does('close port') },
+    server: { awaitDrained: () => lull.promise, close: does('close port') },
     storage: { close: does('close store') },
     http: { stop: nothing },
     healing: { stop: nothing },

@@ -23,7 +23,7 @@ export interface LifecycleModules {
   readonly intake: Intake;
   readonly storage: Storage;
   /** It listens already. `serve` connects it to this node and returns the port. */
-  readonly server: { serve(): number; awaitLull(limitMs: number): Promise<void>; close(): Promise<void> };
+  readonly server: { serve(): number; awaitDrained(limitMs: number): Promise<void>; close(): Promise<void> };
   readonly http: Lung;
   /** null where P2P is disabled */
   readonly p2p: Lung | null;
@@ -112,7 +112,7 @@ export class Lifecycle {
     // In this order, because telling the members is the last write.
     await Promise.all([this.#rest(), driver.finishWrites(WRITES_ANSWERED_MS)]);
     // Heartbeats go on meanwhile, or the members would take the open links for a black hole.
-    await server.awaitLull(endsAt - performance.now());
+    await server.awaitDrained(endsAt - performance.now());
     await driver.stop(Math.max(DRAIN_MS_MIN, endsAt - performance.now()));
     await Promise.allSettled([server.close(), http.stop(), p2p?.stop()]);
     await storage.close();

@@ -3,14 +3,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNode } from '../../node/create-node.ts';
-import { HttpServer } from '../../node/http/server.ts';
+import { HttpServer } from '../../node/http/server/server.ts';
 import { environment, freePort } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
 it('a stopping node is not ready as soon as it refuses writes', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'aethel-stopping-'));
-  const lull = Promise.withResolvers<void>();
-  import.meta.jest.spyOn(HttpServer.prototype, 'awaitLull').mockReturnValueOnce(lull.promise);
+  const drained = Promise.withResolvers<void>();
+  import.meta.jest.spyOn(HttpServer.prototype, 'awaitDrained').mockReturnValueOnce(drained.promise);
   const node = await createNode(
     environment(await freePort(), { AETHEL_STATE_DIR: directory, AETHEL_LOG_LEVEL: 'error' }),
   );
@@ -20,7 +20,7 @@ it('a stopping node is not ready as soon as it refuses writes', async () => {
     expect(await talk(`${node.url}/ready`)).toMatchObject({ status: 503, body: { reasons: ['stopping'] } });
     expect((await talk(keyUrl(node.url, 'key'), 'PUT', { value: 1 })).status).toBe(503);
   } finally {
-    lull.resolve();
+    drained.resolve();
     await node.stop();
     rmSync(directory, { recursive: true });
   }

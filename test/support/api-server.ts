@@ -1,6 +1,6 @@
 /** The node's HTTP API on a free port of the loopback, without a node behind it. */
 import { createApp, type AppModules, type AppOptions } from '../../node/http/app.ts';
-import { HttpServer, type HttpServerOptions, type ServedApp } from '../../node/http/server.ts';
+import { HttpServer, type HttpServerOptions, type ServedApp } from '../../node/http/server/server.ts';
 
 type Modules = Pick<AppModules, 'api'> & Partial<AppModules>;
 export type ApiOptions = Partial<AppOptions & HttpServerOptions>;

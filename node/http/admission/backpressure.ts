@@ -10,8 +10,8 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { REQUEST_BYTES } from '../../ports.ts';
-import { parseJsonBody, readJsonBytes } from '../body.ts';
-import type { ExactJson } from '../json.ts';
+import { parseJsonBody, readJsonBytes } from '../request/body.ts';
+import type { ExactJson } from '../request/json.ts';
 import { unavailable, type Admission } from './admission.ts';
 import type { Lease } from './pool.ts';
 

@@ -1,0 +1,468 @@
+/** The calls of the API, one entry each: what it takes, what it answers, and which problems it can run into. */
+import * as z from 'zod';
+import type { ProblemSlug } from '../../errors.ts';
+import { PROBE_PATHS } from '../admission/admission.ts';
+import * as schemas from '../schemas.ts';
+
+/** Groups of calls, in the order in which pages show them. */
+export const TAGS = {
+  Keys: 'Read, write, list and watch the replicated state.',
+  Node: 'What a node knows of itself and of the others.',
+  Operators: 'Changes of the cluster. They need a token that may operate.',
+  Health: 'For probes and monitoring.',
+  Documents: 'This description, for programs and people.',
+} as const;
+type Tag = keyof typeof TAGS;
+
+/** One operation of the OpenAPI document. */
+export interface Call {
+  readonly method: 'get' | 'put' | 'post' | 'delete';
+  readonly path: string;
+  /** what generated clients call it */
+  readonly id: string;
+  readonly tag: Tag;
+  /** a few words without a full stop */
+  readonly summary: string;
+  /** whole sentences; Markdown */
+  readonly description?: string;
+  readonly query: z.ZodObject;
+  readonly body?: z.ZodType;
+  /** by status: the body, or a sentence when the answer is not JSON */
+  readonly answers: Readonly<Record<number, z.ZodType | string>>;
+  /** in addition to those of every call, see `problemsOf` */
+  readonly problems: readonly ProblemSlug[];
+  readonly conditions?: readonly ('If-Match' | 'If-None-Match')[];
+}
+
+/**
+ * Writes and operator calls need a bearer token. Without tokens they are open to clients on the same machine only.
+ */
+const GUARDED: readonly ProblemSlug[] = ['unauthorized', 'forbidden'];
+const CONSISTENT: readonly ProblemSlug[] = ['cut-off', 'behind-session'];
+const WRITING: readonly ProblemSlug[] = [
+  ...CONSISTENT,
+  ...GUARDED,
+  'idempotency-key-reused',
+  'too-late',
+  'internal',
+  'stopping',
+  'healing',
+  'catching-up',
+  'storage-failed',
+  'storage-full',
+  'bad-clock',
+  'identity-in-use',
+  'not-admitted',
+  'too-few-members',
+  'too-few-zones',
+  'too-few-acks',
+];
+/** Reads also fail when the store fails. */
+const READING: readonly ProblemSlug[] = [
+  ...CONSISTENT,
+  'internal',
+  'healing',
+  'catching-up',
+  'storage-failed',
+  'storage-full',
+];
+const WITH_BODY: readonly ProblemSlug[] = ['malformed-json', 'unsupported-media-type', 'too-large'];
+const WITH_KEY: readonly ProblemSlug[] = ['invalid-key', 'invalid-encoding', 'precondition-failed'];
+
+const { NoQuery, WriteQuery } = schemas;
+const STATE_PATH = '/api/lattice/state';
+const ENTRY_PATH = '/api/lattice/entry';
+const KEY_PATH = '/api/lattice/state/{key}';
+
+/** All calls for clients. statuses.test.ts checks each against the routes. */
+export const CALLS: readonly Call[] = [
+  {
+    method: 'get',
+    path: '/health',
+    id: 'getHealth',
+    tag: 'Health',
+    summary: 'Tell whether the process lives',
+    description:
+      'Answers as soon as the process listens, also while it loads its state. Use it for liveness probes.',
+    query: NoQuery,
+    answers: { 200: schemas.HealthResponse },
+    problems: [],
+  },
+  {
+    method: 'get',
+    path: '/ready',
+    id: 'getReadiness',
+    tag: 'Health',
+    summary: 'Tell whether the node can serve',
+    description:
+      'A node is ready when its store is open, its clock agrees with the members, and a lung is up. ' +
+      'Otherwise the answer is 503 with the same body, and `reasons` says why. Use it for readiness probes ' +
+      'and load balancers.',
+    query: NoQuery,
+    answers: { 200: schemas.ReadyResponse, 503: schemas.ReadyResponse.describe('The node is not ready.') },
+    problems: ['internal'],
+  },
+  {
+    method: 'get',
+    path: '/api/lattice/p2p/status',
+    id: 'getStatus',
+    tag: 'Node',
+    summary: 'Get the state of both lungs and of all known members',
+    query: NoQuery,
+    answers: { 200: schemas.StatusResponse },
+    problems: ['internal'],
+  },
+  {
+    method: 'get',
+    path: '/api/lattice/p2p/identity',
+    id: 'getIdentity',
+    tag: 'Node',
+    summary: 'Get the node’s id and its P2P addresses',
+    query: NoQuery,
+    answers: { 200: schemas.IdentityResponse },
+    problems: ['internal'],
+  },
+  {
+    method: 'get',
+    path: '/api/lattice/nodes',
+    id: 'listNodes',
+    tag: 'Node',
+    summary: 'List the HTTP peers that the node knows',
+    query: NoQuery,
+    answers: { 200: schemas.NodesResponse },
+    problems: ['internal'],
+  },
+  {
+    method: 'get',
+    path: STATE_PATH,
+    id: 'getState',
+    tag: 'Keys',
+    summary: 'Get the signed Merkle root, or list entries',
+    description:
+      'Without parameters the answer is the signed root, and its `ETag` is the root. Send it back in ' +
+      '`If-None-Match` to get 304 while nothing has changed, and add `wait` to hold the answer until ' +
+      'something does. With `entries=1` the answer is a page of entries instead, of all keys or of a range ' +
+      '(`prefix`, `start`, `end`). A page shows the state at the time of its request, so entries can change ' +
+      'between two pages.',
+    query: schemas.StateQuery,
+    answers: {
+      200: z.union([schemas.StateResponse, schemas.EntriesResponse, schemas.KeysResponse]),
+      304: 'The root is still the one in `If-None-Match`.',
+    },
+    problems: READING,
+    conditions: ['If-None-Match'],
+  },
+  {
+    method: 'post',
+    path: STATE_PATH,
+    id: 'writeBatch',
+    tag: 'Keys',
+    summary: 'Write and delete several keys at once',
+    description:
+      'The node accepts all entries or none. Deleting a key that has no value fails the whole batch with 404. ' +
+      'A batch is no transaction: other nodes may show a part of it until the rest arrives.',
+    query: WriteQuery,
+    body: schemas.BatchRequest,
+    answers: { 200: schemas.BatchResponse },
+    problems: [...WRITING, ...WITH_BODY, 'invalid-key', 'not-found'],
+  },
+  {
+    method: 'get',
+    path: KEY_PATH,
+    id: 'getKey',
+    tag: 'Keys',
+    summary: 'Read a key',
+    description:
+      'When writes were made without knowledge of each other, every node shows the same winner, `conflict` ' +
+      'is true, and `siblings` has the others. The `ETag` is the version.',
+    query: schemas.EntryQuery,
+    answers: { 200: schemas.EntryResponse, 304: 'The version is still the one in `If-None-Match`.' },
+    problems: [...READING, ...WITH_KEY, 'not-found'],
+    conditions: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'put',
+    path: KEY_PATH,
+    id: 'putKey',
+    tag: 'Keys',
+    summary: 'Write a key',
+    description:
+      'The answer is 201 for a new key and 200 for a replaced value. It is sent when the write is on disk ' +
+      'here, and with `w` also on other members. The write replaces every sibling that this node knows.',
+    query: WriteQuery,
+    body: schemas.PutRequest,
+    answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
+    problems: [...WRITING, ...WITH_BODY, ...WITH_KEY],
+    conditions: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'delete',
+    path: KEY_PATH,
+    id: 'deleteKey',
+    tag: 'Keys',
+    summary: 'Delete a key',
+    description: 'The delete spreads like a write. A key without a value is answered with 404.',
+    query: WriteQuery,
+    answers: { 200: schemas.WriteResponse },
+    problems: [...WRITING, ...WITH_KEY, 'not-found'],
+    conditions: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'get',
+    path: ENTRY_PATH,
+    id: 'getEntry',
+    tag: 'Keys',
+    summary: 'Read a key, safely behind a proxy',
+    description: `As \`GET ${KEY_PATH}\`. The key is in the query, because proxies may rewrite paths.`,
+    query: schemas.KeyQuery,
+    answers: { 200: schemas.EntryResponse, 304: 'The version is still the one in `If-None-Match`.' },
+    problems: [...READING, ...WITH_KEY, 'not-found'],
+    conditions: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'post',
+    path: ENTRY_PATH,
+    id: 'writeEntry',
+    tag: 'Keys',
+    summary: 'Write or delete a key, safely behind a proxy',
+    description:
+      `As \`PUT\` and \`DELETE ${KEY_PATH}\`. A proxy may change the key of those calls. It may also repeat ` +
+      'them at another node, and report 412 or 404 for a write that was applied.',
+    query: WriteQuery,
+    body: schemas.EntryRequest,
+    answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
+    problems: [...WRITING, ...WITH_BODY, ...WITH_KEY, 'not-found'],
+    conditions: ['If-Match', 'If-None-Match'],
+  },
+  {
+    method: 'post',
+    path: '/api/lattice/delete-prefix',
+    id: 'deletePrefix',
+    tag: 'Keys',
+    summary: 'Delete the keys with a prefix',
+    description:
+      'Deletes up to 1000 keys as one batch; repeat the call until `next_after` is null. Keys that are gone ' +
+      'meanwhile are skipped. Keys that have not reached this node stay.',
+    query: WriteQuery,
+    body: schemas.DeletePrefixRequest,
+    answers: { 200: schemas.DeletePrefixResponse },
+    problems: [...WRITING, ...WITH_BODY],
+  },
+  {
+    method: 'post',
+    path: '/api/lattice/sync/switch',
+    id: 'switchLung',
+    tag: 'Operators',
+    summary: 'Force a lung, or let the node choose again',
+    description: 'For operators. The choice holds until the next call or a restart.',
+    query: schemas.SwitchQuery,
+    answers: { 200: schemas.SwitchResponse },
+    problems: [...GUARDED, 'internal'],
+  },
+  {
+    method: 'post',
+    path: '/api/lattice/members',
+    id: 'certifyMembers',
+    tag: 'Operators',
+    summary: 'Admit members, or put them out',
+    description:
+      'For operators. The commands `member admit`, `revoke` and `forget` make this call. In a cluster with ' +
+      'AETHEL_OPERATOR_KEY, one node is enough: the signed certificates spread like writes. In other clusters, each ' +
+      'node acts only on what it is told itself.',
+    query: NoQuery,
+    body: schemas.MembersRequest,
+    answers: { 200: schemas.CertifyResponse },
+    problems: [...GUARDED, ...WITH_BODY, 'internal'],
+  },
+  {
+    method: 'post',
+    path: '/api/lattice/members/leave',
+    id: 'leaveCluster',
+    tag: 'Operators',
+    summary: 'Take this node out of the cluster for good',
+    description:
+      'For operators. The node takes no more writes, waits until most other members have all its data, and ends ' +
+      'after the answer. If that takes more than 30 s, the answer is 503 and the node stays. The command ' +
+      '`member leave` makes this call.',
+    query: NoQuery,
+    answers: { 200: schemas.LeaveResponse },
+    problems: [...GUARDED, 'too-few-members', 'internal'],
+  },
+  {
+    method: 'get',
+    path: '/api/lattice/watch',
+    id: 'watchKeys',
+    tag: 'Keys',
+    summary: 'Follow the changes of keys as server-sent events',
+    description:
+      'Every change of a value, in the order in which this node stored them. Four events describe the keys. ' +
+      '`put` has `key`, `value`, `version`, `author`, `timestamp`, `conflict` and, if the value expires, ' +
+      '`expires_at`. `delete` has `key`, and `"expired":true` if the value’s time has come. `snapshot` ' +
+      'means: forget all that you have, because every key with a value follows as a `put`. `live` ends the ' +
+      'snapshot.\n\nThe stream begins with a snapshot. To go on after a lost connection, send the `id` of the last ' +
+      'event as `from`, or as `Last-Event-ID`, as browsers do. If this node no longer knows what has changed since ' +
+      'then, or the `id` comes from another node, there is a snapshot again. The same happens to a client that reads ' +
+      'too slowly. So no change is left out unnoticed.\n\nWhile the node reaches no other member, it sends ' +
+      '`cut-off` every second: watch at another node then. `contact` says that it reaches one again.',
+    query: schemas.WatchQuery,
+    answers: { 200: 'A `text/event-stream` that does not end by itself.' },
+    problems: ['cut-off', 'stopping', 'healing', 'catching-up', 'internal'],
+  },
+  {
+    method: 'get',
+    path: '/api/lattice/backup',
+    id: 'backUp',
+    tag: 'Operators',
+    summary: 'Back up the whole state',
+    description:
+      'For operators who may read all keys. The answer is a file with all records, their signatures and the ' +
+      'signed root of one moment; clients may write meanwhile. A file that is cut off is no backup. The commands ' +
+      '`backup`, `verify` and `restore` of `aethel` write and read it; docs/PROTOCOL.md describes it. One backup at ' +
+      'a time. A full node that lacks records of other members adds the header `Aethel-Incomplete`.',
+    query: schemas.BackupQuery,
+    answers: { 200: 'The file, as `application/vnd.aethel.backup`.' },
+    problems: [...GUARDED, 'internal', 'healing', 'catching-up', 'stopping'],
+  },
+  {
+    method: 'post',
+    path: '/api/lattice/restores',
+    id: 'noteRestore',
+    tag: 'Operators',
+    summary: 'Record that an operator takes the cluster back to a backup',
+    description:
+      'For operators. It changes nothing but the log of this node. The command `restore --cluster` makes this call, ' +
+      'and then writes the old values as any client does.',
+    query: NoQuery,
+    body: schemas.RestoreRequest,
+    answers: { 200: schemas.RestoreResponse },
+    problems: [...GUARDED, ...WITH_BODY, 'healing', 'catching-up'],
+  },
+  {
+    method: 'post',
+    path: '/api/lattice/audit/gaps',
+    id: 'acknowledgeGap',
+    tag: 'Operators',
+    summary: 'Acknowledge a gap in the audit log',
+    description:
+      'For operators. It adds a line to the audit log of this node, and removes nothing. The node does not check ' +
+      'that the gap exists. The command `audit --acknowledge` checks that, and then makes this call.',
+    query: NoQuery,
+    body: schemas.GapRequest,
+    answers: { 200: schemas.GapResponse },
+    problems: [...GUARDED, ...WITH_BODY],
+  },
+  {
+    method: 'get',
+    path: '/api/lattice/log',
+    id: 'getLog',
+    tag: 'Node',
+    summary: 'Get a signed checkpoint of the node’s own commits, with proofs',
+    description:
+      'Each node keeps the commits that it signed as an append-only log (RFC 6962). Keep a checkpoint, and ask later ' +
+      'with `from`: the answer proves that the node has not changed or dropped any earlier commit. ' +
+      '`scripts/verify-proof.ts` checks that offline. The node has proofs for its last 262,144 commits.',
+    query: schemas.LogQuery,
+    answers: { 200: schemas.LogResponse },
+    problems: ['not-in-log', 'internal'],
+  },
+  {
+    method: 'get',
+    path: '/api/lattice/events',
+    id: 'followEvents',
+    tag: 'Node',
+    summary: 'Follow changes as server-sent events',
+    description:
+      'The stream begins with a `snapshot`, which has the fields of `GET /api/lattice/p2p/status`. Every ' +
+      'change of mode, peers, root and reconciliation follows as an event named by its type. A client that ' +
+      'reads too slowly is disconnected; it gets a new snapshot when it comes back.',
+    query: NoQuery,
+    answers: { 200: 'A `text/event-stream` that does not end by itself.' },
+    problems: ['stopping', 'internal'],
+  },
+  {
+    method: 'get',
+    path: '/metrics',
+    id: 'getMetrics',
+    tag: 'Health',
+    summary: 'Get the metrics for Prometheus',
+    query: NoQuery,
+    answers: { 200: 'Metrics in the Prometheus text format.' },
+    problems: ['internal'],
+  },
+  {
+    method: 'get',
+    path: '/openapi.json',
+    id: 'getOpenApi',
+    tag: 'Documents',
+    summary: 'Get this document',
+    query: NoQuery,
+    answers: { 200: 'An OpenAPI 3.1 document.' },
+    problems: [],
+  },
+  {
+    method: 'get',
+    path: '/docs',
+    id: 'getDocs',
+    tag: 'Documents',
+    summary: 'Show this description as a page',
+    description: 'Swagger UI. The node serves all its files, so it works offline.',
+    query: NoQuery,
+    answers: { 200: 'An HTML page.' },
+    problems: [],
+  },
+  {
+    method: 'get',
+    path: '/problems',
+    id: 'listProblems',
+    tag: 'Documents',
+    summary: 'Show what each problem type means',
+    description: 'In English or Portuguese, by `Accept-Language`.',
+    query: NoQuery,
+    answers: { 200: 'An HTML page.' },
+    problems: [],
+  },
+  {
+    method: 'get',
+    path: '/problems/{name}',
+    id: 'getProblem',
+    tag: 'Documents',
+    summary: 'Show what one problem type means',
+    description: 'The name is the last part of `type`: `not-found` of `urn:aethel:problem:not-found`.',
+    query: NoQuery,
+    answers: { 200: 'An HTML page.' },
+    problems: ['not-found'],
+  },
+];
+
+/** Sent before the server looks at the path, or for a query that the call does not know. */
+const ANYWHERE: readonly ProblemSlug[] = [
+  'bad-request',
+  'request-timeout',
+  'expectation-failed',
+  'headers-too-large',
+];
+/** Served while the node starts. Every other call is answered with `starting` until then. */
+const EARLY: ReadonlySet<string> = new Set(['/health', '/ready']);
+
+/** Reads that are always public. Other reads may need a token (`AETHEL_API_READS`) or a known host name. */
+const OPEN: ReadonlySet<string> = new Set([
+  ...EARLY,
+  '/openapi.json',
+  '/docs',
+  '/problems',
+  '/problems/{name}',
+]);
+
+/** Whether everybody may read this path. */
+export function isOpen(path: string): boolean {
+  return OPEN.has(path) || path.startsWith('/problems/') || path.startsWith('/docs/');
+}
+
+/** Every problem that the call can be answered with. */
+export function problemsOf({ method, path, problems }: Call): readonly ProblemSlug[] {
+  const inTrouble: ProblemSlug[] = [];
+  if (method === 'get' && !OPEN.has(path)) inTrouble.push('unauthorized', 'forbidden', 'unknown-host');
+  if (!EARLY.has(path)) inTrouble.push('starting');
+  if (!PROBE_PATHS.has(path)) inTrouble.push('unavailable');
+  return [...new Set([...ANYWHERE, ...inTrouble, ...problems])];
+}

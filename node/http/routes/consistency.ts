@@ -1,0 +1,76 @@
+/**
+ * What a client can ask of whichever node gets its request (ADR 88): that it has the client's earlier writes
+ * (`Aethel-Session`), and that it reaches another member (`Aethel-Require`).
+ *
+ * @see Terry et al.: Session Guarantees for Weakly Consistent Replicated Data, 1994
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HttpProblem } from '../../errors.ts';
+import type { LatticeApi, Span } from '../../ports.ts';
+import type { NodeId } from '../../protocol/ids.ts';
+
+/** The pauses double from 1 ms up to this one, 511 ms in all: five times the budget of gossip. */
+const PAUSE_MS_MAX = 256;
+const SESSION = /^(\w{1,64}(\.\d{1,16}){3}(, ?(?!$)|$)){1,64}$/;
+/** nginx accepts 4 KiB of headers in an answer. */
+const SPANS_SENT_MAX = 32;
+const NOT_DONE = { headers: { 'Retry-After': '1' }, extra: { accepted: false } };
+
+/** Calls `act` when the node meets the request's demands; at once if it has no session. @throws HttpProblem */
+export function whenConsistent<T>(
+  api: LatticeApi,
+  response: ServerResponse,
+  act: () => T | Promise<T>,
+): T | Promise<T> {
+  checkContact(api, response);
+  const session = response.req.headers['aethel-session'];
+  if (session === undefined || session === 'new') return act();
+  return awaitSpans(api, parseSession(String(session))).then(act);
+}
+
+/** Marks the answer of a node that is cut off. @throws HttpProblem if the client wants no such answer */
+export function checkContact(api: LatticeApi, response: ServerResponse): void {
+  const required = response.req.headers['aethel-require'];
+  if (required !== undefined && required !== 'contact')
+    throw new HttpProblem('bad-request', 'Aethel-Require: must be contact.');
+  if (!api.isCutOff()) return;
+  response.setHeader('Aethel-Cut-Off', 'true');
+  if (required !== undefined)
+    throw new HttpProblem('cut-off', 'This node reaches no other member. Use another node.', NOT_DONE);
+}
+
+/** The session token for these writes, if the client has asked for one. */
+export function sessionHeader(
+  api: LatticeApi,
+  { headers }: IncomingMessage,
+  writes: Parameters<LatticeApi['spansOf']>[0],
+): Readonly<Record<string, string>> {
+  const spans = headers['aethel-session'] === undefined ? [] : api.spansOf(writes).slice(0, SPANS_SENT_MAX);
+  const token = spans.map(({ author, run, from, to }) => `${author}.${run}.${from}.${to}`).join();
+  return token === '' ? {} : { 'Aethel-Session': token };
+}
+
+function parseSession(header: string): readonly Span[] {
+  if (!SESSION.test(header))
+    throw new HttpProblem(
+      'bad-request',
+      'Aethel-Session: must be new, or up to 64 tokens of earlier answers.',
+    );
+  return header.split(',').map((token) => {
+    const [author, run, from, to] = token.trim().split('.');
+    return { author: author as NodeId, run: Number(run), from: Number(from), to: Number(to) };
+  });
+}
+
+async function awaitSpans(api: LatticeApi, spans: readonly Span[]): Promise<void> {
+  for (let pauseMs = 1; ; pauseMs *= 2) {
+    const missing = spans.find((span) => !api.hasSpan(span));
+    if (missing === undefined) return;
+    if (pauseMs > PAUSE_MS_MAX) {
+      const detail = `Your earlier write at ${missing.author} has not reached this node. Retry, or use another node.`;
+      throw new HttpProblem('behind-session', detail, NOT_DONE);
+    }
+    await sleep(pauseMs);
+  }
+}
