@@ -47,17 +47,17 @@ export function readableIn(heard: Buffer, secrets: Iterable<string>): readonly s
 }
 
 /**
- * Sealed HTTP messages begin with nearly the same text. If two different ones have the same bytes there, they share a
+ * Encrypted HTTP messages begin with nearly the same text. If two different ones have the same bytes there, they share a
  * keystream, and one reveals the other. A packet that TCP has sent twice is the same from its first byte on.
  */
 export function repeatsKeystream(streams: readonly Buffer[]): boolean {
   const starts = new Map<string, string>();
   for (const body of streams.flatMap((stream) => stream.toString('latin1').split('\r\n\r\n').slice(1))) {
-    const [start, sealed] = [body.slice(0, 32), body.slice(32, 56)];
+    const [start, encrypted] = [body.slice(0, 32), body.slice(32, 56)];
     // Requests of kind 2 rightly repeat the end of the handshake (PROTOCOL.md), and headers are text.
-    if (start.startsWith('\x02') || sealed.replaceAll(/[^\x80-\xFF]/g, '').length < 8) continue;
-    if ((starts.get(sealed) ?? start) !== start) return true;
-    starts.set(sealed, start);
+    if (start.startsWith('\x02') || encrypted.replaceAll(/[^\x80-\xFF]/g, '').length < 8) continue;
+    if ((starts.get(encrypted) ?? start) !== start) return true;
+    starts.set(encrypted, start);
   }
   return false;
 }

@@ -252,11 +252,11 @@ export const MUTANTS: readonly Mutant[] = [
     promise: 'P10',
     edits: [
       {
-        point: 'seal-part',
+        point: 'encrypt-part',
         code: () =>
           'parts.push(Buffer.concat([plain.subarray(from, from + PLAIN_BYTES), Buffer.alloc(TAG_BYTES)]));',
       },
-      { point: 'open-part', code: () => 'const plain = part.subarray(0, -TAG_BYTES);' },
+      { point: 'decrypt-part', code: () => 'const plain = part.subarray(0, -TAG_BYTES);' },
     ],
     scenario: 'p2p-cut',
     caughtBy: 'private-traffic',

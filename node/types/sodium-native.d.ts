@@ -14,28 +14,24 @@ declare module 'sodium-native' {
     readonly crypto_stream_xor_STATEBYTES: number;
     crypto_stream_xor_init(state: Uint8Array, nonce: Uint8Array, key: Uint8Array): void;
     crypto_stream_xor_update(state: Uint8Array, output: Uint8Array, input: Uint8Array): void;
-    /** Fills 32 bytes. */
-    crypto_hash_sha256(digest: Uint8Array, bytes: Uint8Array): void;
-    /** X25519: fills a random key pair, 32 bytes each. */
-    crypto_kx_keypair(publicKey: Uint8Array, secretKey: Uint8Array): void;
     /** Fills the X25519 public key of a secret key. */
     crypto_scalarmult_base(publicKey: Uint8Array, secretKey: Uint8Array): void;
     /** Fills 32 bytes of X25519. Throws when the public key is of small order. */
     crypto_scalarmult(shared: Uint8Array, secretKey: Uint8Array, publicKey: Uint8Array): void;
-    /** ChaCha20-Poly1305 of RFC 8439: `sealed` is 16 bytes longer than `plain`, the nonce has 12 bytes. */
+    /** ChaCha20-Poly1305 of RFC 8439: `encrypted` is 16 bytes longer than `plain`, the nonce has 12 bytes. */
     crypto_aead_chacha20poly1305_ietf_encrypt(
-      sealed: Uint8Array,
+      encrypted: Uint8Array,
       plain: Uint8Array,
       associated: Uint8Array | null,
       secretNonce: null,
       nonce: Uint8Array,
       key: Uint8Array,
     ): number;
-    /** Throws when the bytes were changed, or sealed under another key. */
+    /** Throws when the bytes were changed, or encrypted under another key. */
     crypto_aead_chacha20poly1305_ietf_decrypt(
       plain: Uint8Array,
       secretNonce: null,
-      sealed: Uint8Array,
+      encrypted: Uint8Array,
       associated: Uint8Array | null,
       nonce: Uint8Array,
       key: Uint8Array,

@@ -7,7 +7,7 @@ import { testIdentity, testRecord } from '../support/records.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
 import { below, type Rng } from '../../sim/rng.ts';
 import { CLUSTER_KEY, environment, freePort, NodeProcess, until } from '../support/node-process.ts';
-import { SealedMember } from '../support/sealed-member.ts';
+import { HttpMember } from '../support/http-member.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { mutated, oneOf, type Failure, type Fuzzer } from './fuzzer.ts';
 
@@ -45,10 +45,10 @@ export async function requests(): Promise<Fuzzer> {
   };
 }
 
-/** Sealed messages of a member: changed on the way, or with a forged record inside. */
+/** Encrypted messages of a member: changed on the way, or with a forged record inside. */
 export async function sealed(): Promise<Fuzzer> {
   const { url, close } = await started();
-  const member = await SealedMember.meet(url, KEY.psk, MEMBER);
+  const member = await HttpMember.meet(url, KEY.psk, MEMBER);
   await join(url, (record) => member.send(member.exchange(transferOf([record]))));
 
   const attempt = async (rng: Rng): Promise<Failure | null> => {
@@ -67,7 +67,7 @@ export async function sealed(): Promise<Fuzzer> {
     return null;
   };
   return {
-    claim: 'a changed sealed message is answered 401, and a forged record is not merged',
+    claim: 'a changed encrypted message is answered 401, and a forged record is not merged',
     attempt,
     close,
   };

@@ -11,7 +11,7 @@ import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
 import { CLUSTER_KEY, NodeProcess, until } from '../support/node-process.ts';
 import { testIdentity } from '../support/records.ts';
-import { SealedMember } from '../support/sealed-member.ts';
+import { HttpMember } from '../support/http-member.ts';
 import { talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
 
@@ -76,7 +76,7 @@ describe('a member that asks for everything without end', () => {
     // The attack must be the only disturbance, so no node may still be linking or catching up.
     await areSettled(RECORDS);
     const key = Buffer.from(CLUSTER_KEY, 'hex');
-    const liar = await SealedMember.meet(url, memberKeyOf(key).psk, testIdentity(99));
+    const liar = await HttpMember.meet(url, memberKeyOf(key).psk, testIdentity(99));
     const calm = victim.output.length;
 
     const endAt = Date.now() + ATTACK_MS;

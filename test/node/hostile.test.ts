@@ -10,7 +10,7 @@ import { testIdentity } from '../support/records.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../support/node-process.ts';
-import { SealedMember } from '../support/sealed-member.ts';
+import { HttpMember } from '../support/http-member.ts';
 import { keyUrl, metricOf, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
 
@@ -42,7 +42,7 @@ describe('a hostile member', () => {
     );
     const entries = Array.from({ length: RECORDS }, (_, i) => ({ key: `k/${i}`, value: i }));
     await talk(`${url}/api/lattice/state`, 'POST', { entries });
-    const member = await SealedMember.meet(url, KEY.psk, MEMBER);
+    const member = await HttpMember.meet(url, KEY.psk, MEMBER);
 
     const warm = await attack(member, 1_000);
     // Most get 503: the node answers a few questions of one member at a time, and this one sends 32.
@@ -67,7 +67,7 @@ describe('a hostile member', () => {
    * Every third question is garbage, every third is sent twice.
    * @returns how often each status came
    */
-  async function attack(member: SealedMember, count: number): Promise<Map<number, number>> {
+  async function attack(member: HttpMember, count: number): Promise<Map<number, number>> {
     const statuses = new Map<number, number>();
     let next = 0;
     let replay = member.exchange(question());

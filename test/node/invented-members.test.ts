@@ -11,7 +11,7 @@ import { nodeIdOf, type NodeId } from '../../node/protocol/ids.ts';
 import { beaconOf, identityFrom, realClock, silentLogger } from '../contract/lung-kit.ts';
 import { CLUSTER_KEY, environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { testIdentity } from '../support/records.ts';
-import { SealedMember } from '../support/sealed-member.ts';
+import { HttpMember } from '../support/http-member.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
 
@@ -139,6 +139,6 @@ function inventedId(n: number): NodeId {
 
 /** Asks with the cluster's key, and without the key of this identity. @returns the status */
 async function askAs(id: NodeId, url: string): Promise<number> {
-  const member = await SealedMember.meet(url, memberKeyOf(KEY).psk, { ...testIdentity(9), id });
+  const member = await HttpMember.meet(url, memberKeyOf(KEY).psk, { ...testIdentity(9), id });
   return member.send(member.exchange(new Uint8Array()));
 }

@@ -10,7 +10,7 @@ import type { Digest } from '../../node/protocol/ids.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
 import { testCommits, testIdentity, testRecord } from '../support/records.ts';
-import { SealedMember } from '../support/sealed-member.ts';
+import { HttpMember } from '../support/http-member.ts';
 
 const built = process.env['BUILT_NODE'];
 const options = { runId: `liar-${process.pid}`, ...(built !== undefined && { main: built }) };
@@ -69,7 +69,7 @@ async function withLiar(
     const arena = new Arena(cluster, null, signal);
     await arena.fill();
     const key = Buffer.from(readFileSync(join(cluster.directory, 'cluster.key'), 'latin1'), 'hex');
-    const liar = await SealedMember.meet(arena.honest[0].url, memberKeyOf(key).psk, author);
+    const liar = await HttpMember.meet(arena.honest[0].url, memberKeyOf(key).psk, author);
     await attack(arena, async (records) => {
       const root = 'f'.repeat(64) as Digest;
       const message = encodeRequest({ type: 'transfer', root, want: [], wantShort: [], records });

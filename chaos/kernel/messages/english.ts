@@ -246,7 +246,7 @@ export const ENGLISH = {
   // what an intruder sends
   'intruder.unencrypted': 'without encryption',
   'intruder.forged-handshake': 'with a forged end of a handshake',
-  'intruder.http': 'sealed HTTP {how}',
+  'intruder.http': 'encrypted HTTP {how}',
   'intruder.invented-session': 'in an invented session',
   'intruder.no-token': '{request} without the API token',
   'intruder.p2p': 'libp2p {how}',

@@ -243,7 +243,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
 
   'intruder.unencrypted': 'sem criptografia',
   'intruder.forged-handshake': 'com um fim de handshake forjado',
-  'intruder.http': 'HTTP selado {how}',
+  'intruder.http': 'HTTP cifrado {how}',
   'intruder.invented-session': 'em uma sessão inventada',
   'intruder.no-token': '{request} sem o token da API',
   'intruder.p2p': 'libp2p {how}',

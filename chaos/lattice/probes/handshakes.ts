@@ -6,6 +6,8 @@ import { createCipheriv, hash, hkdfSync, randomBytes } from 'node:crypto';
 import sodium from 'sodium-native';
 
 const KEY_BYTES = 32;
+const HASH = 'blake2b512';
+const HASH_BYTES = 64;
 const NO_BYTES = Buffer.alloc(0);
 export const NONCE_BYTES = 24;
 /** What both ends of a libp2p connection say first, inside the private network. */
@@ -18,30 +20,19 @@ export function lungKeysOf(clusterKey: Buffer): { readonly http: Buffer; readonl
   return { http: derived('aethel/http-psk/v2'), p2p: derived('aethel/pnet/v1') };
 }
 
-/** `→ psk, e` of the Noise handshake that opens a sealed HTTP session. */
-export function helloOf(psk: Buffer): Buffer {
-  const name = sha256(Buffer.from('Noise_XXpsk0_25519_ChaChaPoly_SHA256'));
+/** `→ psk, e` of the Noise handshake that opens an HTTP session between members. */
+export function noiseMessage1(psk: Buffer): Buffer {
+  const name = Buffer.concat([Buffer.from('Noise_XXpsk0_25519_ChaChaPoly_BLAKE2b')], HASH_BYTES);
   const ephemeral = randomBytes(KEY_BYTES);
-  const afterPsk = Buffer.from(hkdfSync('sha256', psk, name, NO_BYTES, 2 * KEY_BYTES));
-  const afterEphemeral = hkdfSync(
-    'sha256',
-    ephemeral,
-    afterPsk.subarray(0, KEY_BYTES),
-    NO_BYTES,
-    2 * KEY_BYTES,
-  );
-  const transcript = [Buffer.from('aethel/http/v2'), afterPsk.subarray(KEY_BYTES), ephemeral].reduce(
-    (before, part) => sha256(Buffer.concat([before, part])),
+  const [chainingKey, pskHash] = hkdf(name, psk);
+  const [, key] = hkdf(chainingKey, ephemeral);
+  const transcript = [Buffer.from('aethel/http/v2'), pskHash, ephemeral].reduce<Buffer>(
+    (before, part) => hash(HASH, Buffer.concat([before, part]), 'buffer'),
     name,
   );
-  const cipher = createCipheriv(
-    'chacha20-poly1305',
-    Buffer.from(afterEphemeral, KEY_BYTES),
-    Buffer.alloc(12),
-    {
-      authTagLength: 16,
-    },
-  );
+  const cipher = createCipheriv('chacha20-poly1305', key.subarray(0, KEY_BYTES), Buffer.alloc(12), {
+    authTagLength: 16,
+  });
   cipher.setAAD(transcript, { plaintextLength: 0 }).final();
   return Buffer.concat([ephemeral, cipher.getAuthTag()]);
 }
@@ -57,6 +48,8 @@ export function greetingOf(key: Buffer | null, nonce: Buffer = randomBytes(NONCE
   return Buffer.concat([nonce, greeting]);
 }
 
-function sha256(bytes: Buffer): Buffer {
-  return hash('sha256', bytes, 'buffer');
+/** The first two outputs of Noise's HKDF. */
+function hkdf(chainingKey: Buffer, input: Buffer): readonly [Buffer, Buffer] {
+  const both = Buffer.from(hkdfSync(HASH, input, chainingKey, NO_BYTES, 2 * HASH_BYTES));
+  return [both.subarray(0, HASH_BYTES), both.subarray(HASH_BYTES)];
 }

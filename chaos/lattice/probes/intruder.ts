@@ -8,7 +8,7 @@ import { say } from '../../kernel/messages/message.ts';
 import type { Play } from '../steps.ts';
 import { clusterKeyOf, dial } from '../wire.ts';
 import type { Member } from '../workloads/member.ts';
-import { GREETING, greetingOf, helloOf, lungKeysOf, NONCE_BYTES } from './handshakes.ts';
+import { GREETING, greetingOf, noiseMessage1, lungKeysOf, NONCE_BYTES } from './handshakes.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
 
 const REJECTED = ['401', '403'];
@@ -26,13 +26,13 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
     [say('intruder.zero-key'), { http: ZEROS, p2p: ZEROS }],
   ] as const;
 
-  // The first byte is the kind of a sealed request (PROTOCOL.md, "HTTP between members").
+  // The first byte is the kind of an encrypted request (PROTOCOL.md, "HTTP between members").
   const post = async (kind: number, rest: Buffer): Promise<string | null> => {
     const init = { method: 'POST', headers: {}, body: Buffer.concat([Uint8Array.of(kind), rest]) };
     return (await ask(play, victim, '/api/lattice/sync', init)).status;
   };
   for (const [how, kind, rest] of [
-    ...wrongKeys.map(([key, { http }]) => [key, 1, helloOf(http)] as const),
+    ...wrongKeys.map(([key, { http }]) => [key, 1, noiseMessage1(http)] as const),
     [say('intruder.forged-handshake'), 2, randomBytes(256)],
     [say('intruder.invented-session'), 3, randomBytes(96)],
     [
@@ -46,7 +46,7 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
   record({
     what: say('intruder.http', { how }),
     wanted: ['200'],
-    found: await post(1, helloOf(right.http)),
+    found: await post(1, noiseMessage1(right.http)),
     isControl: true,
   });
 

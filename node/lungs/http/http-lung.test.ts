@@ -481,9 +481,9 @@ describe('HttpLung', () => {
     });
 
     it.each<[string, (answer: Forwarded) => Forwarded, RegExp]>([
-      ['its body', (a) => ({ ...a, body: flipped(a.body) }), /did not seal for this request/],
-      ['its end', (a) => ({ ...a, body: a.body.subarray(0, -1) }), /did not seal for this request/],
-      ['its status', (a) => ({ ...a, status: 203 }), /not sealed \(203\)/],
+      ['its body', (a) => ({ ...a, body: flipped(a.body) }), /did not encrypt for this request/],
+      ['its end', (a) => ({ ...a, body: a.body.subarray(0, -1) }), /did not encrypt for this request/],
+      ['its status', (a) => ({ ...a, status: 203 }), /not encrypted \(203\)/],
     ])('ends when a proxy changed %s', async (_what, tamper, reason) => {
       let isTampering = false;
       const { lung, events } = await linked((answer) => (isTampering ? tamper(answer) : answer));
@@ -503,7 +503,7 @@ describe('HttpLung', () => {
       isRepeating = true;
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_B, waitMs: 0 });
       const silent = await eventually(() => eventsOf(events, 'silent')[0]);
-      expect(silent.reason).toMatch(/did not seal for this request/);
+      expect(silent.reason).toMatch(/did not encrypt for this request/);
     });
 
     it('comes back within the same poll when the member has lost the session', async () => {

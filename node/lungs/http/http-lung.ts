@@ -1,6 +1,6 @@
 /**
  * The second lung: polls members for their state and exchanges messages with them, over HTTP. `Directory` knows which
- * member answers at which URL. `MemberClient` seals each request and opens its answer. The answering side is
+ * member answers at which URL. `MemberClient` encrypts each request and decrypts its answer. The answering side is
  * `memberRoutes`.
  */
 import assert from 'node:assert/strict';

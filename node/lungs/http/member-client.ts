@@ -1,5 +1,5 @@
 /**
- * One exchange with a member, sealed in both directions (seal/). It opens a session if there is none, accepts only
+ * One exchange with a member, encrypted in both directions (noise/). It opens a session if there is none, accepts only
  * answers from that session, and limits time and size. Two failures are corrected and retried once: a session that the
  * member no longer knows, and a kept-alive socket that the other side had already closed.
  */
@@ -21,9 +21,9 @@ import {
   type MemberKeys,
   type StateFlags,
 } from './member.ts';
-import { newCredentials, type Credentials } from './seal/introduction.ts';
-import { sealedBytesMax, type Message } from './seal/message.ts';
-import { SessionStart, type Session } from './seal/session.ts';
+import { newCredentials, type Credentials } from './noise/handshake.ts';
+import { encryptedBytesMax, type Message } from './noise/message.ts';
+import { SessionStart, type ClientSession } from './noise/client-session.ts';
 import { SocketBytes } from './socket-bytes.ts';
 
 export interface MemberClientModules {
@@ -48,7 +48,7 @@ export interface Door {
   /** the agent connects through a proxy */
   readonly isProxied: boolean;
   /** the session with the member that last answered here; null: none yet */
-  session: Session | null;
+  session: ClientSession | null;
 }
 
 export interface Call {
@@ -109,7 +109,7 @@ const INTERMEDIARY = new Set([407, 408, 502, 503, 504]);
 /** Members accept everything that a lung sends, but a proxy may not. */
 const TOO_LARGE = 413;
 const UNAUTHORIZED = 401;
-const HELLO = { kind: 'probe', heldMs: 0, answerBytesMax: 1024 } as const;
+const HANDSHAKE = { kind: 'probe', heldMs: 0, answerBytesMax: 1024 } as const;
 
 export class MemberClient {
   readonly #modules: MemberClientModules;
@@ -149,14 +149,14 @@ export class MemberClient {
   async #attempt(door: Door, call: Call): Promise<Attempt> {
     const { clock, keys } = this.#modules;
     if (door.session?.isFresh(keys().own.psk, clock.monotonicMs()) !== true) {
-      const failure = await this.#greet(door, call);
+      const failure = await this.#handshake(door, call);
       if (failure !== null) return failure;
     }
     const { session } = door;
     if (session === null) return { kind: 'lost-session' };
     if (call.to !== '' && session.peer !== call.to)
       return { kind: 'misdirected', reason: 'another member answered' };
-    const { bytes, open } = session.seal(this.#messageOf(door, call, session.peer));
+    const { bytes, decrypt } = session.encrypt(this.#messageOf(door, call, session.peer));
     const reply = await this.#post(door, call, bytes);
     if (reply.kind !== 'reply') return reply;
     if (reply.bytes === null) {
@@ -164,16 +164,16 @@ export class MemberClient {
       if (door.session === session) door.session = null;
       return { kind: 'lost-session' };
     }
-    const message = open(reply.bytes);
+    const message = decrypt(reply.bytes);
     return message === null
-      ? { kind: 'unbelieved', reason: 'an answer that the member did not seal for this request' }
+      ? { kind: 'unbelieved', reason: 'an answer that the member did not encrypt for this request' }
       : this.#read(message, session.peer, reply.rttMs);
   }
 
   /** Opens a session with the member that answers at this URL. @returns null when that succeeded */
-  async #greet(door: Door, call: Call): Promise<Attempt | null> {
+  async #handshake(door: Door, call: Call): Promise<Attempt | null> {
     const start = new SessionStart(this.#credentials, this.#modules.keys().own.psk);
-    const reply = await this.#post(door, { ...call, ...HELLO }, start.bytes);
+    const reply = await this.#post(door, { ...call, ...HANDSHAKE }, start.bytes);
     if (reply.kind !== 'reply') return reply;
     const session = reply.bytes && start.end(reply.bytes, this.#modules.clock.monotonicMs());
     if (session === null) return { kind: 'unbelieved', reason: 'no member of this cluster answers there' };
@@ -213,8 +213,8 @@ export class MemberClient {
         // With `false`, axios would bypass the agent's proxy.
         ...(!door.isProxied && { proxy: false }),
         maxRedirects: 0,
-        maxContentLength: sealedBytesMax(call.answerBytesMax),
-        maxBodyLength: sealedBytesMax(EXCHANGE_BYTES_MAX) + MARGIN_BYTES,
+        maxContentLength: encryptedBytesMax(call.answerBytesMax),
+        maxBodyLength: encryptedBytesMax(EXCHANGE_BYTES_MAX) + MARGIN_BYTES,
         decompress: false,
         responseType: 'arraybuffer',
         transformRequest: [],
@@ -248,7 +248,7 @@ export class MemberClient {
   }
 }
 
-/** Room for the session fields that precede the sealed message. */
+/** Room for the session fields that precede the encrypted message. */
 const MARGIN_BYTES = 1024;
 
 function replyIn({ status, data }: AxiosResponse<unknown>, rttMs: number): Reply | Attempt {
@@ -269,10 +269,10 @@ function replyIn({ status, data }: AxiosResponse<unknown>, rttMs: number): Reply
       isCut: false,
       isTooLarge: true,
     };
-  return { kind: 'unbelieved', reason: `an answer that is not sealed (${status})` };
+  return { kind: 'unbelieved', reason: `an answer that is not encrypted (${status})` };
 }
 
-/** The status and the headers of a sealed answer. The member may have put anything there. */
+/** The status and the headers of an encrypted answer. The member may have put anything there. */
 function headIn(head: unknown): { readonly status: number; readonly header: (name: string) => string } {
   const given = typeof head === 'object' && head !== null ? head : {};
   const status = 'status' in given && Number.isSafeInteger(given.status) ? Number(given.status) : 0;

@@ -7,7 +7,7 @@ import {
   type TestServer,
 } from '../../../test/support/http-lung-world.ts';
 import { testIdentity } from '../../../test/support/records.ts';
-import { SealedMember } from '../../../test/support/sealed-member.ts';
+import { HttpMember } from '../../../test/support/http-member.ts';
 import { EXCHANGE_BYTES_MAX } from '../../ports.ts';
 import { isSync, STATE_PATH, SYNC_PATH } from './member.ts';
 
@@ -70,7 +70,7 @@ it('passes the place of an asker that disconnected to the next one', async () =>
 
 /** Asks as the nth test identity. @param bytesMax the request is cut off here @returns the status */
 async function ask({ url }: TestServer, n: number, body = QUESTION, bytesMax = Infinity): Promise<number> {
-  const member = await SealedMember.meet(url, CLUSTER_KEY.psk, testIdentity(n));
-  const { bytes, open } = member.exchange(body);
-  return member.send({ bytes: bytes.subarray(0, bytesMax), open });
+  const member = await HttpMember.meet(url, CLUSTER_KEY.psk, testIdentity(n));
+  const { bytes, decrypt } = member.exchange(body);
+  return member.send({ bytes: bytes.subarray(0, bytesMax), decrypt });
 }

@@ -1,7 +1,7 @@
 /** All the handlers that answer members over HTTP. */
 import type { RequestHandler } from 'express';
 import type { SyncRouteOptions } from './options.ts';
-import { sealedRoute, type MemberModules } from './seal/sealed-route.ts';
+import { noiseMiddleware, type MemberModules } from './noise/middleware.ts';
 import { syncRoute } from './sync-route.ts';
 
 /** Mount them before every route that members read. */
@@ -9,5 +9,5 @@ export function memberRoutes(
   modules: MemberModules,
   options: Partial<SyncRouteOptions> = {},
 ): readonly RequestHandler[] {
-  return [sealedRoute(modules), syncRoute(modules, options)];
+  return [noiseMiddleware(modules), syncRoute(modules, options)];
 }

@@ -1,4 +1,4 @@
-/** What both sides of HTTP between members share: paths, headers inside sealed messages, and keys (ADR 40). */
+/** What both sides of HTTP between members share: paths, headers inside encrypted messages, and keys (ADR 40). */
 import { hkdfSync } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 

@@ -7,11 +7,11 @@ const CLOSE = { Connection: 'close' };
 const AGAIN_SOON = { 'Retry-After': '1' };
 
 const REFUSALS = {
-  'not-a-member': ['This call needs a request sealed with the cluster’s key.', CLOSE],
+  'not-a-member': ['This call needs a request encrypted with the cluster’s key.', CLOSE],
   outsider: ['The cluster’s operator has revoked this node, or has not admitted it.', CLOSE],
   'unknown-session': ['This session is unknown or has expired. Open a new one.', {}],
   replayed: ['The node has already answered this request.', {}],
-  'other-body': ['The body is not the one that was sealed.', {}],
+  'other-body': ['The body is not the one that was encrypted.', {}],
   'too-large': [`A message holds at most ${EXCHANGE_BYTES_MAX} bytes.`, CLOSE],
   'request-timeout': ['The body did not arrive in time.', CLOSE],
   busy: ['Too many exchanges are running. Try again.', AGAIN_SOON],

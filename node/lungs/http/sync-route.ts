@@ -1,11 +1,11 @@
-/** `POST /api/lattice/sync` carries the messages of anti-entropy between members. Mount it after `sealedRoute`. */
+/** `POST /api/lattice/sync` carries the messages of anti-entropy between members. Mount it after `noiseMiddleware`. */
 import type { RequestHandler, Response } from 'express';
 import type { NodeId } from '../../protocol/ids.ts';
 import { askerOf } from './askers.ts';
 import { isSync } from './member.ts';
 import { SYNC_ROUTE_DEFAULTS, type SyncRouteOptions } from './options.ts';
 import { refuse, type Refusal } from './refusals.ts';
-import type { MemberModules } from './seal/sealed-route.ts';
+import type { MemberModules } from './noise/middleware.ts';
 
 interface Answered {
   readonly bytes: Uint8Array;

@@ -1,8 +1,8 @@
 /** A member that asks a node as real ones do, and can say or change anything. */
 import { request as httpRequest } from 'node:http';
 import { SYNC_PATH, WALL_HEADER } from '../../node/lungs/http/member.ts';
-import { newCredentials, type Credentials } from '../../node/lungs/http/seal/introduction.ts';
-import { SessionStart, type SealedRequest, type Session } from '../../node/lungs/http/seal/session.ts';
+import { newCredentials, type Credentials } from '../../node/lungs/http/noise/handshake.ts';
+import { SessionStart, type EncryptedRequest, type ClientSession } from '../../node/lungs/http/noise/client-session.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
 
 interface Posted {
@@ -12,28 +12,28 @@ interface Posted {
   readonly raw: string;
 }
 
-export class SealedMember {
+export class HttpMember {
   readonly #url: string;
-  readonly #session: Session;
+  readonly #session: ClientSession;
 
-  private constructor(url: string, session: Session) {
+  private constructor(url: string, session: ClientSession) {
     this.#url = url;
     this.#session = session;
   }
 
   /** @param psk of the cluster's key, see `memberKeyOf` */
-  static async meet(url: string, psk: Uint8Array, signer: Signer): Promise<SealedMember> {
-    return new SealedMember(url, await openSession(url, psk, newCredentials(signer)));
+  static async meet(url: string, psk: Uint8Array, signer: Signer): Promise<HttpMember> {
+    return new HttpMember(url, await openSession(url, psk, newCredentials(signer)));
   }
 
   /** A message of anti-entropy. */
-  exchange(body: Uint8Array): SealedRequest {
+  exchange(body: Uint8Array): EncryptedRequest {
     const headers = { [WALL_HEADER]: String(Date.now()) };
-    return this.#session.seal({ head: { method: 'POST', target: SYNC_PATH, headers }, body });
+    return this.#session.encrypt({ head: { method: 'POST', target: SYNC_PATH, headers }, body });
   }
 
   /** Sends a question, and disconnects before the answer comes, or when it begins to. */
-  askInVain({ bytes }: SealedRequest, when: 'before' | 'begun'): Promise<void> {
+  askInVain({ bytes }: EncryptedRequest, when: 'before' | 'begun'): Promise<void> {
     return new Promise((resolve) => {
       const request = httpRequest(this.#url + SYNC_PATH, { method: 'POST', agent: false });
       request.on(when === 'begun' ? 'response' : 'finish', () => request.destroy());
@@ -43,17 +43,17 @@ export class SealedMember {
     });
   }
 
-  /** @returns the status inside the sealed answer, or that of an open one */
-  async send({ bytes, open }: SealedRequest): Promise<number> {
+  /** @returns the status inside the encrypted answer, or that of a plain one */
+  async send({ bytes, decrypt }: EncryptedRequest): Promise<number> {
     const { status, body } = await post(this.#url, bytes);
     if (status !== 200) return status;
-    const { status: inner } = (open(body)?.head ?? {}) as { readonly status?: number };
+    const { status: inner } = (decrypt(body)?.head ?? {}) as { readonly status?: number };
     return inner ?? 0;
   }
 }
 
 /** @param psk of the cluster's key, see `memberKeyOf` */
-export async function openSession(url: string, psk: Uint8Array, credentials: Credentials): Promise<Session> {
+export async function openSession(url: string, psk: Uint8Array, credentials: Credentials): Promise<ClientSession> {
   const start = new SessionStart(credentials, psk);
   const session = start.end((await post(url, start.bytes)).body, performance.now());
   if (session === null) throw new Error(`${url} does not answer as a member`);

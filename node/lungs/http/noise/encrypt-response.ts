@@ -1,10 +1,10 @@
-/** Seals an answer to a member once its status, headers and body are known. */
+/** Encrypts an answer to a member once its status, headers and body are known. */
 import type { Response } from 'express';
 import type { Clock } from '../../../ports.ts';
 import type { Holders } from '../holders.ts';
 import { RECORDS_HEADER, suffixOf, SYNC_PATH, WALL_HEADER, type StateFlags } from '../member.ts';
-import type { Guest } from './guests.ts';
-import { seal } from './message.ts';
+import type { ServerSession } from './server-sessions.ts';
+import { encryptMessage } from './message.ts';
 
 export interface AnswerModules {
   readonly clock: Clock;
@@ -17,14 +17,14 @@ export interface AnswerModules {
 }
 
 export interface Question {
-  readonly guest: Guest;
+  readonly session: ServerSession;
   readonly number: number;
   /** a poll of the state, whose answer also says how many records there are, and what time it is */
   readonly isOfState: boolean;
 }
 
 /** Headers that stay unencrypted, because they reveal nothing about the answer. */
-const OPEN_HEADERS: ReadonlySet<string> = new Set([
+const PLAIN_HEADERS: ReadonlySet<string> = new Set([
   'connection',
   'content-security-policy',
   'cross-origin-resource-policy',
@@ -34,11 +34,11 @@ const OWN_HEADER = /^aethel-/;
 const NO_BODY = new Uint8Array(0);
 
 /** Wraps `response.end`. An answer that a route sends in pieces never leaves the node. */
-export function sealAnswer(response: Response, modules: AnswerModules, question: Question): void {
-  const { guest, number, isOfState } = question;
+export function encryptResponse(response: Response, modules: AnswerModules, question: Question): void {
+  const { session, number, isOfState } = question;
   const { req: request } = response;
   const end = response.end.bind(response) as (body: Uint8Array) => Response;
-  const sealingEnd = (...args: unknown[]): Response => {
+  const encryptingEnd = (...args: unknown[]): Response => {
     // Only one answer per request: a second one would reuse the nonce.
     response.end = () => response;
     if (response.headersSent) return response.destroy();
@@ -47,19 +47,19 @@ export function sealAnswer(response: Response, modules: AnswerModules, question:
     const headers = {
       ...ownHeadersOf(response),
       ...(isOfState && stateHeaders(modules)),
-      ...modules.holders?.headersFor(guest.member.peer),
+      ...modules.holders?.headersFor(session.keys.peer),
     };
-    const sealed = seal(guest.member.ofResponder, number, { head: { status, headers }, body });
-    for (const name of response.getHeaderNames()) if (!OPEN_HEADERS.has(name)) response.removeHeader(name);
+    const encrypted = encryptMessage(session.keys.responseKey, number, { head: { status, headers }, body });
+    for (const name of response.getHeaderNames()) if (!PLAIN_HEADERS.has(name)) response.removeHeader(name);
     response.status(200).setHeader('Cache-Control', 'no-store');
     response.setHeader('Content-Type', 'application/octet-stream');
-    response.setHeader('Content-Length', String(sealed.length));
+    response.setHeader('Content-Length', String(encrypted.length));
     // Restores the outer request: the server later checks it to see whether a member owns the connection.
     request.method = 'POST';
     request.url = SYNC_PATH;
-    return end(sealed);
+    return end(encrypted);
   };
-  response.end = sealingEnd;
+  response.end = encryptingEnd;
   response.write = () => {
     response.destroy();
     return false;

@@ -1,5 +1,5 @@
 /**
- * A sealed message. Noise limits what is sealed at once to 65,535 bytes, so a message has parts; all but the last are
+ * An encrypted message. Noise limits what is encrypted at once to 65,535 bytes, so a message has parts; all but the last are
  * full.
  *
  *   plain = u32 size of the head ‖ u32 size of the body ‖ head, JSON ‖ body
@@ -8,7 +8,7 @@
  * Requests and answers may arrive out of order. So, as the specification advises for such transports, each message
  * carries its number, and the receiver accepts each number only once. An answer has the number of its request.
  */
-import { openPart, sealPart, TAG_BYTES, type CipherKey } from './cipher.ts';
+import { decryptPart, encryptPart, TAG_BYTES, type CipherKey } from './cipher.ts';
 
 export const PART_BYTES = 65_535;
 const PLAIN_BYTES = PART_BYTES - TAG_BYTES;
@@ -17,20 +17,21 @@ const SIZES_BYTES = 8;
 /** As much room for headers as a proxy would allow. */
 const HEAD_BYTES_MAX = 16_384;
 
+/** A request or an answer, before encryption. */
 export interface Message {
   /** JSON */
   readonly head: unknown;
   readonly body: Uint8Array;
 }
 
-/** Most bytes that a sealed message with a body of that size has. */
-export function sealedBytesMax(bodyBytes: number): number {
+/** Most bytes that an encrypted message with a body of that size has. */
+export function encryptedBytesMax(bodyBytes: number): number {
   const plain = SIZES_BYTES + HEAD_BYTES_MAX + bodyBytes;
   return plain + Math.ceil(plain / PLAIN_BYTES) * TAG_BYTES;
 }
 
 /** @param number below 2^32, and new under this key */
-export function seal(key: CipherKey, number: number, { head, body }: Message): Uint8Array {
+export function encryptMessage(key: CipherKey, number: number, { head, body }: Message): Uint8Array {
   const headBytes = Buffer.from(JSON.stringify(head));
   const sizes = Buffer.alloc(SIZES_BYTES);
   sizes.writeUInt32BE(headBytes.length);
@@ -38,24 +39,24 @@ export function seal(key: CipherKey, number: number, { head, body }: Message): U
   const plain = Buffer.concat([sizes, headBytes, body]);
   const parts: Uint8Array[] = [];
   for (let from = 0; from < plain.length; from += PLAIN_BYTES) {
-    // mutation point: seal-part
-    parts.push(sealPart(key, nonceOf(number, parts.length), plain.subarray(from, from + PLAIN_BYTES)));
+    // mutation point: encrypt-part
+    parts.push(encryptPart(key, nonceOf(number, parts.length), plain.subarray(from, from + PLAIN_BYTES)));
   }
   return parts.length === 1 && parts[0] !== undefined ? parts[0] : Buffer.concat(parts);
 }
 
 /** @returns null when this is not the whole message of that number */
-export function open(key: CipherKey, number: number, sealed: Uint8Array): Message | null {
-  const opening = new Opening(key, number);
-  for (let from = 0; from < sealed.length; from += PART_BYTES) {
-    if (!opening.take(sealed.subarray(from, from + PART_BYTES))) return null;
+export function decryptMessage(key: CipherKey, number: number, encrypted: Uint8Array): Message | null {
+  const decrypter = new MessageDecrypter(key, number);
+  for (let from = 0; from < encrypted.length; from += PART_BYTES) {
+    if (!decrypter.take(encrypted.subarray(from, from + PART_BYTES))) return null;
   }
-  const { head, body } = opening;
+  const { head, body } = decrypter;
   return head === undefined || body === null ? null : { head, body };
 }
 
-/** Opens a message part by part, so that the receiver knows after the first part whether a member sent it. */
-export class Opening {
+/** Decrypts a message part by part, so that the receiver knows after the first part whether a member sent it. */
+export class MessageDecrypter {
   readonly #key: CipherKey;
   readonly #number: number;
   readonly #pieces: Uint8Array[] = [];
@@ -85,11 +86,11 @@ export class Opening {
     return this.#pieces.length === 1 && only !== undefined ? only : Buffer.concat(this.#pieces);
   }
 
-  /** @returns false when this is not the next part. The message cannot be opened then. */
+  /** @returns false when this is not the next part. The message cannot be decrypted then. */
   take(part: Uint8Array): boolean {
     if (this.#parts > 0 && this.#missing === 0) return false;
-    // mutation point: open-part
-    const plain = openPart(this.#key, nonceOf(this.#number, this.#parts), part);
+    // mutation point: decrypt-part
+    const plain = decryptPart(this.#key, nonceOf(this.#number, this.#parts), part);
     if (plain === null) return false;
     const piece = this.#parts === 0 ? this.#begin(plain) : plain;
     this.#parts += 1;

@@ -1,5 +1,5 @@
 /**
- * Opens the requests of members, which all come as `POST /api/lattice/sync`, and seals the answers. The routes behind
+ * Decrypts the requests of members, which all come as `POST /api/lattice/sync`, and encrypts the answers. The routes behind
  * it see the request that is inside: a GET of the state, of the identity or of the status, or an exchange.
  */
 import type { Request, RequestHandler, Response } from 'express';
@@ -23,11 +23,11 @@ import { outsiderCheck, type OutsiderModules } from '../outsiders.ts';
 import { refuse, type Refusal } from '../refusals.ts';
 import { SocketBytes } from '../socket-bytes.ts';
 import { BodyReader } from './body-reader.ts';
-import { Guests, type Guest } from './guests.ts';
-import { HELLO_BYTES, newCredentials, THANKS_BYTES } from './introduction.ts';
-import { Opening, PART_BYTES, sealedBytesMax } from './message.ts';
-import { sealAnswer, type AnswerModules } from './sealed-answer.ts';
-import { ID_BYTES, KIND, NUMBER_BYTES } from './session.ts';
+import { ServerSessions, type ServerSession } from './server-sessions.ts';
+import { MESSAGE_1_BYTES, newCredentials, MESSAGE_3_BYTES } from './handshake.ts';
+import { MessageDecrypter, PART_BYTES, encryptedBytesMax } from './message.ts';
+import { encryptResponse, type AnswerModules } from './encrypt-response.ts';
+import { ID_BYTES, KIND, NUMBER_BYTES } from './client-session.ts';
 
 export interface MemberModules extends AnswerModules, OutsiderModules {
   readonly self: NodeId;
@@ -41,7 +41,7 @@ export interface MemberModules extends AnswerModules, OutsiderModules {
   readonly onBytes?: CountBytes;
 }
 
-/** The request inside a sealed one. */
+/** The request inside an encrypted one. */
 interface Inner {
   readonly method: 'GET' | 'POST';
   /** path and query */
@@ -49,22 +49,22 @@ interface Inner {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-interface Opened {
-  readonly guest: Guest;
+interface Decrypted {
+  readonly session: ServerSession;
   readonly number: number;
   readonly inner: Inner;
-  readonly opening: Opening;
+  readonly decrypter: MessageDecrypter;
 }
 
 const INNER_HEADERS = ['if-none-match', PORT_HEADER, HOLDER_HEADER, TWINS_HEADER, WALL_HEADER] as const;
-const REQUEST_BYTES_MAX = sealedBytesMax(EXCHANGE_BYTES_MAX);
+const REQUEST_BYTES_MAX = encryptedBytesMax(EXCHANGE_BYTES_MAX);
 
 /** Mount it before every route that members read. Other requests pass unchanged. */
-export function sealedRoute(modules: MemberModules): RequestHandler {
+export function noiseMiddleware(modules: MemberModules): RequestHandler {
   const { self, sign, keys, clock, sink, holders } = modules;
   // mutation point: member-keys
   const psks = (): readonly Uint8Array[] => acceptedOf(keys()).map(({ psk }) => psk);
-  const guests = new Guests(newCredentials({ id: self, sign }), psks, () => clock.monotonicMs());
+  const sessions = new ServerSessions(newCredentials({ id: self, sign }), psks, () => clock.monotonicMs());
   const bytes = modules.onBytes === undefined ? null : new SocketBytes(modules.onBytes);
   const refusesOutsider = outsiderCheck(modules);
 
@@ -73,24 +73,24 @@ export function sealedRoute(modules: MemberModules): RequestHandler {
     const { socket } = request;
     const reader = new BodyReader(request);
     const [kind = 0] = await reader.take(1);
-    if (kind === KIND.hello) {
+    if (kind === KIND.handshake) {
       response.once('close', () => bytes?.take(socket, 'probe'));
-      return welcomeTo(response, await reader.take(HELLO_BYTES + 1));
+      return handshake(response, await reader.take(MESSAGE_1_BYTES + 1));
     }
-    const opened = await open(reader, kind);
-    if (typeof opened === 'string') {
+    const decrypted = await decrypt(reader, kind);
+    if (typeof decrypted === 'string') {
       if (!(await reader.skip(REQUEST_BYTES_MAX))) response.setHeader('Connection', 'close');
-      return refuse(response, opened);
+      return refuse(response, decrypted);
     }
-    const { guest, number, inner, opening } = opened;
-    const member = guest.member.peer;
-    sealAnswer(response, modules, { guest, number, isOfState: inner.target.startsWith(STATE_PATH) });
-    show(request, inner);
+    const { session, number, inner, decrypter } = decrypted;
+    const member = session.keys.peer;
+    encryptResponse(response, modules, { session, number, isOfState: inner.target.startsWith(STATE_PATH) });
+    rewrite(request, inner);
     response.once('close', () => bytes?.take(socket, trafficOf(inner)));
     // The unread body of a refused exchange would block the next request on this connection.
     response.once('finish', () => void reader.skip(REQUEST_BYTES_MAX));
     if (refusesOutsider(member, response)) return;
-    setAsker(response, { member, readBody: (limitMs) => bodyOf(reader, opening, limitMs) });
+    setAsker(response, { member, readBody: (limitMs) => bodyOf(reader, decrypter, limitMs) });
     const header = (name: string): string => inner.headers[name] ?? '';
     holders?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER));
     if (member !== self) {
@@ -102,54 +102,54 @@ export function sealedRoute(modules: MemberModules): RequestHandler {
     return next();
   };
 
-  function welcomeTo(response: Response, hello: Uint8Array): void {
-    const welcome = hello.length === HELLO_BYTES ? guests.welcome(hello) : null;
-    if (welcome === null) {
-      sink({ type: 'refused', peer: null, what: 'peer', reason: 'a greeting without the cluster’s key' });
+  function handshake(response: Response, message1: Uint8Array): void {
+    const answer = message1.length === MESSAGE_1_BYTES ? sessions.respond(message1) : null;
+    if (answer === null) {
+      sink({ type: 'refused', peer: null, what: 'peer', reason: 'a handshake without the cluster’s key' });
       return refuse(response, 'not-a-member');
     }
     response.status(200).setHeader('Content-Type', 'application/octet-stream');
-    response.end(welcome);
+    response.end(answer);
   }
 
-  async function open(reader: BodyReader, kind: number): Promise<Opened | Refusal> {
+  async function decrypt(reader: BodyReader, kind: number): Promise<Decrypted | Refusal> {
     if (kind !== KIND.first && kind !== KIND.request) return 'not-a-member';
     const id = await reader.take(ID_BYTES);
-    const place = Buffer.from(await reader.take(NUMBER_BYTES));
-    const thanks = kind === KIND.first ? await reader.take(THANKS_BYTES) : null;
-    const guest = place.length === NUMBER_BYTES ? guests.find(id, thanks) : null;
-    if (guest === null) return 'unknown-session';
-    const number = place.readUInt32BE();
-    const opening = new Opening(guest.member.ofInitiator, number);
-    const refused = (reason: string, refusal: Refusal, peer: NodeId | null = guest.member.peer): Refusal => {
+    const numberBytes = Buffer.from(await reader.take(NUMBER_BYTES));
+    const message3 = kind === KIND.first ? await reader.take(MESSAGE_3_BYTES) : null;
+    const session = numberBytes.length === NUMBER_BYTES ? sessions.find(id, message3) : null;
+    if (session === null) return 'unknown-session';
+    const number = numberBytes.readUInt32BE();
+    const decrypter = new MessageDecrypter(session.keys.requestKey, number);
+    const refused = (reason: string, refusal: Refusal, peer: NodeId | null = session.keys.peer): Refusal => {
       sink({ type: 'refused', peer, what: 'message', reason });
       return refusal;
     };
     // An eavesdropper knows the session id, so this request may not be from the member.
-    if (!opening.take(await reader.take(PART_BYTES)))
-      return refused('a request that its member did not seal', 'unknown-session', null);
-    if (!guest.admits(number)) return refused('a replayed request', 'replayed');
-    const inner = innerOf(opening.head);
+    if (!decrypter.take(await reader.take(PART_BYTES)))
+      return refused('a request that its member did not encrypt', 'unknown-session', null);
+    if (!session.admits(number)) return refused('a replayed request', 'replayed');
+    const inner = innerOf(decrypter.head);
     return inner === null
       ? refused('a request that members do not send', 'not-understood')
-      : { guest, number, inner, opening };
+      : { session, number, inner, decrypter };
   }
 
   async function bodyOf(
     reader: BodyReader,
-    opening: Opening,
+    decrypter: MessageDecrypter,
     limitMs: number,
   ): Promise<Uint8Array | Refusal> {
-    if (opening.missing > EXCHANGE_BYTES_MAX) return 'too-large';
+    if (decrypter.missing > EXCHANGE_BYTES_MAX) return 'too-large';
     const { promise: tooLate, resolve } = Promise.withResolvers<null>();
     const cancel = clock.after(limitMs, () => resolve(null));
     try {
-      while (opening.body === null) {
+      while (decrypter.body === null) {
         const part = await Promise.race([reader.take(PART_BYTES), tooLate]);
         if (part === null || part.length === 0) return 'request-timeout';
-        if (!opening.take(part)) return 'other-body';
+        if (!decrypter.take(part)) return 'other-body';
       }
-      return opening.body;
+      return decrypter.body;
     } finally {
       cancel();
     }
@@ -157,7 +157,7 @@ export function sealedRoute(modules: MemberModules): RequestHandler {
 }
 
 /** Rewrites the request, so that later handlers see the decrypted one. */
-function show(request: Request, { method, target, headers }: Inner): void {
+function rewrite(request: Request, { method, target, headers }: Inner): void {
   request.method = method;
   request.url = target;
   request.originalUrl = target;
