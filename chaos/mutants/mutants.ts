@@ -266,8 +266,14 @@ export const MUTANTS: readonly Mutant[] = [
     promise: 'P10',
     edits: [
       publicNetwork,
-      { point: 'noise-encrypt', code: () => 'sealed.fill(0).set(plain.subarray());' },
-      { point: 'noise-decrypt', code: () => 'plain.set(sealed.subarray(0, -TAG_BYTES));' },
+      {
+        point: 'noise-cipher',
+        code: () => `const encrypter = noise({ crypto: {
+          ...(await import('@chainsafe/libp2p-noise')).pureJsCrypto,
+          chaCha20Poly1305Encrypt: (plain) => Buffer.concat([plain.subarray(), Buffer.alloc(16)]),
+          chaCha20Poly1305Decrypt: (packet) => packet.subarray(0, packet.byteLength - 16),
+        } });`,
+      },
     ],
     scenario: 'p2p-cut',
     caughtBy: 'private-traffic',

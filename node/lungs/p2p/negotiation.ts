@@ -10,7 +10,6 @@
  * @see @libp2p/utils, `stream-utils.ts`; https://github.com/multiformats/multistream-select
  */
 import { FrameError } from '../../errors.ts';
-import { afterHandshake } from './after-handshake.ts';
 import type { MakeEncrypter, Stream } from './types.ts';
 
 /** A member sends two to choose a protocol, and identify reads ten more at most. */
@@ -26,9 +25,18 @@ export interface MuxedStream extends Stream {
 
 /** Refuses peers that name no muxer in the Noise handshake. */
 export function withEarlyMuxer(make: MakeEncrypter): MakeEncrypter {
-  return afterHandshake(make, ({ streamMuxer }) => {
-    if (streamMuxer === undefined) throw new FrameError('the handshake names no muxer');
-  });
+  return (components) => {
+    const encrypter = make(components);
+    for (const method of ['secureInbound', 'secureOutbound'] as const) {
+      const secure = encrypter[method].bind(encrypter);
+      encrypter[method] = async (connection, options) => {
+        const secured = await secure(connection, options);
+        if (secured.streamMuxer === undefined) throw new FrameError('the handshake names no muxer');
+        return secured;
+      };
+    }
+    return encrypter;
+  };
 }
 
 /**

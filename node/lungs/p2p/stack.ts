@@ -17,9 +17,7 @@ import { clearCachesWhenClockGoesBack } from './gossip-caches.ts';
 import { greeting } from './greeting.ts';
 import { INBOUND_STREAMS_MAX, WINDOW_BYTES, withLimits } from './muxer-limits.ts';
 import { withEarlyMuxer } from './negotiation.ts';
-import { noiseCrypto } from './noise-crypto.ts';
 import type { P2pOptions } from './options.ts';
-import { withQuickLengths } from './packet-lengths.ts';
 import { forgetPastPeers } from './past-peers.ts';
 import type { protect as Protect } from './pnet.ts';
 import { PrivateNetwork } from './private-network.ts';
@@ -103,6 +101,8 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
   if (peerId !== modules.identity.id) {
     throw new P2pStartError('p2p_bad_key', `the identity's seed makes ${peerId}, not ${modules.identity.id}`);
   }
+  // mutation point: noise-cipher
+  const encrypter = noise();
   const stack = (await createLibp2p({
     start: false,
     privateKey,
@@ -111,7 +111,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
       tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: BACKLOG }),
     ],
     connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.arrivals),
-    connectionEncrypters: [withEarlyMuxer(withQuickLengths(noise({ crypto: noiseCrypto })))],
+    connectionEncrypters: [withEarlyMuxer(encrypter)],
     streamMuxers: [
       withLimits(
         yamux({
