@@ -9,7 +9,6 @@ import { RELAYED_BYTES_MAX } from '../../protocol/gossip/batch.ts';
 import { reasonOf } from './failures.ts';
 import { FrameCutter, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from './types.ts';
-import { holdWindowUpdates } from './window-updates.ts';
 
 const PROTOCOL = '/aethel/acks/1.0.0';
 const STREAMS_MAX = 2;
@@ -77,9 +76,7 @@ export class Acknowledgements {
     const peer = connection.remotePeer.toString();
     if (!isNodeId(peer)) return stream.abort(new Error('not a member'));
     const cutter = new FrameCutter(RELAYED_BYTES_MAX);
-    const received = holdWindowUpdates(stream);
     stream.addEventListener('message', ({ data }) => {
-      received(data.byteLength);
       try {
         for (const bytes of cutter.push(data.subarray())) this.#modules.onAcknowledged(peer, bytes);
       } catch (error) {

@@ -14,7 +14,6 @@ import { FrameError } from '../../errors.ts';
 import { FrameCutter, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from './types.ts';
 import { AdditionRate, VectorReceiver, VectorSender, type VectorPart } from './vector-parts.ts';
-import { holdWindowUpdates } from './window-updates.ts';
 
 export const BEAT_PROTOCOL = '/aethel/beat/3.1.0';
 
@@ -172,11 +171,9 @@ export class Beats {
     pulse.in?.abort(new Error('a newer beat stream took over'));
     pulse.in = stream;
     const cutter = new FrameCutter(BEAT_BYTES_MAX);
-    const received = holdWindowUpdates(stream);
     const vectors = new VectorReceiver();
     let sequence = 0;
     stream.addEventListener('message', (event) => {
-      received(event.data.byteLength);
       try {
         for (const body of cutter.push(event.data.subarray())) {
           this.#modules.onBytes('in', body.length);

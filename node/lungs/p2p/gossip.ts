@@ -4,10 +4,7 @@ import type { Logger } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { Acknowledgements, type AcknowledgementsModules } from './acknowledgements.ts';
 import { reasonOf } from './failures.ts';
-import { GOSSIP_PROTOCOLS } from './links.ts';
 import { isRecipient, messageOf, withRecipients } from './recipients.ts';
-import type { PeerId } from './types.ts';
-import { holdWindowUpdates } from './window-updates.ts';
 
 export interface GossipModules extends AcknowledgementsModules {
   readonly logger: Logger;
@@ -26,8 +23,6 @@ export class Gossip {
   readonly #modules: GossipModules;
   readonly #topic: string;
   readonly #acknowledgements: Acknowledgements;
-  /** inbound streams whose window updates are held back */
-  readonly #held = new WeakSet<object>();
   /** peers that get gossip from others */
   readonly #lazy = new Set<NodeId>();
 
@@ -47,8 +42,6 @@ export class Gossip {
         gossip.reportMessageValidationResult(detail.msgId, peer, FORWARD);
       onMessage(peer, message);
     });
-    // A peer's first message on its gossip stream is its subscription.
-    gossip.addEventListener('subscription-change', ({ detail }) => this.#holdUpdates(detail.peerId));
   }
 
   async start(): Promise<void> {
@@ -108,17 +101,5 @@ export class Gossip {
   #isMissed(from: NodeId, bytes: Uint8Array): boolean {
     const mesh = this.#modules.stack.services.gossip.getMeshPeers(this.#topic);
     return mesh.some((peer) => peer !== from && isNodeId(peer) && !isRecipient(peer, bytes));
-  }
-
-  #holdUpdates(peer: PeerId): void {
-    for (const connection of this.#modules.stack.getConnections(peer)) {
-      for (const stream of connection.streams) {
-        const isGossip = stream.direction === 'inbound' && stream.protocol.startsWith(GOSSIP_PROTOCOLS);
-        if (!isGossip || this.#held.has(stream)) continue;
-        this.#held.add(stream);
-        const received = holdWindowUpdates(stream);
-        stream.addEventListener('message', ({ data }) => received(data.byteLength));
-      }
-    }
   }
 }

@@ -64,7 +64,7 @@ const SETTLE_MS = 25;
  * Multiple of the time that gossip took. A guess: that time includes handshakes, which take more than one round trip.
  */
 const PASSAGE_PATIENCE = 3;
-export const GOSSIP_PROTOCOLS = '/meshsub/';
+const GOSSIP_PROTOCOLS = '/meshsub/';
 
 export class Links {
   readonly #modules: LinksModules;
