@@ -22,7 +22,7 @@ export const PATIENT = [
   'node/http/admission/connections.test.ts',
   'node/lungs/http/ask-state.test.ts',
   'node/lungs/p2p/claimed-addresses.test.ts',
-  'node/lungs/p2p/muxer-limits.test.ts',
+  'node/lungs/p2p/internals/muxer-limits.test.ts',
   'node/lungs/p2p/p2p-lung.test.ts',
   'node/lungs/p2p/pnet.test.ts',
   'scripts/build-lab.test.ts',

@@ -1,9 +1,9 @@
 /** The cluster's topic on gossipsub, and the acknowledgements of what came over it. */
-import type { TopicValidatorResult } from '@chainsafe/libp2p-gossipsub';
 import type { Logger } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { Acknowledgements, type AcknowledgementsModules } from './acknowledgements.ts';
 import { reasonOf } from './failures.ts';
+import { forwardTo, forwardToMesh, meshOf, type Received } from './internals/gossipsub.ts';
 import { isRecipient, messageOf, withRecipients } from './recipients.ts';
 
 export interface GossipModules extends AcknowledgementsModules {
@@ -15,9 +15,6 @@ export interface GossipModules extends AcknowledgementsModules {
   /** whether this node keeps a bounded view */
   readonly isBounded: () => boolean;
 }
-
-/** gossipsub forwards a message once we report this validation result. Only stack.ts may import the value itself. */
-const FORWARD = 'accept' as TopicValidatorResult;
 
 export class Gossip {
   readonly #modules: GossipModules;
@@ -37,9 +34,7 @@ export class Gossip {
       const peer = detail.propagationSource.toString();
       const message = messageOf(detail.msg.data);
       if (detail.msg.topic !== topic || !isNodeId(peer) || message === null) return;
-      if (modules.isBounded()) this.#feed(detail.msgId, peer, detail.msg.data);
-      else if (this.#isMissed(peer, detail.msg.data))
-        gossip.reportMessageValidationResult(detail.msgId, peer, FORWARD);
+      this.#forward({ topic, id: detail.msgId, from: peer }, detail.msg.data);
       onMessage(peer, message);
     });
   }
@@ -79,27 +74,14 @@ export class Gossip {
   }
 
   /**
-   * Forwards a message to the peers that are not lazy and did not get it from its author. gossipsub forwards only to
-   * its mesh, and does so before it returns. So these peers replace the mesh during the call.
+   * Forwards a message only if a neighbour did not get it from its author. In a bounded view, it goes to those
+   * neighbours that are not lazy. Otherwise it goes to the whole mesh.
    */
-  #feed(id: string, from: NodeId, bytes: Uint8Array): void {
+  #forward(message: Received, bytes: Uint8Array): void {
     const { gossip } = this.#modules.stack.services;
-    const fed = this.peers().filter(
-      (peer) => peer !== from && !this.#lazy.has(peer) && !isRecipient(peer, bytes),
-    );
-    const mesh = gossip.mesh.get(this.#topic);
-    if (fed.length === 0 || mesh === undefined) return;
-    gossip.mesh.set(this.#topic, new Set(fed));
-    try {
-      gossip.reportMessageValidationResult(id, from, FORWARD);
-    } finally {
-      gossip.mesh.set(this.#topic, mesh);
-    }
-  }
-
-  /** Whether a neighbour in the mesh did not get the message from its author. */
-  #isMissed(from: NodeId, bytes: Uint8Array): boolean {
-    const mesh = this.#modules.stack.services.gossip.getMeshPeers(this.#topic);
-    return mesh.some((peer) => peer !== from && isNodeId(peer) && !isRecipient(peer, bytes));
+    const isMissed = (peer: string): boolean => peer !== message.from && isNodeId(peer) && !isRecipient(peer, bytes);
+    if (this.#modules.isBounded())
+      forwardTo(gossip, message, this.peers().filter((peer) => !this.#lazy.has(peer) && isMissed(peer)));
+    else if (meshOf(gossip, this.#topic).some(isMissed)) forwardToMesh(gossip, message);
   }
 }

@@ -13,16 +13,15 @@ import { identityFromSeed } from '../../protocol/state/signature.ts';
 import type { Arrivals } from './arrivals.ts';
 import { P2pStartError } from '../../errors.ts';
 import { isUnsupportedListenAddress, reasonOf } from './failures.ts';
-import { clearCachesWhenClockGoesBack } from './gossip-caches.ts';
+import { clearCachesWhenClockGoesBack, skipSlowPeers } from './internals/gossipsub.ts';
 import { greeting } from './greeting.ts';
-import { INBOUND_STREAMS_MAX, WINDOW_BYTES, withLimits } from './muxer-limits.ts';
-import { withEarlyMuxer } from './negotiation.ts';
+import { INBOUND_STREAMS_MAX, WINDOW_BYTES, withLimits } from './internals/muxer-limits.ts';
+import { withEarlyMuxer } from './internals/negotiation.ts';
 import type { P2pOptions } from './options.ts';
 import { forgetPastPeers } from './past-peers.ts';
 import type { protect as Protect } from './pnet.ts';
 import { PrivateNetwork } from './private-network.ts';
 import { messageOf } from './recipients.ts';
-import { skipSlowPeers } from './slow-peers.ts';
 import type { Gater, MakeProtector, Stack } from './types.ts';
 
 /** Room for the protobuf around one message. Our RPCs never carry two. */
@@ -169,7 +168,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
         scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },
         tagMeshPeers: false,
         maxInboundDataLength: RPC_BYTES_MAX,
-        // Only control messages get this far (slow-peers.ts).
+        // Only control messages get this far (`skipSlowPeers`).
         maxOutboundBufferSize: options.gossipBufferBytesMax + 2 * RPC_BYTES_MAX,
         decodeRpcLimits: {
           maxSubscriptions: 16,
@@ -191,9 +190,9 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     modules.onRefusedMessage(peer.toString(), `gossip of ${message.data.length} bytes`);
     return TopicValidatorResult.Reject;
   });
-  skipSlowPeers(stack.services.gossip.streamsOutbound, options.gossipBufferBytesMax);
+  skipSlowPeers(stack.services.gossip, options.gossipBufferBytesMax);
   forgetPastPeers(stack, 2 * options.connectionsMax);
-  clearCachesWhenClockGoesBack(stack);
+  clearCachesWhenClockGoesBack(stack.services.gossip);
   return Object.assign(stack, { multiaddr });
 }
 

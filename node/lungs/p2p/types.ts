@@ -2,24 +2,12 @@
  * The few libp2p types that this folder uses, derived from its direct dependencies, so that no other file names a
  * transitive package. It contains only types, so importing it loads nothing of libp2p.
  */
-import type { GossipSub, TopicValidatorResult } from '@chainsafe/libp2p-gossipsub';
+import type { GossipSub } from '@chainsafe/libp2p-gossipsub';
 import type { Identify } from '@libp2p/identify';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Libp2p, Libp2pOptions } from 'libp2p';
-import type { OutboundStream } from './slow-peers.ts';
 
-/** Public members of gossipsub's class that its exported type leaves out. */
-interface Forwarding {
-  getMeshPeers(topic: string): readonly string[];
-  /** by topic */
-  readonly mesh: Map<string, Set<string>>;
-  /** by peer */
-  readonly streamsOutbound: Map<string, OutboundStream>;
-  /** With `accept`, the message is forwarded to the mesh. */
-  reportMessageValidationResult(message: string, from: string, result: TopicValidatorResult): void;
-}
-
-export type Stack = Libp2p<{ identify: Identify; gossip: GossipSub & Forwarding }> & {
+export type Stack = Libp2p<{ identify: Identify; gossip: GossipSub }> & {
   /** parses an address; it is loaded together with libp2p */
   readonly multiaddr: (text: string) => Multiaddr;
 };

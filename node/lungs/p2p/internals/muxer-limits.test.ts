@@ -1,9 +1,9 @@
 /** A member writes yamux frames by hand to a real stack. */
-import { realClock, timersEnded, until } from '../../../test/contract/lung-kit.ts';
-import { HandClock } from '../../../test/support/hand-clock.ts';
-import { connectedPair, layersOf, stopAll } from '../../../test/support/p2p-stack.ts';
-import type { Clock } from '../../ports.ts';
-import type { Stack } from './types.ts';
+import { realClock, timersEnded, until } from '../../../../test/contract/lung-kit.ts';
+import { HandClock } from '../../../../test/support/hand-clock.ts';
+import { connectedPair, layersOf, stopAll } from '../../../../test/support/p2p-stack.ts';
+import type { Clock } from '../../../ports.ts';
+import type { Stack } from '../types.ts';
 
 const [DATA, WINDOW_UPDATE, PING] = [0, 1, 2];
 const [SYN, RST] = [1, 8];

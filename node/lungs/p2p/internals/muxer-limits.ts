@@ -3,11 +3,10 @@
  *
  * @see @chainsafe/libp2p-yamux, `muxer.ts`; @libp2p/utils, `abstract-stream-muxer.ts`
  */
-import { FrameError } from '../../errors.ts';
-import type { Clock } from '../../ports.ts';
+import { FrameError } from '../../../errors.ts';
+import type { Clock } from '../../../ports.ts';
 import { guardNegotiation, type MuxedStream } from './negotiation.ts';
-import { FRAME_MS, ReadPace, STREAM_MS } from './read-pace.ts';
-import type { MakeMuxers, Muxer, SecuredConnection } from './types.ts';
+import type { MakeMuxers, Muxer, SecuredConnection } from '../types.ts';
 
 /** The receive window of a stream: yamux's initial one. yamux would grow it only after a ping, and we send none. */
 export const WINDOW_BYTES = 262_144;
@@ -29,6 +28,13 @@ const WAITING_BYTES_MAX = 32 * 1_048_576;
 /** Bytes that all streams together may hold without a reader: eight of the largest questions. */
 const UNREAD_BYTES_MAX = 32 * 1_048_576;
 
+/** 20,000 frames a second. A guess: a commit causes only a few frames. Lowering it gives a flood more of the thread. */
+const FRAME_MS = 0.05;
+/** 500 streams a second. A guess: each exchange takes one, while gossip, beats and acknowledgements reuse theirs. */
+const STREAM_MS = 2;
+/** How far a peer may get ahead, as in ADR 43. */
+const BURST_MS = 2_000;
+
 /** The private members of yamux's muxer that the limits need. */
 interface Yamux extends Muxer {
   readonly decoder: { readonly buffer: { readonly byteLength: number } };
@@ -39,6 +45,7 @@ interface Yamux extends Muxer {
   onRemoteStream(stream: MuxedStream): void;
 }
 
+/** Wraps yamux's factory. A peer that exceeds a bound loses its connection; one that exceeds a rate is slowed down. */
 export function withLimits(make: MakeMuxers, clock: Clock): MakeMuxers {
   return (components) => {
     const muxers = make(components);
@@ -47,7 +54,7 @@ export function withLimits(make: MakeMuxers, clock: Clock): MakeMuxers {
       limitBacklog(connection);
       const muxer = create(connection) as Yamux;
       limitBuffers(muxer);
-      limitRates(muxer, new ReadPace(connection, clock));
+      limitRates(muxer, new ReadThrottle(connection, clock));
       guardStreams(muxer, () => components.registrar.getProtocols());
       return muxer;
     };
@@ -90,10 +97,10 @@ function limitBuffers(muxer: Yamux): void {
   };
 }
 
-function limitRates(muxer: Yamux, pace: ReadPace): void {
+function limitRates(muxer: Yamux, throttle: ReadThrottle): void {
   const handle = muxer.handleFrame.bind(muxer);
   muxer.handleFrame = (frame) => {
-    pace.charge((frame.header.flag & SYN) === 0 ? FRAME_MS : STREAM_MS);
+    throttle.charge((frame.header.flag & SYN) === 0 ? FRAME_MS : STREAM_MS);
     handle(frame);
   };
 }
@@ -103,4 +110,54 @@ function guardStreams(muxer: Yamux, protocols: () => readonly string[]): void {
   const accept = muxer.onRemoteStream.bind(muxer);
   muxer.onCreateStream = (options) => guardNegotiation(create(options), []);
   muxer.onRemoteStream = (stream) => accept(guardNegotiation(stream, protocols()));
+}
+
+/**
+ * Limits the rate of yamux frames and new streams on one connection. libp2p handles them before the node sees a
+ * message, so the shares of ADR 43 do not count them.
+ *
+ * Each frame and stream uses up some time. When the peer is too far ahead, the socket is not read until that time has
+ * passed. Nothing is dropped or closed, because an honest backlog after a freeze looks like a flood.
+ */
+class ReadThrottle {
+  readonly #connection: SecuredConnection;
+  readonly #clock: Clock;
+  /** monotonic ms up to which the peer has used its time */
+  #usedUntil = -Infinity;
+  #isPaused = false;
+  #cancelResume: (() => void) | null = null;
+
+  constructor(connection: SecuredConnection, clock: Clock) {
+    this.#connection = connection;
+    this.#clock = clock;
+    connection.addEventListener('close', () => this.#cancelResume?.());
+  }
+
+  charge(ms: number): void {
+    const now = this.#clock.monotonicMs();
+    this.#usedUntil = Math.max(this.#usedUntil, now) + ms;
+    if (this.#isPaused || this.#usedUntil <= now + BURST_MS) return;
+    this.#isPaused = true;
+    // The current chunk is handled first. libp2p would deliver its rest inside `resume`, and lose a pause made there.
+    queueMicrotask(() => this.#pause());
+  }
+
+  #pause(): void {
+    if (!this.#attempt('pause')) return;
+    const pauseMs = Math.max(0, this.#usedUntil - BURST_MS - this.#clock.monotonicMs());
+    this.#cancelResume = this.#clock.after(Math.ceil(pauseMs), () => {
+      this.#isPaused = false;
+      this.#attempt('resume');
+    });
+  }
+
+  /** @returns false when any layer of the connection is closing; libp2p then throws */
+  #attempt(action: 'pause' | 'resume'): boolean {
+    try {
+      this.#connection[action]();
+      return true;
+    } catch {
+      return false;
+    }
+  }
 }

@@ -9,8 +9,8 @@
  *
  * @see @libp2p/utils, `stream-utils.ts`; https://github.com/multiformats/multistream-select
  */
-import { FrameError } from '../../errors.ts';
-import type { MakeEncrypter, Stream } from './types.ts';
+import { FrameError } from '../../../errors.ts';
+import type { MakeEncrypter, Stream } from '../types.ts';
 
 /** A member sends two to choose a protocol, and identify reads ten more at most. */
 const MESSAGES_MAX = 12;
