@@ -1,6 +1,7 @@
 /** Cases that are hard to provoke on a real connection. The contract suite of all lungs covers the rest. */
-import { identityFrom, realClock } from '../../../test/contract/lung-kit.ts';
-import { Exchanges } from './exchanges.ts';
+import { identityFrom, realClock, until } from '../../../test/contract/lung-kit.ts';
+import { connectedPair, stopAll } from '../../../test/support/p2p-stack.ts';
+import { Exchanges, type Answer } from './exchanges.ts';
 import type { Connection, Stack, Stream } from './types.ts';
 
 const PEER = identityFrom(2).id;
@@ -53,4 +54,41 @@ describe('an exchange', () => {
       expect(stream.aborted).toBe(true);
     },
   );
+});
+
+describe('the exchanges of one peer', () => {
+  const running: Stack[] = [];
+  afterEach(() => stopAll(running));
+
+  it('are refused beyond the limit, and accepted again when one has ended', async () => {
+    const { listener, dialler, dialled, accepted } = await connectedPair(running);
+    const [open, answered, refused]: [Answer[], number[], number[]] = [[], [], []];
+    const sideOf = (stack: Stack): Exchanges =>
+      new Exchanges(
+        {
+          stack,
+          clock: realClock,
+          connectionTo: () => dialled,
+          onAsked: (_peer, _bytes, answer) => open.push(answer),
+          onAnswered: (_peer, exchange) => answered.push(exchange),
+          onUnanswered: (_peer, exchange) => refused.push(exchange),
+          onRefused: () => undefined,
+          onProgress: () => undefined,
+        },
+        { exchangesPerPeerMax: 2, exchangeLimitMs: 60_000 },
+      );
+    const [server, client] = [sideOf(listener), sideOf(dialler)];
+    await server.start();
+    const ask = async (exchange: number): Promise<void> => {
+      const before = open.length + refused.length;
+      void client.ask({ peer: PEER, exchange, bytes: Uint8Array.of(1), timeoutMs: 60_000 });
+      await until('asked or refused', () => open.length + refused.length > before);
+    };
+    for (const exchange of [1, 2, 3]) await ask(exchange);
+    open[0]?.(Uint8Array.of(2));
+    await until('ended', () => accepted.streams.filter(({ protocol }) => protocol.includes('/sync/')).length === 1);
+    await ask(4);
+    expect({ asked: open.length, answered, refused }).toEqual({ asked: 3, answered: [1], refused: [3] });
+    for (const side of [server, client]) side.stop();
+  });
 });

@@ -14,7 +14,7 @@ import type { Connection, Stack, Stream } from './types.ts';
 
 const EXCHANGE_PROTOCOL = '/aethel/sync/2.0.0';
 
-/** libp2p's limit per connection. Our own limit per peer is lower; this one is a backstop. */
+/** Own exchanges on one connection at a time. The core starts far fewer. */
 const STREAMS_MAX = 64;
 
 /** See `LungEvent`. */
@@ -55,7 +55,6 @@ export interface Question {
 export class Exchanges {
   readonly #modules: ExchangesModules;
   readonly #options: ExchangesOptions;
-  readonly #answering = new Map<NodeId, number>();
   /** aborts each running exchange */
   readonly #ends = new Set<AbortController>();
 
@@ -69,7 +68,8 @@ export class Exchanges {
       EXCHANGE_PROTOCOL,
       (stream, connection) => this.#accept(stream, connection),
       {
-        maxInboundStreams: STREAMS_MAX,
+        // A peer has one connection, so this is its limit. libp2p resets further streams.
+        maxInboundStreams: this.#options.exchangesPerPeerMax,
         maxOutboundStreams: STREAMS_MAX,
       },
     );
@@ -117,17 +117,8 @@ export class Exchanges {
 
   #accept(stream: Stream, connection: Connection): void {
     const peer = connection.remotePeer.toString();
-    const underWay = isNodeId(peer) ? (this.#answering.get(peer) ?? 0) : 0;
-    if (!isNodeId(peer) || underWay >= this.#options.exchangesPerPeerMax) {
-      stream.abort(new Error('too many exchanges at once'));
-      return;
-    }
-    this.#answering.set(peer, underWay + 1);
-    void this.#answer(peer, stream).finally(() => {
-      const left = (this.#answering.get(peer) ?? 1) - 1;
-      if (left > 0) this.#answering.set(peer, left);
-      else this.#answering.delete(peer);
-    });
+    if (isNodeId(peer)) void this.#answer(peer, stream);
+    else stream.abort(new Error('not a member'));
   }
 
   async #answer(peer: NodeId, stream: Stream): Promise<void> {

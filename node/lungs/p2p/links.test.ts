@@ -17,7 +17,7 @@ describe('a link', () => {
     const connection = world.opens();
     expect(world.told).toEqual([]);
     connection.gossips = true;
-    connection.isNarrow = true;
+    connection.isMtuFailure = true;
     await world.pass(100);
     expect(world.told).toEqual([]);
     connection.widen();
@@ -30,7 +30,7 @@ describe('a link', () => {
     for (const patienceMs of [750, 1500, 3000, 3000]) {
       const connection = world.opens();
       connection.gossips = true;
-      connection.isNarrow = true;
+      connection.isMtuFailure = true;
       await world.pass(patienceMs - 10);
       expect(connection.status).toBe('open');
       await world.pass(100);
@@ -47,7 +47,7 @@ describe('a link', () => {
     const world = new FakeWorld();
     const others = Array.from({ length: 1024 }, () => identityFromSeed(randomBytes(32)).id);
     for (const peers of [[PEER], others, [PEER]]) {
-      for (const peer of peers) Object.assign(world.opens(peer), { gossips: true, isNarrow: true });
+      for (const peer of peers) Object.assign(world.opens(peer), { gossips: true, isMtuFailure: true });
       await world.pass(850);
     }
     expect(world.narrow).toEqual([1, 1]);
@@ -58,7 +58,7 @@ describe('a link', () => {
     const connection = world.opens();
     await world.pass(600);
     connection.gossips = true;
-    connection.isNarrow = true;
+    connection.isMtuFailure = true;
     await world.pass(1_700);
     connection.widen();
     await world.pass(10);
@@ -113,7 +113,7 @@ describe('a link', () => {
     const world = new FakeWorld();
     const connection = world.opens();
     connection.gossips = true;
-    connection.isNarrow = true;
+    connection.isMtuFailure = true;
     await world.pass(100);
     world.outsiders.add(PEER);
     await world.pass(50);
@@ -136,7 +136,7 @@ class FakeConnection {
   readonly remoteAddr = '/ip4/10.0.0.2/tcp/1';
   status = 'open';
   gossips = false;
-  isNarrow = false;
+  isMtuFailure = false;
   readonly #passed = Promise.withResolvers<void>();
   readonly #closed: (connection: FakeConnection) => void;
 
@@ -149,7 +149,7 @@ class FakeConnection {
   }
 
   passage(): Promise<void> {
-    if (!this.isNarrow) this.widen();
+    if (!this.isMtuFailure) this.widen();
     return this.#passed.promise;
   }
 
@@ -194,8 +194,8 @@ class FakeWorld {
         onUp: () => this.told.push('up'),
         onDown: () => this.told.push('down'),
         onGone: () => this.told.push('gone'),
-        passage: (connection) => (connection as unknown as FakeConnection).passage(),
-        onNarrow: (_peer, times) => this.narrow.push(times),
+        probeMtu: (connection) => (connection as unknown as FakeConnection).passage(),
+        onMtuFailures: (_peer, times) => this.narrow.push(times),
         strain: () => this.strain,
         isOutsider: (peer) => this.outsiders.has(peer),
       },

@@ -1,6 +1,6 @@
 /**
  * Decides when a connected peer counts as a link: it is subscribed to our topic, our gossip has a stream to it, and
- * large messages pass on that connection (`Passage`). A peer that takes too long for this, or loses its gossip stream,
+ * large messages pass on that connection (mtu-probe.ts). A peer that takes too long for this, or loses its gossip stream,
  * gets a fresh connection, because gossipsub does not reopen a stream on an old one.
  *
  * This happens when a peer has two connections for a moment. Gossipsub may have had its stream on the closed one, or it
@@ -22,9 +22,9 @@ export interface LinksModules {
   /** the last connection of a peer has closed, whether it was a link or not */
   readonly onGone: (peer: NodeId) => void;
   /** resolves when large messages pass on this connection; rejects when it closes before */
-  readonly passage: (connection: Connection) => Promise<void>;
+  readonly probeMtu: (connection: Connection) => Promise<void>;
   /** number of connections in a row on which small messages pass and large ones do not; 0: large ones pass again */
-  readonly onNarrow: (peer: NodeId, times: number) => void;
+  readonly onMtuFailures: (peer: NodeId, times: number) => void;
   readonly strain: () => Strain;
   /** see `GateModules`. The operator may revoke a peer after it has connected but before it becomes a link */
   readonly isOutsider?: (peer: NodeId) => boolean;
@@ -40,7 +40,7 @@ interface Member {
   readonly connections: Set<Connection>;
   readonly openedAt: number;
   /** connections on which gossip works, and whether large messages were seen to pass there */
-  readonly passages: Map<Connection, 'asked' | 'passed'>;
+  readonly mtuProbes: Map<Connection, 'asked' | 'passed'>;
   /** monotonic ms at which the present wait began */
   waitedSince: number;
   /** shortest timeout of that wait, ms */
@@ -51,9 +51,9 @@ interface Member {
 
 interface Failures {
   /** connections in a row that did not become a link */
-  readonly inVain: number;
+  readonly unlinked: number;
   /** those of them on which gossip worked and large messages did not pass */
-  readonly narrow: number;
+  readonly mtuFailures: number;
 }
 
 /** Peers whose failures are remembered. A guess: twice the address book. A forgotten peer gets the shortest timeout. */
@@ -63,7 +63,7 @@ const SETTLE_MS = 25;
 /**
  * Multiple of the time that gossip took. A guess: that time includes handshakes, which take more than one round trip.
  */
-const PASSAGE_PATIENCE = 3;
+const MTU_TIMEOUT_FACTOR = 3;
 const GOSSIP_PROTOCOLS = '/meshsub/';
 
 export class Links {
@@ -149,7 +149,7 @@ export class Links {
       const openedAt = this.#modules.clock.monotonicMs();
       this.#members.set(peer, {
         connections: new Set([connection]),
-        passages: new Map(),
+        mtuProbes: new Map(),
         openedAt,
         waitedSince: openedAt,
         leastMs: 0,
@@ -165,7 +165,7 @@ export class Links {
     if (!isNodeId(peer)) return;
     const member = this.#members.get(peer);
     if (member === undefined || !member.connections.delete(connection)) return;
-    member.passages.delete(connection);
+    member.mtuProbes.delete(connection);
     if (member.connections.size > 0) {
       // Gossip must reopen its streams if they were on the closed connection.
       member.waitedSince = this.#modules.clock.monotonicMs();
@@ -178,12 +178,12 @@ export class Links {
 
   #patienceMs(peer: NodeId): number {
     const { gossipTimeoutMinMs, gossipTimeoutMaxMs } = this.#options;
-    const ms = Math.min(gossipTimeoutMinMs * 2 ** this.#failuresOf(peer).inVain, gossipTimeoutMaxMs);
+    const ms = Math.min(gossipTimeoutMinMs * 2 ** this.#failuresOf(peer).unlinked, gossipTimeoutMaxMs);
     return patienceMs(ms, this.#modules.strain());
   }
 
   #failuresOf(peer: NodeId): Failures {
-    return this.#failures.get(peer) ?? { inVain: 0, narrow: 0 };
+    return this.#failures.get(peer) ?? { unlinked: 0, mtuFailures: 0 };
   }
 
   /** Checks every connected peer, and again soon while one of them is not a link yet. */
@@ -203,10 +203,10 @@ export class Links {
         if (carrier === undefined) this.abort(peer, 'gossip stream lost');
       } else if (this.#modules.isOutsider?.(peer) === true) {
         this.abort(peer, 'not admitted');
-      } else if (carrier !== undefined && member.passages.get(carrier) === 'passed') {
+      } else if (carrier !== undefined && member.mtuProbes.get(carrier) === 'passed') {
         this.#linked(peer, member, carrier);
-      } else if (carrier !== undefined && !member.passages.has(carrier)) {
-        this.#askPassage(member, carrier);
+      } else if (carrier !== undefined && !member.mtuProbes.has(carrier)) {
+        this.#startMtuProbe(member, carrier);
         waiting = true;
       } else if (now > member.waitedSince + Math.max(this.#patienceMs(peer), member.leastMs)) {
         this.#giveUp(peer, carrier !== undefined);
@@ -219,7 +219,7 @@ export class Links {
 
   #linked(peer: NodeId, member: Member, carrier: Connection): void {
     member.up = true;
-    if (this.#failuresOf(peer).narrow > 0) this.#modules.onNarrow(peer, 0);
+    if (this.#failuresOf(peer).mtuFailures > 0) this.#modules.onMtuFailures(peer, 0);
     this.#failures.delete(peer);
     this.#modules.onUp(peer, carrier.remoteAddr.toString());
   }
@@ -228,15 +228,15 @@ export class Links {
    * Asks whether large messages pass. That takes two round trips, and gossip took several to come up. So the timeout is
    * at least three times as long as gossip took, which gives a distant member enough time.
    */
-  #askPassage(member: Member, carrier: Connection): void {
+  #startMtuProbe(member: Member, carrier: Connection): void {
     const now = this.#modules.clock.monotonicMs();
     member.waitedSince = now;
-    member.leastMs = PASSAGE_PATIENCE * (now - member.openedAt);
-    member.passages.set(carrier, 'asked');
-    this.#modules.passage(carrier).then(
+    member.leastMs = MTU_TIMEOUT_FACTOR * (now - member.openedAt);
+    member.mtuProbes.set(carrier, 'asked');
+    this.#modules.probeMtu(carrier).then(
       () => {
-        if (!member.passages.has(carrier)) return;
-        member.passages.set(carrier, 'passed');
+        if (!member.mtuProbes.has(carrier)) return;
+        member.mtuProbes.set(carrier, 'passed');
         this.#settle();
       },
       // Large messages did not pass, so the timeout will end this connection.
@@ -244,14 +244,14 @@ export class Links {
     );
   }
 
-  #giveUp(peer: NodeId, isNarrow: boolean): void {
-    const { inVain, narrow } = this.#failuresOf(peer);
+  #giveUp(peer: NodeId, isMtuFailure: boolean): void {
+    const { unlinked, mtuFailures } = this.#failuresOf(peer);
     this.#failures.delete(peer);
-    this.#failures.set(peer, { inVain: inVain + 1, narrow: isNarrow ? narrow + 1 : narrow });
+    this.#failures.set(peer, { unlinked: unlinked + 1, mtuFailures: isMtuFailure ? mtuFailures + 1 : mtuFailures });
     const [oldest = peer] = this.#failures.keys();
     if (this.#failures.size > FAILED_PEERS_MAX) this.#failures.delete(oldest);
-    if (isNarrow) this.#modules.onNarrow(peer, narrow + 1);
-    this.abort(peer, isNarrow ? 'large messages do not pass' : 'gossip did not come up');
+    if (isMtuFailure) this.#modules.onMtuFailures(peer, mtuFailures + 1);
+    this.abort(peer, isMtuFailure ? 'large messages do not pass' : 'gossip did not come up');
   }
 }
 

@@ -135,11 +135,6 @@ export const P2P_DEFAULTS: P2pKnobs = {
  */
 export const HEARD_EVERY_MS = 50;
 
-/**
- * Connections in a row on which large messages fail before the log warns. The first failure may be a momentary loss.
- */
-export const NARROW_TIMES = 2;
-
 /** Strangers from one host are reported once in this many ms. */
 export const STRANGER_EVERY_MS = 10_000;
 

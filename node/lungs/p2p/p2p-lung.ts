@@ -6,11 +6,11 @@
  *   gate, arrivals            admit one connection per peer, and limit concurrent handshakes
  *   whereabouts, addresses    know where peers may be
  *   wanted, dialer, dial      find the peers that the core wants, and find them again after a cut
- *   links, passage            tell which peers can be reached by gossip and by large messages
+ *   links, mtu-probe          tell which peers can be reached by gossip and by large messages
  *   gossip, beats, exchanges  carry fresh records, heartbeats and anti-entropy
  *   recipients                list who already got a message from its author
  *   hearing                   turns whatever arrives into evidence
- *   http-ports, tellings      tell members where this node answers HTTP, and which members it knows
+ *   peer-exchange             tells members where this node answers HTTP, and which members it knows
  *
  * This file starts and stops them together and turns their reports into events.
  */
@@ -37,18 +37,17 @@ import { P2pStartError } from '../../errors.ts';
 import { reasonOf } from './failures.ts';
 import { Exchanges, type Answer } from './exchanges.ts';
 import { Gate } from './gate.ts';
-import { HttpPorts, type HttpListen } from './http-ports.ts';
 import { Gossip } from './gossip.ts';
 import { Hearing } from './hearing.ts';
 import { Links } from './links.ts';
 import { atOnce, patienceMs, SlowAnswers, type Strain } from '../pace.ts';
 import type { P2pKnobs, P2pOptions, P2pSettings } from './options.ts';
 import { ARRIVAL_TURN_MS, P2P_DEFAULTS } from './options.ts';
-import { logNarrow, Passage } from './passage.ts';
-import { hostOf, isLoopback } from './places.ts';
+import { answerMtuProbes, logMtuFailures, probeMtu } from './mtu-probe.ts';
+import { hostOf } from './places.ts';
 import { assembleStack, startStack } from './stack.ts';
 import { Strangers } from './strangers.ts';
-import { Tellings } from './tellings.ts';
+import { PeerExchange, type HttpListen } from './peer-exchange.ts';
 import type { Stack } from './types.ts';
 import { Wanted } from './wanted.ts';
 import { Whereabouts } from './whereabouts.ts';
@@ -82,8 +81,7 @@ interface Running {
   readonly links: Links;
   readonly beats: Beats;
   readonly exchanges: Exchanges;
-  readonly httpPorts: HttpPorts;
-  readonly tellings: Tellings;
+  readonly peerExchange: PeerExchange;
   readonly dialer: Dialer;
 }
 
@@ -231,7 +229,7 @@ export class P2pLung implements Lung {
    * @returns a base URL; an empty list when it has none for us; null when it did not answer
    */
   async httpUrlsOf(peer: NodeId): Promise<readonly string[] | null> {
-    return (await this.#running?.httpPorts.ask(peer)) ?? null;
+    return (await this.#running?.peerExchange.httpUrlsOf(peer)) ?? null;
   }
 
   /**
@@ -239,13 +237,7 @@ export class P2pLung implements Lung {
    * answer
    */
   async membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
-    const seenAt = this.#running?.links.connectionTo(peer)?.remoteAddr.toString();
-    const told = seenAt === undefined ? null : await this.#running?.tellings.ask(peer);
-    if (told === null || told === undefined || seenAt === undefined) return null;
-    return told.map(({ peer: member, addresses }) => ({
-      peer: member,
-      addresses: addresses.filter((address) => isLoopback(address) === isLoopback(seenAt)),
-    }));
+    return (await this.#running?.peerExchange.membersOf(peer)) ?? null;
   }
 
   /** A path to this member (null: to any) works again, so others may too: dials without the long delays. */
@@ -282,7 +274,6 @@ export class P2pLung implements Lung {
       this.#options,
     );
     this.#stop.signal.throwIfAborted();
-    const passage = new Passage(stack);
     const links = new Links(
       {
         stack,
@@ -290,8 +281,8 @@ export class P2pLung implements Lung {
         onUp: (peer, address) => this.#up(peer, address),
         onDown: (peer, reason) => this.#emit({ type: 'link', peer, state: 'down', reason }),
         onGone: (peer) => this.#gone(peer),
-        passage: (connection) => passage.proveOn(connection),
-        onNarrow: (peer, times) => logNarrow(this.#modules.logger, peer, times),
+        probeMtu,
+        onMtuFailures: (peer, times) => logMtuFailures(this.#modules.logger, peer, times),
         strain: () => this.#strain(),
         isOutsider: (peer) => this.#modules.isOutsider?.(peer) ?? false,
       },
@@ -333,8 +324,7 @@ export class P2pLung implements Lung {
       this.#options,
     );
     const { httpListen = () => null, tell = () => [] } = this.#modules;
-    const tellings = new Tellings({ stack, connectionTo, tell }, this.#options);
-    const httpPorts = new HttpPorts({ stack, connectionTo, listen: httpListen }, this.#options);
+    const peerExchange = new PeerExchange({ stack, connectionTo, members: tell, httpListen }, this.#options);
     const dialling: DialModules = {
       stack,
       clock,
@@ -378,9 +368,8 @@ export class P2pLung implements Lung {
     await gossip.start();
     await beats.start();
     await exchanges.start();
-    await httpPorts.start();
-    await passage.start();
-    await tellings.start();
+    await peerExchange.start();
+    await answerMtuProbes(stack);
     links.start();
     try {
       await startStack(stack);
@@ -391,7 +380,7 @@ export class P2pLung implements Lung {
       throw error;
     }
     gossip.subscribe();
-    this.#running = { stack, gossip, links, beats, exchanges, httpPorts, tellings, dialer };
+    this.#running = { stack, gossip, links, beats, exchanges, peerExchange, dialer };
     this.#whereabouts.listensOn(() => stack.getMultiaddrs().map(String));
     dialer.start();
     this.#wanted.start({ stack, links, book: this.#whereabouts.book, dialer });
