@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../../ports.ts';
 import { isNodeId } from '../../protocol/ids.ts';
-import type { DueAddress } from './addresses.ts';
+import type { DueAddress } from './peer-table.ts';
 import type { DialOutcome } from './dialer.ts';
 import { isHandshakeFailure, reasonOf } from './failures.ts';
 import { afterPatience } from '../pace.ts';

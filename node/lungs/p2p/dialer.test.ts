@@ -1,8 +1,8 @@
 /** Limits of concurrent dials, depending on the strain of the node. */
-import { identityFrom } from '../../../test/contract/lung-kit.ts';
+import { identityFrom, silentLogger } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../test/support/hand-clock.ts';
 import { CALM } from '../pace.ts';
-import { AddressBook } from './addresses.ts';
+import { PeerTable } from './peer-table.ts';
 import type { DialOutcome } from './dialer.ts';
 import { Dialer } from './dialer.ts';
 
@@ -79,10 +79,26 @@ describe('the dialer', () => {
     world.clock.pass(60_000);
     expect(world.underWay).toBe(DIALS_MAX);
   });
+
+  it('does not count a dial that reached a connected member as silence of a configured address', async () => {
+    const [seed = ''] = places;
+    const world = new World(0, 0, 0, [seed]);
+    const failsAfter = async (ms: number): Promise<void> => {
+      world.clock.pass(ms);
+      await world.ends({ kind: 'failed', reason: 'refused', isTimeout: false });
+    };
+    world.dialer.occupied(seed, identityFrom(2).id);
+    await failsAfter(0);
+    await failsAfter(60_000);
+    expect(world.warnings).toEqual([]);
+    await failsAfter(15_000);
+    expect(world.warnings).toEqual(['no answer from a configured address']);
+  });
 });
 
 class World {
   readonly answers: number[] = [];
+  readonly warnings: string[] = [];
   dialled = 0;
   readonly clock = new HandClock();
   readonly dialer: Dialer;
@@ -91,9 +107,9 @@ class World {
 
   links: number;
 
-  constructor(lagMs: number, becoming = 0, links = 0) {
+  constructor(lagMs: number, becoming = 0, links = 0, seeds = places) {
     this.links = links;
-    const book = new AddressBook(identityFrom(1).id, () => 0.5, {
+    const table = new PeerTable(identityFrom(1).id, () => 0.5, {
       dialTimeoutsMs: [500],
       redialMinMs: 250,
       redialMaxMs: 1000,
@@ -101,11 +117,12 @@ class World {
       addressesMax: 64,
       addressesPerSourceMax: 64,
     });
-    for (const place of places) book.add(place, 'fixed', 0);
+    for (const place of seeds) table.add(place, 'configured', 0);
     this.dialer = new Dialer(
       {
         clock: this.clock,
-        book,
+        logger: { ...silentLogger, warn: (message) => void this.warnings.push(message) },
+        table,
         dial: (address, accepted, abandoned) =>
           new Promise((end) => {
             this.dialled += 1;
@@ -120,8 +137,6 @@ class World {
         links: () => this.links,
         strain: () => ({ ...CALM, lagMs }),
         onAnswered: (answeredMs) => this.answers.push(answeredMs),
-        onMet: () => undefined,
-        onFailed: () => undefined,
       },
       { dialsMax: DIALS_MAX },
     );

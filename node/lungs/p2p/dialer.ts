@@ -2,9 +2,10 @@
  * The redial loop. libp2p's own reconnecting backs off for tens of seconds. After a cut this loop finds a peer again
  * within about a second, for as long as the node lives, with a limited number of dials at a time.
  */
-import type { Clock } from '../../ports.ts';
+import type { Clock, Logger } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
-import type { Address, AddressBook, DueAddress } from './addresses.ts';
+import { DeadAddresses } from '../dead-addresses.ts';
+import type { PeerTable, DueAddress } from './peer-table.ts';
 import { atOnce, pauseMs, strangersAtOnce } from '../pace.ts';
 import type { Strain } from '../pace.ts';
 
@@ -16,7 +17,8 @@ export type DialOutcome =
 
 export interface DialerModules {
   readonly clock: Clock;
-  readonly book: AddressBook;
+  readonly logger: Logger;
+  readonly table: PeerTable;
   /**
    * Dials once; never rejects. Calls `accepted` when the other machine has accepted the connection. Fails when
    * `abandoned` is aborted.
@@ -30,9 +32,6 @@ export interface DialerModules {
   readonly strain: () => Strain;
   /** @param answeredMs how long a member took to answer */
   readonly onAnswered: (answeredMs: number) => void;
-  readonly onFailed: (address: Address, reason: string) => void;
-  /** called when a member answers at this address */
-  readonly onMet: (address: Address) => void;
 }
 
 /** A dial that the other machine has not accepted yet. */
@@ -41,6 +40,9 @@ interface SilentDial {
   readonly abandon: () => void;
 }
 
+const TAG = 'LATTICE_P2P';
+
+/** Dials what the peer table says is due, and reports each outcome to it. */
 export class Dialer {
   readonly #modules: DialerModules;
   readonly #dialsMax: number;
@@ -51,12 +53,16 @@ export class Dialer {
   readonly #silent = new Map<string, SilentDial>();
   /** addresses whose last dial was abandoned. Their next dial is not abandoned */
   readonly #abandoned = new Set<string>();
+  /** for each running dial, whether it has reached a member that is already connected */
+  readonly #isOccupied = new Map<string, boolean>();
+  readonly #dead: DeadAddresses;
   #running = false;
   #cancelTimer: (() => void) | null = null;
 
   constructor(modules: DialerModules, options: { readonly dialsMax: number }) {
     this.#modules = modules;
     this.#dialsMax = options.dialsMax;
+    this.#dead = new DeadAddresses(modules, TAG);
   }
 
   start(): void {
@@ -78,15 +84,15 @@ export class Dialer {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     if (!this.#running) return;
-    const { book, clock, connected, links } = this.#modules;
+    const { table, clock, connected, links } = this.#modules;
     const strain = this.#modules.strain();
     const now = clock.monotonicMs();
-    book.forget(now, connected);
+    table.forget(now, connected);
     const strangersMax = strangersAtOnce(this.#dialsMax, links(), strain);
-    const due = book.takeDue(now, this.#free(strain), connected, strain, strangersMax);
+    const due = table.takeDue(now, this.#free(strain), connected, strain, strangersMax);
     for (const address of due) void this.#dial(address);
     if (this.#underWay >= this.#dialsMax) return;
-    const next = book.nextDueAt(connected, strain);
+    const next = table.nextDueAt(connected, strain);
     const isFree = this.#free(strain) > 0 && strangersMax === this.#dialsMax;
     const napMs = isFree ? SHORTEST_NAP_MS : pauseMs(FULL_NAP_MS, strain);
     if (next !== null) this.#cancelTimer = clock.after(Math.max(napMs, next - now), () => this.wake());
@@ -112,6 +118,12 @@ export class Dialer {
     this.wake();
   }
 
+  /** A dial reached a member that is already connected. The gate refuses the connection, so that dial will fail. */
+  occupied(address: string, peer: NodeId): void {
+    this.#modules.table.proven(address, peer, this.#modules.clock.monotonicMs(), null);
+    if (this.#isOccupied.has(address)) this.#isOccupied.set(address, true);
+  }
+
   /** At least one dial is always allowed. Otherwise inbound connections could keep this node from ever dialling. */
   #free(strain: Strain): number {
     const busy = this.#costly + this.#modules.becoming();
@@ -120,7 +132,7 @@ export class Dialer {
   }
 
   async #dial(address: DueAddress): Promise<void> {
-    const { book, clock, dial, onAnswered, onFailed, onMet, strain } = this.#modules;
+    const { table, clock, logger, dial, onAnswered, strain } = this.#modules;
     this.#underWay += 1;
     this.#costly += 1;
     let cost = 1;
@@ -143,7 +155,10 @@ export class Dialer {
       cancel();
       setCost(1);
     };
+    this.#isOccupied.set(address.text, false);
     const outcome = await dial(address, accepted, abandoned.signal);
+    const isOccupied = this.#isOccupied.get(address.text) === true;
+    this.#isOccupied.delete(address.text);
     this.#silent.delete(address.text);
     cancel();
     setCost(0);
@@ -152,19 +167,22 @@ export class Dialer {
     switch (outcome.kind) {
       case 'member':
         if (outcome.answeredMs !== null) onAnswered(outcome.answeredMs);
-        book.proven(address.text, outcome.peer, now, outcome.answeredMs);
-        onMet(address);
+        table.proven(address.text, outcome.peer, now, outcome.answeredMs);
+        this.#dead.answered(address.text);
         break;
       case 'self':
-        book.ownedByUs(address.text);
+        table.ownedByUs(address.text);
         break;
       case 'failed':
         if (abandoned.signal.aborted) {
-          book.again(address.text, now);
+          table.again(address.text, now);
           break;
         }
-        book.failed(address.text, now, outcome.isTimeout);
-        if (this.#running) onFailed(address, outcome.reason);
+        table.failed(address.text, now, outcome.isTimeout);
+        if (!this.#running) break;
+        logger.debug('dial failed', { tag: TAG, address: address.text, reason: outcome.reason });
+        if (isOccupied) this.#dead.answered(address.text);
+        else if (address.origin === 'configured') this.#dead.failed(address.text, outcome.reason);
         break;
     }
     this.wake();

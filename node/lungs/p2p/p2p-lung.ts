@@ -4,7 +4,7 @@
  *
  *   stack                     assembles libp2p
  *   gate, arrivals            admit one connection per peer, and limit concurrent handshakes
- *   whereabouts, addresses    know where peers may be
+ *   peer-table                knows where peers may be
  *   wanted, dialer, dial      find the peers that the core wants, and find them again after a cut
  *   links, mtu-probe          tell which peers can be reached by gossip and by large messages
  *   gossip, beats, exchanges  carry fresh records, heartbeats and anti-entropy
@@ -29,7 +29,7 @@ import type {
 import { MESSAGE_BYTES_MAX } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { Arrivals } from './arrivals.ts';
-import type { Address } from './addresses.ts';
+import { PeerTable, type Address, type AddressOrigin } from './peer-table.ts';
 import { Beats } from './beats.ts';
 import { dialOnce, type DialModules } from './dial.ts';
 import { Dialer } from './dialer.ts';
@@ -44,13 +44,13 @@ import { atOnce, patienceMs, SlowAnswers, type Strain } from '../pace.ts';
 import type { P2pKnobs, P2pOptions, P2pSettings } from './options.ts';
 import { ARRIVAL_TURN_MS, P2P_DEFAULTS } from './options.ts';
 import { answerMtuProbes, logMtuFailures, probeMtu } from './mtu-probe.ts';
-import { hostOf } from './places.ts';
+import { dialablePlaces, hostOf, parseAddress } from './multiaddrs.ts';
+import { goesSecond } from './pairs.ts';
 import { assembleStack, startStack } from './stack.ts';
 import { Strangers } from './strangers.ts';
 import { PeerExchange, type HttpListen } from './peer-exchange.ts';
 import type { Stack } from './types.ts';
 import { Wanted } from './wanted.ts';
-import { Whereabouts } from './whereabouts.ts';
 
 export interface P2pModules {
   readonly identity: Identity;
@@ -74,6 +74,8 @@ export interface P2pModules {
 }
 
 const TAG = 'LATTICE_P2P';
+/** libp2p asks the kernel for all interfaces on each call, and every status and every due address needs the list. */
+const OWN_ADDRESSES_CACHED_MS = 1_000;
 
 interface Running {
   readonly stack: Stack;
@@ -89,7 +91,7 @@ export class P2pLung implements Lung {
   readonly name = 'p2p';
   readonly #modules: P2pModules;
   readonly #options: P2pOptions;
-  readonly #whereabouts: Whereabouts;
+  readonly #table: PeerTable;
   readonly #wanted: Wanted;
   readonly #gate: Gate;
   readonly #stop = new AbortController();
@@ -101,6 +103,7 @@ export class P2pLung implements Lung {
   /** set before the rest runs, because peers may connect while libp2p starts */
   #links: Links | null = null;
   #running: Running | null = null;
+  #own: { readonly addresses: readonly string[]; readonly readAt: number } | null = null;
   #starting: Promise<void> | null = null;
   #stopping: Promise<void> | null = null;
 
@@ -115,13 +118,19 @@ export class P2pLung implements Lung {
       isLink: (peer) => this.#links?.isUp(peer) ?? false,
       isConnected: (peer) => this.#links?.isConnected(peer) ?? false,
     });
-    const { identity, clock, logger, rng, onWanted = () => undefined } = modules;
+    const { identity, clock, rng, onWanted = () => undefined } = modules;
     const strain = (): Strain => this.#strain();
     this.#wanted = new Wanted({ clock, strain, onWanted });
-    this.#whereabouts = new Whereabouts(
-      { self: identity.id, clock, logger, rng, strain, isWanted: (peer) => this.#wanted.has(peer) },
+    const ownPlaces = (): readonly string[] =>
+      this.listenMultiaddrs().flatMap((address) => parseAddress(address)?.place ?? []);
+    this.#table = new PeerTable(
+      identity.id,
+      rng,
       this.#options,
+      (place) => goesSecond(ownPlaces(), place),
+      (peer) => this.#wanted.has(peer),
     );
+    for (const address of this.#options.bootstrap) this.#add(address, 'configured');
     this.#arrivals = new Arrivals({
       clock: modules.clock,
       atOnce: () => atOnce(this.#options.dialsMax, this.#strain()),
@@ -133,7 +142,7 @@ export class P2pLung implements Lung {
         own: modules.identity.id,
         clock: modules.clock,
         lastHeardMs: (peer) => this.#hearing.lastHeardMs(peer),
-        onOccupied: (address, peer) => this.#whereabouts.occupied(address, peer),
+        onOccupied: (address, peer) => this.#running?.dialer.occupied(address, peer),
         onKnock: (raw) => this.#arrivals.knock(raw, hostOf(raw.remoteAddr.toString())),
         onArrived: (raw) => this.#arrivals.leave(raw),
         onStranger: (address, reason) => this.#strangers.seen(address, reason),
@@ -215,13 +224,17 @@ export class P2pLung implements Lung {
   }
 
   addAddress(address: string, isTold = false, source?: NodeId): void {
-    this.#whereabouts.add(address, isTold ? 'told' : 'found', source);
+    this.#add(address, isTold ? 'told' : 'found', source);
     this.#running?.dialer.wake();
   }
 
   /** Includes this node's id, so that others can dial the addresses; empty until started. */
   listenMultiaddrs(): readonly string[] {
-    return this.#running === null ? [] : this.#whereabouts.ownAddresses();
+    if (this.#running === null) return [];
+    const now = this.#modules.clock.monotonicMs();
+    if (this.#own === null || now - this.#own.readAt >= OWN_ADDRESSES_CACHED_MS)
+      this.#own = { addresses: this.#running.stack.getMultiaddrs().map(String), readAt: now };
+    return this.#own.addresses;
   }
 
   /**
@@ -242,14 +255,14 @@ export class P2pLung implements Lung {
 
   /** A path to this member (null: to any) works again, so others may too: dials without the long delays. */
   healed(peer: NodeId | null): void {
-    this.#whereabouts.hurry(peer);
-    if (peer !== null) this.#whereabouts.book.yieldTo(peer, this.#modules.clock.monotonicMs());
+    this.#hurry(peer);
+    if (peer !== null) this.#table.yieldTo(peer, this.#modules.clock.monotonicMs());
     this.#running?.dialer.healed();
   }
 
   /** Addresses that this member named, or at which it answered. */
   addressesOf(peer: NodeId): readonly string[] {
-    return this.#whereabouts.addressesOf(peer);
+    return this.#table.addressesOf(peer);
   }
 
   /** Peers that gossip reaches, inside or outside the mesh. */
@@ -263,7 +276,7 @@ export class P2pLung implements Lung {
   }
 
   knownAddresses(): readonly Address[] {
-    return this.#whereabouts.book.list();
+    return this.#table.list();
   }
 
   async #open(): Promise<void> {
@@ -336,15 +349,14 @@ export class P2pLung implements Lung {
     const dialer = new Dialer(
       {
         clock,
-        book: this.#whereabouts.book,
+        logger: this.#modules.logger,
+        table: this.#table,
         dial: (...dial) => dialOnce(dialling, this.#options, ...dial),
         onAnswered: (answeredMs) => this.#answers.saw(answeredMs, clock.monotonicMs()),
         connected: (peer) => links.isConnected(peer),
         becoming: () => links.becoming + this.#arrivals.underWay,
         links: () => links.upCount,
         strain: () => this.#strain(),
-        onFailed: (address, reason) => this.#whereabouts.dialFailed(address, reason),
-        onMet: (address) => this.#whereabouts.met(address),
       },
       this.#options,
     );
@@ -364,7 +376,7 @@ export class P2pLung implements Lung {
       },
       this.#options,
     );
-    this.#whereabouts.learnFrom(stack);
+    this.#learnAddresses(stack);
     await gossip.start();
     await beats.start();
     await exchanges.start();
@@ -381,10 +393,32 @@ export class P2pLung implements Lung {
     }
     gossip.subscribe();
     this.#running = { stack, gossip, links, beats, exchanges, peerExchange, dialer };
-    this.#whereabouts.listensOn(() => stack.getMultiaddrs().map(String));
     dialer.start();
-    this.#wanted.start({ stack, links, book: this.#whereabouts.book, dialer });
+    this.#wanted.start({ stack, links, table: this.#table, dialer });
     this.#modules.logger.info('p2p lung listens', { tag: TAG, addresses: this.listenMultiaddrs() });
+  }
+
+  #add(address: string, origin: AddressOrigin, source: NodeId | null = null): void {
+    const { clock, logger } = this.#modules;
+    const outcome = this.#table.add(address, origin, clock.monotonicMs(), source);
+    if (origin === 'told' || (outcome !== 'malformed' && outcome !== 'full')) return;
+    logger.warn('address not used', { tag: TAG, address: address.slice(0, 200), why: outcome });
+  }
+
+  /** Members say where they listen when they connect. */
+  #learnAddresses(stack: Stack): void {
+    stack.addEventListener('peer:identify', ({ detail: { peerId, listenAddrs, connection } }) => {
+      const peer = peerId.toString();
+      if (!isNodeId(peer)) return;
+      const seenAt = connection.remoteAddr.toString();
+      const places = dialablePlaces(listenAddrs, seenAt, this.#options.addressesPerPeerMax);
+      this.#table.announced(peer, places, this.#modules.clock.monotonicMs());
+    });
+  }
+
+  /** The network may have healed. Dials this peer soon, or all peers with null. */
+  #hurry(peer: NodeId | null): void {
+    this.#table.hurry(peer, this.#modules.clock.monotonicMs(), this.#strain());
   }
 
   #publish(running: Running | null, bytes: Uint8Array): void {
@@ -395,7 +429,7 @@ export class P2pLung implements Lung {
 
   #reset(peer: NodeId): void {
     this.#running?.links.abort(peer, 'reset');
-    this.#whereabouts.hurry(peer);
+    this.#hurry(peer);
     this.#running?.dialer.wake();
   }
 
@@ -423,7 +457,7 @@ export class P2pLung implements Lung {
     this.#hearing.forget(peer);
     this.#running?.beats.forget(peer);
     this.#running?.gossip.setLazy(peer, false);
-    this.#whereabouts.hurry(peer);
+    this.#hurry(peer);
     this.#running?.dialer.wake();
   }
 

@@ -6,7 +6,7 @@
  * Behind address translation or a name, the two nodes may see different addresses and disagree. Then both dial at once,
  * as they would without this rule, or both wait for the length of the head start.
  */
-import { isLoopback } from './places.ts';
+import { isLoopback } from './multiaddrs.ts';
 
 /**
  * @param own places at which this node listens

@@ -13,7 +13,7 @@ import { FrameError } from '../../errors.ts';
 import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type ToldMember } from '../../ports.ts';
 import { ByteReader, ByteWriter, CodecError } from '../../protocol/codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../../protocol/ids.ts';
-import { hostOf, isLoopback } from './places.ts';
+import { hostOf, isLoopback } from './multiaddrs.ts';
 import { request, serve, type RequestProtocol } from './request-response.ts';
 import type { Connection, Stack } from './types.ts';
 

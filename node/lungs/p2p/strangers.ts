@@ -4,7 +4,7 @@
  */
 import type { Clock, LungEvent } from '../../ports.ts';
 import { STRANGER_EVERY_MS } from './options.ts';
-import { hostOf } from './places.ts';
+import { hostOf } from './multiaddrs.ts';
 
 /** Hosts remembered. Beyond that all are forgotten, and may be reported again. */
 const HOSTS_MAX = 256;

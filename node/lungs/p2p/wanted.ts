@@ -8,7 +8,7 @@
 import type { Clock } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { pauseMs, type Strain } from '../pace.ts';
-import type { AddressBook } from './addresses.ts';
+import type { PeerTable } from './peer-table.ts';
 import type { Dialer } from './dialer.ts';
 import type { Links } from './links.ts';
 import type { Stack } from './types.ts';
@@ -23,7 +23,7 @@ export interface WantedModules {
 export interface WantedParts {
   readonly stack: Pick<Stack, 'getConnections'>;
   readonly links: Pick<Links, 'abort' | 'isUp' | 'isConnected'>;
-  readonly book: Pick<AddressBook, 'explore' | 'placed'>;
+  readonly table: Pick<PeerTable, 'explore' | 'placed'>;
   readonly dialer: Pick<Dialer, 'wake'>;
 }
 
@@ -92,10 +92,10 @@ export class Wanted {
   }
 
   /** Dials an unidentified address or a seed, in case HTTP has not supplied the address of a wanted member. */
-  #explore({ links, book, dialer }: WantedParts, view: readonly NodeId[]): void {
-    const placed = book.placed();
+  #explore({ links, table, dialer }: WantedParts, view: readonly NodeId[]): void {
+    const placed = table.placed();
     if (view.every((peer) => placed.has(peer) || links.isConnected(peer))) return;
-    book.explore((peer) => links.isConnected(peer));
+    table.explore((peer) => links.isConnected(peer));
     dialer.wake();
   }
 }

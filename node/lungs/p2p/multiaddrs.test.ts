@@ -1,4 +1,4 @@
-import { dialablePlaces } from './places.ts';
+import { dialablePlaces } from './multiaddrs.ts';
 
 const TOLD = [
   '/ip4/127.0.0.1/tcp/9000',

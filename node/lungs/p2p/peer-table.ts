@@ -1,6 +1,6 @@
 /**
- * The address book: where members may be, and when to dial each address next. It is pure; the dialer provides time,
- * random numbers and outcomes.
+ * The peer table: where members may be, who says so, and when to dial each address next. It is pure; its callers
+ * provide time, random numbers and outcomes. All times are monotonic ms.
  *
  * An address does not identify a member. An unknown node, a member with a new identity or this node itself may answer
  * there. So each successful dial reports who answered, and the node's own addresses are dropped for good.
@@ -8,21 +8,26 @@
  * Members also claim who is at an address, and may lie. So a configured address is dialled in spite of claims, until a
  * member answers there. An address that was added without a member's id gets a few such checks each time. Checks that
  * nobody answers become rare, because a true claim on an address behind a firewall is never confirmed.
+ *
+ * The table keeps an address while it has a claim, and keeps only the latest claims of each member. So a liar can evict
+ * its own earlier claims, but not those of others.
  */
 import type { NodeId } from '../../protocol/ids.ts';
 import { CALM, headStartMs, pauseMs } from '../pace.ts';
 import type { Strain } from '../pace.ts';
-import { parseAddress } from './places.ts';
-import { nextRival, type Rival } from './rivals.ts';
-import { Sources, type Source } from './sources.ts';
+import { parseAddress } from './multiaddrs.ts';
 
 /**
- * `fixed` addresses (bootstrap) are kept for ever. `found` ones (added, or named by the peer itself) are forgotten when
+ * `configured` addresses (bootstrap) are kept for ever. `found` ones (added, or named by the peer itself) are forgotten when
  * nobody answers there. `told` ones (named by another peer) are forgotten after a few dials, and become `found` when a
  * member answers.
  */
-export type AddressOrigin = 'fixed' | 'found' | 'told';
+export type AddressOrigin = 'configured' | 'found' | 'told';
 
+/** A member that named an address or answered there; null: this node's settings or DNS. */
+type Source = NodeId | null;
+
+/** What the table knows of one address. */
 export interface Address {
   /** multiaddr as dialled; ends in `/p2p/…` only when it was added that way */
   readonly text: string;
@@ -37,7 +42,7 @@ export interface DueAddress extends Address {
   readonly patienceMs: number;
 }
 
-export interface AddressOptions {
+export interface PeerTableOptions {
   /** see options.ts */
   readonly dialTimeoutsMs: readonly [number, ...number[]];
   readonly redialMinMs: number;
@@ -66,7 +71,7 @@ interface Entry {
   timeouts: number;
   /** timeout that was enough for its last answer, ms; null: it never answered */
   enoughMs: number | null;
-  readonly sources: Sources;
+  readonly claims: Map<Source, Claim>;
   /** when it became worth dialling: when it was added, or when its member was lost */
   wantedAt: number;
   /** until then this node waits for the member there to dial first */
@@ -78,9 +83,18 @@ interface Entry {
   isExplored: boolean;
   /** failed dials since a member answered there, or since it was added */
   failures: number;
-  /** the peer whose own announcement added it; null: it came another way */
-  announcer: NodeId | null;
-  rival: Rival | null;
+}
+
+/** What one source says about an address. */
+interface Claim {
+  /** when the source last said it */
+  at: number;
+  /** the member that is said to be there; null: nobody was named, or a dial has refuted it */
+  peer: NodeId | null;
+  /** dials that may still check this claim while the entry belongs to another member */
+  dials: number;
+  /** the source made it by announcing where it listens, and can withdraw it the same way */
+  isAnnounced: boolean;
 }
 
 const GROWTH = 1.5;
@@ -101,10 +115,11 @@ const CLAIM_TRUSTED_MS = 3_000;
 /** Longest pause between two checks, and so the longest that a lie delays a dial. A guess. */
 const CHECK_DELAY_MS_MAX = 30_000;
 
-export class AddressBook {
+/** All P2P addresses that this node knows, at most `addressesMax`. */
+export class PeerTable {
   readonly #own: NodeId;
   readonly #rng: () => number;
-  readonly #options: AddressOptions;
+  readonly #options: PeerTableOptions;
   readonly #goesSecond: (place: string) => boolean;
   readonly #isWanted: (peer: NodeId | null) => boolean;
   /** by place */
@@ -118,7 +133,7 @@ export class AddressBook {
   constructor(
     own: NodeId,
     rng: () => number,
-    options: AddressOptions,
+    options: PeerTableOptions,
     goesSecond: (place: string) => boolean = () => false,
     isWanted: (peer: NodeId | null) => boolean = () => true,
   ) {
@@ -146,12 +161,12 @@ export class AddressBook {
     const said = parsed.peer ?? peer;
     const known = this.#entries.get(parsed.place);
     if (known !== undefined) {
-      this.#credit(known, source, now);
+      const claim = this.#claim(known, source, said, now);
       if (known.origin === 'told') known.origin = origin;
       if (said !== null && said === known.peer) return 'known';
       if (said === null && known.proven !== null) return 'known';
       // Dialling a multiaddr with another member's id would fail.
-      if (known.origin !== 'fixed') known.text = parsed.place;
+      if (known.origin !== 'configured') known.text = parsed.place;
       if (said === null) {
         known.checks = Math.max(known.checks, TOLD_DIALS_MAX);
         return 'known';
@@ -159,61 +174,54 @@ export class AddressBook {
       // The address may have a new owner. No dial would reveal that while the previous one is unwanted or connected.
       known.claimedAt ??= now;
       if (known.peer === null || !this.#isWanted(known.peer)) known.peer = said;
-      else if (known.text === parsed.place)
-        known.rival = nextRival(known.rival, said, said === peer, TOLD_DIALS_MAX);
+      else if (known.text === parsed.place) claim.dials = TOLD_DIALS_MAX;
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
     if (isFull && !this.#evictFor(origin, source)) return 'full';
-    const isFixed = origin === 'fixed';
+    const isConfigured = origin === 'configured';
     const entry: Entry = {
       text,
       origin,
       peer: said,
-      proven: isFixed ? said : null,
-      checks: isFixed ? Infinity : said === null ? TOLD_DIALS_MAX : 0,
-      claimedAt: isFixed || said === null ? null : now,
+      proven: isConfigured ? said : null,
+      checks: isConfigured ? Infinity : said === null ? TOLD_DIALS_MAX : 0,
+      claimedAt: isConfigured || said === null ? null : now,
       checkAt: now,
       checkDelayMs: this.#options.redialMaxMs,
       delayMs: this.#options.redialMinMs,
       dueAt: now,
       timeouts: 0,
       enoughMs: null,
-      sources: new Sources(),
+      claims: new Map(),
       wantedAt: now,
       yieldsUntil: -Infinity,
       lot: this.#rng(),
       dialing: false,
       isExplored: false,
       failures: 0,
-      announcer: null,
-      rival: null,
     };
     this.#entries.set(parsed.place, entry);
-    this.#credit(entry, source, now);
+    this.#claim(entry, source, said, now);
     return 'new';
   }
 
   /**
-   * A peer says where it listens. That replaces what it said before, so it cannot fill the book by reconnecting. A
+   * A peer says where it listens. That replaces what it said before, so it cannot fill the table by reconnecting. A
    * withdrawn place stays if others have named it too, and goes to the other member that is said to be there.
    */
   announced(peer: NodeId, places: readonly string[], now: number): void {
     if (places.length === 0) return;
     for (const [place, entry] of this.#entries) {
-      const isItsOwn = entry.announcer === peer && entry.peer === peer;
-      if (!isItsOwn || entry.dialing || places.includes(place)) continue;
-      const { rival, sources } = entry;
-      sources.remove(peer);
-      entry.peer = rival?.peer ?? peer;
-      entry.announcer = rival?.isAnnouncer ? rival.peer : null;
-      if (entry.proven === peer) entry.proven = null;
-      if (!rival?.hasOthers) entry.rival = null;
+      const isWithdrawn = entry.claims.get(peer)?.isAnnounced === true && !places.includes(place);
+      if (isWithdrawn && !entry.dialing) withdraw(entry, peer);
     }
-    this.#dropUnnamed();
+    this.#dropUnclaimed();
     for (const place of places) {
-      const added = this.add(place, 'found', now, peer, peer) === 'new' && this.#entries.get(place);
-      if (added) added.announcer = peer;
+      const isNew = this.#entries.get(place)?.claims.has(peer) !== true;
+      this.add(place, 'found', now, peer, peer);
+      const claim = this.#entries.get(place)?.claims.get(peer);
+      if (isNew && claim !== undefined) claim.isAnnounced = true;
     }
   }
 
@@ -258,7 +266,7 @@ export class AddressBook {
       entry.dialing = true;
       entry.checks = Math.max(0, entry.checks - 1);
       entry.isExplored = false;
-      if (entry.rival !== null) entry.rival.dials -= 1;
+      for (const claim of entry.claims.values()) claim.dials = Math.max(0, claim.dials - 1);
       entry.dueAt = now + this.#jittered(pauseMs(entry.delayMs, strain));
       // Checks are too rare to try each timeout in turn.
       const patienceMs = isCheck ? Math.max(...this.#options.dialTimeoutsMs) : this.#patienceMs(entry);
@@ -286,12 +294,15 @@ export class AddressBook {
     if (entry === undefined) return;
     if (answeredMs !== null) entry.enoughMs = this.#enoughFor(answeredMs * ANSWER_MARGIN);
     entry.peer = entry.proven = peer;
-    entry.rival = null;
+    for (const claim of entry.claims.values()) {
+      claim.dials = 0;
+      if (claim.peer !== peer) claim.peer = null;
+    }
     entry.dialing = false;
     entry.timeouts = 0;
     entry.failures = 0;
     if (entry.origin === 'told') entry.origin = 'found';
-    this.#credit(entry, peer, now);
+    this.#claim(entry, peer, peer, now);
     entry.delayMs = this.#options.redialMinMs;
     entry.dueAt = now + this.#jittered(entry.delayMs);
   }
@@ -336,7 +347,8 @@ export class AddressBook {
     for (const entry of this.#entries.values()) {
       if (peer !== null && entry.peer !== peer) continue;
       // `forget` may not have run for a long time while the member was connected.
-      if (peer !== null) entry.sources.renew(peer, now);
+      const own = peer === null ? undefined : entry.claims.get(peer);
+      if (own !== undefined) own.at = now;
       if (peer !== null && ownerOf(entry) === peer) entry.wantedAt = now;
       entry.checkAt = now;
       entry.delayMs = this.#options.redialMinMs;
@@ -355,11 +367,14 @@ export class AddressBook {
 
   /** What a connected member has said about itself stays. Hearsay about it expires. */
   forget(now: number, connected: (peer: NodeId) => boolean): void {
-    for (const { peer, rival, sources } of this.#entries.values()) {
-      for (const one of [peer, rival?.peer]) if (one && connected(one)) sources.renew(one, now);
-      sources.expire(now - this.#options.addressForgetMs);
+    for (const { peer, claims } of this.#entries.values()) {
+      for (const [source, claim] of claims) {
+        const isAboutItself = source === peer || source === claim.peer;
+        if (source !== null && isAboutItself && connected(source)) claim.at = now;
+        if (claim.at < now - this.#options.addressForgetMs) claims.delete(source);
+      }
     }
-    this.#dropUnnamed();
+    this.#dropUnclaimed();
   }
 
   /**
@@ -368,14 +383,20 @@ export class AddressBook {
   explore(connected: (peer: NodeId) => boolean): void {
     const unknown = [...this.#entries.values()].filter((entry) => {
       const owner = ownerOf(entry);
-      return !entry.dialing && (owner === null || (entry.origin === 'fixed' && !connected(owner)));
+      return !entry.dialing && (owner === null || (entry.origin === 'configured' && !connected(owner)));
     });
     const [first] = unknown.toSorted((a, b) => a.failures - b.failures || a.lot - b.lot);
     if (first !== undefined) first.isExplored = true;
   }
 
+  /** Oldest first. */
   list(): readonly Address[] {
     return [...this.#entries.values()].map(({ text, origin, peer }) => ({ text, origin, peer }));
+  }
+
+  /** Addresses that are said to be this member's. Latest first, because a member rarely returns to an earlier one. */
+  addressesOf(peer: NodeId): readonly string[] {
+    return [...this.#entries.values()].flatMap((entry) => (entry.peer === peer ? [entry.text] : [])).toReversed();
   }
 
   /** The members of which an address is known for sure: they answered there, or it is configured with their id. */
@@ -383,17 +404,23 @@ export class AddressBook {
     return new Set([...this.#entries.values()].flatMap(({ proven }) => proven ?? []));
   }
 
-  #credit(entry: Entry, source: Source, now: number): void {
-    entry.sources.add(source, now);
-    if (source === null) return;
-    const all = [...this.#entries.values()].map(({ sources }) => sources);
-    Sources.limit(all, source, this.#options.addressesPerSourceMax);
-    this.#dropUnnamed();
+  /** Records or renews a claim, and drops the oldest ones of a member that has too many. */
+  #claim(entry: Entry, source: Source, peer: NodeId | null, now: number): Claim {
+    const claim = entry.claims.get(source) ?? { at: now, peer, dials: 0, isAnnounced: false };
+    claim.at = now;
+    claim.peer = peer ?? claim.peer;
+    entry.claims.set(source, claim);
+    if (source === null) return claim;
+    const claimed = [...this.#entries.values()].filter(({ claims }) => claims.has(source));
+    claimed.sort((a, b) => (a.claims.get(source)?.at ?? 0) - (b.claims.get(source)?.at ?? 0));
+    for (const { claims } of claimed.slice(0, -this.#options.addressesPerSourceMax)) claims.delete(source);
+    this.#dropUnclaimed();
+    return claim;
   }
 
-  #dropUnnamed(): void {
-    for (const [place, { sources, origin, dialing }] of this.#entries)
-      if (sources.isEmpty && origin !== 'fixed' && !dialing) this.#entries.delete(place);
+  #dropUnclaimed(): void {
+    for (const [place, { claims, origin, dialing }] of this.#entries)
+      if (claims.size === 0 && origin !== 'configured' && !dialing) this.#entries.delete(place);
   }
 
   /** @returns null when it needs no dial */
@@ -408,10 +435,10 @@ export class AddressBook {
 
   /** Whether a missing member is said to be there. */
   #isNeeded(entry: Entry, connected: (peer: NodeId) => boolean): boolean {
-    const { peer, rival } = entry;
-    if (this.#isMissed(entry, peer, connected)) return true;
-    if (rival === null || rival.dials <= 0) return false;
-    return rival.hasOthers || (this.#isWanted(rival.peer) && !connected(rival.peer));
+    if (this.#isMissed(entry, entry.peer, connected)) return true;
+    for (const { peer, dials } of entry.claims.values())
+      if (dials > 0 && peer !== null && this.#isWanted(peer) && !connected(peer)) return true;
+    return false;
   }
 
   #isMissed({ isExplored }: Entry, peer: NodeId | null, connected: (peer: NodeId) => boolean): boolean {
@@ -453,11 +480,51 @@ export class AddressBook {
 
   /** Drops the stalest address of the largest share. Hearsay gets room only if that makes the shares more equal. */
   #evictFor(origin: AddressOrigin, source: Source): boolean {
-    const loose = [...this.#entries.values()].filter((entry) => entry.origin !== 'fixed' && !entry.dialing);
-    const evicted = Sources.toEvict(loose, origin === 'told' ? source : undefined);
+    const loose = [...this.#entries.values()].filter((entry) => entry.origin !== 'configured' && !entry.dialing);
+    const evicted = toEvict(loose, origin === 'told' ? source : undefined);
     const place = evicted && parseAddress(evicted.text)?.place;
     return place !== undefined && this.#entries.delete(place);
   }
+}
+
+/** The address goes to another member that is said to be there, preferably one that says so itself. */
+function withdraw(entry: Entry, peer: NodeId): void {
+  entry.claims.delete(peer);
+  if (entry.peer !== peer || entry.origin === 'configured') return;
+  if (entry.proven === peer) entry.proven = null;
+  const others = [...entry.claims].filter(([, claim]) => claim.peer !== null && claim.peer !== peer);
+  const next = others.find(([source, claim]) => source === claim.peer) ?? others.at(-1);
+  entry.peer = next?.[1].peer ?? peer;
+}
+
+/**
+ * The stalest entry of the largest shares. An entry with several claims is in the share of the source that has the
+ * fewest, so a liar with a large share cannot endanger it by repeating it.
+ *
+ * @param teller if given, there is none unless replacing it by an address of this source makes the shares more equal
+ */
+function toEvict(entries: readonly Entry[], teller?: Source): Entry | undefined {
+  const counts = new Map<Source, number>();
+  const countOf = (source: Source): number => counts.get(source) ?? 0;
+  for (const { claims } of entries) for (const source of claims.keys()) counts.set(source, countOf(source) + 1);
+  const shares = Map.groupBy(entries, ({ claims }) => leastBy(claims.keys(), countOf) ?? null);
+  const most = Math.max(...[...shares.values()].map(({ length }) => length));
+  if (teller !== undefined && most <= (shares.get(teller)?.length ?? 0) + 1) return undefined;
+  const candidates = [...shares.values()].flatMap((share) => (share.length === most ? share : []));
+  return leastBy(candidates, ({ claims }) => Math.max(...[...claims.values()].map(({ at }) => at)));
+}
+
+/** The first item with the lowest rank. */
+function leastBy<T>(items: Iterable<T>, rankOf: (item: T) => number): T | undefined {
+  let least: T | undefined;
+  let lowest = Infinity;
+  for (const item of items) {
+    const rank = rankOf(item);
+    if (rank >= lowest) continue;
+    least = item;
+    lowest = rank;
+  }
+  return least;
 }
 
 /** The member whose other dials and whose head start this address waits for. */

@@ -1,8 +1,8 @@
 import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import { CALM } from '../pace.ts';
-import { AddressBook } from './addresses.ts';
-import type { AddressOptions } from './addresses.ts';
-import { parseAddress } from './places.ts';
+import { PeerTable } from './peer-table.ts';
+import type { PeerTableOptions } from './peer-table.ts';
+import { parseAddress } from './multiaddrs.ts';
 
 const OWN = identityFrom(1).id;
 const PEER = identityFrom(2).id;
@@ -11,7 +11,7 @@ const A = '/ip4/10.0.0.1/tcp/9000';
 const B = '/ip4/10.0.0.2/tcp/9000';
 const nobody = (): boolean => false;
 
-const OPTIONS: AddressOptions = {
+const OPTIONS: PeerTableOptions = {
   dialTimeoutsMs: [500, 1000, 500, 2000],
   redialMinMs: 250,
   redialMaxMs: 1000,
@@ -20,21 +20,21 @@ const OPTIONS: AddressOptions = {
   addressesPerSourceMax: 8,
 };
 
-function book(options: Partial<AddressOptions> = {}): AddressBook {
-  return new AddressBook(OWN, () => 1, { ...OPTIONS, ...options });
+function table(options: Partial<PeerTableOptions> = {}): PeerTable {
+  return new PeerTable(OWN, () => 1, { ...OPTIONS, ...options });
 }
 
 describe('a place that changes hands while its last member is not wanted', () => {
   it('is dialled without the id of that member', () => {
     const isWanted = (peer: string | null): boolean => peer === OTHER;
-    const addresses = new AddressBook(OWN, () => 1, OPTIONS, nobody, isWanted);
+    const addresses = new PeerTable(OWN, () => 1, OPTIONS, nobody, isWanted);
     addresses.add(`${A}/p2p/${PEER}`, 'found', 0);
     addresses.add(`${A}/p2p/${OTHER}`, 'found', 1);
     expect(addresses.takeDue(1, 1, nobody)).toMatchObject([{ text: A, peer: OTHER }]);
   });
 });
 
-describe('a place that the book gives to a connected member, and that another member names', () => {
+describe('a place that the table gives to a connected member, and that another member names', () => {
   const onlyPeer = (peer: string): boolean => peer === PEER;
 
   it('is dialled to see who is there', () => {
@@ -65,8 +65,8 @@ describe('a place that the book gives to a connected member, and that another me
     expect(dials).toEqual([1, 1, 1, 0]);
   });
 
-  function disputed(): AddressBook {
-    const addresses = book();
+  function disputed(): PeerTable {
+    const addresses = table();
     addresses.add(`${A}/p2p/${PEER}`, 'found', 0);
     addresses.add(`${A}/p2p/${OTHER}`, 'found', 1);
     return addresses;
@@ -97,9 +97,9 @@ describe('an address', () => {
   });
 });
 
-describe('the address book', () => {
+describe('the peer table', () => {
   it('drops a told address after three dials unless a member answers there, and evicts nothing for one', () => {
-    const addresses = book({ addressesMax: 3 });
+    const addresses = table({ addressesMax: 3 });
     addresses.add(A, 'told', 0);
     addresses.add(B, 'told', 0, PEER, PEER);
     addresses.proven(B, PEER, 0, 5);
@@ -118,8 +118,8 @@ describe('the address book', () => {
   });
 
   it('dials at once, then at growing intervals up to the limit', () => {
-    const addresses = book();
-    addresses.add(A, 'fixed', 0);
+    const addresses = table();
+    addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 4000; now += 10) {
       for (const { text } of addresses.takeDue(now, 8, nobody)) {
@@ -154,8 +154,8 @@ describe('the address book', () => {
   });
 
   function dialled() {
-    const addresses = book();
-    addresses.add(A, 'fixed', 0);
+    const addresses = table();
+    addresses.add(A, 'configured', 0);
     let now = 0;
     const patience = (): number | undefined => {
       const [due] = addresses.takeDue((now += 1000), 8, nobody);
@@ -166,15 +166,15 @@ describe('the address book', () => {
   }
 
   it('does not dial connected peers, and dials a lost one at once', () => {
-    const addresses = book();
-    addresses.add(A, 'fixed', 0, PEER, PEER);
+    const addresses = table();
+    addresses.add(A, 'configured', 0, PEER, PEER);
     expect(addresses.takeDue(0, 8, (peer) => peer === PEER)).toEqual([]);
     expect(addresses.nextDueAt((peer) => peer === PEER)).toBeNull();
     expect(addresses.takeDue(1, 8, nobody)).toEqual([expect.objectContaining({ text: A })]);
   });
 
   it('never dials two places of one peer at once', () => {
-    const addresses = book();
+    const addresses = table();
     addresses.add(A, 'found', 0, PEER, PEER);
     addresses.add(B, 'found', 0, PEER, PEER);
     expect(addresses.takeDue(0, 8, nobody).length).toBe(1);
@@ -184,14 +184,14 @@ describe('the address book', () => {
   });
 
   it('respects the limit of concurrent dials', () => {
-    const addresses = book();
+    const addresses = table();
     addresses.add(A, 'found', 0);
     addresses.add(B, 'found', 0);
     expect(addresses.takeDue(0, 1, nobody).length).toBe(1);
   });
 
   it('remembers which member answered, also when that changes', () => {
-    const addresses = book();
+    const addresses = table();
     addresses.add(A, 'found', 0);
     addresses.proven(A, PEER, 1, 5);
     expect(addresses.list()).toEqual([{ text: A, origin: 'found', peer: PEER }]);
@@ -200,17 +200,17 @@ describe('the address book', () => {
   });
 
   it('never accepts its own address again', () => {
-    const addresses = book();
-    addresses.add(A, 'fixed', 0);
+    const addresses = table();
+    addresses.add(A, 'configured', 0);
     addresses.ownedByUs(A);
     expect(addresses.add(A, 'found', 1)).toBe('own');
     expect(addresses.add(`${B}/p2p/${OWN}`, 'found', 1)).toBe('own');
     expect(addresses.list()).toEqual([]);
   });
 
-  it('forgets a found address that never answers, unless it is added again, and never a fixed one', () => {
-    const addresses = book();
-    addresses.add(A, 'fixed', 0);
+  it('forgets a found address that never answers, unless it is added again, and never a configured one', () => {
+    const addresses = table();
+    addresses.add(A, 'configured', 0);
     addresses.add(B, 'found', 0);
     addresses.add(B, 'found', 30_000);
     addresses.forget(70_000, nobody);
@@ -220,24 +220,24 @@ describe('the address book', () => {
   });
 
   it('keeps the address of a connected peer', () => {
-    const addresses = book();
+    const addresses = table();
     addresses.add(B, 'found', 0, PEER, PEER);
     addresses.forget(90_000, (peer) => peer === PEER);
     expect(addresses.list().length).toBe(1);
   });
 
-  it('is bounded: the stalest found address makes room, and fixed ones never do', () => {
-    const addresses = book({ addressesMax: 2 });
+  it('is bounded: the stalest found address makes room, and configured ones never do', () => {
+    const addresses = table({ addressesMax: 2 });
     addresses.add(A, 'found', 0);
-    addresses.add(B, 'fixed', 1);
-    expect(addresses.add('/ip4/10.0.0.3/tcp/1', 'fixed', 2)).toBe('new');
+    addresses.add(B, 'configured', 1);
+    expect(addresses.add('/ip4/10.0.0.3/tcp/1', 'configured', 2)).toBe('new');
     expect(addresses.add('/ip4/10.0.0.4/tcp/1', 'found', 3)).toBe('full');
     expect(addresses.list().map(({ text }) => text)).toEqual([B, '/ip4/10.0.0.3/tcp/1']);
   });
 
   it('dials soon after a heal', () => {
-    const addresses = book();
-    addresses.add(A, 'fixed', 0);
+    const addresses = table();
+    addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
       addresses.takeDue(i * 1000, 8, nobody);
       addresses.failed(A, i * 1000, true);
@@ -247,12 +247,12 @@ describe('the address book', () => {
   });
 });
 
-describe('the address book of a strained node', () => {
+describe('the peer table of a strained node', () => {
   const strain = { ...CALM, lagMs: 480 };
 
   it('dials an address at growing intervals, up to eight times the usual pause', () => {
-    const addresses = book();
-    addresses.add(A, 'fixed', 0);
+    const addresses = table();
+    addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 40_000; now += 10) {
       for (const { text } of addresses.takeDue(now, 8, nobody, strain)) {
@@ -265,9 +265,9 @@ describe('the address book of a strained node', () => {
   });
 
   it('lets half of the others dial first, and dials them after the head start, or at once when calm', () => {
-    const addresses = pairedBook();
-    addresses.add(A, 'fixed', 0);
-    addresses.add(B, 'fixed', 0);
+    const addresses = pairedTable();
+    addresses.add(A, 'configured', 0);
+    addresses.add(B, 'configured', 0);
     expect(addresses.takeDue(0, 8, nobody, strain).map(({ text }) => text)).toEqual([A]);
     expect(addresses.nextDueAt(nobody, strain)).toBe(7680);
     expect(addresses.takeDue(7679, 8, nobody, strain)).toEqual([]);
@@ -275,17 +275,17 @@ describe('the address book of a strained node', () => {
   });
 
   it('lets the other side dial first again after a connection is lost', () => {
-    const addresses = pairedBook();
-    addresses.add(B, 'fixed', 0, PEER, PEER);
+    const addresses = pairedTable();
+    addresses.add(B, 'configured', 0, PEER, PEER);
     addresses.hurry(PEER, 60_000, strain);
     expect(addresses.takeDue(62_000, 8, nobody, strain)).toEqual([]);
     expect(addresses.takeDue(67_680, 8, nobody, strain).length).toBe(1);
   });
 
   it('lets the other side dial first after a heal, also when calm, but not for long', () => {
-    const addresses = pairedBook();
-    addresses.add(A, 'fixed', 0, OTHER, OTHER);
-    addresses.add(B, 'fixed', 0, PEER, PEER);
+    const addresses = pairedTable();
+    addresses.add(A, 'configured', 0, OTHER, OTHER);
+    addresses.add(B, 'configured', 0, PEER, PEER);
     for (const peer of [OTHER, PEER]) addresses.yieldTo(peer, 1_000);
     addresses.hurry(null, 1_000);
     expect(addresses.takeDue(1_599, 8, nobody).map(({ text }) => text)).toEqual([A]);
@@ -293,8 +293,8 @@ describe('the address book of a strained node', () => {
   });
 
   it('keeps its longer pauses when another peer connects', () => {
-    const addresses = book();
-    addresses.add(A, 'fixed', 0);
+    const addresses = table();
+    addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
       addresses.takeDue(i * 10_000, 8, nobody, strain);
       addresses.failed(A, i * 10_000, true);
@@ -306,9 +306,9 @@ describe('the address book of a strained node', () => {
   it('dials addresses that are due at once in a random order of its own', () => {
     const orders = [0.9, 0.1].map((first) => {
       const dice = [first, 0.5];
-      const addresses = new AddressBook(OWN, () => dice.shift() ?? 0.5, OPTIONS);
-      addresses.add(A, 'fixed', 0);
-      addresses.add(B, 'fixed', 0);
+      const addresses = new PeerTable(OWN, () => dice.shift() ?? 0.5, OPTIONS);
+      addresses.add(A, 'configured', 0);
+      addresses.add(B, 'configured', 0);
       return addresses.takeDue(0, 8, nobody).map(({ text }) => text);
     });
     expect(orders).toEqual([
@@ -317,8 +317,8 @@ describe('the address book of a strained node', () => {
     ]);
   });
 
-  function pairedBook(): AddressBook {
-    return new AddressBook(
+  function pairedTable(): PeerTable {
+    return new PeerTable(
       OWN,
       () => 1,
       OPTIONS,

@@ -24,10 +24,10 @@ export function parseAddress(text: string): { readonly place: string; readonly p
  *   only from a peer that connects over loopback
  * @returns at most `max` places, best first
  */
-export function dialablePlaces(told: readonly string[], seenAt: string, max: number): readonly string[] {
+export function dialablePlaces(told: readonly { toString(): string }[], seenAt: string, max: number): readonly string[] {
   const host = hostOf(seenAt);
   return told
-    .map((text) => parseAddress(text))
+    .map((address) => parseAddress(printed(address)))
     .filter((parsed) => parsed !== null)
     .map((parsed) => parsed.place)
     .filter((place) => !isUnspecified(place) && isLoopback(place) === isLoopback(seenAt))
@@ -49,4 +49,13 @@ export function isLoopback(address: string): boolean {
 function isUnspecified(multiaddr: string): boolean {
   const host = hostOf(multiaddr);
   return host === '0.0.0.0' || host === '::';
+}
+
+/** A member can send an address that parses but throws when it is printed. */
+function printed(address: { toString(): string }): string {
+  try {
+    return address.toString();
+  } catch {
+    return '';
+  }
 }
