@@ -42,7 +42,7 @@ export interface P2pOptions {
 /** A heartbeat on its direct stream, and a batch's frame, in bytes (lungs/p2p). */
 const BEAT_BYTES = 77;
 const FRAME_BYTES = 4;
-/** As in lungs/p2p/wanted.ts. */
+/** As in lungs/p2p/peers/active-view.ts. */
 const LINGER_MS = 5_000;
 const LINKS_ENOUGH = 3;
 
@@ -263,7 +263,7 @@ export class P2pLung {
 /** Bytes for one author without gaps: 32 for its key, plus its sequences as varints (state/version-vector.ts). */
 const VECTOR_RANGE_BYTES = 45;
 
-/** A longer vector costs at most one range for each author, once the receiver has it (lungs/p2p/vector-parts.ts). */
+/** A longer vector costs at most one range for each author, once the receiver has it (lungs/p2p/streams/vector-parts.ts). */
 const WHOLE_RANGES_MAX = 64;
 
 /** Most messages are heartbeats, so estimate their size from the number of ranges instead of encoding them. */

@@ -106,7 +106,7 @@ function isDecodable(text: string): boolean {
   }
 }
 
-/** Loopback peers are reached without a proxy, see lungs/http/proxies.ts. */
+/** Loopback peers are reached without a proxy, see lungs/http/client/proxies.ts. */
 function isLoopback(hostname: string): boolean {
   const host = hostname.replace(/^\[|\]$/g, '');
   if (isIP(host) === 0) return host === 'localhost' || host.endsWith('.localhost');

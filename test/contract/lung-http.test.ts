@@ -12,7 +12,7 @@ import type { AddressInfo } from 'node:net';
 import express from 'express';
 import { HttpLung } from '../../node/lungs/http/http-lung.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
-import { memberRoutes } from '../../node/lungs/http/member-routes.ts';
+import { memberRoutes } from '../../node/lungs/http/server/member-routes.ts';
 import type { Identity, Lung } from '../../node/ports.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { beaconOf, identityFrom, realClock, Recorded, silentLogger } from './lung-kit.ts';

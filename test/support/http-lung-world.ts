@@ -11,7 +11,7 @@ import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import { HttpLung, type HttpLungOptions } from '../../node/lungs/http/http-lung.ts';
 import { memberKeyOf, type MemberKey, type MemberKeys } from '../../node/lungs/http/member.ts';
 import type { SyncRouteOptions } from '../../node/lungs/http/options.ts';
-import { memberRoutes } from '../../node/lungs/http/member-routes.ts';
+import { memberRoutes } from '../../node/lungs/http/server/member-routes.ts';
 import { testIdentity } from './records.ts';
 
 export const CLUSTER_KEY = memberKeyOf(Buffer.from('the key of this cluster'));

@@ -1,10 +1,10 @@
 /** A real libp2p stack on loopback, for tests of single parts of the P2P lung. */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
-import { Arrivals, type ArrivalsModules } from '../../node/lungs/p2p/arrivals.ts';
+import { Arrivals, type ArrivalsModules } from '../../node/lungs/p2p/links/handshake-limiter.ts';
 import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
-import { assembleStack, startStack } from '../../node/lungs/p2p/stack.ts';
-import type { Connection, Muxer, SecuredConnection, Stack } from '../../node/lungs/p2p/types.ts';
+import { assembleStack, startStack } from '../../node/lungs/p2p/libp2p/stack.ts';
+import type { Connection, Muxer, SecuredConnection, Stack } from '../../node/lungs/p2p/libp2p/types.ts';
 import type { Clock } from '../../node/ports.ts';
 import { identityFrom, realClock, until } from '../contract/lung-kit.ts';
 

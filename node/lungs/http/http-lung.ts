@@ -17,13 +17,13 @@ import {
 } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import type { SizeDoubt } from '../../protocol/sync/loads.ts';
-import { InTurns } from '../in-turns.ts';
-import { atOnce, CALM, type Strain } from '../pace.ts';
-import { addressesIn, beaconIn, doubtOf, getOf, isTooLarge, membersIn } from './answers.ts';
-import { askState } from './ask-state.ts';
-import { Directory, TAG } from './directory.ts';
-import type { Holders } from './holders.ts';
-import { MemberClient, parseJson, type Answer, type Call } from './member-client.ts';
+import { InTurns } from '../concurrency-limit.ts';
+import { atOnce, CALM, type Strain } from '../overload.ts';
+import { addressesIn, beaconIn, doubtOf, getOf, isTooLarge, membersIn } from './client/answers.ts';
+import { askState } from './client/poll.ts';
+import { Directory, TAG } from './client/directory.ts';
+import type { Holders } from './duplicate-ids.ts';
+import { MemberClient, parseJson, type Answer, type Call } from './client/member-client.ts';
 import { IDENTITY_PATH, STATE_PATH, STATUS_PATH, SYNC_PATH, type MemberKeys } from './member.ts';
 import {
   HTTP_LUNG_DEFAULTS,
@@ -32,9 +32,9 @@ import {
   type HttpLungKnobs,
   type HttpLungSettings,
 } from './options.ts';
-import { isLoopbackHost } from './proxies.ts';
-import { RunningCalls } from './running-calls.ts';
-import { isLoopbackUrl, type Site } from './sites.ts';
+import { isLoopbackHost } from './client/proxies.ts';
+import { RunningCalls } from './client/running-calls.ts';
+import { isLoopbackUrl, type Site } from './client/endpoint.ts';
 
 export interface HttpLungModules {
   readonly self: NodeId;

@@ -3,7 +3,7 @@
  * default.
  */
 import { ADDRESS_FORGET_MS } from '../../ports.ts';
-import type { Proxies } from './proxies.ts';
+import type { Proxies } from './client/proxies.ts';
 
 export interface HttpLungSettings {
   /**

@@ -2,7 +2,7 @@
  * The knobs of the P2P lung. `P2P_DEFAULTS` is the tuned set; settings that depend on the deployment have none.
  */
 import { ADDRESS_FORGET_MS } from '../../ports.ts';
-import type { PrivateNetwork } from './private-network.ts';
+import type { PrivateNetwork } from './private-network/private-network.ts';
 
 export interface P2pSettings {
   /** multiaddrs to listen on, `/ip4/…/tcp/…` or `/ip6/…/tcp/…`; empty: dial only */

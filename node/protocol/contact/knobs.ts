@@ -265,7 +265,7 @@ export const MEMBERS_MAX = 4_096;
 
 // ── contact.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The time limit of an exchange grows so fast with the slowness of this node (lungs/pace.ts). */
+/** The time limit of an exchange grows so fast with the slowness of this node (lungs/overload.ts). */
 export const GUEST_SLOWNESS = 8;
 
 // ── polls.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────

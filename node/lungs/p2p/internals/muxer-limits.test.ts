@@ -3,7 +3,7 @@ import { realClock, timersEnded, until } from '../../../../test/contract/lung-ki
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { connectedPair, layersOf, stopAll } from '../../../../test/support/p2p-stack.ts';
 import type { Clock } from '../../../ports.ts';
-import type { Stack } from '../types.ts';
+import type { Stack } from '../libp2p/types.ts';
 
 const [DATA, WINDOW_UPDATE, PING] = [0, 1, 2];
 const [SYN, RST] = [1, 8];

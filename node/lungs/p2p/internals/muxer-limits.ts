@@ -6,7 +6,7 @@
 import { FrameError } from '../../../errors.ts';
 import type { Clock } from '../../../ports.ts';
 import { guardNegotiation, type MuxedStream } from './negotiation.ts';
-import type { MakeMuxers, Muxer, SecuredConnection } from '../types.ts';
+import type { MakeMuxers, Muxer, SecuredConnection } from '../libp2p/types.ts';
 
 /** The receive window of a stream: yamux's initial one. yamux would grow it only after a ping, and we send none. */
 export const WINDOW_BYTES = 262_144;

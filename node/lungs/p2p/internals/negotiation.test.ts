@@ -1,7 +1,7 @@
 /** A key holder sends endless lengths wherever libp2p reads one. */
 import { timersEnded, until } from '../../../../test/contract/lung-kit.ts';
 import { connectedPair, layersOf, startTestStack, stopAll } from '../../../../test/support/p2p-stack.ts';
-import type { MakeEncrypter, Stack } from '../types.ts';
+import type { MakeEncrypter, Stack } from '../libp2p/types.ts';
 
 const HEADER = line('/multistream/1.0.0');
 const ENDLESS = Buffer.alloc(1000, 0xff);

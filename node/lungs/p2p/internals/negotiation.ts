@@ -10,7 +10,7 @@
  * @see @libp2p/utils, `stream-utils.ts`; https://github.com/multiformats/multistream-select
  */
 import { FrameError } from '../../../errors.ts';
-import type { MakeEncrypter, Stream } from '../types.ts';
+import type { MakeEncrypter, Stream } from '../libp2p/types.ts';
 
 /** A member sends two to choose a protocol, and identify reads ten more at most. */
 const MESSAGES_MAX = 12;

@@ -1,0 +1,99 @@
+/**
+ * Limits how many inbound connections do their handshake at once. Twenty handshakes in one turn of the event loop would
+ * delay heartbeats and HTTP, and all of them would finish too late. A waiting connection has already received the
+ * private network's nonce, so its dialler knows to be patient.
+ *
+ * A turn ends with the handshake or after a time limit, so a stranger cannot block others for long. A connection gets
+ * no turn until it has sent its `greeting`, because the dialler always sends first. When too many connections stay
+ * silent, old ones are closed.
+ */
+import type { Clock } from '../../../ports.ts';
+
+export interface ArrivalsModules {
+  readonly clock: Clock;
+  /** at least 1 */
+  readonly atOnce: () => number;
+  /** ms after which a turn ends without a handshake */
+  readonly turnMs: () => number;
+  /** limit on connections that have sent nothing yet */
+  readonly silentMax: number;
+}
+
+/** An inbound connection, as far as this file needs it. The object itself is the key. */
+export interface Arrival {
+  readonly status: string;
+  addEventListener(type: 'close', listener: () => void): void;
+  abort(error: Error): void;
+}
+
+export class Arrivals {
+  readonly #modules: ArrivalsModules;
+  /** each admitted connection, with the function that cancels its time limit */
+  readonly #admitted = new Map<Arrival, () => void>();
+  readonly #waiting = new Map<Arrival, () => void>();
+  /** connections that have sent nothing yet, by host, oldest first */
+  readonly #silent = new Map<string, Set<Arrival>>();
+  #silentCount = 0;
+
+  constructor(modules: ArrivalsModules) {
+    this.#modules = modules;
+  }
+
+  get underWay(): number {
+    return this.#admitted.size;
+  }
+
+  /** A connection was accepted. If too many are silent, the oldest one of the host with the most is closed. */
+  knock(arrival: Arrival, host: string): void {
+    if (this.#silentCount >= this.#modules.silentMax) {
+      let most: ReadonlySet<Arrival> = new Set();
+      for (const ofHost of this.#silent.values()) if (ofHost.size > most.size) most = ofHost;
+      const [oldest] = most;
+      oldest?.abort(new Error('too many silent connections'));
+    }
+    const ofHost = this.#silent.get(host) ?? new Set();
+    this.#silent.set(host, ofHost.add(arrival));
+    this.#silentCount += 1;
+    arrival.addEventListener('close', () => this.#heard(arrival));
+  }
+
+  /** Call it when the connection has sent data. Resolves when its turn comes, or when it closes. */
+  async enter(arrival: Arrival): Promise<void> {
+    this.#heard(arrival);
+    if (arrival.status !== 'open') return;
+    arrival.addEventListener('close', () => this.leave(arrival));
+    if (this.#admitted.size < this.#modules.atOnce()) return this.#admit(arrival);
+    await new Promise<void>((resolve) => this.#waiting.set(arrival, resolve));
+  }
+
+  /** The handshake has succeeded or failed, or the connection closed. */
+  leave(arrival: Arrival): void {
+    this.#waiting.get(arrival)?.();
+    this.#waiting.delete(arrival);
+    this.#admitted.get(arrival)?.();
+    if (!this.#admitted.delete(arrival)) return;
+    for (const [next, go] of this.#waiting) {
+      if (this.#admitted.size >= this.#modules.atOnce()) return;
+      this.#waiting.delete(next);
+      this.#admit(next);
+      go();
+    }
+  }
+
+  #heard(arrival: Arrival): void {
+    for (const [host, ofHost] of this.#silent) {
+      if (!ofHost.delete(arrival)) continue;
+      this.#silentCount -= 1;
+      if (ofHost.size === 0) this.#silent.delete(host);
+      return;
+    }
+  }
+
+  #admit(arrival: Arrival): void {
+    const { clock, turnMs } = this.#modules;
+    this.#admitted.set(
+      arrival,
+      clock.after(turnMs(), () => this.leave(arrival)),
+    );
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Which members the lung links with. In a small cluster it links with all of them. In a large one the core names its
+ * active view (ADR 67), and only those members are dialled.
+ *
+ * A node closes only the surplus connections that it dialled itself. So two nodes with different views never keep
+ * opening and closing the same connection.
+ */
+import type { Clock } from '../../../ports.ts';
+import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
+import { pauseMs, type Strain } from '../../overload.ts';
+import type { PeerTable } from './peer-table.ts';
+import type { Dialer } from './dialer.ts';
+import type { Links } from '../links/links.ts';
+import type { Stack } from '../libp2p/types.ts';
+
+export interface WantedModules {
+  readonly clock: Clock;
+  readonly strain: () => Strain;
+  /** called when a member enters the view, so that its address can be looked up */
+  readonly onWanted: (peer: NodeId) => void;
+}
+
+export interface WantedParts {
+  readonly stack: Pick<Stack, 'getConnections'>;
+  readonly links: Pick<Links, 'abort' | 'isUp' | 'isConnected'>;
+  readonly table: Pick<PeerTable, 'explore' | 'placed'>;
+  readonly dialer: Pick<Dialer, 'wake'>;
+}
+
+/** A connection is closed when two checks in a row find it surplus. By then its heartbeats have slowed down. */
+const LOOK_MS = 2_500;
+/** With fewer links to wanted members, a node closes none. Three random links per node keep a graph connected. */
+const LINKS_ENOUGH = 3;
+/** Checks between two dials of unknown addresses by a node that has enough links. A guess: once a minute. */
+const EXPLORE_EVERY = 24;
+
+export class Wanted {
+  readonly #modules: WantedModules;
+  #view: ReadonlySet<NodeId> | null = null;
+  #parts: WantedParts | null = null;
+  #surplus: ReadonlySet<NodeId> = new Set();
+  #looks = 0;
+  #cancel: (() => void) | null = null;
+
+  constructor(modules: WantedModules) {
+    this.#modules = modules;
+  }
+
+  /** @param peer null: whoever is at an address where nobody has answered yet */
+  has(peer: NodeId | null): boolean {
+    return this.#view === null || (peer !== null && this.#view.has(peer));
+  }
+
+  /** @param peers null: everybody */
+  set(peers: readonly NodeId[] | null): void {
+    const added = (peers ?? []).filter((peer) => this.#view?.has(peer) !== true);
+    this.#view = peers && new Set(peers);
+    for (const peer of added) this.#modules.onWanted(peer);
+    this.#parts?.dialer.wake();
+    this.#lookLater();
+  }
+
+  start(parts: WantedParts): void {
+    this.#parts = parts;
+    this.#lookLater();
+  }
+
+  stop(): void {
+    this.#parts = null;
+    this.#cancel?.();
+  }
+
+  #lookLater(): void {
+    if (this.#cancel !== null || this.#parts === null || this.#view === null) return;
+    this.#cancel = this.#modules.clock.after(pauseMs(LOOK_MS, this.#modules.strain()), () => {
+      this.#cancel = null;
+      if (this.#parts !== null && this.#view !== null) this.#look(this.#parts, [...this.#view]);
+      this.#lookLater();
+    });
+  }
+
+  #look(parts: WantedParts, view: readonly NodeId[]): void {
+    const { stack, links } = parts;
+    const hasEnough = view.filter((peer) => links.isUp(peer)).length >= Math.min(LINKS_ENOUGH, view.length);
+    const dialled = stack.getConnections().filter(({ direction }) => direction === 'outbound');
+    const peers = dialled.map(({ remotePeer }) => remotePeer.toString()).filter(isNodeId);
+    const surplus = hasEnough ? peers.filter((peer) => !this.has(peer)) : [];
+    for (const peer of surplus) if (this.#surplus.has(peer)) links.abort(peer, 'not in the view');
+    this.#surplus = new Set(surplus);
+    this.#looks += 1;
+    if (!hasEnough || this.#looks % EXPLORE_EVERY === 0) this.#explore(parts, view);
+  }
+
+  /** Dials an unidentified address or a seed, in case HTTP has not supplied the address of a wanted member. */
+  #explore({ links, table, dialer }: WantedParts, view: readonly NodeId[]): void {
+    const placed = table.placed();
+    if (view.every((peer) => placed.has(peer) || links.isConnected(peer))) return;
+    table.explore((peer) => links.isConnected(peer));
+    dialer.wake();
+  }
+}

@@ -1,0 +1,338 @@
+/** A claim that a member is at an address proves nothing, so it must not keep a node from dialling there. */
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import {
+  beaconOf,
+  until,
+  identityFrom,
+  linked,
+  realClock,
+  Recorded,
+  silentLogger,
+  timersEnded,
+} from '../../../../test/contract/lung-kit.ts';
+import { freePort } from '../../../../test/support/node-process.ts';
+import type { Logger } from '../../../ports.ts';
+import type { NodeId } from '../../../protocol/ids.ts';
+import { PeerTable } from './peer-table.ts';
+import { P2P_DEFAULTS } from '../options.ts';
+import { P2pLung } from '../p2p-lung.ts';
+
+const [OWN, LIAR, HONEST] = [identityFrom(1).id, identityFrom(2).id, identityFrom(3).id];
+const PLACE = '/ip4/10.0.0.1/tcp/9000';
+const onlyLiar = (peer: NodeId | null): boolean => peer === LIAR;
+
+const CLAIMS: readonly [string, (table: PeerTable, now: number) => void][] = [
+  ['announces', (table, now) => table.announced(LIAR, [PLACE], now)],
+  ['introduces', (table, now) => table.add(`${PLACE}/p2p/${LIAR}`, 'found', now)],
+  ['tells', (table, now) => table.add(`${PLACE}/p2p/${LIAR}`, 'told', now)],
+];
+
+describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, claim) => {
+  it('is dialled for ever if it is configured, however often the claim is repeated', () => {
+    const table = newTable();
+    table.add(PLACE, 'configured', 0);
+    const dials = failedDials(table, 60_000, (now) => {
+      claim(table, now);
+      table.yieldTo(LIAR, now);
+    });
+    expect(dials.length).toBeGreaterThan(3);
+    expect(table.nextDueAt(onlyLiar)).toBeLessThanOrEqual(90_000);
+  });
+
+  it.each(['configured', 'found'] as const)(
+    'is dialled ever more rarely, but every 30 s, if it is %s',
+    (origin) => {
+      const table = newTable();
+      const times: number[] = [];
+      for (let now = 0; now < 130_000; now += 100) {
+        table.add(PLACE, origin, now);
+        claim(table, now);
+        if (table.takeDue(now, 8, onlyLiar).length === 0) continue;
+        times.push(now / 1_000);
+        table.failed(PLACE, now, true);
+      }
+      expect(times).toEqual([3, 4, 6, 10, 18, 34, 64, 94, 124]);
+    },
+  );
+
+  it('gets the longest timeout each time, so that a distant member need not wait for several checks', () => {
+    const table = rarelyChecked();
+    for (const now of [100_000, 130_000, 160_000]) {
+      expect(table.takeDue(now, 8, onlyLiar)).toMatchObject([{ patienceMs: 2_000 }]);
+      table.failed(PLACE, now, true);
+    }
+  });
+
+  it('is dialled at once, and at the usual pace, when the link is lost', () => {
+    const table = rarelyChecked();
+    expect(table.takeDue(40_000, 8, () => false)).toMatchObject([{ text: PLACE, patienceMs: 500 }]);
+    table.failed(PLACE, 40_000, true);
+    expect(table.nextDueAt(() => false)).toBe(41_000);
+  });
+
+  it('is dialled at once when a missing member is said to be there', () => {
+    const table = rarelyChecked();
+    table.add(`${PLACE}/p2p/${HONEST}`, 'told', 40_000);
+    expect(table.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
+  });
+
+  it('is dialled once after a heal, and again if that dial is abandoned', () => {
+    const table = rarelyChecked();
+    table.hurry(null, 40_000);
+    expect(table.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
+    table.again(PLACE, 40_250);
+    expect(table.takeDue(40_250, 8, onlyLiar)).toHaveLength(1);
+    table.failed(PLACE, 41_000, true);
+    expect(table.nextDueAt(onlyLiar)).toBe(70_250);
+  });
+
+  it.each(['found', 'told'] as const)('is dialled three times, without an id, if it is %s too', (origin) => {
+    const [claimedFirst, claimedLast] = [newTable(), newTable()];
+    claim(claimedFirst, 0);
+    for (const table of [claimedFirst, claimedLast]) table.add(PLACE, origin, 0);
+    claim(claimedLast, 0);
+    for (const table of [claimedFirst, claimedLast])
+      expect(failedDials(table, 60_000)).toEqual([PLACE, PLACE, PLACE]);
+  });
+
+  it('is dialled as long as DNS lists it', () => {
+    const table = newTable();
+    claim(table, 0);
+    expect(failedDials(table, 600_000, (now) => table.add(PLACE, 'found', now)).length).toBeGreaterThan(20);
+  });
+
+  it('is not dialled if nobody else names it', () => {
+    const table = newTable();
+    claim(table, 0);
+    expect(failedDials(table, 60_000)).toEqual([]);
+  });
+
+  it('is not dialled during the first seconds of the link, nor after the claim has proven true', () => {
+    const table = newTable();
+    table.add(PLACE, 'configured', 0);
+    claim(table, 0);
+    expect(table.nextDueAt(onlyLiar)).toBe(3_000);
+    table.proven(PLACE, LIAR, 3_000, 1);
+    expect(table.nextDueAt(onlyLiar)).toBeNull();
+  });
+
+  it.each([null, HONEST])('is explored as a seed of a large lattice; last answer there: %s', (answered) => {
+    const table = newTable(onlyLiar);
+    table.add(PLACE, 'configured', 0);
+    if (answered !== null) table.proven(PLACE, answered, 0, 1);
+    claim(table, 0);
+    table.explore(onlyLiar);
+    expect(failedDials(table, 60_000)).toEqual([PLACE]);
+  });
+
+  it('does not wait for the dials of other addresses of the liar if it is configured', () => {
+    const table = newTable();
+    table.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR, LIAR);
+    table.takeDue(0, 8, () => false);
+    table.add(PLACE, 'configured', 0);
+    claim(table, 0);
+    expect(table.takeDue(1, 8, () => false)).toMatchObject([{ text: PLACE }]);
+  });
+
+  /** The last check was at 34 s, and the next one is due at 64 s. */
+  function rarelyChecked(): PeerTable {
+    const table = newTable();
+    table.add(PLACE, 'configured', 0);
+    claim(table, 0);
+    failedDials(table, 40_000);
+    return table;
+  }
+});
+
+describe('a place that a liar holds and an honest member announces', () => {
+  const OTHER = identityFrom(4).id;
+  const connected = (peer: NodeId): boolean => peer === LIAR || peer === OTHER;
+
+  it.each([
+    ['a connected member', OTHER],
+    ['a member outside the view', identityFrom(5).id],
+  ])('is dialled three times although the liar tells that %s is there', (_who, said) => {
+    const table = disputed();
+    for (const now of [1, 2]) table.add(`${PLACE}/p2p/${said}`, 'told', now);
+    expect(failedDials(table, 60_000, undefined, connected)).toEqual([PLACE, PLACE, PLACE]);
+  });
+
+  it('goes to the honest member when the liar tells of another one and withdraws it', () => {
+    const table = disputed();
+    table.add(`${PLACE}/p2p/${OTHER}`, 'told', 1);
+    table.announced(LIAR, ['/ip4/10.0.0.2/tcp/9000'], 2);
+    expect(table.list()).toContainEqual({ text: PLACE, origin: 'found', peer: HONEST });
+  });
+
+  function disputed(): PeerTable {
+    const table = newTable((peer) => peer !== null && [LIAR, HONEST, OTHER].includes(peer));
+    table.announced(LIAR, [PLACE], 0);
+    table.announced(HONEST, [PLACE], 0);
+    return table;
+  }
+});
+
+/** A lung checks a claim only after three real seconds, so these tests wait together. */
+describe('a real lung', () => {
+  const lungs: P2pLung[] = [];
+  const servers: Server[] = [];
+  afterAll(() => Promise.all(lungs.splice(0).map((lung) => lung.stop())));
+  afterAll(() => servers.splice(0).forEach((server) => server.close()));
+  afterAll(timersEnded);
+
+  it.concurrent('links with a seed that starts after a connected member has claimed its address', async () => {
+    const seed = await freePlace();
+    const liar = await started(2, []);
+    const node = await started(1, [seed, ...liar.lung.listenMultiaddrs()]);
+    await linked(node, liar);
+    node.lung.addAddress(`${seed}/p2p/${LIAR}`, true);
+    await linked(node, await started(3, [], seed));
+  }, 30_000);
+
+  it.concurrent.each([
+    [0, 0],
+    [1_300, 0],
+    [0, 600],
+  ])(
+    'checks a true claim without harm to a quiet link; answer after %d ms, round trip %d ms',
+    async (ms, rttMs) => {
+      const listen = await freePlace();
+      const member = await started(3, [], listen);
+      const slowDials = new Set<Socket>();
+      const seed = ms + rttMs === 0 ? listen : await slowWayTo(listen, ms, rttMs, slowDials);
+      const failed: unknown[] = [];
+      const node = await started(1, [], undefined, (_message, fields) => failed.push(fields?.['address']));
+      member.lung.addAddress(node.lung.listenMultiaddrs()[0] ?? '');
+      await linked(node, member);
+      if (seed !== listen) node.lung.addAddress(`${seed}/p2p/${HONEST}`, true);
+      await until('announced', () => node.lung.addressesOf(HONEST).some((one) => one.startsWith(seed)));
+      node.lung.addAddress(seed);
+      // Members that are no neighbours send heartbeats seconds apart, so these are the last ones before the check.
+      node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
+      member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
+      await until('checked', () => failed.includes(seed) || node.all('link').length > 1);
+      await until('the member has seen the end of the check', () => slowDials.size === 0);
+      const heard = node.all('heard').length;
+      await until('the link still carries', () => {
+        member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
+        return node.all('heard').length > heard;
+      });
+      expect([node, member].map((one) => one.all('link').length)).toEqual([1, 1]);
+      expect([...node.all('refused'), ...member.all('refused')]).toEqual([]);
+    },
+    30_000,
+  );
+
+  it.concurrent('keeps only the last addresses that one member has named', async () => {
+    const { lung } = await started(1, []);
+    lung.perform({ type: 'view', peers: [] });
+    for (let port = 1; port <= 100; port += 1) lung.addAddress(`/ip4/127.0.0.1/tcp/${port}`, true, LIAR);
+    expect(lung.knownAddresses()).toHaveLength(P2P_DEFAULTS.addressesPerSourceMax);
+  });
+
+  it.concurrent('sends no heartbeats for checks that nobody answers', async () => {
+    const seed = await freePlace();
+    const member = await started(3, []);
+    const failed: unknown[] = [];
+    const node = await started(1, [seed, ...member.lung.listenMultiaddrs()], undefined, (_message, fields) =>
+      failed.push(fields?.['address']),
+    );
+    await linked(node, member);
+    const beats = (): number => member.all('heard').filter(({ beacon }) => beacon !== null).length;
+    node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
+    await until('heard', () => beats() === 1);
+    // As behind a firewall: the member is said to be at an address that this node cannot reach.
+    node.lung.addAddress(`${seed}/p2p/${HONEST}`, true);
+    failed.length = 0;
+    await until('checked', () => failed.filter((address) => address === seed).length >= 3);
+    expect(beats()).toBe(1);
+  }, 30_000);
+
+  /** @returns another place of the same member, where it answers this much later */
+  async function slowWayTo(
+    place: string,
+    lateMs: number,
+    rttMs: number,
+    slowDials: Set<Socket>,
+  ): Promise<string> {
+    const server = createServer((near) => {
+      near.on('error', () => undefined);
+      realClock.after(lateMs, () => {
+        const far = connect(Number(place.split('/').at(-1)), '127.0.0.1');
+        slowDials.add(far.on('close', () => slowDials.delete(far)));
+        forward(near, far, rttMs / 2);
+        forward(far, near, rttMs / 2);
+      });
+    });
+    servers.push(server);
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    return `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`;
+  }
+
+  async function started(
+    n: number,
+    bootstrap: readonly string[],
+    listen = '/ip4/127.0.0.1/tcp/0',
+    debug: Logger['debug'] = () => undefined,
+  ) {
+    const identity = identityFrom(n);
+    const lung = new P2pLung(
+      { identity, logger: { ...silentLogger, debug }, clock: realClock, rng: Math.random },
+      {
+        listen: [listen],
+        topic: 'test',
+        clusterKey: new Uint8Array(32).fill(1),
+        bootstrap,
+        dialTimeoutsMs: [2_000],
+        // A pause must not end a first connection. The other side would dial back, and so prove the claimed address.
+        handshakeTimeoutMs: 30_000,
+        gossipTimeoutMinMs: 30_000,
+        gossipTimeoutMaxMs: 30_000,
+      },
+    );
+    lungs.push(lung);
+    const member = Object.assign(new Recorded(lung, identity.id), { lung });
+    await member.start();
+    return member;
+  }
+});
+
+function newTable(isWanted: (peer: NodeId | null) => boolean = () => true): PeerTable {
+  return new PeerTable(
+    OWN,
+    () => 1,
+    P2P_DEFAULTS,
+    () => true,
+    isWanted,
+  );
+}
+
+/** @returns what is dialled while nobody answers */
+function failedDials(
+  table: PeerTable,
+  untilMs: number,
+  meanwhile?: (now: number) => void,
+  connected: (peer: NodeId) => boolean = onlyLiar,
+): string[] {
+  const dials: string[] = [];
+  for (let now = 0; now < untilMs; now += 100) {
+    meanwhile?.(now);
+    for (const { text } of table.takeDue(now, 8, connected)) {
+      dials.push(text);
+      table.failed(text, now, false);
+    }
+  }
+  return dials;
+}
+
+/** Passes each chunk on this much later, and the end of the connection after them. */
+function forward(from: Socket, to: Socket, ms: number): void {
+  from.on('error', () => undefined);
+  from.on('data', (chunk) => realClock.after(ms, () => to.write(chunk)));
+  from.on('close', () => realClock.after(ms, () => to.end()));
+}
+
+async function freePlace(): Promise<string> {
+  return `/ip4/127.0.0.1/tcp/${await freePort()}`;
+}

@@ -1,0 +1,162 @@
+/** Limits of concurrent dials, depending on the strain of the node. */
+import { identityFrom, silentLogger } from '../../../../test/contract/lung-kit.ts';
+import { HandClock } from '../../../../test/support/hand-clock.ts';
+import { CALM } from '../../overload.ts';
+import { PeerTable } from './peer-table.ts';
+import type { DialOutcome } from './dialer.ts';
+import { Dialer } from './dialer.ts';
+
+const DIALS_MAX = 16;
+const places = Array.from({ length: 20 }, (_, i) => `/ip4/10.0.0.${i + 1}/tcp/9000`);
+
+describe('the dialer', () => {
+  it.each([
+    [0, 16],
+    [240, 4],
+    [2_000, 1],
+  ])('dials, with timers %d ms late, %d of twenty at once', (lagMs, count) => {
+    const world = new World(lagMs);
+    world.accepts();
+    expect(world.underWay).toBe(count);
+    world.clock.pass(60_000);
+    expect(world.underWay).toBe(count);
+  });
+
+  it('starts the next dial when a connection has become a link', async () => {
+    const world = new World(2_000);
+    world.accepts();
+    await world.ends({ kind: 'member', peer: identityFrom(2).id, answeredMs: 900 });
+    expect(world.dialled).toBe(2);
+    expect(world.answers).toEqual([900]);
+  });
+
+  it('waits while connections become links, but always allows one dial', () => {
+    const world = new World(240, 4);
+    expect(world.underWay).toBe(1);
+  });
+
+  it.each([
+    [7, 0, 16],
+    [8, 0, 1],
+    [8, 120, 1],
+    [8, 121, 0],
+  ])('with %d links and timers %d ms late dials %d new places at once', (links, lagMs, count) => {
+    const world = new World(lagMs, 0, links);
+    world.accepts();
+    world.clock.pass(60_000);
+    expect(world.underWay).toBe(count);
+  });
+
+  it('dials places of earlier members however many links it has', async () => {
+    const world = new World(0, 0, 0);
+    for (let n = 0; n < places.length; n += 1)
+      await world.ends({ kind: 'member', peer: identityFrom(n + 2).id, answeredMs: 9 });
+    world.links = 8;
+    const before = world.dialled;
+    world.clock.pass(2_000);
+    expect(world.dialled - before).toBeGreaterThanOrEqual(DIALS_MAX);
+  });
+
+  it('dials again what stays silent after the network has healed somewhere, every other time', async () => {
+    const world = new World(0);
+    world.accepts(1);
+    world.dialer.healed();
+    world.clock.pass(249);
+    expect(world.dialled).toBe(DIALS_MAX);
+    world.clock.pass(1);
+    expect(world.abandoned).toBe(DIALS_MAX - 1);
+    await new Promise(setImmediate);
+    expect(world.dialled).toBeGreaterThanOrEqual(2 * DIALS_MAX - 1);
+    world.dialer.healed();
+    world.clock.pass(400);
+    const places = world.abandonedPlaces;
+    expect(new Set(places).size).toBe(places.length);
+  });
+
+  it('does not let silent machines delay other dials', () => {
+    const world = new World(2_000);
+    expect(world.underWay).toBe(1);
+    world.clock.pass(60_000);
+    expect(world.underWay).toBe(DIALS_MAX);
+  });
+
+  it('does not count a dial that reached a connected member as silence of a configured address', async () => {
+    const [seed = ''] = places;
+    const world = new World(0, 0, 0, [seed]);
+    const failsAfter = async (ms: number): Promise<void> => {
+      world.clock.pass(ms);
+      await world.ends({ kind: 'failed', reason: 'refused', isTimeout: false });
+    };
+    world.dialer.occupied(seed, identityFrom(2).id);
+    await failsAfter(0);
+    await failsAfter(60_000);
+    expect(world.warnings).toEqual([]);
+    await failsAfter(15_000);
+    expect(world.warnings).toEqual(['no answer from a configured address']);
+  });
+});
+
+class World {
+  readonly answers: number[] = [];
+  readonly warnings: string[] = [];
+  dialled = 0;
+  readonly clock = new HandClock();
+  readonly dialer: Dialer;
+  readonly abandonedPlaces: string[] = [];
+  readonly #dials: { readonly accepted: () => void; readonly end: (outcome: DialOutcome) => void }[] = [];
+
+  links: number;
+
+  constructor(lagMs: number, becoming = 0, links = 0, seeds = places) {
+    this.links = links;
+    const table = new PeerTable(identityFrom(1).id, () => 0.5, {
+      dialTimeoutsMs: [500],
+      redialMinMs: 250,
+      redialMaxMs: 1000,
+      addressForgetMs: 600_000,
+      addressesMax: 64,
+      addressesPerSourceMax: 64,
+    });
+    for (const place of seeds) table.add(place, 'configured', 0);
+    this.dialer = new Dialer(
+      {
+        clock: this.clock,
+        logger: { ...silentLogger, warn: (message) => void this.warnings.push(message) },
+        table,
+        dial: (address, accepted, abandoned) =>
+          new Promise((end) => {
+            this.dialled += 1;
+            this.#dials.push({ accepted, end });
+            abandoned.addEventListener('abort', () => {
+              this.abandonedPlaces.push(address.text);
+              end({ kind: 'failed', reason: 'abandoned', isTimeout: false });
+            });
+          }),
+        connected: () => false,
+        becoming: () => becoming,
+        links: () => this.links,
+        strain: () => ({ ...CALM, lagMs }),
+        onAnswered: (answeredMs) => this.answers.push(answeredMs),
+      },
+      { dialsMax: DIALS_MAX },
+    );
+    this.dialer.start();
+  }
+
+  get underWay(): number {
+    return this.#dials.length;
+  }
+
+  get abandoned(): number {
+    return this.abandonedPlaces.length;
+  }
+
+  accepts(count = Infinity): void {
+    for (const { accepted } of this.#dials.slice(0, count)) accepted();
+  }
+
+  async ends(outcome: DialOutcome): Promise<void> {
+    this.#dials.shift()?.end(outcome);
+    await new Promise(setImmediate);
+  }
+}

@@ -1,0 +1,140 @@
+import fc from 'fast-check';
+import { until } from '../../../../test/contract/lung-kit.ts';
+import { HandClock } from '../../../../test/support/hand-clock.ts';
+import { connectedPair, stopAll } from '../../../../test/support/p2p-stack.ts';
+import { FrameError } from '../../../errors.ts';
+import { nodeIdOf, PUBLIC_KEY_BYTES, type Digest, type NodeId } from '../../../protocol/ids.ts';
+import { VersionVector } from '../../../protocol/state/version-vector.ts';
+import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX } from '../../../protocol/sync/knobs.ts';
+import { BEAT_PROTOCOL, Beats, decodeBeat, encodeBeat } from './heartbeats.ts';
+import type { Connection, Stack } from '../libp2p/types.ts';
+import { VectorReceiver, VectorSender } from './vector-parts.ts';
+
+const BEACON = { root: '0'.repeat(64) as Digest, records: 0, wallMs: 1, isWatching: true, isResting: false };
+
+describe('a vector in parts', () => {
+  it('arrives exactly or not yet, however it grows and shrinks', () => {
+    const change = fc.tuple(fc.nat(2), fc.nat(200), fc.integer({ min: 1, max: 500 }), fc.nat(5));
+    fc.assert(
+      fc.property(fc.array(change, { minLength: 10 }), (changes) => {
+        const send = stream();
+        let vector = new VersionVector();
+        for (const [author, count, from, kind] of changes) {
+          if (kind === 0) vector = vector.without(holey(author, count, from));
+          else vector.join(holey(author, count, from));
+          expect(send(vector).got?.equals(vector)).not.toBe(false);
+        }
+        for (let beat = 0; beat < 20; beat += 1) send(vector);
+        expect(send(vector).got?.equals(vector)).toBe(true);
+      }),
+    );
+  });
+
+  it('costs as much as a short one once it has arrived', () => {
+    const send = stream();
+    const vector = holey(1, BEACON_RANGES_MAX - 1);
+    const beats = Array.from({ length: 50 }, (_, n) => {
+      vector.join(holey(2, 1, n + 1));
+      return send(vector);
+    });
+    expect(beats.at(-1)?.got?.equals(vector)).toBe(true);
+    expect(beats.at(-1)?.bytes).toBe(stream()(holey(2, 1)).bytes);
+  });
+
+  it('arrives with the most authors and long numbers, and then past authors cost nothing', () => {
+    const send = stream();
+    const all = new VersionVector();
+    for (let n = 1; n <= BEACON_AUTHORS_MAX; n += 1) all.join(holey(n, 1, 2 ** 52));
+    const vector = all.withoutHoles();
+    const beats = Array.from({ length: 20 }, () => send(vector));
+    expect(beats.at(-1)?.got?.equals(vector)).toBe(true);
+    expect(beats.at(-1)?.bytes).toBe(stream()(new VersionVector()).bytes);
+  });
+
+  it.each([
+    { what: 'ranges', beats: 200, dotsOf: (n: number) => holey(1, 50, 1 + 100 * n) },
+    { what: 'authors', beats: BEACON_AUTHORS_MAX + 1, dotsOf: (n: number) => holey(n, 1) },
+    { what: 'ranges in one part', beats: 1, dotsOf: () => holey(1, 1_000) },
+  ])('is refused with too many $what', ({ beats, dotsOf }) => {
+    const receiver = new VectorReceiver();
+    expect(() => {
+      for (let n = 0; n < beats; n += 1) receiver.take({ dots: dotsOf(n), isAddition: true, hasMore: true });
+    }).toThrow(FrameError);
+  });
+});
+
+describe('between two stacks', () => {
+  const stacks: Stack[] = [];
+  afterEach(() => stopAll(stacks));
+
+  it('a long vector arrives, and again on a new stream', async () => {
+    const { sizesOf, dialled } = await pair();
+    expect(await sizesOf([150, 150, 160])).toEqual([null, 150, 160]);
+    dialled.streams.find(({ protocol }) => protocol === BEAT_PROTOCOL)?.abort(new Error('broken'));
+    expect(await sizesOf([160, 160])).toEqual([null, 160]);
+  });
+
+  it('a flood of additions is refused, also on a new stream, until a second has passed', async () => {
+    const { sizesOf, clock } = await pair();
+    const sizes = Array.from({ length: 101 }, () => 65);
+    expect(await sizesOf([...sizes, 65])).toEqual([...sizes, 'refused']);
+    expect(await sizesOf([65, 65])).toEqual([65, 'refused']);
+    clock.pass(1_000);
+    expect(await sizesOf([65, 65])).toEqual([65, 65]);
+  });
+
+  async function pair() {
+    const { listener, dialler, dialled, accepted } = await connectedPair(stacks);
+    const heard: (number | null | 'refused')[] = [];
+    const clock = new HandClock();
+    const beatsOf = (stack: Stack, connection: Connection): Beats =>
+      new Beats(
+        {
+          stack,
+          clock,
+          connectionTo: () => connection,
+          onHeard: (_peer, _rttMs, { vector }) => heard.push(vector?.size ?? null),
+          onRefused: () => heard.push('refused'),
+          onBytes: () => undefined,
+        },
+        { streamTimeoutMs: 10_000 },
+      );
+    await beatsOf(listener, accepted).start();
+    const sender = beatsOf(dialler, dialled);
+    /** Sends vectors of these sizes. @returns the sizes that arrived */
+    const sizesOf = async (sizes: readonly number[]): Promise<typeof heard> => {
+      for (const [n, size] of sizes.entries()) {
+        sender.beat(listener.peerId.toString() as NodeId, { ...BEACON, vector: holey(1, size) });
+        await until('the beat arrives', () => heard.length > n);
+      }
+      const isClosed = (): boolean => dialled.streams.every(({ protocol }) => protocol !== BEAT_PROTOCOL);
+      if (heard.includes('refused')) await until('the stream ends', isClosed);
+      return heard.splice(0);
+    };
+    return { sizesOf, dialled, listener, clock };
+  }
+});
+
+/** Every second sequence of one author. */
+function holey(author: number, count: number, from = 1): VersionVector {
+  const id = nodeIdOf(Buffer.from(String(author).padStart(PUBLIC_KEY_BYTES)));
+  const vector = new VersionVector();
+  for (let n = 0; n < count; n += 1) vector.add({ author: id, sequence: from + 2 * n });
+  return vector;
+}
+
+/** @returns a function that sends one beat through the codec */
+function stream() {
+  const [sender, receiver] = [new VectorSender(), new VectorReceiver()];
+  return (vector: VersionVector) => {
+    const bytes = encodeBeat({
+      sequence: 1,
+      sentMs: 0,
+      echo: null,
+      beacon: BEACON,
+      part: sender.next(vector),
+    });
+    const { part } = decodeBeat(bytes);
+    return { got: part && receiver.take(part), bytes: bytes.length };
+  };
+}
