@@ -85,7 +85,9 @@ export type LungEffect =
   | { readonly type: 'view'; readonly peers: readonly NodeId[] | null };
 
 export type LungEvent =
-  /** an authenticated link to this member is up (p2p: connected and subscribed to the topic; http: an encrypted answer) */
+  /**
+   * an authenticated link to this member is up (p2p: connected and subscribed to the topic; http: an encrypted answer)
+   */
   | { readonly type: 'link'; readonly peer: NodeId; readonly state: 'up'; readonly address: string }
   /** the last link to this member is certainly down (closed, reset, aborted), not merely silent */
   | { readonly type: 'link'; readonly peer: NodeId; readonly state: 'down'; readonly reason: string }

@@ -263,7 +263,10 @@ export class P2pLung {
 /** Bytes for one author without gaps: 32 for its key, plus its sequences as varints (state/version-vector.ts). */
 const VECTOR_RANGE_BYTES = 45;
 
-/** A longer vector costs at most one range for each author, once the receiver has it (lungs/p2p/streams/vector-parts.ts). */
+/**
+ * A longer vector costs at most one range for each author, once the receiver has it
+ * (lungs/p2p/streams/vector-parts.ts).
+ */
 const WHOLE_RANGES_MAX = 64;
 
 /** Most messages are heartbeats, so estimate their size from the number of ranges instead of encoding them. */

@@ -47,8 +47,8 @@ export function readableIn(heard: Buffer, secrets: Iterable<string>): readonly s
 }
 
 /**
- * Encrypted HTTP messages begin with nearly the same text. If two different ones have the same bytes there, they share a
- * keystream, and one reveals the other. A packet that TCP has sent twice is the same from its first byte on.
+ * Encrypted HTTP messages begin with nearly the same text. If two different ones have the same bytes there, they share
+ * a keystream, and one reveals the other. A packet that TCP has sent twice is the same from its first byte on.
  */
 export function repeatsKeystream(streams: readonly Buffer[]): boolean {
   const starts = new Map<string, string>();

@@ -274,7 +274,7 @@ interface AppParts extends Pick<Outside, 'logger' | 'settings' | 'server'> {
 /** The public API, behind the routes on which the HTTP lung answers members. */
 function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
   const { api, metrics, logger, settings, traces, audit } = parts;
-  const { http, holders, memberKeys } = lungs;
+  const { http, duplicateIds, memberKeys } = lungs;
   return createApp(
     {
       api,
@@ -291,7 +291,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
         flags: () => ({ isHealing: core.isHealing, ...core.syncFlags }),
         onAsker: (member, host, port) => http.askedBy(member, host, port),
         onBytes: metrics.bytesOf('http'),
-        holders,
+        duplicateIds,
         sign: (bytes) => identity.sign(bytes),
       }),
       isExtensions: isSync,

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { Config } from '../config/config.ts';
 import { fingerprintOf } from '../config/key-file.ts';
 import { scopedKeysOf } from '../config/scope.ts';
-import { Holders } from '../lungs/http/duplicate-ids.ts';
+import { DuplicateIdDetector } from '../lungs/http/duplicate-ids.ts';
 import { HttpLung } from '../lungs/http/http-lung.ts';
 import { memberKeyOf, type MemberKeys } from '../lungs/http/member.ts';
 import { P2pLung } from '../lungs/p2p/p2p-lung.ts';
@@ -38,7 +38,7 @@ export interface Lungs {
   /** null: P2P is disabled */
   readonly p2p: RevivingLung<P2pLung> | null;
   /** detects other processes with this node's identity */
-  readonly holders: Holders;
+  readonly duplicateIds: DuplicateIdDetector;
   readonly memberKeys: () => MemberKeys;
   /** @param keys as configured, before they are scoped */
   readonly changeKeys: (keys: Pick<Config, 'clusterKey' | 'acceptedKey'>) => void;
@@ -50,7 +50,7 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
   const network = new PrivateNetwork(keys, clock, Math.random);
   let memberKeys = memberKeysOf(keys);
   const listen = (): { host: string; port: number } => ({ host: config.http.host, port: httpPort() });
-  const holders = new Holders({
+  const duplicateIds = new DuplicateIdDetector({
     self: identity.id,
     instance: randomBytes(16).toString('hex'),
     sinceMs: clock.wallMs(),
@@ -63,7 +63,7 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
       keys: () => memberKeys,
       clock,
       logger,
-      holders,
+      duplicateIds,
       sign: (bytes) => identity.sign(bytes),
       onBytes: metrics.bytesOf('http'),
       listen,
@@ -106,7 +106,7 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
     memberKeys = memberKeysOf(changed);
     network.change(changed);
   };
-  return { http, p2p, holders, memberKeys: () => memberKeys, changeKeys };
+  return { http, p2p, duplicateIds, memberKeys: () => memberKeys, changeKeys };
 }
 
 function memberKeysOf({ own, accepted }: ClusterKeys): MemberKeys {

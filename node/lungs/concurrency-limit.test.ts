@@ -1,4 +1,4 @@
-import { InTurns } from './concurrency-limit.ts';
+import { ConcurrencyLimit } from './concurrency-limit.ts';
 
 describe('tasks in turns', () => {
   it('run up to the limit at once, in the order of arrival', async () => {
@@ -26,7 +26,7 @@ describe('tasks in turns', () => {
   });
 
   it('continue after one fails, and its caller gets the error', async () => {
-    const turns = new InTurns(() => 1);
+    const turns = new ConcurrencyLimit(() => 1);
     const failed = turns.run(async () => {
       throw new Error('broken');
     });
@@ -39,7 +39,7 @@ describe('tasks in turns', () => {
 class World {
   readonly begun: string[] = [];
   atOnce: number;
-  readonly #turns = new InTurns(() => this.atOnce);
+  readonly #turns = new ConcurrencyLimit(() => this.atOnce);
   readonly #ends = new Map<string, () => void>();
 
   constructor(atOnce: number) {

@@ -1,5 +1,5 @@
 /** Runs tasks in order of arrival, a limited number at a time. The limit may change while tasks wait. */
-export class InTurns {
+export class ConcurrencyLimit {
   readonly #atOnce: () => number;
   readonly #waiting: (() => void)[] = [];
   #underWay = 0;

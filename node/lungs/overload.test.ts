@@ -1,5 +1,13 @@
 import { HandClock } from '../../test/support/hand-clock.ts';
-import { CALM, afterPatience, atOnce, headStartMs, patienceMs, pauseMs, SlowAnswers } from './overload.ts';
+import {
+  CALM,
+  afterScaledTimeout,
+  atOnce,
+  headStartMs,
+  scaledTimeoutMs,
+  pauseMs,
+  SlowAnswers,
+} from './overload.ts';
 import type { Strain } from './overload.ts';
 
 const lag = (lagMs: number): Strain => ({ ...CALM, lagMs });
@@ -18,19 +26,19 @@ describe('the pace of a node', () => {
     const strain = lag(lagMs);
     expect(atOnce(16, strain)).toBe(links);
     expect(Math.round(pauseMs(250, strain))).toBe(pause);
-    expect(patienceMs(500, strain)).toBe(patience);
+    expect(scaledTimeoutMs(500, strain)).toBe(patience);
     expect(headStartMs(strain)).toBe(headStart);
   });
 
   it('never shortens a pause or a timeout', () => {
     expect(pauseMs(60_000, lag(2_000))).toBe(60_000);
-    expect(patienceMs(60_000, lag(2_000))).toBe(60_000);
+    expect(scaledTimeoutMs(60_000, lag(2_000))).toBe(60_000);
   });
 
   it('has longer timeouts when other nodes were slow to answer, even if this node is calm', () => {
     const strain = { lagMs: 0, answerMs: 900 };
-    expect(patienceMs(500, strain)).toBe(1_800);
-    expect(patienceMs(2_000, strain)).toBe(2_000);
+    expect(scaledTimeoutMs(500, strain)).toBe(1_800);
+    expect(scaledTimeoutMs(2_000, strain)).toBe(2_000);
     expect(atOnce(16, strain)).toBe(16);
   });
 });
@@ -85,7 +93,7 @@ class World {
   readonly #clock = new HandClock();
 
   waits(ms: number): () => void {
-    return afterPatience(
+    return afterScaledTimeout(
       this.#clock,
       ms,
       () => this.strain,

@@ -1,12 +1,12 @@
 import { silentLogger } from '../../test/contract/lung-kit.ts';
-import { DeadAddresses } from './unreachable-log.ts';
+import { UnreachableLog } from './unreachable-log.ts';
 
 it('a configured address is reported dead once, after 15 s of failures, and alive once', () => {
   const told: string[] = [];
   let now = 0;
   const note = (message: string): number => told.push(`${now} ${message}`);
   const clock = { wallMs: () => now, monotonicMs: () => now, after: () => () => undefined };
-  const dead = new DeadAddresses({ clock, logger: { ...silentLogger, warn: note, info: note } }, 'TEST');
+  const dead = new UnreachableLog({ clock, logger: { ...silentLogger, warn: note, info: note } }, 'TEST');
   dead.answered('a');
   for (now = 0; now < 60_000; now += 1_000) {
     dead.failed('a', 'refused');

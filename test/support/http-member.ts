@@ -2,7 +2,11 @@
 import { request as httpRequest } from 'node:http';
 import { SYNC_PATH, WALL_HEADER } from '../../node/lungs/http/member.ts';
 import { newCredentials, type Credentials } from '../../node/lungs/http/noise/handshake.ts';
-import { SessionStart, type EncryptedRequest, type ClientSession } from '../../node/lungs/http/noise/client-session.ts';
+import {
+  SessionStart,
+  type EncryptedRequest,
+  type ClientSession,
+} from '../../node/lungs/http/noise/client-session.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
 
 interface Posted {
@@ -53,7 +57,11 @@ export class HttpMember {
 }
 
 /** @param psk of the cluster's key, see `memberKeyOf` */
-export async function openSession(url: string, psk: Uint8Array, credentials: Credentials): Promise<ClientSession> {
+export async function openSession(
+  url: string,
+  psk: Uint8Array,
+  credentials: Credentials,
+): Promise<ClientSession> {
   const start = new SessionStart(credentials, psk);
   const session = start.end((await post(url, start.bytes)).body, performance.now());
   if (session === null) throw new Error(`${url} does not answer as a member`);

@@ -1,7 +1,10 @@
 /** A real libp2p stack on loopback, for tests of single parts of the P2P lung. */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
-import { Arrivals, type ArrivalsModules } from '../../node/lungs/p2p/links/handshake-limiter.ts';
+import {
+  HandshakeLimiter,
+  type HandshakeLimiterModules,
+} from '../../node/lungs/p2p/links/handshake-limiter.ts';
 import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
 import { assembleStack, startStack } from '../../node/lungs/p2p/libp2p/stack.ts';
 import type { Connection, Muxer, SecuredConnection, Stack } from '../../node/lungs/p2p/libp2p/types.ts';
@@ -12,7 +15,7 @@ import { identityFrom, realClock, until } from '../contract/lung-kit.ts';
 export async function startTestStack(
   running: Stack[],
   seedByte: number,
-  turns: Pick<ArrivalsModules, 'atOnce' | 'turnMs'> = { atOnce: () => 16, turnMs: () => 500 },
+  turns: Pick<HandshakeLimiterModules, 'atOnce' | 'turnMs'> = { atOnce: () => 16, turnMs: () => 500 },
   clock: Clock = realClock,
 ): Promise<Stack> {
   const stack = await assembleStack(
@@ -20,7 +23,7 @@ export async function startTestStack(
       identity: identityFrom(seedByte),
       clock,
       gater: {},
-      arrivals: new Arrivals({ clock: realClock, ...turns, silentMax: 16 }),
+      handshakes: new HandshakeLimiter({ clock: realClock, ...turns, silentMax: 16 }),
       onRefusedMessage: () => undefined,
     },
     {

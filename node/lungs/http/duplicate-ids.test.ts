@@ -3,7 +3,13 @@
  * headers and false claims do not count.
  */
 import { identityFromSeed, type SigningIdentity } from '../../protocol/state/signature.ts';
-import { HOLDER_HEADER, Holders, TWINS_HEADER, type HolderHeaders, type Twin } from './duplicate-ids.ts';
+import {
+  HOLDER_HEADER,
+  DuplicateIdDetector,
+  TWINS_HEADER,
+  type HolderHeaders,
+  type Twin,
+} from './duplicate-ids.ts';
 
 const [ada, ben] = [identityFromSeed(Buffer.alloc(32, 1)), identityFromSeed(Buffer.alloc(32, 2))];
 const T = 1_767_225_600_000;
@@ -86,27 +92,27 @@ describe('a second process', () => {
     const instance = 'ef'.repeat(16);
     const text = Buffer.from(`aethel/holder/v1\n${ada.id}\n${instance}\n${T}\n${node.instance}`);
     const signature = Buffer.from(ben.sign(text)).toString('hex');
-    node.holders.hear(ben.id, '', `${instance} ${T} ${node.instance} ${signature}`);
+    node.duplicateIds.hear(ben.id, '', `${instance} ${T} ${node.instance} ${signature}`);
     expect(node.twins).toEqual([]);
   });
 
   it('is still detected when a member invents others', () => {
     const [older, younger] = [holder(ada, 'a', T), holder(ada, 'b', T + 5)];
     for (let i = 0; i < 50; i += 1)
-      younger.holders.hear(ben.id, '', `${i.toString(16).padStart(32, '0')} ${T}`);
+      younger.duplicateIds.hear(ben.id, '', `${i.toString(16).padStart(32, '0')} ${T}`);
     ask(younger, older);
     ask(younger, older);
     expect(older.twins).toHaveLength(1);
-    expect(younger.holders.headersFor(null)[HOLDER_HEADER]?.length).toBeLessThan(1_000);
+    expect(younger.duplicateIds.headersFor(null)[HOLDER_HEADER]?.length).toBeLessThan(1_000);
   });
 
   it.each(['', 'x', 'ab 1', `${'ab'.repeat(16)} -1`, `${'ab'.repeat(16)} 1 2 3`, 'ab,'.repeat(5_000)])(
     'is not reported for a malformed header: %.20s',
     (header) => {
       const node = holder(ada, 'a', T);
-      expect(node.holders.hear(ben.id, header, header)).toBe(false);
+      expect(node.duplicateIds.hear(ben.id, header, header)).toBe(false);
       expect(node.twins).toEqual([]);
-      expect(Object.keys(node.holders.headersFor(ben.id))).toEqual([HOLDER_HEADER]);
+      expect(Object.keys(node.duplicateIds.headersFor(ben.id))).toEqual([HOLDER_HEADER]);
     },
   );
 
@@ -115,14 +121,14 @@ describe('a second process', () => {
     ask(older, member);
     member.now += 31_000;
     ask(younger, member);
-    expect(member.holders.headersFor(ada.id)[TWINS_HEADER]).toBeUndefined();
+    expect(member.duplicateIds.headersFor(ada.id)[TWINS_HEADER]).toBeUndefined();
   });
 });
 
 interface Process {
   readonly id: SigningIdentity['id'];
   readonly instance: string;
-  readonly holders: Holders;
+  readonly duplicateIds: DuplicateIdDetector;
   readonly twins: Twin[];
   /** members that it wants to ask again at once */
   readonly asked: string[];
@@ -133,7 +139,7 @@ function holder(identity: SigningIdentity, name: string, sinceMs: number): Proce
   const process: Process = {
     id: identity.id,
     instance: name.repeat(32),
-    holders: new Holders({
+    duplicateIds: new DuplicateIdDetector({
       self: identity.id,
       instance: name.repeat(32),
       sinceMs,
@@ -144,7 +150,7 @@ function holder(identity: SigningIdentity, name: string, sinceMs: number): Proce
     asked: [],
     now: 0,
   };
-  process.holders.listen(
+  process.duplicateIds.listen(
     (peer) => process.asked.push(peer),
     (twin) => process.twins.push(twin),
   );
@@ -153,13 +159,13 @@ function holder(identity: SigningIdentity, name: string, sinceMs: number): Proce
 
 /** One process asks, the other answers. @returns what each of them heard */
 function ask(asker: Process, answerer: Process) {
-  const toMember = asker.holders.headersFor(answerer.id);
+  const toMember = asker.duplicateIds.headersFor(answerer.id);
   give(answerer, asker, toMember);
-  const toUs = answerer.holders.headersFor(asker.id);
+  const toUs = answerer.duplicateIds.headersFor(asker.id);
   give(asker, answerer, toUs);
   return { toMember, toUs };
 }
 
 function give(to: Process, from: Pick<Process, 'id'>, headers: HolderHeaders): void {
-  to.holders.hear(from.id, headers[HOLDER_HEADER] ?? '', headers[TWINS_HEADER] ?? '');
+  to.duplicateIds.hear(from.id, headers[HOLDER_HEADER] ?? '', headers[TWINS_HEADER] ?? '');
 }

@@ -30,7 +30,7 @@ export interface Twin {
   readonly isOlder: boolean;
 }
 
-export interface HoldersModules {
+export interface DuplicateIdModules {
   readonly self: NodeId;
   /** id of this process: 16 random bytes, hex */
   readonly instance: string;
@@ -50,7 +50,7 @@ interface Statement {
   readonly signature: string;
 }
 
-interface Told {
+interface Announcement {
   readonly instance: string;
   readonly sinceMs: number;
   readonly statements: readonly Statement[];
@@ -62,7 +62,7 @@ interface Instance {
   /** signatures of this instance, by the instance that each one names */
   readonly statements: Map<string, string>;
   /** this instance is already reported as a twin of another one */
-  isTold: boolean;
+  isReported: boolean;
 }
 
 type Instances = Map<string, Instance>;
@@ -75,12 +75,13 @@ const INSTANCES_MAX = 4;
 const PEERS_MAX = 1_024;
 const HEADER_CHARACTERS_MAX = 4_096;
 
-export class Holders {
-  readonly #modules: HoldersModules;
+/** One for each process; the client and the server side of the HTTP lung share it. */
+export class DuplicateIdDetector {
+  readonly #modules: DuplicateIdModules;
   readonly #peers = new Map<NodeId, Instances>();
   /** when a twin among these instances was last reported; ms, monotonic */
   readonly #reportedAt = new WeakMap<Instances, number>();
-  readonly #own: Told;
+  readonly #own: Announcement;
   /** other instances of our own identity, each with our statement about it */
   readonly #others: Instances = new Map();
   /** those of them that proved to hold our key */
@@ -88,7 +89,7 @@ export class Holders {
   #onNews: (peer: NodeId) => void = () => undefined;
   #onTwin: (twin: Twin) => void = () => undefined;
 
-  constructor(modules: HoldersModules) {
+  constructor(modules: DuplicateIdModules) {
     this.#modules = modules;
     this.#own = { instance: modules.instance, sinceMs: modules.sinceMs, statements: [] };
   }
@@ -128,10 +129,10 @@ export class Holders {
    */
   hear(member: NodeId, holder: string, twins: string): boolean {
     const { self, instance } = this.#modules;
-    const [sender] = toldIn(holder);
+    const [sender] = announcementsIn(holder);
     const isTwin = member === self && sender !== undefined && sender.instance !== instance;
-    let isNews = toldIn(twins)
-      .map((told) => this.#hearOther(told))
+    let isNews = announcementsIn(twins)
+      .map((announced) => this.#hearOther(announced))
       .includes(true);
     if (isTwin) isNews = this.#hearOther(sender) || isNews;
     else if (member !== self && sender !== undefined) isNews = this.#hearPeer(member, sender) || isNews;
@@ -139,55 +140,55 @@ export class Holders {
     return isTwin;
   }
 
-  #hearPeer(peer: NodeId, told: Told): boolean {
+  #hearPeer(peer: NodeId, announced: Announcement): boolean {
     const known = this.#peers.get(peer) ?? this.#remember(peer);
-    const { entry, isNew } = this.#note(known, told);
+    const { entry, isNew } = this.#note(known, announced);
     let isNews = isNew && [...this.#fresh(known)].length > 1;
-    for (const { over, signature } of told.statements) {
+    for (const { over, signature } of announced.statements) {
       const other = known.get(over);
       if (other === undefined || entry.statements.get(over) === signature) continue;
-      if (!this.#isSigned(peer, told, over, signature)) continue;
+      if (!this.#isSigned(peer, announced, over, signature)) continue;
       entry.statements.set(over, signature);
       isNews = true;
       // Two statements prove that each was alive after the other had started. A single one may come from a process that
       // was told about its own previous run.
-      if (!other.statements.has(told.instance) || (entry.isTold && other.isTold)) continue;
-      entry.isTold = true;
-      other.isTold = true;
+      if (!other.statements.has(announced.instance) || (entry.isReported && other.isReported)) continue;
+      entry.isReported = true;
+      other.isReported = true;
       // A member can invent any number of its own twins, and each report is a warning in the log.
       if (entry.heardAt - (this.#reportedAt.get(known) ?? -Infinity) <= FRESH_MS) continue;
       this.#reportedAt.set(known, entry.heardAt);
-      this.#onTwin({ peer, instance: told.instance, sinceMs: told.sinceMs, isOlder: false });
+      this.#onTwin({ peer, instance: announced.instance, sinceMs: announced.sinceMs, isOlder: false });
     }
     return isNews;
   }
 
   /** A sender claims that this instance has our own identity. */
-  #hearOther(told: Told): boolean {
+  #hearOther(announced: Announcement): boolean {
     const { self, instance } = this.#modules;
-    if (told.instance === instance) return false;
-    const { isNew } = this.#note(this.#others, told);
-    const proof = told.statements.find(({ over }) => over === instance);
-    if (proof === undefined || this.#proven.has(told.instance)) return isNew;
-    if (!this.#isSigned(self, told, instance, proof.signature)) return isNew;
-    this.#proven.add(told.instance);
+    if (announced.instance === instance) return false;
+    const { isNew } = this.#note(this.#others, announced);
+    const proof = announced.statements.find(({ over }) => over === instance);
+    if (proof === undefined || this.#proven.has(announced.instance)) return isNew;
+    if (!this.#isSigned(self, announced, instance, proof.signature)) return isNew;
+    this.#proven.add(announced.instance);
     this.#onTwin({
       peer: self,
-      instance: told.instance,
-      sinceMs: told.sinceMs,
-      isOlder: isOlder(told, this.#own),
+      instance: announced.instance,
+      sinceMs: announced.sinceMs,
+      isOlder: isOlder(announced, this.#own),
     });
     return true;
   }
 
   #note(
     known: Instances,
-    { instance, sinceMs }: Told,
+    { instance, sinceMs }: Announcement,
   ): { readonly entry: Instance; readonly isNew: boolean } {
     const heardAt = this.#modules.clock.monotonicMs();
     const before = known.get(instance);
     const isNew = before === undefined || heardAt - before.heardAt > FRESH_MS;
-    const entry = before ?? { sinceMs, heardAt, statements: new Map<string, string>(), isTold: false };
+    const entry = before ?? { sinceMs, heardAt, statements: new Map<string, string>(), isReported: false };
     known.delete(instance);
     entry.heardAt = heardAt;
     const [longestUnheard] = known.keys();
@@ -224,22 +225,26 @@ export class Holders {
     return signature;
   }
 
-  #isSigned(peer: NodeId, told: Told, over: string, signature: string): boolean {
-    return verifySignature(Buffer.from(signature, 'hex'), statementOf(peer, told, over), publicKeyOf(peer));
+  #isSigned(peer: NodeId, announced: Announcement, over: string, signature: string): boolean {
+    return verifySignature(
+      Buffer.from(signature, 'hex'),
+      statementOf(peer, announced, over),
+      publicKeyOf(peer),
+    );
   }
 }
 
 /** Which of two processes started first. When the times are equal, the smaller instance id decides, so both agree. */
-function isOlder(one: Told, other: Told): boolean {
+function isOlder(one: Announcement, other: Announcement): boolean {
   return one.sinceMs === other.sinceMs ? one.instance < other.instance : one.sinceMs < other.sinceMs;
 }
 
 /** The signed text. */
-function statementOf(id: NodeId, { instance, sinceMs }: Told, over: string): Uint8Array {
+function statementOf(id: NodeId, { instance, sinceMs }: Announcement, over: string): Uint8Array {
   return Buffer.from(`aethel/holder/v1\n${id}\n${instance}\n${sinceMs}\n${over}`);
 }
 
-function textOf({ instance, sinceMs, statements }: Told): string {
+function textOf({ instance, sinceMs, statements }: Announcement): string {
   return [instance, sinceMs, ...statements.flatMap(({ over, signature }) => [over, signature])].join(' ');
 }
 
@@ -248,13 +253,13 @@ const SINCE = /^[0-9]{1,15}$/;
 const SIGNATURE = /^[0-9a-f]{128}$/;
 
 /** @returns the instances in a header; none when it is malformed */
-function toldIn(header: string): readonly Told[] {
+function announcementsIn(header: string): readonly Announcement[] {
   if (header === '' || header.length > HEADER_CHARACTERS_MAX) return [];
-  const all = header.split(',').map(toldOf);
-  return all.length > INSTANCES_MAX ? [] : all.filter((told) => told !== null);
+  const all = header.split(',').map(announcementOf);
+  return all.length > INSTANCES_MAX ? [] : all.filter((announced) => announced !== null);
 }
 
-function toldOf(text: string): Told | null {
+function announcementOf(text: string): Announcement | null {
   const [instance = '', since = '', ...rest] = text.trim().split(' ');
   if (!INSTANCE.test(instance) || !SINCE.test(since) || rest.length > 2 * INSTANCES_MAX) return null;
   const statements: Statement[] = [];

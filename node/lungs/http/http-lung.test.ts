@@ -190,7 +190,7 @@ describe('HttpLung', () => {
   it('remembers a bounded number of its own addresses', async () => {
     const own = await world.server({ self: SELF });
     const alias = await world.proxy(own.url, (answer) => answer);
-    const { lung } = await world.lung({ urls: [own.url], sitesMax: 1 });
+    const { lung } = await world.lung({ urls: [own.url], endpointsMax: 1 });
     await eventually(() => lung.urls().length === 0);
     lung.addAddress(alias);
     await eventually(() => lung.urls().length === 0);
@@ -220,7 +220,7 @@ describe('HttpLung', () => {
       () => target,
       (answer) => answer,
     );
-    const { lung } = await world.lung({ urls: [url], addressForgetMs: 200, sitesMax: 1 });
+    const { lung } = await world.lung({ urls: [url], addressForgetMs: 200, endpointsMax: 1 });
     await eventually(() => lung.urls().length === 0);
     lung.addAddress(liar.url);
     target = member.url;

@@ -17,24 +17,24 @@ import {
 } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import type { SizeDoubt } from '../../protocol/sync/loads.ts';
-import { InTurns } from '../concurrency-limit.ts';
+import { ConcurrencyLimit } from '../concurrency-limit.ts';
 import { atOnce, CALM, type Strain } from '../overload.ts';
 import { addressesIn, beaconIn, doubtOf, getOf, isTooLarge, membersIn } from './client/answers.ts';
-import { askState } from './client/poll.ts';
+import { pollState } from './client/poll.ts';
 import { Directory, TAG } from './client/directory.ts';
-import type { Holders } from './duplicate-ids.ts';
+import type { DuplicateIdDetector } from './duplicate-ids.ts';
 import { MemberClient, parseJson, type Answer, type Call } from './client/member-client.ts';
 import { IDENTITY_PATH, STATE_PATH, STATUS_PATH, SYNC_PATH, type MemberKeys } from './member.ts';
 import {
   HTTP_LUNG_DEFAULTS,
   PROBES_AT_ONCE,
   WAIT_MS_MAX,
-  type HttpLungKnobs,
+  type HttpLungTuning,
   type HttpLungSettings,
 } from './options.ts';
 import { isLoopbackHost } from './client/proxies.ts';
 import { RunningCalls } from './client/running-calls.ts';
-import { isLoopbackUrl, type Site } from './client/endpoint.ts';
+import { isLoopbackUrl, type Endpoint } from './client/endpoint.ts';
 
 export interface HttpLungModules {
   readonly self: NodeId;
@@ -48,16 +48,17 @@ export interface HttpLungModules {
   /** where this node answers HTTP, as it tells the members that it asks; null or absent: nowhere */
   readonly listen?: () => { readonly host: string; readonly port: number } | null;
   /** detects other processes with this node's identity; absent: no detection */
-  readonly holders?: Holders;
+  readonly duplicateIds?: DuplicateIdDetector;
   /** Ed25519 of this node, which proves its identity */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
 
-export type HttpLungOptions = HttpLungSettings & Partial<HttpLungKnobs>;
+export type HttpLungOptions = HttpLungSettings & Partial<HttpLungTuning>;
 
 type PollEffect = Extract<LungEffect, { type: 'poll' }>;
 type AskEffect = Extract<LungEffect, { type: 'ask' }>;
 
+/** Performs `poll`, `ask` and `reset`. It asserts that it gets no other effect. */
 export class HttpLung implements Lung {
   readonly name = 'http';
   /** The routes that answer members report their events here. The lung passes them on while it runs. */
@@ -68,32 +69,32 @@ export class HttpLung implements Lung {
   readonly #calls = new RunningCalls();
   readonly #directory: Directory;
   /** sends low-priority requests under a concurrency limit: who answers at a URL, and where a member listens */
-  readonly #askInTurn: (site: Site, call: Call) => Promise<Answer>;
+  readonly #askLimited: (endpoint: Endpoint, call: Call) => Promise<Answer>;
   readonly #polls = new Map<NodeId, AbortController>();
   #isStopped = false;
   #sink: LungSink | null = null;
 
   constructor(modules: HttpLungModules, options: HttpLungOptions) {
     const { urls, proxies = { http: null, https: null, exempt: [] }, ...given } = options;
-    const knobs = { ...HTTP_LUNG_DEFAULTS, ...given };
+    const tuning = { ...HTTP_LUNG_DEFAULTS, ...given };
     const strain = (): Strain => ({ ...CALM, lagMs: modules.clock.lagMs?.() ?? 0 });
-    const turns = new InTurns(() => atOnce(PROBES_AT_ONCE, strain()));
+    const limit = new ConcurrencyLimit(() => atOnce(PROBES_AT_ONCE, strain()));
     this.#modules = modules;
-    this.#answerMs = knobs.answerMs;
+    this.#answerMs = tuning.answerMs;
     this.#client = new MemberClient({
       onBytes: () => undefined,
       ...modules,
       portFor: (url) => this.#portFor(url),
       strain,
     });
-    this.#askInTurn = (site, call) => turns.run(() => this.#client.call(site, call));
-    const { self, clock, logger, holders } = modules;
+    this.#askLimited = (endpoint, call) => limit.run(() => this.#client.call(endpoint, call));
+    const { self, clock, logger, duplicateIds } = modules;
     this.#directory = new Directory(
-      { self, clock, logger, calls: this.#calls, ask: this.#askInTurn, emit: this.sink },
-      knobs,
+      { self, clock, logger, calls: this.#calls, ask: this.#askLimited, emit: this.sink },
+      tuning,
       proxies,
     );
-    holders?.listen(
+    duplicateIds?.listen(
       (peer) => this.#directory.tellSoon(peer),
       (twin) => this.#emit({ type: 'twin', ...twin }),
     );
@@ -124,7 +125,7 @@ export class HttpLung implements Lung {
       case 'ask':
         return this.#ask(effect);
       case 'reset':
-        this.#directory.siteOf(effect.peer)?.agent.destroy();
+        this.#directory.endpointOf(effect.peer)?.agent.destroy();
         return;
       case 'publish':
       case 'acknowledge':
@@ -146,7 +147,7 @@ export class HttpLung implements Lung {
   }
 
   urlOf(peer: NodeId): string | null {
-    return this.#directory.siteOf(peer)?.url ?? null;
+    return this.#directory.endpointOf(peer)?.url ?? null;
   }
 
   isAnswering(peer: NodeId): boolean {
@@ -177,32 +178,32 @@ export class HttpLung implements Lung {
    * @returns at most 16 multiaddrs, perhaps none yet; null when it did not answer
    */
   async p2pAddressesOf(peer: NodeId): Promise<readonly string[] | null> {
-    const site = this.#directory.siteOf(peer);
-    return site === undefined ? null : addressesIn(await this.#askFor(peer, IDENTITY_PATH), site.url);
+    const endpoint = this.#directory.endpointOf(peer);
+    return endpoint === undefined ? null : addressesIn(await this.#askFor(peer, IDENTITY_PATH), endpoint.url);
   }
 
   /**
    * Asks a member which members it knows. @returns addresses that can be reached from here; null when it did not answer
    */
   async membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
-    const site = this.#directory.siteOf(peer);
-    const status = site === undefined ? null : await this.#askFor(peer, STATUS_PATH);
-    if (site === undefined || status === null) return null;
+    const endpoint = this.#directory.endpointOf(peer);
+    const status = endpoint === undefined ? null : await this.#askFor(peer, STATUS_PATH);
+    if (endpoint === undefined || status === null) return null;
     return membersIn(status).map(({ peer: member, url }) => ({
       peer: member,
-      addresses: isLoopbackUrl(url) === isLoopbackUrl(site.url) ? [url] : [],
+      addresses: isLoopbackUrl(url) === isLoopbackUrl(endpoint.url) ? [url] : [],
     }));
   }
 
   /** The JSON that a member answers at this path; null when it did not answer. */
   async #askFor(peer: NodeId, path: string): Promise<unknown> {
-    const site = this.#directory.siteOf(peer);
-    if (site === undefined || this.#isStopped) return null;
+    const endpoint = this.#directory.endpointOf(peer);
+    if (endpoint === undefined || this.#isStopped) return null;
     const call = getOf('probe', peer, path, '', this.#answerMs);
     const { promise, resolve } = Promise.withResolvers<Answer>();
-    this.#calls.run(call, async () => resolve(await this.#askInTurn(site, call)));
+    this.#calls.run(call, async () => resolve(await this.#askLimited(endpoint, call)));
     const answer = await promise;
-    return answer.kind === 'believed' && answer.status === 200 ? parseJson(answer.body) : null;
+    return answer.kind === 'authenticated' && answer.status === 200 ? parseJson(answer.body) : null;
   }
 
   /** A node that listens on loopback tells its port only to members on this machine. */
@@ -216,8 +217,8 @@ export class HttpLung implements Lung {
 
   #poll({ peer, root, waitMs }: PollEffect): void {
     this.#polls.get(peer)?.abort();
-    const site = this.#directory.siteOf(peer);
-    if (site === undefined) {
+    const endpoint = this.#directory.endpointOf(peer);
+    if (endpoint === undefined) {
       this.#emitLater({ type: 'silent', peer, reason: 'no address known' });
       return;
     }
@@ -227,21 +228,21 @@ export class HttpLung implements Lung {
     const modules = {
       client: this.#client,
       clock,
-      onPlain: (isPlain: boolean) => {
-        const what = isPlain
+      onShortPolls: (isShort: boolean) => {
+        const what = isShort
           ? 'long polls are being cut off; falling back to short polls'
           : 'long polls work again';
-        logger.info(what, { tag: TAG, url: site.url });
+        logger.info(what, { tag: TAG, url: endpoint.url });
       },
     };
     this.#polls.set(peer, call.controller);
     this.#calls.run(call, async () => {
-      const { answer, isHeld } = await askState(modules, site, { plain: call, heldMs });
+      const { answer, isHeld } = await pollState(modules, endpoint, { short: call, heldMs });
       if (this.#polls.get(peer) === call.controller) this.#polls.delete(peer);
-      const reason = this.#account(site, answer);
+      const reason = this.#account(endpoint, answer);
       if (answer.kind === 'aborted') return;
-      const beacon = answer.kind === 'believed' ? beaconIn(answer, site, root) : null;
-      if (reason !== null || answer.kind !== 'believed' || beacon === null)
+      const beacon = answer.kind === 'authenticated' ? beaconIn(answer, endpoint, root) : null;
+      if (reason !== null || answer.kind !== 'authenticated' || beacon === null)
         this.#emit({ type: 'silent', peer, reason: reason ?? 'an answer that is not a state' });
       else {
         this.#emit({ type: 'heard', peer, rttMs: isHeld ? null : answer.rttMs, beacon });
@@ -250,12 +251,12 @@ export class HttpLung implements Lung {
   }
 
   #ask({ peer, exchange, bytes, timeoutMs }: AskEffect): void {
-    const site = this.#directory.siteOf(peer);
+    const endpoint = this.#directory.endpointOf(peer);
     const unanswered = (reason: string, doubt: SizeDoubt = null): void =>
       this.#emit({ type: 'unanswered', peer, exchange, reason, doubt });
-    if (site === undefined || bytes.length > EXCHANGE_BYTES_MAX) {
+    if (endpoint === undefined || bytes.length > EXCHANGE_BYTES_MAX) {
       const reason =
-        site === undefined ? 'no address known' : `a message of ${bytes.length} bytes is too large`;
+        endpoint === undefined ? 'no address known' : `a message of ${bytes.length} bytes is too large`;
       this.#emitLater({ type: 'unanswered', peer, exchange, reason });
       return;
     }
@@ -272,10 +273,10 @@ export class HttpLung implements Lung {
       controller: new AbortController(),
     };
     this.#calls.run(call, async () => {
-      const answer = await this.#client.call(site, call);
-      const reason = this.#account(site, answer);
+      const answer = await this.#client.call(endpoint, call);
+      const reason = this.#account(endpoint, answer);
       if (answer.kind === 'aborted') return;
-      if (reason !== null || answer.kind !== 'believed')
+      if (reason !== null || answer.kind !== 'authenticated')
         return unanswered(reason ?? 'no answer', doubtOf(answer));
       this.#emit({ type: 'heard', peer, rttMs: null, beacon: null });
       if (answer.status !== 200) return unanswered(`answered ${answer.status}`);
@@ -288,22 +289,22 @@ export class HttpLung implements Lung {
    *
    * @returns why it failed; null when the asked member gave a verified answer
    */
-  #account(site: Site, answer: Answer): string | null {
-    const isKnown = this.#directory.has(site);
+  #account(endpoint: Endpoint, answer: Answer): string | null {
+    const isKnown = this.#directory.has(endpoint);
     switch (answer.kind) {
-      case 'believed':
-        if (isKnown) this.#directory.answered(site, answer);
+      case 'authenticated':
+        if (isKnown) this.#directory.answered(endpoint, answer);
         return null;
       case 'misdirected':
         if (isKnown) {
-          this.#directory.failed(site, answer);
-          this.#directory.probe(site);
+          this.#directory.failed(endpoint, answer);
+          this.#directory.probe(endpoint);
         }
         return answer.reason;
       case 'failed':
-      case 'unbelieved':
+      case 'unauthenticated':
         // A 413 says nothing about the member. The next request is smaller and will show whether it answers.
-        if (isKnown && !isTooLarge(answer)) this.#directory.failed(site, answer);
+        if (isKnown && !isTooLarge(answer)) this.#directory.failed(endpoint, answer);
         return answer.reason;
       case 'aborted':
         return null;

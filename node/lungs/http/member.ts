@@ -39,10 +39,12 @@ export interface MemberKeys {
   readonly accepted: MemberKey | null;
 }
 
+/** The keys under which members may open a session, our own first. */
 export function acceptedOf({ own, accepted }: MemberKeys): readonly MemberKey[] {
   return accepted === null ? [own] : [own, accepted];
 }
 
+/** HKDF-SHA256 without a salt (docs/PROTOCOL.md). */
 export function memberKeyOf(clusterKey: Uint8Array): MemberKey {
   return { psk: new Uint8Array(hkdfSync('sha256', clusterKey, new Uint8Array(0), 'aethel/http-psk/v2', 32)) };
 }
@@ -60,10 +62,12 @@ export function numberIn(header: string): number | null {
   return /^[0-9]{1,15}$/.test(header) ? Number(header) : null;
 }
 
+/** The text that follows the number in `RECORDS_HEADER`. */
 export function suffixOf(flags: StateFlags = {}): string {
   return SUFFIXES.map(([flag, suffix]) => (flags[flag] ? suffix : '')).join('');
 }
 
+/** The inverse of `suffixOf`. */
 export function flagsIn(header: string): StateFlags {
   return Object.fromEntries(SUFFIXES.map(([flag, suffix]) => [flag, header.includes(suffix)]));
 }

@@ -1,5 +1,5 @@
 /**
- * The knobs of the HTTP lung, for both its client and its server side. Settings that depend on the deployment have no
+ * The options of the HTTP lung, for both its client and its server side. Settings that depend on the deployment have no
  * default.
  */
 import { ADDRESS_FORGET_MS } from '../../ports.ts';
@@ -15,7 +15,7 @@ export interface HttpLungSettings {
   readonly proxies?: Proxies;
 }
 
-export interface HttpLungKnobs {
+export interface HttpLungTuning {
   /**
    * ms for dialling and answering, beyond the time a poll is held. Default 1000: it bounds how late a black hole is
    * noticed. Raising it delays the change to another URL
@@ -44,12 +44,12 @@ export interface HttpLungKnobs {
   /**
    * URLs known at most. Default 1024: a guess, several times a large cluster. Each one costs a probe every `probeMaxMs`
    */
-  readonly sitesMax: number;
+  readonly endpointsMax: number;
   /** when polls become short because a proxy cuts off long ones */
-  readonly holding: HoldingOptions;
+  readonly longPolls: LongPollOptions;
 }
 
-export interface HoldingOptions {
+export interface LongPollOptions {
   /**
    * held polls cut off in a row before polls become short. Default 3: a guess; connections break for other reasons too
    */
@@ -60,16 +60,16 @@ export interface HoldingOptions {
   readonly pauseMs: number;
 }
 
-const HOLDING_DEFAULTS: HoldingOptions = { cutsMax: 3, againMs: 60_000, pauseMs: 100 };
+const LONG_POLL_DEFAULTS: LongPollOptions = { cutsMax: 3, againMs: 60_000, pauseMs: 100 };
 
-export const HTTP_LUNG_DEFAULTS: HttpLungKnobs = {
+export const HTTP_LUNG_DEFAULTS: HttpLungTuning = {
   answerMs: 1000,
   probeFirstMs: 250,
   probeMaxMs: 10_000,
   failuresMax: 3,
   addressForgetMs: ADDRESS_FORGET_MS,
-  sitesMax: 1024,
-  holding: HOLDING_DEFAULTS,
+  endpointsMax: 1024,
+  longPolls: LONG_POLL_DEFAULTS,
 };
 
 /**

@@ -14,6 +14,7 @@ interface Counted {
 /** Shared, so that two counters of one socket count each byte once. */
 const seen = new WeakMap<Counted, { readonly read: number; readonly written: number }>();
 
+/** Reports the bytes of sockets by kind of traffic. */
 export class SocketBytes {
   readonly #count: CountBytes;
 

@@ -1,5 +1,5 @@
 /**
- * The knobs of the P2P lung. `P2P_DEFAULTS` is the tuned set; settings that depend on the deployment have none.
+ * The options of the P2P lung. `P2P_DEFAULTS` is the tuned set; settings that depend on the deployment have none.
  */
 import { ADDRESS_FORGET_MS } from '../../ports.ts';
 import type { PrivateNetwork } from './private-network/private-network.ts';
@@ -19,7 +19,7 @@ export interface P2pSettings {
   readonly bootstrap: readonly string[];
 }
 
-export interface P2pKnobs {
+export interface P2pTuning {
   /**
    * ms for `start`, including the import of libp2p. Default 10,000: an unbundled start takes 0.7–1.3 s on an idle
    * machine, and longer on a starved one
@@ -104,9 +104,9 @@ export interface P2pKnobs {
   readonly closeTimeoutMs: number;
 }
 
-export type P2pOptions = P2pSettings & P2pKnobs;
+export type P2pOptions = P2pSettings & P2pTuning;
 
-export const P2P_DEFAULTS: P2pKnobs = {
+export const P2P_DEFAULTS: P2pTuning = {
   startTimeoutMs: 10_000,
   redialMinMs: 250,
   redialMaxMs: 1000,
@@ -136,10 +136,10 @@ export const P2P_DEFAULTS: P2pKnobs = {
 export const HEARD_EVERY_MS = 50;
 
 /** Strangers from one host are reported once in this many ms. */
-export const STRANGER_EVERY_MS = 10_000;
+export const HANDSHAKE_FAILURE_EVERY_MS = 10_000;
 
 /**
  * ms after which the next inbound handshake may begin although the previous one is not finished: two round trips and
  * the cryptography.
  */
-export const ARRIVAL_TURN_MS = 500;
+export const HANDSHAKE_TURN_MS = 500;

@@ -18,7 +18,7 @@ import type { Clock, CountBytes, LungEvent } from '../../ports.ts';
 import { P2pLung } from './p2p-lung.ts';
 import type { P2pModules } from './p2p-lung.ts';
 import { P2pStartError } from '../../errors.ts';
-import type { P2pKnobs, P2pSettings } from './options.ts';
+import type { P2pTuning, P2pSettings } from './options.ts';
 
 const KEY = new Uint8Array(32).fill(1);
 const HERE = '/ip4/127.0.0.1/tcp/0';
@@ -36,7 +36,7 @@ interface Member extends Recorded {
 
 function member(
   seedByte: number,
-  options: Partial<P2pSettings & P2pKnobs> = {},
+  options: Partial<P2pSettings & P2pTuning> = {},
   modules: Partial<P2pModules> = {},
 ): Member {
   const identity = identityFrom(seedByte);
@@ -50,7 +50,7 @@ function member(
 
 async function started(
   seedByte: number,
-  options: Partial<P2pSettings & P2pKnobs> = {},
+  options: Partial<P2pSettings & P2pTuning> = {},
   modules: Partial<P2pModules> = {},
 ): Promise<Member> {
   const made = member(seedByte, options, modules);
@@ -317,7 +317,7 @@ describe('finding peers', () => {
 
 describe('a distant peer', () => {
   /** Two members with a delay of 80 ms in each direction. */
-  async function far(dialTimeoutsMs: P2pKnobs['dialTimeoutsMs']): Promise<readonly [Member, Member]> {
+  async function far(dialTimeoutsMs: P2pTuning['dialTimeoutsMs']): Promise<readonly [Member, Member]> {
     const b = await started(2, { addressesPerPeerMax: 0 });
     const way = net.createServer((near) => {
       const ends = net.connect(portOf(b), '127.0.0.1');

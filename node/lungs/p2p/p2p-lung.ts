@@ -2,15 +2,11 @@
  * The first lung: gossip over gossipsub, heartbeats and exchanges over direct streams, all on one authenticated TCP
  * connection per peer inside the cluster's private network.
  *
- *   stack                     assembles libp2p
- *   gate, arrivals            admit one connection per peer, and limit concurrent handshakes
- *   peer-table                knows where peers may be
- *   wanted, dialer, dial      find the peers that the core wants, and find them again after a cut
- *   links, mtu-probe          tell which peers can be reached by gossip and by large messages
- *   gossip, beats, exchanges  carry fresh records, heartbeats and anti-entropy
- *   recipients                list who already got a message from its author
- *   hearing                   turns whatever arrives into evidence
- *   peer-exchange             tells members where this node answers HTTP, and which members it knows
+ *   libp2p/, internals/   assemble libp2p, and guard it
+ *   private-network/      encrypts each connection under the cluster's key
+ *   peers/                know where members may be, and dial them, also after a cut
+ *   links/                admit one connection per peer, and tell when gossip and large messages pass on it
+ *   streams/              carry fresh records, acknowledgements, heartbeats and anti-entropy
  *
  * This file starts and stops them together and turns their reports into events.
  */
@@ -28,9 +24,9 @@ import type {
 } from '../../ports.ts';
 import { MESSAGE_BYTES_MAX } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
-import { Arrivals } from './links/handshake-limiter.ts';
+import { HandshakeLimiter } from './links/handshake-limiter.ts';
 import { PeerTable, type Address, type AddressOrigin } from './peers/peer-table.ts';
-import { Beats } from './streams/heartbeats.ts';
+import { Heartbeats } from './streams/heartbeats.ts';
 import { dialOnce, type DialModules } from './peers/dial.ts';
 import { Dialer } from './peers/dialer.ts';
 import { P2pStartError } from '../../errors.ts';
@@ -38,19 +34,19 @@ import { reasonOf } from './libp2p/errors.ts';
 import { Exchanges, type Answer } from './streams/exchanges.ts';
 import { Gate } from './links/gate.ts';
 import { Gossip } from './streams/gossip.ts';
-import { Hearing } from './links/last-seen.ts';
+import { LastSeen } from './links/last-seen.ts';
 import { Links } from './links/links.ts';
-import { atOnce, patienceMs, SlowAnswers, type Strain } from '../overload.ts';
-import type { P2pKnobs, P2pOptions, P2pSettings } from './options.ts';
-import { ARRIVAL_TURN_MS, P2P_DEFAULTS } from './options.ts';
+import { atOnce, scaledTimeoutMs, SlowAnswers, type Strain } from '../overload.ts';
+import type { P2pTuning, P2pOptions, P2pSettings } from './options.ts';
+import { HANDSHAKE_TURN_MS, P2P_DEFAULTS } from './options.ts';
 import { answerMtuProbes, logMtuFailures, probeMtu } from './links/mtu-probe.ts';
-import { dialablePlaces, hostOf, parseAddress } from './peers/multiaddrs.ts';
+import { dialableEndpoints, hostOf, parseAddress } from './peers/multiaddrs.ts';
 import { goesSecond } from './peers/dial-order.ts';
 import { assembleStack, startStack } from './libp2p/stack.ts';
-import { Strangers } from './links/handshake-failures.ts';
+import { HandshakeFailures } from './links/handshake-failures.ts';
 import { PeerExchange, type HttpListen } from './peers/peer-exchange.ts';
 import type { Stack } from './libp2p/types.ts';
-import { Wanted } from './peers/active-view.ts';
+import { ActiveView } from './peers/active-view.ts';
 
 export interface P2pModules {
   readonly identity: Identity;
@@ -69,7 +65,7 @@ export interface P2pModules {
   readonly tell?: () => readonly ToldMember[];
   /** see `GateModules` */
   readonly isOutsider?: (peer: NodeId) => boolean;
-  /** see `WantedModules` */
+  /** see `ActiveViewModules` */
   readonly onWanted?: (peer: NodeId) => void;
 }
 
@@ -81,24 +77,25 @@ interface Running {
   readonly stack: Stack;
   readonly gossip: Gossip;
   readonly links: Links;
-  readonly beats: Beats;
+  readonly beats: Heartbeats;
   readonly exchanges: Exchanges;
   readonly peerExchange: PeerExchange;
   readonly dialer: Dialer;
 }
 
+/** Performs every effect but `poll`. It starts once; after a failed start, make a new one. */
 export class P2pLung implements Lung {
   readonly name = 'p2p';
   readonly #modules: P2pModules;
   readonly #options: P2pOptions;
   readonly #table: PeerTable;
-  readonly #wanted: Wanted;
+  readonly #view: ActiveView;
   readonly #gate: Gate;
   readonly #stop = new AbortController();
-  readonly #hearing: Hearing;
-  readonly #strangers: Strangers;
+  readonly #lastSeen: LastSeen;
+  readonly #handshakeFailures: HandshakeFailures;
   readonly #answers = new SlowAnswers();
-  readonly #arrivals: Arrivals;
+  readonly #handshakes: HandshakeLimiter;
   #sink: LungSink | null = null;
   /** set before the rest runs, because peers may connect while libp2p starts */
   #links: Links | null = null;
@@ -107,12 +104,12 @@ export class P2pLung implements Lung {
   #starting: Promise<void> | null = null;
   #stopping: Promise<void> | null = null;
 
-  constructor(modules: P2pModules, options: P2pSettings & Partial<P2pKnobs>) {
+  constructor(modules: P2pModules, options: P2pSettings & Partial<P2pTuning>) {
     this.#modules = modules;
     this.#options = { ...P2P_DEFAULTS, ...options };
     const emit = (event: LungEvent): void => this.#emit(event);
-    this.#strangers = new Strangers(modules.clock, emit);
-    this.#hearing = new Hearing({
+    this.#handshakeFailures = new HandshakeFailures(modules.clock, emit);
+    this.#lastSeen = new LastSeen({
       clock: modules.clock,
       emit,
       isLink: (peer) => this.#links?.isUp(peer) ?? false,
@@ -120,38 +117,38 @@ export class P2pLung implements Lung {
     });
     const { identity, clock, rng, onWanted = () => undefined } = modules;
     const strain = (): Strain => this.#strain();
-    this.#wanted = new Wanted({ clock, strain, onWanted });
-    const ownPlaces = (): readonly string[] =>
-      this.listenMultiaddrs().flatMap((address) => parseAddress(address)?.place ?? []);
+    this.#view = new ActiveView({ clock, strain, onWanted });
+    const ownEndpoints = (): readonly string[] =>
+      this.listenMultiaddrs().flatMap((address) => parseAddress(address)?.endpoint ?? []);
     this.#table = new PeerTable(
       identity.id,
       rng,
       this.#options,
-      (place) => goesSecond(ownPlaces(), place),
-      (peer) => this.#wanted.has(peer),
+      (endpoint) => goesSecond(ownEndpoints(), endpoint),
+      (peer) => this.#view.has(peer),
     );
     for (const address of this.#options.bootstrap) this.#add(address, 'configured');
-    this.#arrivals = new Arrivals({
+    this.#handshakes = new HandshakeLimiter({
       clock: modules.clock,
       atOnce: () => atOnce(this.#options.dialsMax, this.#strain()),
-      turnMs: () => patienceMs(ARRIVAL_TURN_MS, this.#strain()),
+      turnMs: () => scaledTimeoutMs(HANDSHAKE_TURN_MS, this.#strain()),
       silentMax: this.#options.connectionsMax,
     });
     this.#gate = new Gate(
       {
         own: modules.identity.id,
         clock: modules.clock,
-        lastHeardMs: (peer) => this.#hearing.lastHeardMs(peer),
+        lastHeardMs: (peer) => this.#lastSeen.lastHeardMs(peer),
         onOccupied: (address, peer) => this.#running?.dialer.occupied(address, peer),
-        onKnock: (raw) => this.#arrivals.knock(raw, hostOf(raw.remoteAddr.toString())),
-        onArrived: (raw) => this.#arrivals.leave(raw),
-        onStranger: (address, reason) => this.#strangers.seen(address, reason),
+        onAccepted: (raw) => this.#handshakes.accept(raw, hostOf(raw.remoteAddr.toString())),
+        onHandshakeEnded: (raw) => this.#handshakes.leave(raw),
+        onHandshakeFailure: (address, reason) => this.#handshakeFailures.seen(address, reason),
         isOutsider: (peer) => modules.isOutsider?.(peer) ?? false,
       },
       {
         raceMs: this.#options.dialTimeoutsMs[0] * 2,
         aliveMs: this.#options.aliveMs,
-        stretched: (ms) => patienceMs(ms, this.#strain()),
+        stretched: (ms) => scaledTimeoutMs(ms, this.#strain()),
       },
     );
   }
@@ -206,7 +203,10 @@ export class P2pLung implements Lung {
           this.#later(() => this.#emit({ type: 'unanswered', peer, exchange, reason: 'not started' }));
         } else {
           this.#count('out', 'exchange', effect.bytes.length);
-          void running.exchanges.ask({ ...effect, timeoutMs: patienceMs(effect.timeoutMs, this.#strain()) });
+          void running.exchanges.ask({
+            ...effect,
+            timeoutMs: scaledTimeoutMs(effect.timeoutMs, this.#strain()),
+          });
         }
         return;
       case 'poll':
@@ -215,7 +215,7 @@ export class P2pLung implements Lung {
         );
         return;
       case 'view':
-        return this.#wanted.set(effect.peers);
+        return this.#view.set(effect.peers);
       case 'reset':
         // aborting a connection reports its end synchronously
         this.#later(() => this.#reset(effect.peer));
@@ -272,7 +272,7 @@ export class P2pLung implements Lung {
 
   /** Whether this member is dialled. */
   wants(peer: NodeId): boolean {
-    return this.#wanted.has(peer);
+    return this.#view.has(peer);
   }
 
   knownAddresses(): readonly Address[] {
@@ -283,7 +283,7 @@ export class P2pLung implements Lung {
     const { identity, clock } = this.#modules;
     const onRefusedMessage = (peer: string, reason: string): void => this.#refused(peer, reason);
     const stack = await assembleStack(
-      { identity, clock, gater: this.#gate.hooks(), arrivals: this.#arrivals, onRefusedMessage },
+      { identity, clock, gater: this.#gate.hooks(), handshakes: this.#handshakes, onRefusedMessage },
       this.#options,
     );
     this.#stop.signal.throwIfAborted();
@@ -303,7 +303,7 @@ export class P2pLung implements Lung {
     );
     this.#links = links;
     const connectionTo = links.connectionTo.bind(links);
-    const beats = new Beats(
+    const beats = new Heartbeats(
       {
         stack,
         clock,
@@ -311,7 +311,7 @@ export class P2pLung implements Lung {
         onBytes: (direction, bytes) => this.#count(direction, 'beat', bytes),
         onHeard: (peer, rttMs, beacon) => {
           gossip.setLazy(peer, beacon.isLazy ?? false);
-          this.#hearing.heartbeat(peer, rttMs, beacon);
+          this.#lastSeen.heartbeat(peer, rttMs, beacon);
         },
         onRefused: onRefusedMessage,
       },
@@ -332,7 +332,7 @@ export class P2pLung implements Lung {
         },
         onUnanswered: (peer, exchange, reason) => this.#emit({ type: 'unanswered', peer, exchange, reason }),
         onRefused: onRefusedMessage,
-        onProgress: (peer) => this.#hearing.traffic(peer),
+        onProgress: (peer) => this.#lastSeen.traffic(peer),
       },
       this.#options,
     );
@@ -343,7 +343,7 @@ export class P2pLung implements Lung {
       clock,
       stop: this.#stop.signal,
       onHandshake: ({ peer }) => beats.repeat(peer),
-      strangers: this.#strangers,
+      handshakeFailures: this.#handshakeFailures,
       strain: () => this.#strain(),
     };
     const dialer = new Dialer(
@@ -354,7 +354,7 @@ export class P2pLung implements Lung {
         dial: (...dial) => dialOnce(dialling, this.#options, ...dial),
         onAnswered: (answeredMs) => this.#answers.saw(answeredMs, clock.monotonicMs()),
         connected: (peer) => links.isConnected(peer),
-        becoming: () => links.becoming + this.#arrivals.underWay,
+        becoming: () => links.becoming + this.#handshakes.underWay,
         links: () => links.upCount,
         strain: () => this.#strain(),
       },
@@ -371,7 +371,7 @@ export class P2pLung implements Lung {
           this.#received(peer, 'gossip', bytes);
           this.#emit({ type: 'gossip', peer, bytes });
         },
-        isBounded: () => !this.#wanted.has(null),
+        isBounded: () => !this.#view.has(null),
         onSent: (bytes) => this.#count('out', 'gossip', bytes),
       },
       this.#options,
@@ -394,7 +394,7 @@ export class P2pLung implements Lung {
     gossip.subscribe();
     this.#running = { stack, gossip, links, beats, exchanges, peerExchange, dialer };
     dialer.start();
-    this.#wanted.start({ stack, links, table: this.#table, dialer });
+    this.#view.start({ stack, links, table: this.#table, dialer });
     this.#modules.logger.info('p2p lung listens', { tag: TAG, addresses: this.listenMultiaddrs() });
   }
 
@@ -411,8 +411,8 @@ export class P2pLung implements Lung {
       const peer = peerId.toString();
       if (!isNodeId(peer)) return;
       const seenAt = connection.remoteAddr.toString();
-      const places = dialablePlaces(listenAddrs, seenAt, this.#options.addressesPerPeerMax);
-      this.#table.announced(peer, places, this.#modules.clock.monotonicMs());
+      const endpoints = dialableEndpoints(listenAddrs, seenAt, this.#options.addressesPerPeerMax);
+      this.#table.announced(peer, endpoints, this.#modules.clock.monotonicMs());
     });
   }
 
@@ -449,12 +449,12 @@ export class P2pLung implements Lung {
 
   #up(peer: NodeId, address: string): void {
     this.#emit({ type: 'link', peer, state: 'up', address });
-    this.#hearing.linked(peer);
+    this.#lastSeen.linked(peer);
     this.healed(null);
   }
 
   #gone(peer: NodeId): void {
-    this.#hearing.forget(peer);
+    this.#lastSeen.forget(peer);
     this.#running?.beats.forget(peer);
     this.#running?.gossip.setLazy(peer, false);
     this.#hurry(peer);
@@ -463,7 +463,7 @@ export class P2pLung implements Lung {
 
   #received(peer: NodeId, kind: TrafficKind, bytes: Uint8Array): void {
     this.#count('in', kind, bytes.length);
-    this.#hearing.traffic(peer);
+    this.#lastSeen.traffic(peer);
   }
 
   #refused(peer: string, reason: string): void {
@@ -502,7 +502,7 @@ export class P2pLung implements Lung {
     const running = this.#running;
     this.#running = null;
     if (running === null) return;
-    this.#wanted.stop();
+    this.#view.stop();
     running.dialer.stop();
     running.exchanges.stop();
     running.links.stop();

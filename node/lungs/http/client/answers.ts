@@ -9,9 +9,10 @@ import type { SizeDoubt } from '../../../protocol/sync/loads.ts';
 import { parseJson, type Answer, type Call } from './member-client.ts';
 import { STATE_BYTES_MAX } from '../options.ts';
 import { isLoopbackHost } from './proxies.ts';
-import { isLoopbackUrl, type Site } from './endpoint.ts';
+import { isLoopbackUrl, type Endpoint } from './endpoint.ts';
 
-export type Believed = Extract<Answer, { kind: 'believed' }>;
+/** An answer that a member encrypted for this request. */
+export type Authenticated = Extract<Answer, { kind: 'authenticated' }>;
 
 const P2P_ADDRESSES_MAX = 16;
 const NO_BODY = new Uint8Array(0);
@@ -43,10 +44,10 @@ export function getOf(
  *
  * @returns null when the answer is neither
  */
-export function beaconIn(answer: Believed, site: Site, asked?: Digest): Beacon | null {
+export function beaconIn(answer: Authenticated, endpoint: Endpoint, asked?: Digest): Beacon | null {
   if (answer.status === 304 && asked !== undefined) {
-    site.records = answer.records ?? site.records;
-    return beaconOf(asked, site.records ?? 0, answer);
+    endpoint.records = answer.records ?? endpoint.records;
+    return beaconOf(asked, endpoint.records ?? 0, answer);
   }
   if (answer.status !== 200) return null;
   const state = parseJson(answer.body);
@@ -54,12 +55,12 @@ export function beaconIn(answer: Believed, site: Site, asked?: Digest): Beacon |
   const root = state.merkle_root;
   if (typeof root !== 'string' || !/^[0-9a-f]{64}$/.test(root)) return null;
   const size = 'state_size' in state && Number.isSafeInteger(state.state_size) ? Number(state.state_size) : 0;
-  site.records = answer.records ?? Math.max(0, size);
-  return beaconOf(root as Digest, site.records, answer);
+  endpoint.records = answer.records ?? Math.max(0, size);
+  return beaconOf(root as Digest, endpoint.records, answer);
 }
 
 /** HTTP answers do not contain the neighbours of the member, whether it rests, or its version vector. */
-function beaconOf(root: Digest, records: number, { wallMs, flags }: Believed): Beacon {
+function beaconOf(root: Digest, records: number, { wallMs, flags }: Authenticated): Beacon {
   return { root, records, wallMs, isWatching: false, isResting: false, ...flags, vector: null };
 }
 
@@ -88,6 +89,7 @@ export function membersIn(status: unknown): readonly { readonly peer: NodeId; re
   });
 }
 
+/** Whether a proxy refused the size of the request. */
 export function isTooLarge(answer: Answer): boolean {
   return answer.kind === 'failed' && answer.isTooLarge === true;
 }

@@ -10,15 +10,15 @@
  */
 import type { Clock, Logger, LungEvent } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { DeadAddresses } from '../../unreachable-log.ts';
-import { beaconIn, getOf, type Believed } from './answers.ts';
-import { Holding } from './long-poll-policy.ts';
+import { UnreachableLog } from '../../unreachable-log.ts';
+import { beaconIn, getOf, type Authenticated } from './answers.ts';
+import { LongPollPolicy } from './long-poll-policy.ts';
 import type { Answer, Call } from './member-client.ts';
 import { STATE_PATH } from '../member.ts';
-import type { HttpLungKnobs } from '../options.ts';
+import type { HttpLungTuning } from '../options.ts';
 import { poolFor, type Proxies } from './proxies.ts';
 import type { RunningCalls } from './running-calls.ts';
-import { idleSocketsEnd, newSite, normalUrl, type Site } from './endpoint.ts';
+import { closeIdleSockets, newEndpoint, normalUrl, type Endpoint } from './endpoint.ts';
 
 export interface DirectoryModules {
   readonly self: NodeId;
@@ -26,7 +26,7 @@ export interface DirectoryModules {
   readonly logger: Logger;
   readonly calls: RunningCalls;
   /** sends the request once the concurrency limit allows; never rejects */
-  readonly ask: (site: Site, call: Call) => Promise<Answer>;
+  readonly ask: (endpoint: Endpoint, call: Call) => Promise<Answer>;
   readonly emit: (event: LungEvent) => void;
 }
 
@@ -43,52 +43,53 @@ const ASKER_AGAIN_MS = 30_000;
 const ASKER_MOVED_MS = 2_000;
 export const TAG = 'HTTP_SYNC';
 
+/** The HTTP lung's table of URLs, at most `endpointsMax` besides the configured ones. Emits its `link` events. */
 export class Directory {
   readonly #modules: DirectoryModules;
-  readonly #knobs: HttpLungKnobs;
+  readonly #options: HttpLungTuning;
   readonly #proxies: Proxies;
-  readonly #sites = new Map<string, Site>();
-  readonly #siteOf = new Map<NodeId, Site>();
+  readonly #endpoints = new Map<string, Endpoint>();
+  readonly #endpointOf = new Map<NodeId, Endpoint>();
   /** URLs that turned out to be this node's own, with the monotonic ms of that discovery */
   readonly #own = new Map<string, number>();
   /** cancel the retries of configured URLs in `#own`, which are retried because an address can be reassigned */
-  readonly #agains = new Set<() => void>();
-  readonly #dead: DeadAddresses;
+  readonly #ownRetries = new Set<() => void>();
+  readonly #unreachable: UnreachableLog;
   /** the URL at which each asking member was last tried, with the monotonic ms of the try */
   readonly #askersTried = new Map<NodeId, { readonly url: string; readonly at: number }>();
   #state: 'new' | 'started' | 'stopped' = 'new';
   #isWarned = false;
 
-  constructor(modules: DirectoryModules, knobs: HttpLungKnobs, proxies: Proxies) {
+  constructor(modules: DirectoryModules, options: HttpLungTuning, proxies: Proxies) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
     this.#proxies = proxies;
-    this.#dead = new DeadAddresses(modules, TAG);
+    this.#unreachable = new UnreachableLog(modules, TAG);
   }
 
   start(): void {
     this.#state = 'started';
-    for (const site of this.#sites.values()) this.probe(site);
+    for (const endpoint of this.#endpoints.values()) this.probe(endpoint);
   }
 
   stop(): void {
     this.#state = 'stopped';
-    for (const cancel of this.#agains) cancel();
-    for (const site of this.#sites.values()) {
-      site.cancelProbe?.();
-      site.agent.destroy();
+    for (const cancel of this.#ownRetries) cancel();
+    for (const endpoint of this.#endpoints.values()) {
+      endpoint.cancelProbe?.();
+      endpoint.agent.destroy();
     }
   }
 
   // ── what is known ──
 
-  siteOf(peer: NodeId): Site | undefined {
-    return this.#siteOf.get(peer);
+  endpointOf(peer: NodeId): Endpoint | undefined {
+    return this.#endpointOf.get(peer);
   }
 
-  /** Whether this site is still in the directory. */
-  has(site: Site): boolean {
-    return this.#sites.get(site.url) === site;
+  /** Whether this endpoint is still in the directory. */
+  has(endpoint: Endpoint): boolean {
+    return this.#endpoints.get(endpoint.url) === endpoint;
   }
 
   /**
@@ -96,18 +97,18 @@ export class Directory {
    * URL.
    */
   isAnswering(peer: NodeId): boolean {
-    return this.#siteOf.get(peer)?.failures === 0;
+    return this.#endpointOf.get(peer)?.failures === 0;
   }
 
   /** Members that answered the last question. */
   get answering(): readonly NodeId[] {
-    return [...this.#siteOf.keys()].filter((peer) => this.isAnswering(peer));
+    return [...this.#endpointOf.keys()].filter((peer) => this.isAnswering(peer));
   }
 
   /** One URL for each member, and all URLs whose member is not known yet. */
   urls(): readonly string[] {
-    return [...this.#sites.values()]
-      .filter((site) => site.peer === null || this.#siteOf.get(site.peer) === site)
+    return [...this.#endpoints.values()]
+      .filter((endpoint) => endpoint.peer === null || this.#endpointOf.get(endpoint.peer) === endpoint)
       .map(({ url }) => url);
   }
 
@@ -119,7 +120,7 @@ export class Directory {
   /** Proxies through which members are asked, without credentials. */
   proxiesInUse(): readonly string[] {
     const { http, https } = this.#proxies;
-    const proxies = [...this.#sites.values()].flatMap(({ url, isProxied }) => {
+    const proxies = [...this.#endpoints.values()].flatMap(({ url, isProxied }) => {
       const proxy = url.startsWith('https:') ? https : http;
       return isProxied && proxy !== null ? [new URL(proxy).origin] : [];
     });
@@ -138,26 +139,26 @@ export class Directory {
     }
     const now = clock.monotonicMs();
     const ownSince = this.#own.get(url);
-    if (ownSince !== undefined && now - ownSince < this.#knobs.addressForgetMs) return;
-    if (this.#sites.has(url)) return;
+    if (ownSince !== undefined && now - ownSince < this.#options.addressForgetMs) return;
+    if (this.#endpoints.has(url)) return;
     // Members can fill the directory, and that must not keep a configured URL out.
-    if (origin !== 'configured' && this.#sites.size >= this.#knobs.sitesMax) {
+    if (origin !== 'configured' && this.#endpoints.size >= this.#options.endpointsMax) {
       if (origin === 'told') return;
       logger.warn('address ignored: too many addresses', { tag: TAG, url });
       return;
     }
-    const site = newSite({
+    const endpoint = newEndpoint({
       ...poolFor(url, this.#proxies),
       url,
       isConfigured: origin === 'configured',
       isTold: origin === 'told',
       since: now,
-      probeMs: this.#knobs.probeFirstMs,
-      holding: new Holding(this.#knobs.holding, Math.random),
+      probeMs: this.#options.probeFirstMs,
+      longPolls: new LongPollPolicy(this.#options.longPolls, Math.random),
     });
-    if (site.isProxied) logger.debug('using a proxy', { tag: TAG, url });
-    this.#sites.set(url, site);
-    if (this.#state === 'started') this.probe(site);
+    if (endpoint.isProxied) logger.debug('using a proxy', { tag: TAG, url });
+    this.#endpoints.set(url, endpoint);
+    if (this.#state === 'started') this.probe(endpoint);
   }
 
   /**
@@ -173,31 +174,31 @@ export class Directory {
     const last = this.#askersTried.get(member);
     const gapMs = last?.url === url ? ASKER_AGAIN_MS : ASKER_MOVED_MS;
     if (last !== undefined && now - last.at < gapMs) return;
-    if (this.#askersTried.size >= this.#knobs.sitesMax) this.#askersTried.clear();
+    if (this.#askersTried.size >= this.#options.endpointsMax) this.#askersTried.clear();
     this.#askersTried.set(member, { url, at: now });
     this.add(url, 'told');
   }
 
   // ── probes: who answers there? ──
 
-  probe(site: Site): void {
-    site.cancelProbe?.();
-    site.cancelProbe = null;
-    if (this.#state === 'stopped' || site.isProbed || !this.has(site)) return;
-    site.isProbed = true;
+  probe(endpoint: Endpoint): void {
+    endpoint.cancelProbe?.();
+    endpoint.cancelProbe = null;
+    if (this.#state === 'stopped' || endpoint.isProbed || !this.has(endpoint)) return;
+    endpoint.isProbed = true;
     // A new node that is short of CPU accepts only a few connections a second. Probes that give up early would keep its
     // queue full.
-    const limitMs = Math.max(this.#knobs.answerMs, site.peer === null ? site.probeMs : 0);
+    const limitMs = Math.max(this.#options.answerMs, endpoint.peer === null ? endpoint.probeMs : 0);
     const call = getOf('probe', '', STATE_PATH, '', limitMs);
     this.#modules.calls.run(call, async () => {
-      const answer = await this.#modules.ask(site, call);
-      site.isProbed = false;
-      if (answer.kind === 'aborted' || !this.has(site)) return;
-      if (answer.kind !== 'believed') {
-        this.failed(site, answer);
-        this.#forgetOrProbeAgain(site);
-      } else if (this.answered(site, answer)) {
-        const beacon = beaconIn(answer, site);
+      const answer = await this.#modules.ask(endpoint, call);
+      endpoint.isProbed = false;
+      if (answer.kind === 'aborted' || !this.has(endpoint)) return;
+      if (answer.kind !== 'authenticated') {
+        this.failed(endpoint, answer);
+        this.#forgetOrProbeAgain(endpoint);
+      } else if (this.answered(endpoint, answer)) {
+        const beacon = beaconIn(answer, endpoint);
         const { member: peer, rttMs } = answer;
         this.#modules.emit({ type: 'heard', peer, rttMs, beacon });
       }
@@ -207,137 +208,139 @@ export class Directory {
   /** Probes this member, or another process with our own identity, so that it gets news before the next poll. */
   tellSoon(peer: NodeId): void {
     setImmediate(() => {
-      for (const site of this.#sites.values()) {
-        if (peer === this.#modules.self ? !site.isTwin : site.peer !== peer) continue;
-        if (site.isProbed)
-          site.cancelProbe ??= this.#modules.clock.after(TELL_AGAIN_MS, () => this.probe(site));
-        else this.probe(site);
+      for (const endpoint of this.#endpoints.values()) {
+        if (peer === this.#modules.self ? !endpoint.isTwin : endpoint.peer !== peer) continue;
+        if (endpoint.isProbed)
+          endpoint.cancelProbe ??= this.#modules.clock.after(TELL_AGAIN_MS, () => this.probe(endpoint));
+        else this.probe(endpoint);
       }
     });
   }
 
-  #forgetOrProbeAgain(site: Site): void {
-    const silentMs = this.#modules.clock.monotonicMs() - (site.answeredAt ?? site.since);
-    const isHearsay = site.isTold && site.failures >= this.#knobs.failuresMax;
-    if (isHearsay || (!site.isConfigured && silentMs >= this.#knobs.addressForgetMs))
-      this.#drop(site, 'address forgotten');
-    else this.#scheduleProbe(site);
+  #forgetOrProbeAgain(endpoint: Endpoint): void {
+    const silentMs = this.#modules.clock.monotonicMs() - (endpoint.answeredAt ?? endpoint.since);
+    const isHearsay = endpoint.isTold && endpoint.failures >= this.#options.failuresMax;
+    if (isHearsay || (!endpoint.isConfigured && silentMs >= this.#options.addressForgetMs))
+      this.#drop(endpoint, 'address forgotten');
+    else this.#scheduleProbe(endpoint);
   }
 
-  #scheduleProbe(site: Site): void {
-    if (site.cancelProbe !== null || site.isProbed) return;
+  #scheduleProbe(endpoint: Endpoint): void {
+    if (endpoint.cancelProbe !== null || endpoint.isProbed) return;
     const jitter = 0.75 + Math.random() / 2;
-    site.cancelProbe = this.#modules.clock.after(site.probeMs * jitter, () => this.probe(site));
-    site.probeMs = Math.min(site.probeMs * 2, this.#knobs.probeMaxMs);
+    endpoint.cancelProbe = this.#modules.clock.after(endpoint.probeMs * jitter, () => this.probe(endpoint));
+    endpoint.probeMs = Math.min(endpoint.probeMs * 2, this.#options.probeMaxMs);
   }
 
   // ── outcomes ──
 
   /**
-   * A member answered at this site.
+   * A member answered at this endpoint.
    *
    * @returns false when it is this node itself
    */
-  answered(site: Site, { member, isTwin }: Pick<Believed, 'member' | 'isTwin'>): boolean {
+  answered(endpoint: Endpoint, { member, isTwin }: Pick<Authenticated, 'member' | 'isTwin'>): boolean {
     const { self, clock, logger } = this.#modules;
-    site.isTwin = isTwin;
+    endpoint.isTwin = isTwin;
     if (isTwin) {
-      this.#unmap(site, 'another process with our own identity answers at its address');
-      site.peer = null;
-      site.answeredAt = clock.monotonicMs();
-      this.#scheduleProbe(site);
+      this.#unmap(endpoint, 'another process with our own identity answers at its address');
+      endpoint.peer = null;
+      endpoint.answeredAt = clock.monotonicMs();
+      this.#scheduleProbe(endpoint);
       return false;
     }
     if (member === self) {
       // A member can name any number of URLs that lead here.
-      if (site.isConfigured || this.#own.has(site.url) || this.#own.size < this.#knobs.sitesMax)
-        this.#own.set(site.url, clock.monotonicMs());
-      this.#drop(site, 'it is our own address');
-      if (site.isConfigured) this.#tryAgainLater(site.url);
-      logger.debug('own address ignored', { tag: TAG, url: site.url });
+      if (endpoint.isConfigured || this.#own.has(endpoint.url) || this.#own.size < this.#options.endpointsMax)
+        this.#own.set(endpoint.url, clock.monotonicMs());
+      this.#drop(endpoint, 'it is our own address');
+      if (endpoint.isConfigured) this.#tryAgainLater(endpoint.url);
+      logger.debug('own address ignored', { tag: TAG, url: endpoint.url });
       return false;
     }
-    this.#own.delete(site.url);
-    this.#isWell(site);
-    if (site.peer !== member) {
-      this.#unmap(site, 'another member answers at its address');
-      site.peer = member;
-      site.records = null;
+    this.#own.delete(endpoint.url);
+    this.#markAnswered(endpoint);
+    if (endpoint.peer !== member) {
+      this.#unmap(endpoint, 'another member answers at its address');
+      endpoint.peer = member;
+      endpoint.records = null;
     }
-    const mapped = this.#siteOf.get(member);
-    if (mapped === undefined || (mapped !== site && mapped.failures > 0)) {
-      this.#siteOf.set(member, site);
-      this.#modules.emit({ type: 'link', peer: member, state: 'up', address: site.url });
+    const mapped = this.#endpointOf.get(member);
+    if (mapped === undefined || (mapped !== endpoint && mapped.failures > 0)) {
+      this.#endpointOf.set(member, endpoint);
+      this.#modules.emit({ type: 'link', peer: member, state: 'up', address: endpoint.url });
     }
     return true;
   }
 
   #tryAgainLater(ownUrl: string): void {
-    const cancel = this.#modules.clock.after(this.#knobs.addressForgetMs, () => {
-      this.#agains.delete(cancel);
+    const cancel = this.#modules.clock.after(this.#options.addressForgetMs, () => {
+      this.#ownRetries.delete(cancel);
       this.#own.set(ownUrl, -Infinity);
       this.add(ownUrl, 'configured');
     });
-    this.#agains.add(cancel);
+    this.#ownRetries.add(cancel);
   }
 
-  #isWell(site: Site): void {
+  #markAnswered(endpoint: Endpoint): void {
     const { clock, logger } = this.#modules;
-    site.cancelProbe?.();
-    site.cancelProbe = null;
-    site.failures = 0;
-    site.isTold = false;
-    site.isRefusalTold = false;
-    site.probeMs = this.#knobs.probeFirstMs;
-    site.answeredAt = clock.monotonicMs();
-    this.#dead.answered(site.url);
+    endpoint.cancelProbe?.();
+    endpoint.cancelProbe = null;
+    endpoint.failures = 0;
+    endpoint.isTold = false;
+    endpoint.isRefusalLogged = false;
+    endpoint.probeMs = this.#options.probeFirstMs;
+    endpoint.answeredAt = clock.monotonicMs();
+    this.#unreachable.answered(endpoint.url);
     if (!this.#isWarned) return;
     this.#isWarned = false;
-    logger.info('HTTP peers answer again', { tag: TAG, url: site.url });
+    logger.info('HTTP peers answer again', { tag: TAG, url: endpoint.url });
   }
 
-  failed(site: Site, answer: Exclude<Answer, { kind: 'believed' | 'aborted' }>): void {
+  failed(endpoint: Endpoint, answer: Exclude<Answer, { kind: 'authenticated' | 'aborted' }>): void {
     const { logger, emit } = this.#modules;
-    const { failuresMax } = this.#knobs;
-    site.failures += 1;
+    const { failuresMax } = this.#options;
+    endpoint.failures += 1;
     // The pooled sockets are probably dead too. Closing them makes the next attempt dial instead of waiting for TCP to
     // notice.
-    idleSocketsEnd(site);
-    logger.debug('no answer', { tag: TAG, url: site.url, reason: answer.reason });
-    if (site.isConfigured) this.#dead.failed(site.url, answer.reason);
-    if (answer.kind === 'unbelieved' && !site.isRefusalTold) {
-      site.isRefusalTold = true;
-      emit({ type: 'refused', peer: null, what: 'peer', reason: `${site.url}: ${answer.reason}` });
+    closeIdleSockets(endpoint);
+    logger.debug('no answer', { tag: TAG, url: endpoint.url, reason: answer.reason });
+    if (endpoint.isConfigured) this.#unreachable.failed(endpoint.url, answer.reason);
+    if (answer.kind === 'unauthenticated' && !endpoint.isRefusalLogged) {
+      endpoint.isRefusalLogged = true;
+      emit({ type: 'refused', peer: null, what: 'peer', reason: `${endpoint.url}: ${answer.reason}` });
     }
-    if (site.failures === failuresMax) {
-      for (const one of this.#sites.values()) {
-        if (one === site || (site.peer !== null && one.peer === site.peer)) this.#scheduleProbe(one);
+    if (endpoint.failures === failuresMax) {
+      for (const one of this.#endpoints.values()) {
+        if (one === endpoint || (endpoint.peer !== null && one.peer === endpoint.peer))
+          this.#scheduleProbe(one);
       }
     }
-    if (this.#isWarned || [...this.#sites.values()].some(({ failures }) => failures < failuresMax)) return;
+    if (this.#isWarned || [...this.#endpoints.values()].some(({ failures }) => failures < failuresMax))
+      return;
     this.#isWarned = true;
     logger.warn('no HTTP peer answers', { tag: TAG, urls: this.urls() });
   }
 
-  #drop(site: Site, reason: string): void {
-    site.cancelProbe?.();
-    site.cancelProbe = null;
-    site.agent.destroy();
-    this.#sites.delete(site.url);
-    this.#unmap(site, reason);
+  #drop(endpoint: Endpoint, reason: string): void {
+    endpoint.cancelProbe?.();
+    endpoint.cancelProbe = null;
+    endpoint.agent.destroy();
+    this.#endpoints.delete(endpoint.url);
+    this.#unmap(endpoint, reason);
   }
 
   /** Another URL of the same member takes over. Without one the link goes down. */
-  #unmap(site: Site, reason: string): void {
-    const { peer } = site;
-    if (peer === null || this.#siteOf.get(peer) !== site) return;
-    const other = [...this.#sites.values()].find((one) => one !== site && one.peer === peer);
+  #unmap(endpoint: Endpoint, reason: string): void {
+    const { peer } = endpoint;
+    if (peer === null || this.#endpointOf.get(peer) !== endpoint) return;
+    const other = [...this.#endpoints.values()].find((one) => one !== endpoint && one.peer === peer);
     if (other !== undefined) {
-      this.#siteOf.set(peer, other);
+      this.#endpointOf.set(peer, other);
       this.#modules.emit({ type: 'link', peer, state: 'up', address: other.url });
       return;
     }
-    this.#siteOf.delete(peer);
+    this.#endpointOf.delete(peer);
     this.#modules.emit({ type: 'link', peer, state: 'down', reason });
   }
 }

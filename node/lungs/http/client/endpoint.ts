@@ -1,17 +1,22 @@
 /**
- * A site is a base URL, its own pool of sockets, and the facts about the member that answers there. With one pool per
- * site, giving up on a member closes only that member's sockets.
+ * An endpoint is a base URL, its own pool of sockets, and the facts about the member that answers there. With one pool
+ * per endpoint, giving up on a member closes only that member's sockets.
  */
 import type { NodeId } from '../../../protocol/ids.ts';
-import type { Holding } from './long-poll-policy.ts';
-import type { Door } from './member-client.ts';
+import type { ClientSession } from '../noise/client-session.ts';
+import type { LongPollPolicy } from './long-poll-policy.ts';
 import { isLoopbackHost, type Pool } from './proxies.ts';
 
-export interface Site extends Door {
+/** `Directory` owns its fields, except `session` (`MemberClient`) and `records` (`beaconIn`). */
+export interface Endpoint extends Pool {
+  /** without a trailing slash */
+  readonly url: string;
+  /** the session with the member that last answered here; null: none yet */
+  session: ClientSession | null;
   readonly isConfigured: boolean;
   /** only a third member named this URL, and nobody has answered here yet */
   isTold: boolean;
-  readonly holding: Holding;
+  readonly longPolls: LongPollPolicy;
   /** monotonic ms when it became known */
   readonly since: number;
   /** the member that answered here last */
@@ -27,14 +32,15 @@ export interface Site extends Door {
   isProbed: boolean;
   cancelProbe: (() => void) | null;
   /** the log already says that somebody without the key answers here */
-  isRefusalTold: boolean;
+  isRefusalLogged: boolean;
   /** the last answer came from another process with our own identity */
   isTwin: boolean;
 }
 
-type Given = Pool & Pick<Site, 'url' | 'isConfigured' | 'isTold' | 'since' | 'probeMs' | 'holding'>;
+type Given = Pool & Pick<Endpoint, 'url' | 'isConfigured' | 'isTold' | 'since' | 'probeMs' | 'longPolls'>;
 
-export function newSite(given: Given): Site {
+/** An endpoint at which nobody has answered yet. */
+export function newEndpoint(given: Given): Endpoint {
   return {
     ...given,
     session: null,
@@ -44,13 +50,13 @@ export function newSite(given: Given): Site {
     failures: 0,
     isProbed: false,
     cancelProbe: null,
-    isRefusalTold: false,
+    isRefusalLogged: false,
     isTwin: false,
   };
 }
 
 /** Closes the sockets that are idle now. */
-export function idleSocketsEnd({ agent }: Site): void {
+export function closeIdleSockets({ agent }: Endpoint): void {
   for (const sockets of Object.values(agent.freeSockets)) {
     for (const socket of sockets ?? []) socket.destroy();
   }

@@ -9,35 +9,36 @@
  *
  * Short polls come less often while nothing changes, but at least as often as long polls would end.
  */
-import type { HoldingOptions } from '../options.ts';
+import type { LongPollOptions } from '../options.ts';
 
-export class Holding {
-  readonly #options: HoldingOptions;
+/** Chooses between long and short polls for one endpoint. All times are monotonic ms. */
+export class LongPollPolicy {
+  readonly #options: LongPollOptions;
   readonly #rng: () => number;
   #cuts = 0;
-  #plainUntil = -Infinity;
-  #isPlain = false;
+  #shortUntil = -Infinity;
+  #isShort = false;
   #pauseMs: number;
 
   /** @param rng in [0, 1) */
-  constructor(options: HoldingOptions, rng: () => number) {
+  constructor(options: LongPollOptions, rng: () => number) {
     this.#options = options;
     this.#rng = rng;
     this.#pauseMs = options.pauseMs;
   }
 
   isAllowed(now: number): boolean {
-    return now >= this.#plainUntil;
+    return now >= this.#shortUntil;
   }
 
   /**
    * A long poll was answered.
    * @returns whether that ends a period of short polls
    */
-  carried(): boolean {
-    const ended = this.#isPlain;
+  longPollAnswered(): boolean {
+    const ended = this.#isShort;
     this.#cuts = 0;
-    this.#isPlain = false;
+    this.#isShort = false;
     return ended;
   }
 
@@ -47,10 +48,10 @@ export class Holding {
    */
   cut(now: number): boolean {
     this.#cuts += 1;
-    if (!this.#isPlain && this.#cuts < this.#options.cutsMax) return false;
-    const begun = !this.#isPlain;
-    this.#isPlain = true;
-    this.#plainUntil = now + this.#jittered(this.#options.againMs);
+    if (!this.#isShort && this.#cuts < this.#options.cutsMax) return false;
+    const begun = !this.#isShort;
+    this.#isShort = true;
+    this.#shortUntil = now + this.#jittered(this.#options.againMs);
     this.#pauseMs = this.#options.pauseMs;
     return begun;
   }
@@ -64,7 +65,7 @@ export class Holding {
   }
 
   /** A short poll was answered. */
-  answeredPlainly(isUnlike: boolean, waitMs: number): void {
+  shortPollAnswered(isUnlike: boolean, waitMs: number): void {
     this.#pauseMs = isUnlike ? this.#options.pauseMs : Math.min(this.#pauseMs * 2, waitMs);
   }
 

@@ -3,14 +3,12 @@
  * answers from that session, and limits time and size. Two failures are corrected and retried once: a session that the
  * member no longer knows, and a kept-alive socket that the other side had already closed.
  */
-import type { Agent as HttpAgent } from 'node:http';
-import type { Agent as HttpsAgent } from 'node:https';
 import type { Socket } from 'node:net';
 import axios, { type AxiosResponse } from 'axios';
 import { EXCHANGE_BYTES_MAX, type Clock, type CountBytes, type TrafficKind } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { afterPatience, type Strain } from '../../overload.ts';
-import { HOLDER_HEADER, TWINS_HEADER, type Holders } from '../duplicate-ids.ts';
+import { afterScaledTimeout, type Strain } from '../../overload.ts';
+import { HOLDER_HEADER, TWINS_HEADER, type DuplicateIdDetector } from '../duplicate-ids.ts';
 import {
   flagsIn,
   numberIn,
@@ -23,7 +21,8 @@ import {
 } from '../member.ts';
 import { newCredentials, type Credentials } from '../noise/handshake.ts';
 import { encryptedBytesMax, type Message } from '../noise/message.ts';
-import { SessionStart, type ClientSession } from '../noise/client-session.ts';
+import { SessionStart } from '../noise/client-session.ts';
+import type { Endpoint } from './endpoint.ts';
 import { SocketBytes } from '../socket-bytes.ts';
 
 export interface MemberClientModules {
@@ -35,22 +34,12 @@ export interface MemberClientModules {
   readonly strain: () => Strain;
   /** the port at which this node answers HTTP, as seen by a member at that URL; null: none */
   readonly portFor: (url: string) => number | null;
-  readonly holders?: Holders;
+  readonly duplicateIds?: DuplicateIdDetector;
   /** Ed25519 of this node, which proves its identity */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
 
-/** The URL of a member and the sockets that lead there. */
-export interface Door {
-  /** without a trailing slash */
-  readonly url: string;
-  readonly agent: HttpAgent | HttpsAgent;
-  /** the agent connects through a proxy */
-  readonly isProxied: boolean;
-  /** the session with the member that last answered here; null: none yet */
-  session: ClientSession | null;
-}
-
+/** One request to a member, as it is before encryption. */
 export interface Call {
   readonly kind: TrafficKind;
   readonly method: 'GET' | 'POST';
@@ -69,9 +58,10 @@ export interface Call {
   readonly controller: AbortController;
 }
 
+/** How a call ended. Only an `authenticated` answer comes from the member. */
 export type Answer =
   | {
-      readonly kind: 'believed';
+      readonly kind: 'authenticated';
       readonly member: NodeId;
       readonly status: number;
       readonly records: number | null;
@@ -83,7 +73,7 @@ export type Answer =
       /** duration of the last attempt, without the handshake */
       readonly rttMs: number;
     }
-  | { readonly kind: 'unbelieved'; readonly reason: string }
+  | { readonly kind: 'unauthenticated'; readonly reason: string }
   /** a member answered, but not the one that was asked */
   | { readonly kind: 'misdirected'; readonly reason: string }
   /**
@@ -93,8 +83,8 @@ export type Answer =
   | { readonly kind: 'failed'; readonly reason: string; readonly isCut: boolean; readonly isTooLarge?: true }
   | { readonly kind: 'aborted' };
 
-type Mendable = { readonly kind: 'lost-session' } | { readonly kind: 'stale-socket' };
-type Attempt = Answer | Mendable;
+type Retryable = { readonly kind: 'lost-session' } | { readonly kind: 'stale-socket' };
+type Attempt = Answer | Retryable;
 /** An answer with status 200 and its body, or 401 without one. */
 type Reply = { readonly kind: 'reply'; readonly bytes: Uint8Array | null; readonly rttMs: number };
 
@@ -111,6 +101,7 @@ const TOO_LARGE = 413;
 const UNAUTHORIZED = 401;
 const HANDSHAKE = { kind: 'probe', heldMs: 0, answerBytesMax: 1024 } as const;
 
+/** Sends calls to members with axios. The sessions and sockets belong to the endpoints. */
 export class MemberClient {
   readonly #modules: MemberClientModules;
   readonly #bytes: SocketBytes;
@@ -123,84 +114,85 @@ export class MemberClient {
   }
 
   /** Never rejects. */
-  async call(door: Door, call: Call): Promise<Answer> {
+  async call(endpoint: Endpoint, call: Call): Promise<Answer> {
     const { controller } = call;
     const { clock, strain } = this.#modules;
-    const cancel = afterPatience(clock, call.timeoutMs, strain, () => controller.abort(TIME_IS_UP));
-    const mended = new Set<Mendable['kind']>();
+    const cancel = afterScaledTimeout(clock, call.timeoutMs, strain, () => controller.abort(TIME_IS_UP));
+    const retried = new Set<Retryable['kind']>();
     try {
       for (;;) {
-        const attempt = await this.#attempt(door, call);
+        const attempt = await this.#attempt(endpoint, call);
         if (controller.signal.reason === TIME_IS_UP) {
           return { kind: 'failed', reason: 'timeout', isCut: false };
         }
         if (controller.signal.aborted) return { kind: 'aborted' };
         if (attempt.kind !== 'lost-session' && attempt.kind !== 'stale-socket') return attempt;
-        if (mended.has(attempt.kind)) {
+        if (retried.has(attempt.kind)) {
           return { kind: 'failed', reason: `${attempt.kind}, twice`, isCut: attempt.kind === 'stale-socket' };
         }
-        mended.add(attempt.kind);
+        retried.add(attempt.kind);
       }
     } finally {
       cancel();
     }
   }
 
-  async #attempt(door: Door, call: Call): Promise<Attempt> {
+  async #attempt(endpoint: Endpoint, call: Call): Promise<Attempt> {
     const { clock, keys } = this.#modules;
-    if (door.session?.isFresh(keys().own.psk, clock.monotonicMs()) !== true) {
-      const failure = await this.#handshake(door, call);
+    if (endpoint.session?.isFresh(keys().own.psk, clock.monotonicMs()) !== true) {
+      const failure = await this.#handshake(endpoint, call);
       if (failure !== null) return failure;
     }
-    const { session } = door;
+    const { session } = endpoint;
     if (session === null) return { kind: 'lost-session' };
     if (call.to !== '' && session.peer !== call.to)
       return { kind: 'misdirected', reason: 'another member answered' };
-    const { bytes, decrypt } = session.encrypt(this.#messageOf(door, call, session.peer));
-    const reply = await this.#post(door, call, bytes);
+    const { bytes, decrypt } = session.encrypt(this.#messageOf(endpoint, call, session.peer));
+    const reply = await this.#post(endpoint, call, bytes);
     if (reply.kind !== 'reply') return reply;
     if (reply.bytes === null) {
       // Another call may have opened a new one in the meantime.
-      if (door.session === session) door.session = null;
+      if (endpoint.session === session) endpoint.session = null;
       return { kind: 'lost-session' };
     }
     const message = decrypt(reply.bytes);
     return message === null
-      ? { kind: 'unbelieved', reason: 'an answer that the member did not encrypt for this request' }
+      ? { kind: 'unauthenticated', reason: 'an answer that the member did not encrypt for this request' }
       : this.#read(message, session.peer, reply.rttMs);
   }
 
   /** Opens a session with the member that answers at this URL. @returns null when that succeeded */
-  async #handshake(door: Door, call: Call): Promise<Attempt | null> {
+  async #handshake(endpoint: Endpoint, call: Call): Promise<Attempt | null> {
     const start = new SessionStart(this.#credentials, this.#modules.keys().own.psk);
-    const reply = await this.#post(door, { ...call, ...HANDSHAKE }, start.bytes);
+    const reply = await this.#post(endpoint, { ...call, ...HANDSHAKE }, start.bytes);
     if (reply.kind !== 'reply') return reply;
     const session = reply.bytes && start.end(reply.bytes, this.#modules.clock.monotonicMs());
-    if (session === null) return { kind: 'unbelieved', reason: 'no member of this cluster answers there' };
-    door.session = session;
+    if (session === null)
+      return { kind: 'unauthenticated', reason: 'no member of this cluster answers there' };
+    endpoint.session = session;
     return null;
   }
 
-  #messageOf(door: Door, { method, target, ifNoneMatch, body }: Call, peer: NodeId): Message {
-    const { portFor, holders, clock } = this.#modules;
-    const port = portFor(door.url);
+  #messageOf(endpoint: Endpoint, { method, target, ifNoneMatch, body }: Call, peer: NodeId): Message {
+    const { portFor, duplicateIds, clock } = this.#modules;
+    const port = portFor(endpoint.url);
     const headers = {
       [WALL_HEADER]: String(Math.round(clock.wallMs())),
       ...(ifNoneMatch !== '' && { 'if-none-match': ifNoneMatch }),
       ...(port !== null && { [PORT_HEADER]: String(port) }),
-      ...holders?.headersFor(peer),
+      ...duplicateIds?.headersFor(peer),
     };
     return { head: { method, target, headers }, body };
   }
 
-  async #post(door: Door, call: Call, body: Uint8Array): Promise<Reply | Attempt> {
+  async #post(endpoint: Endpoint, call: Call, body: Uint8Array): Promise<Reply | Attempt> {
     const { clock } = this.#modules;
     const startedAt = clock.monotonicMs();
     let response: AxiosResponse<unknown>;
     try {
       response = await axios.request<unknown>({
         adapter: 'http',
-        url: door.url + SYNC_PATH,
+        url: endpoint.url + SYNC_PATH,
         method: 'POST',
         data: Buffer.from(body.buffer, body.byteOffset, body.length),
         headers: {
@@ -208,10 +200,10 @@ export class MemberClient {
           'accept-encoding': 'identity',
           'content-type': 'application/octet-stream',
         },
-        httpAgent: door.agent,
-        httpsAgent: door.agent,
+        httpAgent: endpoint.agent,
+        httpsAgent: endpoint.agent,
         // With `false`, axios would bypass the agent's proxy.
-        ...(!door.isProxied && { proxy: false }),
+        ...(!endpoint.isProxied && { proxy: false }),
         maxRedirects: 0,
         maxContentLength: encryptedBytesMax(call.answerBytesMax),
         maxBodyLength: encryptedBytesMax(EXCHANGE_BYTES_MAX) + MARGIN_BYTES,
@@ -233,16 +225,16 @@ export class MemberClient {
   #read({ head, body }: Message, member: NodeId, rttMs: number): Answer {
     const { status, header } = headIn(head);
     const records = header(RECORDS_HEADER);
-    const { holders } = this.#modules;
+    const { duplicateIds } = this.#modules;
     return {
-      kind: 'believed',
+      kind: 'authenticated',
       member,
       status,
       records: numberIn(records.replace(/;.*/, '')),
       flags: flagsIn(records),
       wallMs: numberIn(header(WALL_HEADER)),
       body,
-      isTwin: holders?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER)) ?? false,
+      isTwin: duplicateIds?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER)) ?? false,
       rttMs,
     };
   }
@@ -269,7 +261,7 @@ function replyIn({ status, data }: AxiosResponse<unknown>, rttMs: number): Reply
       isCut: false,
       isTooLarge: true,
     };
-  return { kind: 'unbelieved', reason: `an answer that is not encrypted (${status})` };
+  return { kind: 'unauthenticated', reason: `an answer that is not encrypted (${status})` };
 }
 
 /** The status and the headers of an encrypted answer. The member may have put anything there. */
@@ -287,6 +279,7 @@ function headIn(head: unknown): { readonly status: number; readonly header: (nam
   };
 }
 
+/** @returns null when the body is not JSON */
 export function parseJson(body: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(body).toString('utf8'));

@@ -83,7 +83,7 @@ describe('behind a proxy that cuts off after 300 ms', () => {
 
   async function linked(
     cut: Cut,
-    holding = HOLDING,
+    longPolls = HOLDING,
   ): Promise<{ readonly lung: TestLung; readonly server: TestServer; readonly proxy: Cutter }> {
     const server = await world.server();
     const proxy: Cutter = { url: '', cuts: 0, isPatient: false };
@@ -108,7 +108,7 @@ describe('behind a proxy that cuts off after 300 ms', () => {
         request.pipe(onward);
       }),
     );
-    const lung = await world.lung({ urls: [proxy.url], holding });
+    const lung = await world.lung({ urls: [proxy.url], longPolls });
     await eventually(() => eventsOf(lung.events, 'heard')[0]);
     return { lung, server, proxy };
   }

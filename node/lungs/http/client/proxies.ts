@@ -3,7 +3,7 @@
  * (HTTP_PROXY, HTTPS_PROXY), unless NO_PROXY or loopback exempts it. Requests with http:// go to the proxy as absolute
  * URLs. Requests with https:// go through a tunnel (tunnels.ts).
  *
- * Agents handle this, because they keep proxied sockets in the site's own pool, where giving up on a member
+ * Agents handle this, because they keep proxied sockets in the endpoint's own pool, where giving up on a member
  * closes them too. axios would keep its tunnels in an inaccessible pool.
  */
 import { Agent as HttpAgent, type AgentOptions } from 'node:http';
@@ -11,6 +11,7 @@ import { Agent as HttpsAgent } from 'node:https';
 import { BlockList, isIP } from 'node:net';
 import { TunnelAgent } from './tunnels.ts';
 
+/** The proxy settings, as config/proxies.ts has checked them. */
 export interface Proxies {
   /** URLs of the proxies for members with http:// and with https://; null: no proxy */
   readonly http: string | null;
@@ -19,6 +20,7 @@ export interface Proxies {
   readonly exempt: readonly string[];
 }
 
+/** The kept-alive sockets to one URL. */
 export interface Pool {
   readonly agent: HttpAgent | HttpsAgent;
   readonly isProxied: boolean;
@@ -27,6 +29,7 @@ export interface Pool {
 /** Enough for a held poll, a probe and a few exchanges at a time. Further calls wait for a socket. */
 const SOCKETS_MAX = 8;
 
+/** Makes a new pool; the caller destroys its agent. @param url a valid http:// or https:// URL */
 export function poolFor(url: string, proxies: Proxies): Pool {
   const { protocol, hostname, port } = new URL(url);
   const isTls = protocol === 'https:';

@@ -1,6 +1,7 @@
 /** Tracks running calls, so that `stop` can end them all. */
 import type { Call } from './member-client.ts';
 
+/** The calls that have begun and not ended. */
 export class RunningCalls {
   readonly #running = new Map<AbortController, Promise<void>>();
 

@@ -7,7 +7,13 @@
  *               3 ‖ id ‖ u32 number ‖ request                   →  answer
  */
 import type { NodeId } from '../../../protocol/ids.ts';
-import { initiate, MESSAGE_2_BYTES, type Credentials, type Initiator, type SessionKeys } from './handshake.ts';
+import {
+  initiate,
+  MESSAGE_2_BYTES,
+  type Credentials,
+  type Initiator,
+  type SessionKeys,
+} from './handshake.ts';
 import { decryptMessage, encryptMessage, type Message } from './message.ts';
 
 /** The first byte of a request's body. */

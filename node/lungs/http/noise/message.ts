@@ -1,6 +1,6 @@
 /**
- * An encrypted message. Noise limits what is encrypted at once to 65,535 bytes, so a message has parts; all but the last are
- * full.
+ * An encrypted message. Noise limits what is encrypted at once to 65,535 bytes, so a message has parts; all but the
+ * last are full.
  *
  *   plain = u32 size of the head ‖ u32 size of the body ‖ head, JSON ‖ body
  *   nonce of a part = number of the message × 2^16 + number of the part

@@ -113,7 +113,8 @@ export class ServerSessions {
     const now = this.#now();
     if (now - this.#sweptAt < SWEEP_MS) return;
     this.#sweptAt = now;
-    for (const [id, { startedAt }] of this.#sessions) if (now - startedAt > KEPT_MS) this.#sessions.delete(id);
+    for (const [id, { startedAt }] of this.#sessions)
+      if (now - startedAt > KEPT_MS) this.#sessions.delete(id);
   }
 }
 

@@ -6,6 +6,7 @@ import type { Response } from 'express';
 import type { NodeId } from '../../../protocol/ids.ts';
 import type { Refusal } from './refusals.ts';
 
+/** The authenticated sender of a request. */
 export interface Asker {
   readonly member: NodeId;
   /**
@@ -22,6 +23,7 @@ interface Answering {
   [ASKER]?: Asker;
 }
 
+/** Call it once the request is authenticated. */
 export function setAsker(response: Response & Answering, asker: Asker): void {
   response[ASKER] = asker;
 }

@@ -1,6 +1,7 @@
 /** Reads a request body in pieces, only as fast as the caller asks for them. */
 import type { IncomingMessage } from 'node:http';
 
+/** Its methods never reject. */
 export class BodyReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
   #rest: Uint8Array = Buffer.alloc(0);

@@ -1,7 +1,7 @@
 /** Encrypts an answer to a member once its status, headers and body are known. */
 import type { Response } from 'express';
 import type { Clock } from '../../../ports.ts';
-import type { Holders } from '../duplicate-ids.ts';
+import type { DuplicateIdDetector } from '../duplicate-ids.ts';
 import { RECORDS_HEADER, suffixOf, SYNC_PATH, WALL_HEADER, type StateFlags } from '../member.ts';
 import type { ServerSession } from '../noise/server-sessions.ts';
 import { encryptMessage } from '../noise/message.ts';
@@ -13,7 +13,7 @@ export interface AnswerModules {
   /** sent with the number of records */
   readonly flags?: () => StateFlags;
   /** detects other processes with this node's identity; absent: no detection */
-  readonly holders?: Holders;
+  readonly duplicateIds?: DuplicateIdDetector;
 }
 
 export interface Question {
@@ -47,7 +47,7 @@ export function encryptResponse(response: Response, modules: AnswerModules, ques
     const headers = {
       ...ownHeadersOf(response),
       ...(isOfState && stateHeaders(modules)),
-      ...modules.holders?.headersFor(session.keys.peer),
+      ...modules.duplicateIds?.headersFor(session.keys.peer),
     };
     const encrypted = encryptMessage(session.keys.responseKey, number, { head: { status, headers }, body });
     for (const name of response.getHeaderNames()) if (!PLAIN_HEADERS.has(name)) response.removeHeader(name);

@@ -1,6 +1,6 @@
 /**
- * Decrypts the requests of members, which all come as `POST /api/lattice/sync`, and encrypts the answers. The routes behind
- * it see the request that is inside: a GET of the state, of the identity or of the status, or an exchange.
+ * Decrypts the requests of members, which all come as `POST /api/lattice/sync`, and encrypts the answers. The routes
+ * behind it see the request that is inside: a GET of the state, of the identity or of the status, or an exchange.
  */
 import type { Request, RequestHandler, Response } from 'express';
 import { EXCHANGE_BYTES_MAX, type CountBytes, type TrafficKind } from '../../../ports.ts';
@@ -61,7 +61,7 @@ const REQUEST_BYTES_MAX = encryptedBytesMax(EXCHANGE_BYTES_MAX);
 
 /** Mount it before every route that members read. Other requests pass unchanged. */
 export function noiseMiddleware(modules: MemberModules): RequestHandler {
-  const { self, sign, keys, clock, sink, holders } = modules;
+  const { self, sign, keys, clock, sink, duplicateIds } = modules;
   // mutation point: member-keys
   const psks = (): readonly Uint8Array[] => acceptedOf(keys()).map(({ psk }) => psk);
   const sessions = new ServerSessions(newCredentials({ id: self, sign }), psks, () => clock.monotonicMs());
@@ -92,7 +92,7 @@ export function noiseMiddleware(modules: MemberModules): RequestHandler {
     if (refusesOutsider(member, response)) return;
     setAsker(response, { member, readBody: (limitMs) => bodyOf(reader, decrypter, limitMs) });
     const header = (name: string): string => inner.headers[name] ?? '';
-    holders?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER));
+    duplicateIds?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER));
     if (member !== self) {
       const wallMs = numberIn(header(WALL_HEADER));
       sink({ type: 'heard', peer: member, rttMs: null, beacon: null, ...(wallMs !== null && { wallMs }) });

@@ -21,6 +21,7 @@ const REFUSALS = {
 
 export type Refusal = keyof typeof REFUSALS;
 
+/** Ends the response with this problem, unless it has begun or is closed. */
 export function refuse(response: Response, refusal: Refusal): void {
   if (response.destroyed || response.headersSent) return;
   const [detail, headers] = REFUSALS[refusal];

@@ -86,14 +86,18 @@ it('skips large messages for a peer with a backlog, and still sends it small one
   // No window update can arrive within one turn.
   await Promise.all([...large, Buffer.of(0, 1)].map((data) => dialler.services.gossip.publish('test', data)));
   await until('the small one has arrived', () => sizes.includes(2));
-  expect(sizes.filter((size) => size > 2)).toHaveLength(Math.ceil(P2P_DEFAULTS.gossipBufferBytesMax / 1_000_000));
+  expect(sizes.filter((size) => size > 2)).toHaveLength(
+    Math.ceil(P2P_DEFAULTS.gossipBufferBytesMax / 1_000_000),
+  );
 });
 
 /** A stack that is connected to `relay` only, and the second byte of each message that it receives. */
 async function subscriberOf(relay: Stack, seedByte: number) {
   const stack = await startTestStack(running, seedByte);
   const received: (number | undefined)[] = [];
-  stack.services.gossip.addEventListener('gossipsub:message', ({ detail }) => received.push(detail.msg.data[1]));
+  stack.services.gossip.addEventListener('gossipsub:message', ({ detail }) =>
+    received.push(detail.msg.data[1]),
+  );
   stack.services.gossip.subscribe('test');
   await stack.dial(relay.getMultiaddrs());
   return { id: stack.peerId.toString(), received };

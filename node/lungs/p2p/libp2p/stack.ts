@@ -10,7 +10,7 @@ import { hash } from 'node:crypto';
 import { MESSAGE_BYTES_MAX } from '../../../ports.ts';
 import type { Clock, Identity } from '../../../ports.ts';
 import { identityFromSeed } from '../../../protocol/state/signature.ts';
-import type { Arrivals } from '../links/handshake-limiter.ts';
+import type { HandshakeLimiter } from '../links/handshake-limiter.ts';
 import { P2pStartError } from '../../../errors.ts';
 import { isUnsupportedListenAddress, reasonOf } from './errors.ts';
 import { clearCachesWhenClockGoesBack, skipSlowPeers } from '../internals/gossipsub.ts';
@@ -56,7 +56,7 @@ export const UNGREETED = 'aethel:ungreeted';
 export interface StackModules {
   readonly identity: Identity;
   readonly gater: Gater;
-  readonly arrivals: Arrivals;
+  readonly handshakes: HandshakeLimiter;
   readonly onRefusedMessage: (peer: string, reason: string) => void;
   readonly clock: Clock;
 }
@@ -109,7 +109,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     transports: [
       tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: BACKLOG }),
     ],
-    connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.arrivals),
+    connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.handshakes),
     connectionEncrypters: [withEarlyMuxer(encrypter)],
     streamMuxers: [
       withLimits(
@@ -205,7 +205,7 @@ type ProtectOptions = Parameters<Protector['protect']>[1] & {
  * libp2p does not report when TCP is connected, and starts all inbound handshakes at once. The private network's
  * protector is the first to see a connection, so it handles both. It also checks the greeting.
  */
-function watchedProtector(make: MakeProtector, arrivals: Arrivals): MakeProtector {
+function watchedProtector(make: MakeProtector, handshakes: HandshakeLimiter): MakeProtector {
   return (components) => {
     const protector = make(components);
     return {
@@ -216,7 +216,7 @@ function watchedProtector(make: MakeProtector, arrivals: Arrivals): MakeProtecto
         const greeted = greeting(own, options?.signal);
         if (connection.direction === 'inbound') {
           await greeted;
-          await arrivals.enter(connection);
+          await handshakes.enter(connection);
         } else {
           // The dialling side speaks first. If the answer is wrong, the aborted connection ends the dial.
           greeted.catch((detail: unknown) => options?.onProgress?.(new CustomEvent(UNGREETED, { detail })));

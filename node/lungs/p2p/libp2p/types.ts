@@ -7,6 +7,7 @@ import type { Identify } from '@libp2p/identify';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Libp2p, Libp2pOptions } from 'libp2p';
 
+/** libp2p with the services that stack.ts gives it. */
 export type Stack = Libp2p<{ identify: Identify; gossip: GossipSub }> & {
   /** parses an address; it is loaded together with libp2p */
   readonly multiaddr: (text: string) => Multiaddr;

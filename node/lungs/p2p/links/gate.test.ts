@@ -33,16 +33,16 @@ function gateOf(own: NodeId, peer: NodeId) {
       clock: { wallMs: () => world.now, monotonicMs: () => world.now, after: () => () => undefined },
       lastHeardMs: () => world.heardMs,
       onOccupied: () => (world.occupied += 1),
-      onKnock: () => undefined,
-      onArrived: () => undefined,
-      onStranger: (_address, reason) => world.strangers.push(reason),
+      onAccepted: () => undefined,
+      onHandshakeEnded: () => undefined,
+      onHandshakeFailure: (_address, reason) => world.strangers.push(reason),
       isOutsider: () => world.isOutsider,
     },
     { raceMs: RACE_MS, aliveMs: ALIVE_MS, stretched: (ms) => ms * world.times },
   );
   const hooks = gate.hooks();
   const peerId = { toString: () => peer } as unknown as PeerId;
-  const knock = async (
+  const accept = async (
     direction: 'inbound' | 'outbound',
     handshakeMs = 0,
   ): Promise<{ readonly raw: FakeRaw; readonly denied: boolean }> => {
@@ -56,7 +56,7 @@ function gateOf(own: NodeId, peer: NodeId) {
         : await hooks.denyOutboundUpgradedConnection?.(peerId, raw);
     return { raw: fake, denied: denied ?? false };
   };
-  return { world, knock };
+  return { world, accept };
 }
 
 describe('the gate', () => {
@@ -67,9 +67,9 @@ describe('the gate', () => {
     ['keeps their dial when ours ends second', GREAT, SMALL, 'inbound', 'outbound', true],
     ['keeps the first of two dials of the same side', SMALL, GREAT, 'inbound', 'inbound', true],
   ] as const)('of two dials at once, %s', async (_claim, own, peer, first, second, secondDenied) => {
-    const { knock } = gateOf(own, peer);
-    const one = await knock(first);
-    const two = await knock(second);
+    const { accept } = gateOf(own, peer);
+    const one = await accept(first);
+    const two = await accept(second);
     expect([one.denied, two.denied]).toEqual([false, secondDenied]);
     expect(one.raw.status).toBe(secondDenied ? 'open' : 'aborted');
   });
@@ -80,53 +80,53 @@ describe('the gate', () => {
   ] as const)(
     'of two dials at once, keeps the first if it already carries',
     async (own, peer, first, second) => {
-      const { world, knock } = gateOf(own, peer);
-      const one = await knock(first);
+      const { world, accept } = gateOf(own, peer);
+      const one = await accept(first);
       world.now = 200;
       world.heardMs = 150;
-      expect((await knock(second)).denied).toBe(true);
+      expect((await accept(second)).denied).toBe(true);
       expect(one.raw.status).toBe('open');
     },
   );
 
   it('replaces an old connection when its silent peer dials again', async () => {
-    const { world, knock } = gateOf(SMALL, GREAT);
-    const one = await knock('outbound');
+    const { world, accept } = gateOf(SMALL, GREAT);
+    const one = await accept('outbound');
     world.now = 5000;
     world.heardMs = 3999;
-    expect((await knock('inbound')).denied).toBe(false);
+    expect((await accept('inbound')).denied).toBe(false);
     expect(one.raw.status).toBe('aborted');
   });
 
   it('denies whom the operator does not want, and says so, until it does', async () => {
-    const { world, knock } = gateOf(SMALL, GREAT);
+    const { world, accept } = gateOf(SMALL, GREAT);
     world.isOutsider = true;
     for (const direction of ['inbound', 'outbound'] as const)
-      expect((await knock(direction)).denied).toBe(true);
+      expect((await accept(direction)).denied).toBe(true);
     expect(world.strangers).toEqual(['not_admitted', 'not_admitted']);
     world.isOutsider = false;
-    expect((await knock('inbound')).denied).toBe(false);
+    expect((await accept('inbound')).denied).toBe(false);
   });
 
   it('uses longer times when this node is strained', async () => {
-    const { world, knock } = gateOf(SMALL, GREAT);
+    const { world, accept } = gateOf(SMALL, GREAT);
     world.times = 6;
-    await knock('outbound');
+    await accept('outbound');
     world.now = 5000;
-    expect((await knock('inbound')).denied).toBe(true);
+    expect((await accept('inbound')).denied).toBe(true);
     world.now = 9000;
     world.heardMs = 4500;
-    expect((await knock('inbound')).denied).toBe(true);
+    expect((await accept('inbound')).denied).toBe(true);
     world.times = 1;
-    expect((await knock('inbound')).denied).toBe(false);
+    expect((await accept('inbound')).denied).toBe(false);
   });
 
   it('keeps an old connection over which something was heard just now', async () => {
-    const { world, knock } = gateOf(SMALL, GREAT);
-    const one = await knock('outbound');
+    const { world, accept } = gateOf(SMALL, GREAT);
+    const one = await accept('outbound');
     world.now = 5000;
     world.heardMs = 4500;
-    expect((await knock('inbound')).denied).toBe(true);
+    expect((await accept('inbound')).denied).toBe(true);
     expect(one.raw.status).toBe('open');
   });
 
@@ -134,32 +134,32 @@ describe('the gate', () => {
     ['keeps an old connection that was heard during a slow handshake', 5100, true],
     ['replaces an old connection that was last heard before a slow handshake', 4900, false],
   ])('%s', async (_claim, heardMs, isDenied) => {
-    const { world, knock } = gateOf(SMALL, GREAT);
-    await knock('outbound');
+    const { world, accept } = gateOf(SMALL, GREAT);
+    await accept('outbound');
     world.now = 5000;
     world.heardMs = heardMs;
-    expect((await knock('inbound', 2000)).denied).toBe(isDenied);
+    expect((await accept('inbound', 2000)).denied).toBe(isDenied);
   });
 
   it('keeps an old connection when our own dial reaches the same member, and tells the dialer', async () => {
-    const { world, knock } = gateOf(SMALL, GREAT);
-    await knock('inbound');
+    const { world, accept } = gateOf(SMALL, GREAT);
+    await accept('inbound');
     world.now = 5000;
-    expect((await knock('outbound')).denied).toBe(true);
+    expect((await accept('outbound')).denied).toBe(true);
     expect(world.occupied).toBe(1);
   });
 
   it('admits a peer again once its connection is gone', async () => {
-    const { knock } = gateOf(SMALL, GREAT);
-    const one = await knock('inbound');
+    const { accept } = gateOf(SMALL, GREAT);
+    const one = await accept('inbound');
     one.raw.abort(new Error('gone'));
-    expect((await knock('inbound')).denied).toBe(false);
+    expect((await accept('inbound')).denied).toBe(false);
   });
 
   it('reports peers that fail the handshake, not those that disconnect', async () => {
-    const { world, knock } = gateOf(SMALL, GREAT);
-    (await knock('inbound')).raw.abort(new Error('read ECONNRESET'));
-    (await knock('inbound')).raw.abort(
+    const { world, accept } = gateOf(SMALL, GREAT);
+    (await accept('inbound')).raw.abort(new Error('read ECONNRESET'));
+    (await accept('inbound')).raw.abort(
       Object.assign(new Error('garbage'), { name: 'EncryptionFailedError' }),
     );
     expect(world.strangers).toEqual(['garbage']);

@@ -28,13 +28,13 @@ export interface GateModules {
   /** we dialled this address and reached a member that is already connected */
   readonly onOccupied: (address: string, peer: NodeId) => void;
   /** an inbound connection was accepted */
-  readonly onKnock: (raw: RawConnection) => void;
+  readonly onAccepted: (raw: RawConnection) => void;
   /** the handshake of an inbound connection has ended */
-  readonly onArrived: (raw: RawConnection) => void;
+  readonly onHandshakeEnded: (raw: RawConnection) => void;
   /** whether the operator has revoked this peer or never admitted it; absent: there are no outsiders */
   readonly isOutsider?: (peer: NodeId) => boolean;
   /** an inbound connection failed in its handshake */
-  readonly onStranger: (address: string, reason: string) => void;
+  readonly onHandshakeFailure: (address: string, reason: string) => void;
 }
 
 export interface GateOptions {
@@ -46,18 +46,19 @@ export interface GateOptions {
 
 type Direction = 'inbound' | 'outbound';
 
-interface Seat {
+interface Admitted {
   readonly raw: RawConnection;
   readonly direction: Direction;
   readonly sinceMs: number;
 }
 
+/** Pass its `hooks` to libp2p as the connection gater. */
 export class Gate {
   readonly #modules: GateModules;
   readonly #options: GateOptions;
-  readonly #seats = new Map<NodeId, Seat>();
+  readonly #admitted = new Map<NodeId, Admitted>();
   /** monotonic ms when each inbound connection was accepted */
-  readonly #knockedMs = new WeakMap<RawConnection, number>();
+  readonly #acceptedMs = new WeakMap<RawConnection, number>();
 
   constructor(modules: GateModules, options: GateOptions) {
     this.#modules = modules;
@@ -67,13 +68,13 @@ export class Gate {
   hooks(): Gater {
     return {
       denyInboundConnection: (raw) => {
-        this.#knockedMs.set(raw, this.#modules.clock.monotonicMs());
+        this.#acceptedMs.set(raw, this.#modules.clock.monotonicMs());
         this.#watchHandshake(raw);
-        this.#modules.onKnock(raw);
+        this.#modules.onAccepted(raw);
         return false;
       },
       denyInboundUpgradedConnection: (peer, raw) => {
-        this.#modules.onArrived(raw);
+        this.#modules.onHandshakeEnded(raw);
         return this.#denies(peer, 'inbound', raw);
       },
       denyOutboundUpgradedConnection: (peer, raw) => this.#denies(peer, 'outbound', raw),
@@ -84,33 +85,33 @@ export class Gate {
     const peer = peerId.toString();
     if (!isNodeId(peer) || raw.status !== 'open') return true;
     if (this.#modules.isOutsider?.(peer) === true) {
-      this.#modules.onStranger(raw.remoteAddr.toString(), 'not_admitted');
+      this.#modules.onHandshakeFailure(raw.remoteAddr.toString(), 'not_admitted');
       return true;
     }
-    const seat = this.#seats.get(peer);
-    if (seat !== undefined && seat.raw.status === 'open') {
-      if (!this.#replaces(peer, seat, direction, raw)) {
+    const current = this.#admitted.get(peer);
+    if (current !== undefined && current.raw.status === 'open') {
+      if (!this.#replaces(peer, current, direction, raw)) {
         if (direction === 'outbound') this.#modules.onOccupied(raw.remoteAddr.toString(), peer);
         return true;
       }
-      seat.raw.abort(new Error('replaced by a newer connection of the same peer'));
+      current.raw.abort(new Error('replaced by a newer connection of the same peer'));
     }
-    const taken: Seat = { raw, direction, sinceMs: this.#modules.clock.monotonicMs() };
-    this.#seats.set(peer, taken);
+    const taken: Admitted = { raw, direction, sinceMs: this.#modules.clock.monotonicMs() };
+    this.#admitted.set(peer, taken);
     raw.addEventListener('close', () => {
-      if (this.#seats.get(peer) === taken) this.#seats.delete(peer);
+      if (this.#admitted.get(peer) === taken) this.#admitted.delete(peer);
     });
     return false;
   }
 
-  #replaces(peer: NodeId, seat: Seat, direction: Direction, raw: RawConnection): boolean {
+  #replaces(peer: NodeId, current: Admitted, direction: Direction, raw: RawConnection): boolean {
     const now = this.#modules.clock.monotonicMs();
     const { raceMs, aliveMs, stretched = (ms) => ms } = this.#options;
     const heardMs = this.#modules.lastHeardMs(peer);
     // Replacing a connection that already carries traffic would look like flapping and delay the failback.
-    const hasCarried = heardMs !== null && heardMs >= seat.sinceMs;
-    if (!hasCarried && now - seat.sinceMs < stretched(raceMs)) {
-      if (seat.direction === direction) return false;
+    const hasCarried = heardMs !== null && heardMs >= current.sinceMs;
+    if (!hasCarried && now - current.sinceMs < stretched(raceMs)) {
+      if (current.direction === direction) return false;
       const isOurs = direction === 'outbound';
       const oursWins = this.#modules.own < peer;
       return isOurs === oursWins;
@@ -118,14 +119,14 @@ export class Gate {
     if (direction === 'outbound') return false;
     if (heardMs === null) return true;
     // A peer that checks an address repeats a heartbeat as the handshake begins. The handshake may outlast `aliveMs`.
-    return now - heardMs > stretched(aliveMs) && heardMs <= (this.#knockedMs.get(raw) ?? now);
+    return now - heardMs > stretched(aliveMs) && heardMs <= (this.#acceptedMs.get(raw) ?? now);
   }
 
   /** Ignores peers that disconnect during the handshake, and dials of our own address. */
   #watchHandshake(raw: RawConnection): void {
     raw.addEventListener('close', (event) => {
       if (isHandshakeFailure(event.error))
-        this.#modules.onStranger(raw.remoteAddr.toString(), reasonOf(event.error));
+        this.#modules.onHandshakeFailure(raw.remoteAddr.toString(), reasonOf(event.error));
     });
   }
 }

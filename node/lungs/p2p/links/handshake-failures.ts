@@ -3,7 +3,7 @@
  * redials for ever.
  */
 import type { Clock, LungEvent } from '../../../ports.ts';
-import { STRANGER_EVERY_MS } from '../options.ts';
+import { HANDSHAKE_FAILURE_EVERY_MS } from '../options.ts';
 import { hostOf } from '../peers/multiaddrs.ts';
 
 /** Hosts remembered. Beyond that all are forgotten, and may be reported again. */
@@ -13,7 +13,8 @@ const BROKEN_DIALS_MIN = 3;
 /** Broken dials that are further apart than this do not add up, ms. A guess. */
 const BROKEN_APART_MS_MAX = 60_000;
 
-export class Strangers {
+/** Emits `refused` events. Addresses are multiaddrs. */
+export class HandshakeFailures {
   readonly #clock: Clock;
   readonly #emit: (event: LungEvent) => void;
   readonly #toldMs = new Map<string, number>();
@@ -37,7 +38,7 @@ export class Strangers {
   seen(address: string, reason: string): void {
     const host = hostOf(address);
     const now = this.#clock.monotonicMs();
-    if (now - (this.#toldMs.get(host) ?? -Infinity) < STRANGER_EVERY_MS) return;
+    if (now - (this.#toldMs.get(host) ?? -Infinity) < HANDSHAKE_FAILURE_EVERY_MS) return;
     if (this.#toldMs.size >= HOSTS_MAX) this.#toldMs.clear();
     this.#toldMs.set(host, now);
     this.#emit({

@@ -1,20 +1,20 @@
 import { HandClock } from '../../../../test/support/hand-clock.ts';
-import { Arrivals } from './handshake-limiter.ts';
+import { HandshakeLimiter } from './handshake-limiter.ts';
 
-describe('arrivals', () => {
+describe('handshakes', () => {
   it('are admitted a few at a time, the next one when a handshake ends or its connection closes', async () => {
     const world = new World(2);
     const [first, second] = [await world.comes('a'), await world.comes('b')];
     await world.comes('c');
     await world.comes('d');
     expect(world.admitted).toEqual(['a', 'b']);
-    world.arrivals.leave(first);
+    world.handshakes.leave(first);
     await turn();
     expect(world.admitted).toEqual(['a', 'b', 'c']);
     second.close();
     await turn();
     expect(world.admitted).toEqual(['a', 'b', 'c', 'd']);
-    expect(world.arrivals.underWay).toBe(2);
+    expect(world.handshakes.underWay).toBe(2);
   });
 
   it('that stay silent do not block others for long', async () => {
@@ -35,20 +35,20 @@ describe('arrivals', () => {
     const gone = await world.comes('gone');
     await world.comes('last');
     gone.close();
-    world.arrivals.leave(first);
+    world.handshakes.leave(first);
     await turn();
     expect(world.admitted).toEqual(['first', 'gone', 'last']);
-    expect(world.arrivals.underWay).toBe(1);
+    expect(world.handshakes.underWay).toBe(1);
   });
 
   it('that say nothing make room for others: the oldest of the host with the most', async () => {
-    const { arrivals } = new World(1);
+    const { handshakes } = new World(1);
     const [lonely, ...crowd] = Array.from({ length: 5 }, () => new FakeArrival());
     const spoken = new FakeArrival();
-    arrivals.knock(spoken, '10.0.0.2');
-    void arrivals.enter(spoken);
-    if (lonely !== undefined) arrivals.knock(lonely, '10.0.0.1');
-    for (const one of crowd) arrivals.knock(one, '10.0.0.2');
+    handshakes.accept(spoken, '10.0.0.2');
+    void handshakes.enter(spoken);
+    if (lonely !== undefined) handshakes.accept(lonely, '10.0.0.1');
+    for (const one of crowd) handshakes.accept(one, '10.0.0.2');
     expect([spoken, lonely, ...crowd].map((one) => one?.status)).toEqual([
       'open',
       'open',
@@ -63,8 +63,8 @@ describe('arrivals', () => {
     const world = new World(1);
     const over = new FakeArrival();
     over.close();
-    await world.arrivals.enter(over);
-    expect(world.arrivals.underWay).toBe(0);
+    await world.handshakes.enter(over);
+    expect(world.handshakes.underWay).toBe(0);
   });
 });
 
@@ -84,11 +84,11 @@ class FakeArrival extends EventTarget {
 
 class World {
   readonly admitted: string[] = [];
-  readonly arrivals: Arrivals;
+  readonly handshakes: HandshakeLimiter;
   readonly clock = new HandClock();
 
   constructor(atOnce: number) {
-    this.arrivals = new Arrivals({
+    this.handshakes = new HandshakeLimiter({
       clock: this.clock,
       atOnce: () => atOnce,
       turnMs: () => 500,
@@ -97,10 +97,10 @@ class World {
   }
 
   async comes(name: string): Promise<FakeArrival> {
-    const arrival = new FakeArrival();
-    void this.arrivals.enter(arrival).then(() => this.admitted.push(name));
+    const connection = new FakeArrival();
+    void this.handshakes.enter(connection).then(() => this.admitted.push(name));
     await turn();
-    return arrival;
+    return connection;
   }
 }
 

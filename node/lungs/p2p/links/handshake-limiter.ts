@@ -9,7 +9,7 @@
  */
 import type { Clock } from '../../../ports.ts';
 
-export interface ArrivalsModules {
+export interface HandshakeLimiterModules {
   readonly clock: Clock;
   /** at least 1 */
   readonly atOnce: () => number;
@@ -20,22 +20,23 @@ export interface ArrivalsModules {
 }
 
 /** An inbound connection, as far as this file needs it. The object itself is the key. */
-export interface Arrival {
+export interface InboundConnection {
   readonly status: string;
   addEventListener(type: 'close', listener: () => void): void;
   abort(error: Error): void;
 }
 
-export class Arrivals {
-  readonly #modules: ArrivalsModules;
+/** Each inbound connection passes `accept`, `enter` and `leave`, in this order. */
+export class HandshakeLimiter {
+  readonly #modules: HandshakeLimiterModules;
   /** each admitted connection, with the function that cancels its time limit */
-  readonly #admitted = new Map<Arrival, () => void>();
-  readonly #waiting = new Map<Arrival, () => void>();
+  readonly #admitted = new Map<InboundConnection, () => void>();
+  readonly #waiting = new Map<InboundConnection, () => void>();
   /** connections that have sent nothing yet, by host, oldest first */
-  readonly #silent = new Map<string, Set<Arrival>>();
+  readonly #silent = new Map<string, Set<InboundConnection>>();
   #silentCount = 0;
 
-  constructor(modules: ArrivalsModules) {
+  constructor(modules: HandshakeLimiterModules) {
     this.#modules = modules;
   }
 
@@ -44,34 +45,34 @@ export class Arrivals {
   }
 
   /** A connection was accepted. If too many are silent, the oldest one of the host with the most is closed. */
-  knock(arrival: Arrival, host: string): void {
+  accept(connection: InboundConnection, host: string): void {
     if (this.#silentCount >= this.#modules.silentMax) {
-      let most: ReadonlySet<Arrival> = new Set();
+      let most: ReadonlySet<InboundConnection> = new Set();
       for (const ofHost of this.#silent.values()) if (ofHost.size > most.size) most = ofHost;
       const [oldest] = most;
       oldest?.abort(new Error('too many silent connections'));
     }
     const ofHost = this.#silent.get(host) ?? new Set();
-    this.#silent.set(host, ofHost.add(arrival));
+    this.#silent.set(host, ofHost.add(connection));
     this.#silentCount += 1;
-    arrival.addEventListener('close', () => this.#heard(arrival));
+    connection.addEventListener('close', () => this.#heard(connection));
   }
 
   /** Call it when the connection has sent data. Resolves when its turn comes, or when it closes. */
-  async enter(arrival: Arrival): Promise<void> {
-    this.#heard(arrival);
-    if (arrival.status !== 'open') return;
-    arrival.addEventListener('close', () => this.leave(arrival));
-    if (this.#admitted.size < this.#modules.atOnce()) return this.#admit(arrival);
-    await new Promise<void>((resolve) => this.#waiting.set(arrival, resolve));
+  async enter(connection: InboundConnection): Promise<void> {
+    this.#heard(connection);
+    if (connection.status !== 'open') return;
+    connection.addEventListener('close', () => this.leave(connection));
+    if (this.#admitted.size < this.#modules.atOnce()) return this.#admit(connection);
+    await new Promise<void>((resolve) => this.#waiting.set(connection, resolve));
   }
 
   /** The handshake has succeeded or failed, or the connection closed. */
-  leave(arrival: Arrival): void {
-    this.#waiting.get(arrival)?.();
-    this.#waiting.delete(arrival);
-    this.#admitted.get(arrival)?.();
-    if (!this.#admitted.delete(arrival)) return;
+  leave(connection: InboundConnection): void {
+    this.#waiting.get(connection)?.();
+    this.#waiting.delete(connection);
+    this.#admitted.get(connection)?.();
+    if (!this.#admitted.delete(connection)) return;
     for (const [next, go] of this.#waiting) {
       if (this.#admitted.size >= this.#modules.atOnce()) return;
       this.#waiting.delete(next);
@@ -80,20 +81,20 @@ export class Arrivals {
     }
   }
 
-  #heard(arrival: Arrival): void {
+  #heard(connection: InboundConnection): void {
     for (const [host, ofHost] of this.#silent) {
-      if (!ofHost.delete(arrival)) continue;
+      if (!ofHost.delete(connection)) continue;
       this.#silentCount -= 1;
       if (ofHost.size === 0) this.#silent.delete(host);
       return;
     }
   }
 
-  #admit(arrival: Arrival): void {
+  #admit(connection: InboundConnection): void {
     const { clock, turnMs } = this.#modules;
     this.#admitted.set(
-      arrival,
-      clock.after(turnMs(), () => this.leave(arrival)),
+      connection,
+      clock.after(turnMs(), () => this.leave(connection)),
     );
   }
 }

@@ -4,7 +4,7 @@ import type { Beacon } from '../../../protocol/border.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { HEARD_EVERY_MS } from '../options.ts';
 
-export interface HearingModules {
+export interface LastSeenModules {
   readonly clock: Clock;
   readonly emit: (event: LungEvent) => void;
   /** whether the peer is a link: connected, with gossip in both directions */
@@ -12,15 +12,16 @@ export interface HearingModules {
   readonly isConnected: (peer: NodeId) => boolean;
 }
 
-export class Hearing {
-  readonly #modules: HearingModules;
+/** Emits `heard` events. It judges nobody: the core's failure detector does. */
+export class LastSeen {
+  readonly #modules: LastSeenModules;
   readonly #heardMs = new Map<NodeId, number>();
   /** when evidence other than a heartbeat was last reported */
   readonly #toldMs = new Map<NodeId, number>();
   /** the last heartbeat of each peer that already treats the connection as a link, while this node does not yet */
   readonly #early = new Map<NodeId, LungEvent>();
 
-  constructor(modules: HearingModules) {
+  constructor(modules: LastSeenModules) {
     this.#modules = modules;
   }
 

@@ -1,7 +1,7 @@
 /**
  * Decides when a connected peer counts as a link: it is subscribed to our topic, our gossip has a stream to it, and
- * large messages pass on that connection (mtu-probe.ts). A peer that takes too long for this, or loses its gossip stream,
- * gets a fresh connection, because gossipsub does not reopen a stream on an old one.
+ * large messages pass on that connection (mtu-probe.ts). A peer that takes too long for this, or loses its gossip
+ * stream, gets a fresh connection, because gossipsub does not reopen a stream on an old one.
  *
  * This happens when a peer has two connections for a moment. Gossipsub may have had its stream on the closed one, or it
  * learns that the old one ended after it knows the new one and forgets both. So the timeout is short at first. It grows
@@ -10,7 +10,7 @@
 import type { Clock } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
-import { patienceMs } from '../../overload.ts';
+import { scaledTimeoutMs } from '../../overload.ts';
 import type { Strain } from '../../overload.ts';
 import type { Connection, Stack } from '../libp2p/types.ts';
 
@@ -66,6 +66,7 @@ const SETTLE_MS = 25;
 const MTU_TIMEOUT_FACTOR = 3;
 const GOSSIP_PROTOCOLS = '/meshsub/';
 
+/** The connected peers, and which of them are links. Start it before libp2p. */
 export class Links {
   readonly #modules: LinksModules;
   readonly #options: LinksOptions;
@@ -176,10 +177,10 @@ export class Links {
     this.#modules.onGone(peer);
   }
 
-  #patienceMs(peer: NodeId): number {
+  #timeoutMs(peer: NodeId): number {
     const { gossipTimeoutMinMs, gossipTimeoutMaxMs } = this.#options;
     const ms = Math.min(gossipTimeoutMinMs * 2 ** this.#failuresOf(peer).unlinked, gossipTimeoutMaxMs);
-    return patienceMs(ms, this.#modules.strain());
+    return scaledTimeoutMs(ms, this.#modules.strain());
   }
 
   #failuresOf(peer: NodeId): Failures {
@@ -208,7 +209,7 @@ export class Links {
       } else if (carrier !== undefined && !member.mtuProbes.has(carrier)) {
         this.#startMtuProbe(member, carrier);
         waiting = true;
-      } else if (now > member.waitedSince + Math.max(this.#patienceMs(peer), member.leastMs)) {
+      } else if (now > member.waitedSince + Math.max(this.#timeoutMs(peer), member.leastMs)) {
         this.#giveUp(peer, carrier !== undefined);
       } else {
         waiting = true;
@@ -247,7 +248,10 @@ export class Links {
   #giveUp(peer: NodeId, isMtuFailure: boolean): void {
     const { unlinked, mtuFailures } = this.#failuresOf(peer);
     this.#failures.delete(peer);
-    this.#failures.set(peer, { unlinked: unlinked + 1, mtuFailures: isMtuFailure ? mtuFailures + 1 : mtuFailures });
+    this.#failures.set(peer, {
+      unlinked: unlinked + 1,
+      mtuFailures: isMtuFailure ? mtuFailures + 1 : mtuFailures,
+    });
     const [oldest = peer] = this.#failures.keys();
     if (this.#failures.size > FAILED_PEERS_MAX) this.#failures.delete(oldest);
     if (isMtuFailure) this.#modules.onMtuFailures(peer, mtuFailures + 1);

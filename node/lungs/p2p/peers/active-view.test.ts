@@ -5,26 +5,26 @@ import { CALM } from '../../overload.ts';
 import { PeerTable } from './peer-table.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import type { Connection } from '../libp2p/types.ts';
-import { Wanted } from './active-view.ts';
+import { ActiveView } from './active-view.ts';
 
 const idOf = (n: number): NodeId => identityFrom(n).id;
-const placeOf = (n: number): string => `/ip4/10.0.0.${n}/tcp/9000`;
+const endpointOf = (n: number): string => `/ip4/10.0.0.${n}/tcp/9000`;
 const VIEW = [1, 2, 3];
 
 describe('a P2P lung with a bounded view', () => {
   it('dials the members of the view only, and everybody again without a view', () => {
     const { wanted, table, dialled, asked } = lung({});
-    for (const n of [1, 4]) table.add(`${placeOf(n)}/p2p/${idOf(n)}`, 'found', 0);
-    table.add(placeOf(5), 'configured', 0);
+    for (const n of [1, 4]) table.add(`${endpointOf(n)}/p2p/${idOf(n)}`, 'found', 0);
+    table.add(endpointOf(5), 'configured', 0);
     expect(asked).toEqual(VIEW.map(idOf));
     expect(dialled()).toEqual([idOf(1)]);
     wanted.set(null);
     expect(dialled()).toEqual([idOf(4), null]);
   });
 
-  it('dials a wanted member at a place where an unwanted one used to be', () => {
+  it('dials a wanted member at an endpoint where an unwanted one used to be', () => {
     const { table, dialled } = lung({});
-    for (const n of [4, 1]) table.add(`${placeOf(4)}/p2p/${idOf(n)}`, 'found', 0);
+    for (const n of [4, 1]) table.add(`${endpointOf(4)}/p2p/${idOf(n)}`, 'found', 0);
     expect(dialled()).toEqual([idOf(1)]);
   });
 
@@ -44,7 +44,7 @@ describe('a P2P lung with a bounded view', () => {
 
   it('dials a configured seed outside the view when it has lost all addresses of the view', () => {
     const { clock, table, dialled } = lung({});
-    table.add(`${placeOf(4)}/p2p/${idOf(4)}`, 'configured', 0);
+    table.add(`${endpointOf(4)}/p2p/${idOf(4)}`, 'configured', 0);
     expect(dialled()).toEqual([]);
     clock.pass(2_500);
     expect(dialled()).toEqual([idOf(4)]);
@@ -52,15 +52,15 @@ describe('a P2P lung with a bounded view', () => {
 
   it('dials a configured seed although somebody claims to know where all members of the view are', () => {
     const { clock, table, dialled } = lung({});
-    table.add(`${placeOf(4)}/p2p/${idOf(4)}`, 'configured', 0);
-    for (const n of VIEW) table.add(`${placeOf(10 + n)}/p2p/${idOf(n)}`, 'found', 0);
+    table.add(`${endpointOf(4)}/p2p/${idOf(4)}`, 'configured', 0);
+    for (const n of VIEW) table.add(`${endpointOf(10 + n)}/p2p/${idOf(n)}`, 'found', 0);
     clock.pass(2_500);
     expect(dialled()).toContain(idOf(4));
   });
 
   it('keeps surplus connections and tries one unknown address at a time while wanted links are missing', () => {
     const { clock, table, closed, dialled } = lung({ 1: 'outbound', 4: 'outbound' });
-    for (const n of [6, 7]) table.add(placeOf(n), 'configured', 0);
+    for (const n of [6, 7]) table.add(endpointOf(n), 'configured', 0);
     clock.pass(5_000);
     expect(closed).toEqual([]);
     expect(dialled()).toEqual([null]);
@@ -70,7 +70,7 @@ describe('a P2P lung with a bounded view', () => {
 function lung(directions: Readonly<Record<number, Connection['direction']>>) {
   const clock = new HandClock();
   const [asked, closed]: [NodeId[], NodeId[]] = [[], []];
-  const wanted = new Wanted({ clock, strain: () => CALM, onWanted: (peer) => asked.push(peer) });
+  const wanted = new ActiveView({ clock, strain: () => CALM, onWanted: (peer) => asked.push(peer) });
   const table = new PeerTable(
     idOf(9),
     () => 1,

@@ -13,36 +13,37 @@ import type { Dialer } from './dialer.ts';
 import type { Links } from '../links/links.ts';
 import type { Stack } from '../libp2p/types.ts';
 
-export interface WantedModules {
+export interface ActiveViewModules {
   readonly clock: Clock;
   readonly strain: () => Strain;
   /** called when a member enters the view, so that its address can be looked up */
   readonly onWanted: (peer: NodeId) => void;
 }
 
-export interface WantedParts {
+export interface ActiveViewParts {
   readonly stack: Pick<Stack, 'getConnections'>;
   readonly links: Pick<Links, 'abort' | 'isUp' | 'isConnected'>;
-  readonly table: Pick<PeerTable, 'explore' | 'placed'>;
+  readonly table: Pick<PeerTable, 'explore' | 'located'>;
   readonly dialer: Pick<Dialer, 'wake'>;
 }
 
 /** A connection is closed when two checks in a row find it surplus. By then its heartbeats have slowed down. */
-const LOOK_MS = 2_500;
+const CHECK_MS = 2_500;
 /** With fewer links to wanted members, a node closes none. Three random links per node keep a graph connected. */
 const LINKS_ENOUGH = 3;
 /** Checks between two dials of unknown addresses by a node that has enough links. A guess: once a minute. */
 const EXPLORE_EVERY = 24;
 
-export class Wanted {
-  readonly #modules: WantedModules;
+/** Says which members are dialled, and closes links to others. Until `set` is called, all members are in it. */
+export class ActiveView {
+  readonly #modules: ActiveViewModules;
   #view: ReadonlySet<NodeId> | null = null;
-  #parts: WantedParts | null = null;
+  #parts: ActiveViewParts | null = null;
   #surplus: ReadonlySet<NodeId> = new Set();
-  #looks = 0;
+  #checks = 0;
   #cancel: (() => void) | null = null;
 
-  constructor(modules: WantedModules) {
+  constructor(modules: ActiveViewModules) {
     this.#modules = modules;
   }
 
@@ -57,12 +58,12 @@ export class Wanted {
     this.#view = peers && new Set(peers);
     for (const peer of added) this.#modules.onWanted(peer);
     this.#parts?.dialer.wake();
-    this.#lookLater();
+    this.#checkLater();
   }
 
-  start(parts: WantedParts): void {
+  start(parts: ActiveViewParts): void {
     this.#parts = parts;
-    this.#lookLater();
+    this.#checkLater();
   }
 
   stop(): void {
@@ -70,16 +71,16 @@ export class Wanted {
     this.#cancel?.();
   }
 
-  #lookLater(): void {
+  #checkLater(): void {
     if (this.#cancel !== null || this.#parts === null || this.#view === null) return;
-    this.#cancel = this.#modules.clock.after(pauseMs(LOOK_MS, this.#modules.strain()), () => {
+    this.#cancel = this.#modules.clock.after(pauseMs(CHECK_MS, this.#modules.strain()), () => {
       this.#cancel = null;
-      if (this.#parts !== null && this.#view !== null) this.#look(this.#parts, [...this.#view]);
-      this.#lookLater();
+      if (this.#parts !== null && this.#view !== null) this.#check(this.#parts, [...this.#view]);
+      this.#checkLater();
     });
   }
 
-  #look(parts: WantedParts, view: readonly NodeId[]): void {
+  #check(parts: ActiveViewParts, view: readonly NodeId[]): void {
     const { stack, links } = parts;
     const hasEnough = view.filter((peer) => links.isUp(peer)).length >= Math.min(LINKS_ENOUGH, view.length);
     const dialled = stack.getConnections().filter(({ direction }) => direction === 'outbound');
@@ -87,14 +88,14 @@ export class Wanted {
     const surplus = hasEnough ? peers.filter((peer) => !this.has(peer)) : [];
     for (const peer of surplus) if (this.#surplus.has(peer)) links.abort(peer, 'not in the view');
     this.#surplus = new Set(surplus);
-    this.#looks += 1;
-    if (!hasEnough || this.#looks % EXPLORE_EVERY === 0) this.#explore(parts, view);
+    this.#checks += 1;
+    if (!hasEnough || this.#checks % EXPLORE_EVERY === 0) this.#explore(parts, view);
   }
 
   /** Dials an unidentified address or a seed, in case HTTP has not supplied the address of a wanted member. */
-  #explore({ links, table, dialer }: WantedParts, view: readonly NodeId[]): void {
-    const placed = table.placed();
-    if (view.every((peer) => placed.has(peer) || links.isConnected(peer))) return;
+  #explore({ links, table, dialer }: ActiveViewParts, view: readonly NodeId[]): void {
+    const located = table.located();
+    if (view.every((peer) => located.has(peer) || links.isConnected(peer))) return;
     table.explore((peer) => links.isConnected(peer));
     dialer.wake();
   }

@@ -19,19 +19,19 @@ import { P2P_DEFAULTS } from '../options.ts';
 import { P2pLung } from '../p2p-lung.ts';
 
 const [OWN, LIAR, HONEST] = [identityFrom(1).id, identityFrom(2).id, identityFrom(3).id];
-const PLACE = '/ip4/10.0.0.1/tcp/9000';
+const ENDPOINT = '/ip4/10.0.0.1/tcp/9000';
 const onlyLiar = (peer: NodeId | null): boolean => peer === LIAR;
 
 const CLAIMS: readonly [string, (table: PeerTable, now: number) => void][] = [
-  ['announces', (table, now) => table.announced(LIAR, [PLACE], now)],
-  ['introduces', (table, now) => table.add(`${PLACE}/p2p/${LIAR}`, 'found', now)],
-  ['tells', (table, now) => table.add(`${PLACE}/p2p/${LIAR}`, 'told', now)],
+  ['announces', (table, now) => table.announced(LIAR, [ENDPOINT], now)],
+  ['introduces', (table, now) => table.add(`${ENDPOINT}/p2p/${LIAR}`, 'found', now)],
+  ['tells', (table, now) => table.add(`${ENDPOINT}/p2p/${LIAR}`, 'told', now)],
 ];
 
 describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, claim) => {
   it('is dialled for ever if it is configured, however often the claim is repeated', () => {
     const table = newTable();
-    table.add(PLACE, 'configured', 0);
+    table.add(ENDPOINT, 'configured', 0);
     const dials = failedDials(table, 60_000, (now) => {
       claim(table, now);
       table.yieldTo(LIAR, now);
@@ -46,11 +46,11 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
       const table = newTable();
       const times: number[] = [];
       for (let now = 0; now < 130_000; now += 100) {
-        table.add(PLACE, origin, now);
+        table.add(ENDPOINT, origin, now);
         claim(table, now);
         if (table.takeDue(now, 8, onlyLiar).length === 0) continue;
         times.push(now / 1_000);
-        table.failed(PLACE, now, true);
+        table.failed(ENDPOINT, now, true);
       }
       expect(times).toEqual([3, 4, 6, 10, 18, 34, 64, 94, 124]);
     },
@@ -59,21 +59,21 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
   it('gets the longest timeout each time, so that a distant member need not wait for several checks', () => {
     const table = rarelyChecked();
     for (const now of [100_000, 130_000, 160_000]) {
-      expect(table.takeDue(now, 8, onlyLiar)).toMatchObject([{ patienceMs: 2_000 }]);
-      table.failed(PLACE, now, true);
+      expect(table.takeDue(now, 8, onlyLiar)).toMatchObject([{ timeoutMs: 2_000 }]);
+      table.failed(ENDPOINT, now, true);
     }
   });
 
   it('is dialled at once, and at the usual pace, when the link is lost', () => {
     const table = rarelyChecked();
-    expect(table.takeDue(40_000, 8, () => false)).toMatchObject([{ text: PLACE, patienceMs: 500 }]);
-    table.failed(PLACE, 40_000, true);
+    expect(table.takeDue(40_000, 8, () => false)).toMatchObject([{ text: ENDPOINT, timeoutMs: 500 }]);
+    table.failed(ENDPOINT, 40_000, true);
     expect(table.nextDueAt(() => false)).toBe(41_000);
   });
 
   it('is dialled at once when a missing member is said to be there', () => {
     const table = rarelyChecked();
-    table.add(`${PLACE}/p2p/${HONEST}`, 'told', 40_000);
+    table.add(`${ENDPOINT}/p2p/${HONEST}`, 'told', 40_000);
     expect(table.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
   });
 
@@ -81,25 +81,27 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
     const table = rarelyChecked();
     table.hurry(null, 40_000);
     expect(table.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
-    table.again(PLACE, 40_250);
+    table.again(ENDPOINT, 40_250);
     expect(table.takeDue(40_250, 8, onlyLiar)).toHaveLength(1);
-    table.failed(PLACE, 41_000, true);
+    table.failed(ENDPOINT, 41_000, true);
     expect(table.nextDueAt(onlyLiar)).toBe(70_250);
   });
 
   it.each(['found', 'told'] as const)('is dialled three times, without an id, if it is %s too', (origin) => {
     const [claimedFirst, claimedLast] = [newTable(), newTable()];
     claim(claimedFirst, 0);
-    for (const table of [claimedFirst, claimedLast]) table.add(PLACE, origin, 0);
+    for (const table of [claimedFirst, claimedLast]) table.add(ENDPOINT, origin, 0);
     claim(claimedLast, 0);
     for (const table of [claimedFirst, claimedLast])
-      expect(failedDials(table, 60_000)).toEqual([PLACE, PLACE, PLACE]);
+      expect(failedDials(table, 60_000)).toEqual([ENDPOINT, ENDPOINT, ENDPOINT]);
   });
 
   it('is dialled as long as DNS lists it', () => {
     const table = newTable();
     claim(table, 0);
-    expect(failedDials(table, 600_000, (now) => table.add(PLACE, 'found', now)).length).toBeGreaterThan(20);
+    expect(failedDials(table, 600_000, (now) => table.add(ENDPOINT, 'found', now)).length).toBeGreaterThan(
+      20,
+    );
   });
 
   it('is not dialled if nobody else names it', () => {
@@ -110,42 +112,42 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
 
   it('is not dialled during the first seconds of the link, nor after the claim has proven true', () => {
     const table = newTable();
-    table.add(PLACE, 'configured', 0);
+    table.add(ENDPOINT, 'configured', 0);
     claim(table, 0);
     expect(table.nextDueAt(onlyLiar)).toBe(3_000);
-    table.proven(PLACE, LIAR, 3_000, 1);
+    table.proven(ENDPOINT, LIAR, 3_000, 1);
     expect(table.nextDueAt(onlyLiar)).toBeNull();
   });
 
   it.each([null, HONEST])('is explored as a seed of a large lattice; last answer there: %s', (answered) => {
     const table = newTable(onlyLiar);
-    table.add(PLACE, 'configured', 0);
-    if (answered !== null) table.proven(PLACE, answered, 0, 1);
+    table.add(ENDPOINT, 'configured', 0);
+    if (answered !== null) table.proven(ENDPOINT, answered, 0, 1);
     claim(table, 0);
     table.explore(onlyLiar);
-    expect(failedDials(table, 60_000)).toEqual([PLACE]);
+    expect(failedDials(table, 60_000)).toEqual([ENDPOINT]);
   });
 
   it('does not wait for the dials of other addresses of the liar if it is configured', () => {
     const table = newTable();
     table.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR, LIAR);
     table.takeDue(0, 8, () => false);
-    table.add(PLACE, 'configured', 0);
+    table.add(ENDPOINT, 'configured', 0);
     claim(table, 0);
-    expect(table.takeDue(1, 8, () => false)).toMatchObject([{ text: PLACE }]);
+    expect(table.takeDue(1, 8, () => false)).toMatchObject([{ text: ENDPOINT }]);
   });
 
   /** The last check was at 34 s, and the next one is due at 64 s. */
   function rarelyChecked(): PeerTable {
     const table = newTable();
-    table.add(PLACE, 'configured', 0);
+    table.add(ENDPOINT, 'configured', 0);
     claim(table, 0);
     failedDials(table, 40_000);
     return table;
   }
 });
 
-describe('a place that a liar holds and an honest member announces', () => {
+describe('an endpoint that a liar holds and an honest member announces', () => {
   const OTHER = identityFrom(4).id;
   const connected = (peer: NodeId): boolean => peer === LIAR || peer === OTHER;
 
@@ -154,21 +156,21 @@ describe('a place that a liar holds and an honest member announces', () => {
     ['a member outside the view', identityFrom(5).id],
   ])('is dialled three times although the liar tells that %s is there', (_who, said) => {
     const table = disputed();
-    for (const now of [1, 2]) table.add(`${PLACE}/p2p/${said}`, 'told', now);
-    expect(failedDials(table, 60_000, undefined, connected)).toEqual([PLACE, PLACE, PLACE]);
+    for (const now of [1, 2]) table.add(`${ENDPOINT}/p2p/${said}`, 'told', now);
+    expect(failedDials(table, 60_000, undefined, connected)).toEqual([ENDPOINT, ENDPOINT, ENDPOINT]);
   });
 
   it('goes to the honest member when the liar tells of another one and withdraws it', () => {
     const table = disputed();
-    table.add(`${PLACE}/p2p/${OTHER}`, 'told', 1);
+    table.add(`${ENDPOINT}/p2p/${OTHER}`, 'told', 1);
     table.announced(LIAR, ['/ip4/10.0.0.2/tcp/9000'], 2);
-    expect(table.list()).toContainEqual({ text: PLACE, origin: 'found', peer: HONEST });
+    expect(table.list()).toContainEqual({ text: ENDPOINT, origin: 'found', peer: HONEST });
   });
 
   function disputed(): PeerTable {
     const table = newTable((peer) => peer !== null && [LIAR, HONEST, OTHER].includes(peer));
-    table.announced(LIAR, [PLACE], 0);
-    table.announced(HONEST, [PLACE], 0);
+    table.announced(LIAR, [ENDPOINT], 0);
+    table.announced(HONEST, [ENDPOINT], 0);
     return table;
   }
 });
@@ -182,7 +184,7 @@ describe('a real lung', () => {
   afterAll(timersEnded);
 
   it.concurrent('links with a seed that starts after a connected member has claimed its address', async () => {
-    const seed = await freePlace();
+    const seed = await freeEndpoint();
     const liar = await started(2, []);
     const node = await started(1, [seed, ...liar.lung.listenMultiaddrs()]);
     await linked(node, liar);
@@ -197,7 +199,7 @@ describe('a real lung', () => {
   ])(
     'checks a true claim without harm to a quiet link; answer after %d ms, round trip %d ms',
     async (ms, rttMs) => {
-      const listen = await freePlace();
+      const listen = await freeEndpoint();
       const member = await started(3, [], listen);
       const slowDials = new Set<Socket>();
       const seed = ms + rttMs === 0 ? listen : await slowWayTo(listen, ms, rttMs, slowDials);
@@ -232,7 +234,7 @@ describe('a real lung', () => {
   });
 
   it.concurrent('sends no heartbeats for checks that nobody answers', async () => {
-    const seed = await freePlace();
+    const seed = await freeEndpoint();
     const member = await started(3, []);
     const failed: unknown[] = [];
     const node = await started(1, [seed, ...member.lung.listenMultiaddrs()], undefined, (_message, fields) =>
@@ -249,9 +251,9 @@ describe('a real lung', () => {
     expect(beats()).toBe(1);
   }, 30_000);
 
-  /** @returns another place of the same member, where it answers this much later */
+  /** @returns another endpoint of the same member, where it answers this much later */
   async function slowWayTo(
-    place: string,
+    endpoint: string,
     lateMs: number,
     rttMs: number,
     slowDials: Set<Socket>,
@@ -259,7 +261,7 @@ describe('a real lung', () => {
     const server = createServer((near) => {
       near.on('error', () => undefined);
       realClock.after(lateMs, () => {
-        const far = connect(Number(place.split('/').at(-1)), '127.0.0.1');
+        const far = connect(Number(endpoint.split('/').at(-1)), '127.0.0.1');
         slowDials.add(far.on('close', () => slowDials.delete(far)));
         forward(near, far, rttMs / 2);
         forward(far, near, rttMs / 2);
@@ -333,6 +335,6 @@ function forward(from: Socket, to: Socket, ms: number): void {
   from.on('close', () => realClock.after(ms, () => to.end()));
 }
 
-async function freePlace(): Promise<string> {
+async function freeEndpoint(): Promise<string> {
   return `/ip4/127.0.0.1/tcp/${await freePort()}`;
 }

@@ -9,13 +9,13 @@
 import { isLoopback } from './multiaddrs.ts';
 
 /**
- * @param own places at which this node listens
- * @returns whether the node at `place` should dial this one first
+ * @param own endpoints at which this node listens
+ * @returns whether the node at `endpoint` should dial this one first
  */
-export function goesSecond(own: readonly string[], place: string): boolean {
-  const [here, ...others] = own.filter((each) => isLoopback(each) === isLoopback(place));
-  if (here === undefined || others.length > 0 || here === place) return false;
-  const [lesser, greater] = here < place ? [here, place] : [place, here];
+export function goesSecond(own: readonly string[], endpoint: string): boolean {
+  const [here, ...others] = own.filter((each) => isLoopback(each) === isLoopback(endpoint));
+  if (here === undefined || others.length > 0 || here === endpoint) return false;
+  const [lesser, greater] = here < endpoint ? [here, endpoint] : [endpoint, here];
   const isLessers = hashOf(`${lesser} ${greater}`) % 2 === 0;
   return isLessers !== (here === lesser);
 }

@@ -9,10 +9,10 @@ import { isNodeId } from '../../../protocol/ids.ts';
 import type { DueAddress } from './peer-table.ts';
 import type { DialOutcome } from './dialer.ts';
 import { isHandshakeFailure, reasonOf } from '../libp2p/errors.ts';
-import { afterPatience } from '../../overload.ts';
+import { afterScaledTimeout } from '../../overload.ts';
 import type { Strain } from '../../overload.ts';
 import { ACCEPTED, UNGREETED } from '../libp2p/stack.ts';
-import type { Strangers } from '../links/handshake-failures.ts';
+import type { HandshakeFailures } from '../links/handshake-failures.ts';
 import type { Stack } from '../libp2p/types.ts';
 
 export interface DialModules {
@@ -22,7 +22,7 @@ export interface DialModules {
   readonly stop: AbortSignal;
   /** the other process has answered, and the handshake begins */
   readonly onHandshake: (address: DueAddress) => void;
-  readonly strangers: Strangers;
+  readonly handshakeFailures: HandshakeFailures;
   readonly strain: () => Strain;
 }
 
@@ -45,14 +45,14 @@ export async function dialOnce(
   accepted: () => void,
   abandoned: AbortSignal,
 ): Promise<DialOutcome> {
-  const { stack, clock, stop, onHandshake, strangers, strain } = modules;
+  const { stack, clock, stop, onHandshake, handshakeFailures, strain } = modules;
   const abort = new AbortController();
   const giveUp = (): void => abort.abort(new Error('dial timed out'));
   const startedAt = clock.monotonicMs();
   let answeredMs: number | null = null;
   let isTimeout = false;
   let ungreeted: unknown = null;
-  let cancel = afterPatience(clock, address.patienceMs, strain, () => {
+  let cancel = afterScaledTimeout(clock, address.timeoutMs, strain, () => {
     isTimeout = true;
     giveUp();
   });
@@ -68,7 +68,7 @@ export async function dialOnce(
         if (type !== ANSWERED) return;
         answeredMs = clock.monotonicMs() - startedAt;
         cancel();
-        cancel = afterPatience(clock, options.handshakeTimeoutMs, strain, giveUp);
+        cancel = afterScaledTimeout(clock, options.handshakeTimeoutMs, strain, giveUp);
         onHandshake(address);
       },
     });
@@ -79,8 +79,8 @@ export async function dialOnce(
   } catch (error) {
     const reason = ungreeted === null ? reasonOf(error) : whyUngreeted(ungreeted, error);
     if (/dial self/i.test(reason)) return { kind: 'self' };
-    if (isHandshakeFailure(ungreeted)) strangers.seen(address.text, reason);
-    else if (isHandshakeFailure(error)) strangers.brokeOff(address.text, reason);
+    if (isHandshakeFailure(ungreeted)) handshakeFailures.seen(address.text, reason);
+    else if (isHandshakeFailure(error)) handshakeFailures.brokeOff(address.text, reason);
     return { kind: 'failed', reason, isTimeout };
   } finally {
     cancel();
@@ -91,7 +91,7 @@ export async function dialOnce(
 
 /**
  * libp2p reports only that the connection is closed. A member with another key closes it without a greeting (ADR 72),
- * but so does one that stops or has too many arrivals.
+ * but so does one that stops or has too many handshakes.
  */
 function whyUngreeted(ungreeted: unknown, error: unknown): string {
   if (isHandshakeFailure(ungreeted)) return reasonOf(ungreeted);

@@ -7,7 +7,7 @@ import type { DialOutcome } from './dialer.ts';
 import { Dialer } from './dialer.ts';
 
 const DIALS_MAX = 16;
-const places = Array.from({ length: 20 }, (_, i) => `/ip4/10.0.0.${i + 1}/tcp/9000`);
+const endpoints = Array.from({ length: 20 }, (_, i) => `/ip4/10.0.0.${i + 1}/tcp/9000`);
 
 describe('the dialer', () => {
   it.each([
@@ -40,16 +40,16 @@ describe('the dialer', () => {
     [8, 0, 1],
     [8, 120, 1],
     [8, 121, 0],
-  ])('with %d links and timers %d ms late dials %d new places at once', (links, lagMs, count) => {
+  ])('with %d links and timers %d ms late dials %d new endpoints at once', (links, lagMs, count) => {
     const world = new World(lagMs, 0, links);
     world.accepts();
     world.clock.pass(60_000);
     expect(world.underWay).toBe(count);
   });
 
-  it('dials places of earlier members however many links it has', async () => {
+  it('dials endpoints of earlier members however many links it has', async () => {
     const world = new World(0, 0, 0);
-    for (let n = 0; n < places.length; n += 1)
+    for (let n = 0; n < endpoints.length; n += 1)
       await world.ends({ kind: 'member', peer: identityFrom(n + 2).id, answeredMs: 9 });
     world.links = 8;
     const before = world.dialled;
@@ -69,8 +69,8 @@ describe('the dialer', () => {
     expect(world.dialled).toBeGreaterThanOrEqual(2 * DIALS_MAX - 1);
     world.dialer.healed();
     world.clock.pass(400);
-    const places = world.abandonedPlaces;
-    expect(new Set(places).size).toBe(places.length);
+    const endpoints = world.abandonedEndpoints;
+    expect(new Set(endpoints).size).toBe(endpoints.length);
   });
 
   it('does not let silent machines delay other dials', () => {
@@ -81,7 +81,7 @@ describe('the dialer', () => {
   });
 
   it('does not count a dial that reached a connected member as silence of a configured address', async () => {
-    const [seed = ''] = places;
+    const [seed = ''] = endpoints;
     const world = new World(0, 0, 0, [seed]);
     const failsAfter = async (ms: number): Promise<void> => {
       world.clock.pass(ms);
@@ -102,12 +102,12 @@ class World {
   dialled = 0;
   readonly clock = new HandClock();
   readonly dialer: Dialer;
-  readonly abandonedPlaces: string[] = [];
+  readonly abandonedEndpoints: string[] = [];
   readonly #dials: { readonly accepted: () => void; readonly end: (outcome: DialOutcome) => void }[] = [];
 
   links: number;
 
-  constructor(lagMs: number, becoming = 0, links = 0, seeds = places) {
+  constructor(lagMs: number, becoming = 0, links = 0, seeds = endpoints) {
     this.links = links;
     const table = new PeerTable(identityFrom(1).id, () => 0.5, {
       dialTimeoutsMs: [500],
@@ -117,7 +117,7 @@ class World {
       addressesMax: 64,
       addressesPerSourceMax: 64,
     });
-    for (const place of seeds) table.add(place, 'configured', 0);
+    for (const endpoint of seeds) table.add(endpoint, 'configured', 0);
     this.dialer = new Dialer(
       {
         clock: this.clock,
@@ -128,7 +128,7 @@ class World {
             this.dialled += 1;
             this.#dials.push({ accepted, end });
             abandoned.addEventListener('abort', () => {
-              this.abandonedPlaces.push(address.text);
+              this.abandonedEndpoints.push(address.text);
               end({ kind: 'failed', reason: 'abandoned', isTimeout: false });
             });
           }),
@@ -148,7 +148,7 @@ class World {
   }
 
   get abandoned(): number {
-    return this.abandonedPlaces.length;
+    return this.abandonedEndpoints.length;
   }
 
   accepts(count = Infinity): void {

@@ -4,11 +4,12 @@
  */
 import type { Clock, Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { DeadAddresses } from '../../unreachable-log.ts';
+import { UnreachableLog } from '../../unreachable-log.ts';
 import type { PeerTable, DueAddress } from './peer-table.ts';
-import { atOnce, pauseMs, strangersAtOnce } from '../../overload.ts';
+import { atOnce, pauseMs, untriedAtOnce } from '../../overload.ts';
 import type { Strain } from '../../overload.ts';
 
+/** Who answered a dial. `answeredMs`: until its first bytes; null: not measured. */
 export type DialOutcome =
   /** the member is connected now, or was already connected through another address */
   | { readonly kind: 'member'; readonly peer: NodeId; readonly answeredMs: number | null }
@@ -55,14 +56,14 @@ export class Dialer {
   readonly #abandoned = new Set<string>();
   /** for each running dial, whether it has reached a member that is already connected */
   readonly #isOccupied = new Map<string, boolean>();
-  readonly #dead: DeadAddresses;
+  readonly #unreachable: UnreachableLog;
   #running = false;
   #cancelTimer: (() => void) | null = null;
 
   constructor(modules: DialerModules, options: { readonly dialsMax: number }) {
     this.#modules = modules;
     this.#dialsMax = options.dialsMax;
-    this.#dead = new DeadAddresses(modules, TAG);
+    this.#unreachable = new UnreachableLog(modules, TAG);
   }
 
   start(): void {
@@ -88,12 +89,12 @@ export class Dialer {
     const strain = this.#modules.strain();
     const now = clock.monotonicMs();
     table.forget(now, connected);
-    const strangersMax = strangersAtOnce(this.#dialsMax, links(), strain);
-    const due = table.takeDue(now, this.#free(strain), connected, strain, strangersMax);
+    const untriedMax = untriedAtOnce(this.#dialsMax, links(), strain);
+    const due = table.takeDue(now, this.#free(strain), connected, strain, untriedMax);
     for (const address of due) void this.#dial(address);
     if (this.#underWay >= this.#dialsMax) return;
     const next = table.nextDueAt(connected, strain);
-    const isFree = this.#free(strain) > 0 && strangersMax === this.#dialsMax;
+    const isFree = this.#free(strain) > 0 && untriedMax === this.#dialsMax;
     const napMs = isFree ? SHORTEST_NAP_MS : pauseMs(FULL_NAP_MS, strain);
     if (next !== null) this.#cancelTimer = clock.after(Math.max(napMs, next - now), () => this.wake());
   }
@@ -168,7 +169,7 @@ export class Dialer {
       case 'member':
         if (outcome.answeredMs !== null) onAnswered(outcome.answeredMs);
         table.proven(address.text, outcome.peer, now, outcome.answeredMs);
-        this.#dead.answered(address.text);
+        this.#unreachable.answered(address.text);
         break;
       case 'self':
         table.ownedByUs(address.text);
@@ -181,8 +182,8 @@ export class Dialer {
         table.failed(address.text, now, outcome.isTimeout);
         if (!this.#running) break;
         logger.debug('dial failed', { tag: TAG, address: address.text, reason: outcome.reason });
-        if (isOccupied) this.#dead.answered(address.text);
-        else if (address.origin === 'configured') this.#dead.failed(address.text, outcome.reason);
+        if (isOccupied) this.#unreachable.answered(address.text);
+        else if (address.origin === 'configured') this.#unreachable.failed(address.text, outcome.reason);
         break;
     }
     this.wake();

@@ -1,4 +1,4 @@
-import { dialablePlaces } from './multiaddrs.ts';
+import { dialableEndpoints } from './multiaddrs.ts';
 
 const TOLD = [
   '/ip4/127.0.0.1/tcp/9000',
@@ -8,20 +8,20 @@ const TOLD = [
   '/ip4/172.18.0.3/udp/9000/quic-v1',
 ];
 
-describe('the places that a peer announces', () => {
+describe('the endpoints that a peer announces', () => {
   it('begin with the host from which it connects, and leave out its loopback', () => {
-    expect(dialablePlaces(TOLD, '/ip4/172.18.0.3/tcp/54321', 4)).toEqual([
+    expect(dialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 4)).toEqual([
       '/ip4/172.18.0.3/tcp/9000',
       '/ip4/10.1.0.7/tcp/9000',
     ]);
   });
 
   it('include loopback only for a peer that connects over loopback', () => {
-    expect(dialablePlaces(TOLD, '/ip4/127.0.0.1/tcp/54321', 4)).toEqual(['/ip4/127.0.0.1/tcp/9000']);
+    expect(dialableEndpoints(TOLD, '/ip4/127.0.0.1/tcp/54321', 4)).toEqual(['/ip4/127.0.0.1/tcp/9000']);
   });
 
   it('are limited in number', () => {
-    expect(dialablePlaces(TOLD, '/ip4/172.18.0.3/tcp/54321', 1)).toEqual(['/ip4/172.18.0.3/tcp/9000']);
-    expect(dialablePlaces(TOLD, '/ip4/172.18.0.3/tcp/54321', 0)).toEqual([]);
+    expect(dialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 1)).toEqual(['/ip4/172.18.0.3/tcp/9000']);
+    expect(dialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 0)).toEqual([]);
   });
 });

@@ -4,33 +4,40 @@
  */
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
 
-const PLACE = /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
+const ENDPOINT =
+  /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
 
-/** @returns the place and the id of a multiaddr that can be dialled; null for any other text */
-export function parseAddress(text: string): { readonly place: string; readonly peer: NodeId | null } | null {
-  const match = PLACE.exec(text);
-  const place = match?.[1];
-  if (place === undefined) return null;
-  const port = Number(place.slice(place.lastIndexOf('/') + 1));
+/** @returns the endpoint and the id of a multiaddr that can be dialled; null for any other text */
+export function parseAddress(
+  text: string,
+): { readonly endpoint: string; readonly peer: NodeId | null } | null {
+  const match = ENDPOINT.exec(text);
+  const endpoint = match?.[1];
+  if (endpoint === undefined) return null;
+  const port = Number(endpoint.slice(endpoint.lastIndexOf('/') + 1));
   if (port < 1 || port > 65_535) return null;
   const id = match?.[2];
-  if (id === undefined) return { place, peer: null };
-  return isNodeId(id) ? { place, peer: id } : null;
+  if (id === undefined) return { endpoint, peer: null };
+  return isNodeId(id) ? { endpoint, peer: id } : null;
 }
 
 /**
  * @param told multiaddrs on which the peer says it listens
  * @param seenAt multiaddr from which it connects. Its host comes first in the result. Loopback addresses are accepted
  *   only from a peer that connects over loopback
- * @returns at most `max` places, best first
+ * @returns at most `max` endpoints, best first
  */
-export function dialablePlaces(told: readonly { toString(): string }[], seenAt: string, max: number): readonly string[] {
+export function dialableEndpoints(
+  told: readonly { toString(): string }[],
+  seenAt: string,
+  max: number,
+): readonly string[] {
   const host = hostOf(seenAt);
   return told
     .map((address) => parseAddress(printed(address)))
     .filter((parsed) => parsed !== null)
-    .map((parsed) => parsed.place)
-    .filter((place) => !isUnspecified(place) && isLoopback(place) === isLoopback(seenAt))
+    .map((parsed) => parsed.endpoint)
+    .filter((endpoint) => !isUnspecified(endpoint) && isLoopback(endpoint) === isLoopback(seenAt))
     .sort((a, b) => Number(hostOf(b) === host) - Number(hostOf(a) === host))
     .slice(0, max);
 }

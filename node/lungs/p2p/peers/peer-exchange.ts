@@ -84,7 +84,10 @@ export class PeerExchange {
     if (connection === null) return null;
     try {
       const signal = AbortSignal.timeout(this.#streamTimeoutMs);
-      return read(await request(connection, protocol, new Uint8Array(0), signal), connection.remoteAddr.toString());
+      return read(
+        await request(connection, protocol, new Uint8Array(0), signal),
+        connection.remoteAddr.toString(),
+      );
     } catch {
       return null;
     }

@@ -24,7 +24,7 @@ function table(options: Partial<PeerTableOptions> = {}): PeerTable {
   return new PeerTable(OWN, () => 1, { ...OPTIONS, ...options });
 }
 
-describe('a place that changes hands while its last member is not wanted', () => {
+describe('an endpoint that changes hands while its last member is not wanted', () => {
   it('is dialled without the id of that member', () => {
     const isWanted = (peer: string | null): boolean => peer === OTHER;
     const addresses = new PeerTable(OWN, () => 1, OPTIONS, nobody, isWanted);
@@ -34,7 +34,7 @@ describe('a place that changes hands while its last member is not wanted', () =>
   });
 });
 
-describe('a place that the table gives to a connected member, and that another member names', () => {
+describe('an endpoint that the table gives to a connected member, and that another member names', () => {
   const onlyPeer = (peer: string): boolean => peer === PEER;
 
   it('is dialled to see who is there', () => {
@@ -78,8 +78,8 @@ describe('an address', () => {
     ['/ip4/10.0.0.1/tcp/9000', '/ip4/10.0.0.1/tcp/9000', null],
     ['/dns4/node/tcp/9000', '/dns4/node/tcp/9000', null],
     [`/ip6/::1/tcp/1/p2p/${PEER}`, '/ip6/::1/tcp/1', PEER],
-  ])('%s can be dialled', (text, place, peer) => {
-    expect(parseAddress(text)).toEqual({ place, peer });
+  ])('%s can be dialled', (text, endpoint, peer) => {
+    expect(parseAddress(text)).toEqual({ endpoint, peer });
   });
 
   it.each([
@@ -131,9 +131,9 @@ describe('the peer table', () => {
     expect(gaps).toEqual([250, 380, 570, 850, 1000]);
   });
 
-  it('sometimes uses a longer timeout for a place that never answered', () => {
-    const { patience } = dialled();
-    expect([1, 2, 3, 4, 5, 6].map(() => patience())).toEqual([500, 1000, 500, 2000, 500, 1000]);
+  it('sometimes uses a longer timeout for an endpoint that never answered', () => {
+    const { nextTimeout } = dialled();
+    expect([1, 2, 3, 4, 5, 6].map(() => nextTimeout())).toEqual([500, 1000, 500, 2000, 500, 1000]);
   });
 
   it.each([
@@ -143,26 +143,26 @@ describe('the peer table', () => {
     [900, 2000],
     [9_000, 2000],
   ])('after an answer in %d ms uses a timeout of %d ms, for ten minutes of silence', (answeredMs, enough) => {
-    const { addresses, patience } = dialled();
-    patience();
+    const { addresses, nextTimeout } = dialled();
+    nextTimeout();
     addresses.proven(A, PEER, 0, answeredMs);
-    const patiences = Array.from({ length: 600 }, patience);
-    expect(new Set(patiences)).toEqual(new Set([enough]));
-    expect([1, 2, 3, 4].map(() => patience())).toEqual([500, 1000, 500, 2000]);
+    const timeouts = Array.from({ length: 600 }, nextTimeout);
+    expect(new Set(timeouts)).toEqual(new Set([enough]));
+    expect([1, 2, 3, 4].map(() => nextTimeout())).toEqual([500, 1000, 500, 2000]);
     addresses.proven(A, PEER, 0, null);
-    expect(patience()).toBe(enough);
+    expect(nextTimeout()).toBe(enough);
   });
 
   function dialled() {
     const addresses = table();
     addresses.add(A, 'configured', 0);
     let now = 0;
-    const patience = (): number | undefined => {
+    const nextTimeout = (): number | undefined => {
       const [due] = addresses.takeDue((now += 1000), 8, nobody);
       addresses.failed(A, now, true);
-      return due?.patienceMs;
+      return due?.timeoutMs;
     };
-    return { addresses, patience };
+    return { addresses, nextTimeout };
   }
 
   it('does not dial connected peers, and dials a lost one at once', () => {
@@ -173,7 +173,7 @@ describe('the peer table', () => {
     expect(addresses.takeDue(1, 8, nobody)).toEqual([expect.objectContaining({ text: A })]);
   });
 
-  it('never dials two places of one peer at once', () => {
+  it('never dials two endpoints of one peer at once', () => {
     const addresses = table();
     addresses.add(A, 'found', 0, PEER, PEER);
     addresses.add(B, 'found', 0, PEER, PEER);
@@ -322,7 +322,7 @@ describe('the peer table of a strained node', () => {
       OWN,
       () => 1,
       OPTIONS,
-      (place) => place === B,
+      (endpoint) => endpoint === B,
     );
   }
 });

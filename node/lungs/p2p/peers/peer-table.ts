@@ -18,9 +18,9 @@ import type { Strain } from '../../overload.ts';
 import { parseAddress } from './multiaddrs.ts';
 
 /**
- * `configured` addresses (bootstrap) are kept for ever. `found` ones (added, or named by the peer itself) are forgotten when
- * nobody answers there. `told` ones (named by another peer) are forgotten after a few dials, and become `found` when a
- * member answers.
+ * `configured` addresses (bootstrap) are kept for ever. `found` ones (added, or named by the peer itself) are forgotten
+ * when nobody answers there. `told` ones (named by another peer) are forgotten after a few dials, and become `found`
+ * when a member answers.
  */
 export type AddressOrigin = 'configured' | 'found' | 'told';
 
@@ -39,7 +39,7 @@ export interface Address {
 /** An address to dial now. */
 export interface DueAddress extends Address {
   /** ms within which the dial must be answered */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
 }
 
 export interface PeerTableOptions {
@@ -100,7 +100,7 @@ interface Claim {
 const GROWTH = 1.5;
 /** The next answer may take 1.5 times as long as the last one. */
 const ANSWER_MARGIN = 1.5;
-/** Failed dials, about ten minutes of them, until a place that once answered gets longer timeouts too. */
+/** Failed dials, about ten minutes of them, until an endpoint that once answered gets longer timeouts too. */
 const TIMEOUTS_TRUSTED = 600;
 /** One dial with each timeout except the longest. */
 const TOLD_DIALS_MAX = 3;
@@ -120,21 +120,21 @@ export class PeerTable {
   readonly #own: NodeId;
   readonly #rng: () => number;
   readonly #options: PeerTableOptions;
-  readonly #goesSecond: (place: string) => boolean;
+  readonly #goesSecond: (endpoint: string) => boolean;
   readonly #isWanted: (peer: NodeId | null) => boolean;
-  /** by place */
+  /** by endpoint */
   readonly #entries = new Map<string, Entry>();
-  readonly #ownPlaces = new Set<string>();
+  readonly #ownEndpoints = new Set<string>();
 
   /**
-   * @param goesSecond whether the node at this place should dial first when both are strained
+   * @param goesSecond whether the node at this endpoint should dial first when both are strained
    * @param isWanted whether the addresses of this member are dialled; null: those where nobody has answered yet
    */
   constructor(
     own: NodeId,
     rng: () => number,
     options: PeerTableOptions,
-    goesSecond: (place: string) => boolean = () => false,
+    goesSecond: (endpoint: string) => boolean = () => false,
     isWanted: (peer: NodeId | null) => boolean = () => true,
   ) {
     this.#own = own;
@@ -157,16 +157,16 @@ export class PeerTable {
   ): 'new' | 'known' | 'own' | 'full' | 'malformed' {
     const parsed = parseAddress(text);
     if (parsed === null) return 'malformed';
-    if (parsed.peer === this.#own || this.#ownPlaces.has(parsed.place)) return 'own';
+    if (parsed.peer === this.#own || this.#ownEndpoints.has(parsed.endpoint)) return 'own';
     const said = parsed.peer ?? peer;
-    const known = this.#entries.get(parsed.place);
+    const known = this.#entries.get(parsed.endpoint);
     if (known !== undefined) {
       const claim = this.#claim(known, source, said, now);
       if (known.origin === 'told') known.origin = origin;
       if (said !== null && said === known.peer) return 'known';
       if (said === null && known.proven !== null) return 'known';
       // Dialling a multiaddr with another member's id would fail.
-      if (known.origin !== 'configured') known.text = parsed.place;
+      if (known.origin !== 'configured') known.text = parsed.endpoint;
       if (said === null) {
         known.checks = Math.max(known.checks, TOLD_DIALS_MAX);
         return 'known';
@@ -174,7 +174,7 @@ export class PeerTable {
       // The address may have a new owner. No dial would reveal that while the previous one is unwanted or connected.
       known.claimedAt ??= now;
       if (known.peer === null || !this.#isWanted(known.peer)) known.peer = said;
-      else if (known.text === parsed.place) claim.dials = TOLD_DIALS_MAX;
+      else if (known.text === parsed.endpoint) claim.dials = TOLD_DIALS_MAX;
       return 'known';
     }
     const isFull = this.#entries.size >= this.#options.addressesMax;
@@ -201,26 +201,26 @@ export class PeerTable {
       isExplored: false,
       failures: 0,
     };
-    this.#entries.set(parsed.place, entry);
+    this.#entries.set(parsed.endpoint, entry);
     this.#claim(entry, source, said, now);
     return 'new';
   }
 
   /**
    * A peer says where it listens. That replaces what it said before, so it cannot fill the table by reconnecting. A
-   * withdrawn place stays if others have named it too, and goes to the other member that is said to be there.
+   * withdrawn endpoint stays if others have named it too, and goes to the other member that is said to be there.
    */
-  announced(peer: NodeId, places: readonly string[], now: number): void {
-    if (places.length === 0) return;
-    for (const [place, entry] of this.#entries) {
-      const isWithdrawn = entry.claims.get(peer)?.isAnnounced === true && !places.includes(place);
+  announced(peer: NodeId, endpoints: readonly string[], now: number): void {
+    if (endpoints.length === 0) return;
+    for (const [endpoint, entry] of this.#entries) {
+      const isWithdrawn = entry.claims.get(peer)?.isAnnounced === true && !endpoints.includes(endpoint);
       if (isWithdrawn && !entry.dialing) withdraw(entry, peer);
     }
     this.#dropUnclaimed();
-    for (const place of places) {
-      const isNew = this.#entries.get(place)?.claims.has(peer) !== true;
-      this.add(place, 'found', now, peer, peer);
-      const claim = this.#entries.get(place)?.claims.get(peer);
+    for (const endpoint of endpoints) {
+      const isNew = this.#entries.get(endpoint)?.claims.has(peer) !== true;
+      this.add(endpoint, 'found', now, peer, peer);
+      const claim = this.#entries.get(endpoint)?.claims.get(peer);
       if (isNew && claim !== undefined) claim.isAnnounced = true;
     }
   }
@@ -229,22 +229,22 @@ export class PeerTable {
    * Addresses to dial now, at most `max`, and never two of one peer at once. Peers for which `connected` holds are not
    * dialled.
    *
-   * @param strangersMax limit of running dials to places where nobody has answered yet
+   * @param untriedMax limit of running dials to endpoints where nobody has answered yet
    */
   takeDue(
     now: number,
     max: number,
     connected: (peer: NodeId) => boolean,
     strain: Strain = CALM,
-    strangersMax = Infinity,
+    untriedMax = Infinity,
   ): readonly DueAddress[] {
     const busy = new Set<NodeId>();
-    let strangers = 0;
+    let untried = 0;
     for (const entry of this.#entries.values()) {
       if (!entry.dialing) continue;
       const owner = ownerOf(entry);
       if (owner !== null) busy.add(owner);
-      if (entry.enoughMs === null) strangers += 1;
+      if (entry.enoughMs === null) untried += 1;
     }
     const due = [...this.#entries.values()]
       .filter((entry) => (this.#nextDialAt(entry, connected, strain) ?? Infinity) <= now)
@@ -254,9 +254,9 @@ export class PeerTable {
       if (taken.length >= max) break;
       const owner = ownerOf(entry);
       if (owner !== null && busy.has(owner)) continue;
-      const isStranger = entry.enoughMs === null;
-      if (isStranger && strangers >= strangersMax) continue;
-      if (isStranger) strangers += 1;
+      const isUntried = entry.enoughMs === null;
+      if (isUntried && untried >= untriedMax) continue;
+      if (isUntried) untried += 1;
       if (owner !== null) busy.add(owner);
       const isCheck = isPaced(entry) && !this.#isNeeded(entry, connected);
       if (isCheck) {
@@ -269,8 +269,8 @@ export class PeerTable {
       for (const claim of entry.claims.values()) claim.dials = Math.max(0, claim.dials - 1);
       entry.dueAt = now + this.#jittered(pauseMs(entry.delayMs, strain));
       // Checks are too rare to try each timeout in turn.
-      const patienceMs = isCheck ? Math.max(...this.#options.dialTimeoutsMs) : this.#patienceMs(entry);
-      taken.push({ text: entry.text, origin: entry.origin, peer: entry.peer, patienceMs });
+      const timeoutMs = isCheck ? Math.max(...this.#options.dialTimeoutsMs) : this.#timeoutMs(entry);
+      taken.push({ text: entry.text, origin: entry.origin, peer: entry.peer, timeoutMs });
     }
     return taken;
   }
@@ -307,15 +307,15 @@ export class PeerTable {
     entry.dueAt = now + this.#jittered(entry.delayMs);
   }
 
-  /** @param isTimeout nobody answered in time. The place may be too far away for this timeout */
+  /** @param isTimeout nobody answered in time. The endpoint may be too far away for this timeout */
   failed(text: string, now: number, isTimeout: boolean): void {
     const entry = this.#entryOf(text);
     if (entry === undefined) return;
     entry.dialing = false;
     entry.failures += 1;
     if (entry.origin === 'told' && entry.failures >= TOLD_DIALS_MAX) {
-      const place = parseAddress(text)?.place;
-      if (place !== undefined) this.#entries.delete(place);
+      const endpoint = parseAddress(text)?.endpoint;
+      if (endpoint !== undefined) this.#entries.delete(endpoint);
       return;
     }
     if (isTimeout) entry.timeouts += 1;
@@ -335,8 +335,8 @@ export class PeerTable {
   ownedByUs(text: string): void {
     const parsed = parseAddress(text);
     if (parsed === null) return;
-    this.#entries.delete(parsed.place);
-    if (this.#ownPlaces.size < OWN_KEPT_MAX) this.#ownPlaces.add(parsed.place);
+    this.#entries.delete(parsed.endpoint);
+    if (this.#ownEndpoints.size < OWN_KEPT_MAX) this.#ownEndpoints.add(parsed.endpoint);
   }
 
   /**
@@ -361,8 +361,8 @@ export class PeerTable {
    * pay for two handshakes and keep one. So the one that goes second waits.
    */
   yieldTo(peer: NodeId, now: number): void {
-    for (const [place, entry] of this.#entries)
-      if (ownerOf(entry) === peer && this.#goesSecond(place)) entry.yieldsUntil = now + YIELD_MS;
+    for (const [endpoint, entry] of this.#entries)
+      if (ownerOf(entry) === peer && this.#goesSecond(endpoint)) entry.yieldsUntil = now + YIELD_MS;
   }
 
   /** What a connected member has said about itself stays. Hearsay about it expires. */
@@ -396,11 +396,13 @@ export class PeerTable {
 
   /** Addresses that are said to be this member's. Latest first, because a member rarely returns to an earlier one. */
   addressesOf(peer: NodeId): readonly string[] {
-    return [...this.#entries.values()].flatMap((entry) => (entry.peer === peer ? [entry.text] : [])).toReversed();
+    return [...this.#entries.values()]
+      .flatMap((entry) => (entry.peer === peer ? [entry.text] : []))
+      .toReversed();
   }
 
   /** The members of which an address is known for sure: they answered there, or it is configured with their id. */
-  placed(): ReadonlySet<NodeId> {
+  located(): ReadonlySet<NodeId> {
     return new Set([...this.#entries.values()].flatMap(({ proven }) => proven ?? []));
   }
 
@@ -419,8 +421,8 @@ export class PeerTable {
   }
 
   #dropUnclaimed(): void {
-    for (const [place, { claims, origin, dialing }] of this.#entries)
-      if (claims.size === 0 && origin !== 'configured' && !dialing) this.#entries.delete(place);
+    for (const [endpoint, { claims, origin, dialing }] of this.#entries)
+      if (claims.size === 0 && origin !== 'configured' && !dialing) this.#entries.delete(endpoint);
   }
 
   /** @returns null when it needs no dial */
@@ -446,10 +448,10 @@ export class PeerTable {
   }
 
   /**
-   * A place that answered before keeps the timeout that was enough then, because a cut is more likely than a move.
-   * Other places get each timeout in turn.
+   * An endpoint that answered before keeps the timeout that was enough then, because a cut is more likely than a move.
+   * Other endpoints get each timeout in turn.
    */
-  #patienceMs({ enoughMs, timeouts }: Entry): number {
+  #timeoutMs({ enoughMs, timeouts }: Entry): number {
     if (enoughMs !== null && timeouts < TIMEOUTS_TRUSTED) return enoughMs;
     const { dialTimeoutsMs } = this.#options;
     return dialTimeoutsMs[timeouts % dialTimeoutsMs.length] ?? dialTimeoutsMs[0];
@@ -460,17 +462,17 @@ export class PeerTable {
     const dueAt = Math.max(plannedAt, yieldsUntil);
     const startMs = headStartMs(strain);
     if (startMs === 0 || wantedAt + startMs <= dueAt) return dueAt;
-    return this.#goesSecond(parseAddress(text)?.place ?? text) ? wantedAt + startMs : dueAt;
+    return this.#goesSecond(parseAddress(text)?.endpoint ?? text) ? wantedAt + startMs : dueAt;
   }
 
   #enoughFor(ms: number): number {
     const sorted = this.#options.dialTimeoutsMs.toSorted((a, b) => a - b);
-    return sorted.find((patienceMs) => patienceMs >= ms) ?? Math.max(...sorted);
+    return sorted.find((timeoutMs) => timeoutMs >= ms) ?? Math.max(...sorted);
   }
 
   #entryOf(text: string): Entry | undefined {
     const parsed = parseAddress(text);
-    return parsed === null ? undefined : this.#entries.get(parsed.place);
+    return parsed === null ? undefined : this.#entries.get(parsed.endpoint);
   }
 
   /** Half of the delay is random, so that two nodes do not keep dialling each other at the same moment. */
@@ -480,10 +482,12 @@ export class PeerTable {
 
   /** Drops the stalest address of the largest share. Hearsay gets room only if that makes the shares more equal. */
   #evictFor(origin: AddressOrigin, source: Source): boolean {
-    const loose = [...this.#entries.values()].filter((entry) => entry.origin !== 'configured' && !entry.dialing);
+    const loose = [...this.#entries.values()].filter(
+      (entry) => entry.origin !== 'configured' && !entry.dialing,
+    );
     const evicted = toEvict(loose, origin === 'told' ? source : undefined);
-    const place = evicted && parseAddress(evicted.text)?.place;
-    return place !== undefined && this.#entries.delete(place);
+    const endpoint = evicted && parseAddress(evicted.text)?.endpoint;
+    return endpoint !== undefined && this.#entries.delete(endpoint);
   }
 }
 
@@ -506,7 +510,8 @@ function withdraw(entry: Entry, peer: NodeId): void {
 function toEvict(entries: readonly Entry[], teller?: Source): Entry | undefined {
   const counts = new Map<Source, number>();
   const countOf = (source: Source): number => counts.get(source) ?? 0;
-  for (const { claims } of entries) for (const source of claims.keys()) counts.set(source, countOf(source) + 1);
+  for (const { claims } of entries)
+    for (const source of claims.keys()) counts.set(source, countOf(source) + 1);
   const shares = Map.groupBy(entries, ({ claims }) => leastBy(claims.keys(), countOf) ?? null);
   const most = Math.max(...[...shares.values()].map(({ length }) => length));
   if (teller !== undefined && most <= (shares.get(teller)?.length ?? 0) + 1) return undefined;

@@ -15,6 +15,7 @@ import type { MakeProtector, RawConnection } from '../libp2p/types.ts';
  */
 const REPLACE_ALL_MS = 8_000;
 
+/** Holds the current keys, and knows the key of each open connection. */
 export class PrivateNetwork {
   readonly #clock: Clock;
   readonly #rng: () => number;

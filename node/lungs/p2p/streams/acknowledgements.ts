@@ -7,7 +7,7 @@ import type { NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
 import { RELAYED_BYTES_MAX } from '../../../protocol/gossip/batch.ts';
 import { reasonOf } from '../libp2p/errors.ts';
-import { FrameCutter, frameOf } from './framing.ts';
+import { FrameDecoder, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from '../libp2p/types.ts';
 
 const PROTOCOL = '/aethel/acks/1.0.0';
@@ -23,16 +23,17 @@ export interface AcknowledgementsModules {
   readonly onRefused: (peer: NodeId, reason: string) => void;
 }
 
-interface Way {
+interface Outbound {
   /** null: it is being opened */
   stream: Stream | null;
   readonly waiting: Uint8Array[];
 }
 
+/** Sends and receives them. One that cannot be sent now is dropped. */
 export class Acknowledgements {
   readonly #modules: AcknowledgementsModules;
   readonly #streamTimeoutMs: number;
-  readonly #ways = new WeakMap<Connection, Way>();
+  readonly #outbounds = new WeakMap<Connection, Outbound>();
 
   constructor(modules: AcknowledgementsModules, options: { readonly streamTimeoutMs: number }) {
     this.#modules = modules;
@@ -49,36 +50,36 @@ export class Acknowledgements {
   send(peer: NodeId, bytes: Uint8Array): void {
     const connection = this.#modules.connectionTo(peer);
     if (connection === null) return;
-    const way = this.#ways.get(connection);
+    const outbound = this.#outbounds.get(connection);
     const frame = frameOf(bytes);
-    if (way === undefined || (way.stream !== null && way.stream.status !== 'open'))
+    if (outbound === undefined || (outbound.stream !== null && outbound.stream.status !== 'open'))
       void this.#open(connection, frame);
-    else if (way.stream !== null) write(way.stream, frame);
-    else if (way.waiting.length < WAITING_MAX) way.waiting.push(frame);
+    else if (outbound.stream !== null) write(outbound.stream, frame);
+    else if (outbound.waiting.length < WAITING_MAX) outbound.waiting.push(frame);
   }
 
   async #open(connection: Connection, first: Uint8Array): Promise<void> {
-    const way: Way = { stream: null, waiting: [first] };
-    this.#ways.set(connection, way);
+    const outbound: Outbound = { stream: null, waiting: [first] };
+    this.#outbounds.set(connection, outbound);
     try {
       const stream = await connection.newStream(PROTOCOL, {
         signal: AbortSignal.timeout(this.#streamTimeoutMs),
         maxOutboundStreams: STREAMS_MAX,
       });
-      way.stream = stream;
-      for (const frame of way.waiting.splice(0)) write(stream, frame);
+      outbound.stream = stream;
+      for (const frame of outbound.waiting.splice(0)) write(stream, frame);
     } catch {
-      this.#ways.delete(connection);
+      this.#outbounds.delete(connection);
     }
   }
 
   #accept(stream: Stream, connection: Connection): void {
     const peer = connection.remotePeer.toString();
     if (!isNodeId(peer)) return stream.abort(new Error('not a member'));
-    const cutter = new FrameCutter(RELAYED_BYTES_MAX);
+    const decoder = new FrameDecoder(RELAYED_BYTES_MAX);
     stream.addEventListener('message', ({ data }) => {
       try {
-        for (const bytes of cutter.push(data.subarray())) this.#modules.onAcknowledged(peer, bytes);
+        for (const bytes of decoder.push(data.subarray())) this.#modules.onAcknowledged(peer, bytes);
       } catch (error) {
         this.#modules.onRefused(peer, reasonOf(error));
         stream.abort(error instanceof Error ? error : new Error('broken acknowledgement'));

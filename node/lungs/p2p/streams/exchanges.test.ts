@@ -86,7 +86,10 @@ describe('the exchanges of one peer', () => {
     };
     for (const exchange of [1, 2, 3]) await ask(exchange);
     open[0]?.(Uint8Array.of(2));
-    await until('ended', () => accepted.streams.filter(({ protocol }) => protocol.includes('/sync/')).length === 1);
+    await until(
+      'ended',
+      () => accepted.streams.filter(({ protocol }) => protocol.includes('/sync/')).length === 1,
+    );
     await ask(4);
     expect({ asked: open.length, answered, refused }).toEqual({ asked: 3, answered: [1], refused: [3] });
     for (const side of [server, client]) side.stop();

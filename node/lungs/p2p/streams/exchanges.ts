@@ -52,6 +52,7 @@ export interface Question {
   readonly timeoutMs: number;
 }
 
+/** Both sides of anti-entropy over libp2p. Messages have at most `EXCHANGE_BYTES_MAX`. */
 export class Exchanges {
   readonly #modules: ExchangesModules;
   readonly #options: ExchangesOptions;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { FrameError } from '../../../errors.ts';
-import { FrameCutter, frameOf } from './framing.ts';
+import { FrameDecoder, frameOf } from './framing.ts';
 
 describe('framing', () => {
   it('returns the bodies in order, however the bytes are split', () => {
@@ -10,10 +10,10 @@ describe('framing', () => {
         fc.integer({ min: 1, max: 50 }),
         (bodies, step) => {
           const flow = Buffer.concat(bodies.map(frameOf));
-          const cutter = new FrameCutter(40);
+          const decoder = new FrameDecoder(40);
           const got: Uint8Array[] = [];
           for (let at = 0; at < flow.length; at += step)
-            got.push(...cutter.push(flow.subarray(at, at + step)));
+            got.push(...decoder.push(flow.subarray(at, at + step)));
           expect(got.map((body) => [...body])).toEqual(bodies.map((body) => [...body]));
         },
       ),
@@ -21,6 +21,6 @@ describe('framing', () => {
   });
 
   it('refuses a length above the limit before its bytes arrive', () => {
-    expect(() => new FrameCutter(10).push(frameOf(new Uint8Array(11)).subarray(0, 4))).toThrow(FrameError);
+    expect(() => new FrameDecoder(10).push(frameOf(new Uint8Array(11)).subarray(0, 4))).toThrow(FrameError);
   });
 });

@@ -1,12 +1,13 @@
 /**
- * Frames on a stream: a length of four bytes, big endian, then that many bytes. Beats and exchanges use them. A frame
- * above the limit is refused before any of it is buffered.
+ * Frames on a stream: a length of four bytes, big endian, then that many bytes. Heartbeats and exchanges use them. A
+ * frame above the limit is refused before any of it is buffered.
  */
 import { FrameError } from '../../../errors.ts';
 import type { Stream } from '../libp2p/types.ts';
 
 const LENGTH_BYTES = 4;
 
+/** A copy of the body behind its length. */
 export function frameOf(body: Uint8Array): Uint8Array {
   const frame = new Uint8Array(LENGTH_BYTES + body.length);
   new DataView(frame.buffer).setUint32(0, body.length);
@@ -15,7 +16,7 @@ export function frameOf(body: Uint8Array): Uint8Array {
 }
 
 /** Splits a flow of chunks into frame bodies. */
-export class FrameCutter {
+export class FrameDecoder {
   readonly #bytesMax: number;
   #chunks: Uint8Array[] = [];
   #length = 0;
@@ -73,7 +74,7 @@ export function readFrame(
   onProgress: () => void = ignored,
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    const cutter = new FrameCutter(bytesMax);
+    const decoder = new FrameDecoder(bytesMax);
     const settle = (end: () => void): void => {
       stream.removeEventListener('message', onMessage);
       stream.removeEventListener('end', onEnd);
@@ -84,7 +85,7 @@ export function readFrame(
     const onMessage = (event: { readonly data: { subarray(): Uint8Array } }): void => {
       onProgress();
       try {
-        const [body] = cutter.push(event.data.subarray());
+        const [body] = decoder.push(event.data.subarray());
         if (body !== undefined) settle(() => resolve(body));
       } catch (error) {
         settle(() => reject(error));

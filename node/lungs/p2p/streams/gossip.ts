@@ -16,6 +16,7 @@ export interface GossipModules extends AcknowledgementsModules {
   readonly isBounded: () => boolean;
 }
 
+/** Publishes, receives and forwards batches of records. Make it before libp2p starts. */
 export class Gossip {
   readonly #modules: GossipModules;
   readonly #topic: string;
@@ -79,9 +80,14 @@ export class Gossip {
    */
   #forward(message: Received, bytes: Uint8Array): void {
     const { gossip } = this.#modules.stack.services;
-    const isMissed = (peer: string): boolean => peer !== message.from && isNodeId(peer) && !isRecipient(peer, bytes);
+    const isMissed = (peer: string): boolean =>
+      peer !== message.from && isNodeId(peer) && !isRecipient(peer, bytes);
     if (this.#modules.isBounded())
-      forwardTo(gossip, message, this.peers().filter((peer) => !this.#lazy.has(peer) && isMissed(peer)));
+      forwardTo(
+        gossip,
+        message,
+        this.peers().filter((peer) => !this.#lazy.has(peer) && isMissed(peer)),
+      );
     else if (meshOf(gossip, this.#topic).some(isMissed)) forwardToMesh(gossip, message);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Heartbeats on direct streams. Each side opens one long-lived stream for its own beats, so that beats measure the path
- * to the peer, without gossip's queue or mesh. Beats are never queued. When the stream is backed up or still opening,
- * only the newest is kept, because a delayed heartbeat would mislead.
+ * to the peer, without gossip's queue or mesh. Heartbeats are never queued. When the stream is backed up or still
+ * opening, only the newest is kept, because a delayed heartbeat would mislead.
  */
 import type { Clock } from '../../../ports.ts';
 import type { Beacon } from '../../../protocol/border.ts';
@@ -11,7 +11,7 @@ import { isNodeId } from '../../../protocol/ids.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
 import { reasonOf } from '../libp2p/errors.ts';
 import { FrameError } from '../../../errors.ts';
-import { FrameCutter, frameOf } from './framing.ts';
+import { FrameDecoder, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from '../libp2p/types.ts';
 import { AdditionRate, VectorReceiver, VectorSender, type VectorPart } from './vector-parts.ts';
 
@@ -41,6 +41,7 @@ const NO_BYTES = new Uint8Array(0);
 const RTT_MS_MAX = 600_000;
 const STREAMS_MAX = 4;
 
+/** One heartbeat; `BEAT_BYTES` has the layout. */
 export interface Beat {
   readonly sequence: number;
   readonly sentMs: number;
@@ -49,7 +50,7 @@ export interface Beat {
   readonly part: VectorPart | null;
 }
 
-export interface BeatsModules {
+export interface HeartbeatsModules {
   readonly stack: Stack;
   readonly clock: Clock;
   readonly connectionTo: (peer: NodeId) => Connection | null;
@@ -58,7 +59,7 @@ export interface BeatsModules {
   readonly onBytes: (direction: 'in' | 'out', bytes: number) => void;
 }
 
-interface Pulse {
+interface PeerState {
   out: Stream | null;
   opening: boolean;
   sequence: number;
@@ -73,12 +74,13 @@ interface Pulse {
   heard: { readonly sentMs: number; readonly atMs: number } | null;
 }
 
-export class Beats {
-  readonly #modules: BeatsModules;
+/** Sends the beats that the core asks for, and reports those of peers with their round-trip time. */
+export class Heartbeats {
+  readonly #modules: HeartbeatsModules;
   readonly #streamTimeoutMs: number;
-  readonly #pulses = new Map<NodeId, Pulse>();
+  readonly #peers = new Map<NodeId, PeerState>();
 
-  constructor(modules: BeatsModules, options: { readonly streamTimeoutMs: number }) {
+  constructor(modules: HeartbeatsModules, options: { readonly streamTimeoutMs: number }) {
     this.#modules = modules;
     this.#streamTimeoutMs = options.streamTimeoutMs;
   }
@@ -98,11 +100,11 @@ export class Beats {
   beat(peer: NodeId, beacon: Beacon): boolean {
     const connection = this.#modules.connectionTo(peer);
     if (connection === null) return false;
-    const pulse = this.#pulseOf(peer);
-    pulse.last = beacon;
-    if (pulse.out !== null && pulse.out.status === 'open') return this.#send(pulse, pulse.out, beacon);
-    pulse.waiting = beacon;
-    if (!pulse.opening) void this.#open(peer, pulse, connection);
+    const state = this.#stateOf(peer);
+    state.last = beacon;
+    if (state.out !== null && state.out.status === 'open') return this.#send(state, state.out, beacon);
+    state.waiting = beacon;
+    if (!state.opening) void this.#open(peer, state, connection);
     return false;
   }
 
@@ -112,51 +114,51 @@ export class Beats {
    */
   repeat(peer: NodeId | null): void {
     if (peer === null) return;
-    const last = this.#pulses.get(peer)?.last ?? null;
+    const last = this.#peers.get(peer)?.last ?? null;
     if (last !== null) this.beat(peer, { ...last, wallMs: null, vector: null });
   }
 
   /** The last connection of this peer has closed, and its streams with it. */
   forget(peer: NodeId): void {
-    this.#pulses.delete(peer);
+    this.#peers.delete(peer);
   }
 
-  async #open(peer: NodeId, pulse: Pulse, connection: Connection): Promise<void> {
-    pulse.opening = true;
+  async #open(peer: NodeId, state: PeerState, connection: Connection): Promise<void> {
+    state.opening = true;
     try {
       const stream = await connection.newStream(BEAT_PROTOCOL, {
         signal: AbortSignal.timeout(this.#streamTimeoutMs),
         maxOutboundStreams: STREAMS_MAX,
       });
-      if (this.#pulses.get(peer) !== pulse) {
+      if (this.#peers.get(peer) !== state) {
         stream.abort(new Error('peer is gone'));
         return;
       }
-      pulse.out = stream;
-      pulse.sequence = 0;
-      pulse.vectors = new VectorSender();
-      if (pulse.waiting !== null) this.#send(pulse, stream, pulse.waiting);
+      state.out = stream;
+      state.sequence = 0;
+      state.vectors = new VectorSender();
+      if (state.waiting !== null) this.#send(state, stream, state.waiting);
     } catch {
-      pulse.out = null;
+      state.out = null;
     } finally {
-      pulse.opening = false;
-      pulse.waiting = null;
+      state.opening = false;
+      state.waiting = null;
     }
   }
 
-  #send(pulse: Pulse, stream: Stream, beacon: Beacon): boolean {
+  #send(state: PeerState, stream: Stream, beacon: Beacon): boolean {
     if (stream.writableNeedsDrain || stream.writeBufferLength > 0) return false;
     const now = this.#modules.clock.monotonicMs();
-    pulse.sequence += 1;
-    const echo = pulse.heard === null ? null : { sentMs: pulse.heard.sentMs, holdMs: now - pulse.heard.atMs };
-    const part = beacon.vector && pulse.vectors.next(beacon.vector);
+    state.sequence += 1;
+    const echo = state.heard === null ? null : { sentMs: state.heard.sentMs, holdMs: now - state.heard.atMs };
+    const part = beacon.vector && state.vectors.next(beacon.vector);
     try {
-      const bytes = encodeBeat({ sequence: pulse.sequence, sentMs: now, echo, beacon, part });
+      const bytes = encodeBeat({ sequence: state.sequence, sentMs: now, echo, beacon, part });
       stream.send(frameOf(bytes));
       this.#modules.onBytes('out', bytes.length);
       return true;
     } catch {
-      pulse.out = null;
+      state.out = null;
       return false;
     }
   }
@@ -167,22 +169,22 @@ export class Beats {
       stream.abort(new Error('not a member'));
       return;
     }
-    const pulse = this.#pulseOf(peer);
-    pulse.in?.abort(new Error('a newer beat stream took over'));
-    pulse.in = stream;
-    const cutter = new FrameCutter(BEAT_BYTES_MAX);
+    const state = this.#stateOf(peer);
+    state.in?.abort(new Error('a newer beat stream took over'));
+    state.in = stream;
+    const decoder = new FrameDecoder(BEAT_BYTES_MAX);
     const vectors = new VectorReceiver();
     let sequence = 0;
     stream.addEventListener('message', (event) => {
       try {
-        for (const body of cutter.push(event.data.subarray())) {
+        for (const body of decoder.push(event.data.subarray())) {
           this.#modules.onBytes('in', body.length);
           const beat = decodeBeat(body);
           if (beat.sequence <= sequence) throw new FrameError('beat out of order');
           sequence = beat.sequence;
-          if (beat.part?.isAddition) pulse.additions.charge(this.#modules.clock.monotonicMs());
+          if (beat.part?.isAddition) state.additions.charge(this.#modules.clock.monotonicMs());
           const vector = beat.part && vectors.take(beat.part);
-          if (this.#pulses.get(peer) === pulse) this.#heard(peer, pulse, beat, vector);
+          if (this.#peers.get(peer) === state) this.#heard(peer, state, beat, vector);
         }
       } catch (error) {
         this.#modules.onRefused(peer, reasonOf(error));
@@ -195,21 +197,21 @@ export class Beats {
       () => void stream.close().catch(() => stream.abort(new Error('beat stream ended'))),
     );
     stream.addEventListener('close', () => {
-      if (pulse.in === stream) pulse.in = null;
+      if (state.in === stream) state.in = null;
     });
   }
 
-  #heard(peer: NodeId, pulse: Pulse, beat: Beat, vector: VersionVector | null): void {
+  #heard(peer: NodeId, state: PeerState, beat: Beat, vector: VersionVector | null): void {
     const now = this.#modules.clock.monotonicMs();
-    pulse.heard = { sentMs: beat.sentMs, atMs: now };
+    state.heard = { sentMs: beat.sentMs, atMs: now };
     const rttMs = beat.echo === null ? null : roundTripMs(now, beat.echo);
     this.#modules.onHeard(peer, rttMs, { ...beat.beacon, vector });
   }
 
-  #pulseOf(peer: NodeId): Pulse {
-    const known = this.#pulses.get(peer);
+  #stateOf(peer: NodeId): PeerState {
+    const known = this.#peers.get(peer);
     if (known !== undefined) return known;
-    const pulse: Pulse = {
+    const state: PeerState = {
       out: null,
       opening: false,
       sequence: 0,
@@ -220,8 +222,8 @@ export class Beats {
       additions: new AdditionRate(),
       heard: null,
     };
-    this.#pulses.set(peer, pulse);
-    return pulse;
+    this.#peers.set(peer, state);
+    return state;
   }
 }
 
@@ -231,6 +233,7 @@ function roundTripMs(now: number, echo: { readonly sentMs: number; readonly hold
   return rttMs > -1 && rttMs < RTT_MS_MAX ? Math.max(0, rttMs) : null;
 }
 
+/** @returns at most `BEAT_BYTES_MAX` bytes */
 export function encodeBeat(beat: Beat): Uint8Array {
   const { part } = beat;
   const tail = part === null ? NO_BYTES : part.dots.write(new ByteWriter(VECTOR_BYTES_MAX)).finish();

@@ -15,6 +15,7 @@ const NAMED_MAX = 64;
 const NAME_BYTES = 4;
 export const RECIPIENTS_BYTES_MAX = 1 + NAMED_MAX * NAME_BYTES;
 
+/** A copy of the message behind the names. */
 export function withRecipients(recipients: readonly NodeId[], message: Uint8Array): Uint8Array {
   const named = recipients.length > NAMED_MAX ? [] : recipients;
   const start = 1 + named.length * NAME_BYTES;

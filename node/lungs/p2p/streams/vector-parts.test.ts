@@ -6,7 +6,7 @@ import { FrameError } from '../../../errors.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, type Digest, type NodeId } from '../../../protocol/ids.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
 import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX } from '../../../protocol/sync/knobs.ts';
-import { BEAT_PROTOCOL, Beats, decodeBeat, encodeBeat } from './heartbeats.ts';
+import { BEAT_PROTOCOL, Heartbeats, decodeBeat, encodeBeat } from './heartbeats.ts';
 import type { Connection, Stack } from '../libp2p/types.ts';
 import { VectorReceiver, VectorSender } from './vector-parts.ts';
 
@@ -87,8 +87,8 @@ describe('between two stacks', () => {
     const { listener, dialler, dialled, accepted } = await connectedPair(stacks);
     const heard: (number | null | 'refused')[] = [];
     const clock = new HandClock();
-    const beatsOf = (stack: Stack, connection: Connection): Beats =>
-      new Beats(
+    const beatsOf = (stack: Stack, connection: Connection): Heartbeats =>
+      new Heartbeats(
         {
           stack,
           clock,

@@ -25,6 +25,7 @@ export interface VectorPart {
   readonly hasMore: boolean;
 }
 
+/** Remembers what one stream has carried, and chooses the next part. */
 export class VectorSender {
   #sent: VersionVector | null = null;
 
@@ -45,6 +46,7 @@ export class VectorSender {
   }
 }
 
+/** Sums the parts of one stream. */
 export class VectorReceiver {
   #sum = new VersionVector();
 
