@@ -47,7 +47,9 @@ export interface SessionKeys {
 export interface Initiator {
   readonly message1: Uint8Array;
   /** Call it once. @returns null when message 2 does not come from a member, or belongs to another handshake */
-  readonly finish: (message2: Uint8Array) => { readonly keys: SessionKeys; readonly message3: Uint8Array } | null;
+  readonly finish: (
+    message2: Uint8Array,
+  ) => { readonly keys: SessionKeys; readonly message3: Uint8Array } | null;
 }
 
 /** The server's side of a handshake, after message 2. */
@@ -112,11 +114,17 @@ function respondWith(
   message1: Uint8Array,
 ): Responder | null {
   const ephemeralSecret = randomBytes(X25519_BYTES);
-  const curve = { ...x25519, generateKeyPair: () => x25519.generateKeyPair(Buffer.from(ephemeralSecret)) };
+  const curve = { ...x25519, generateKeyPair: () => x25519.generateKeyPair(Uint8Array.from(ephemeralSecret)) };
   const begin = (): { readonly noise: Noise; readonly message2: Uint8Array } | null => {
     const noise = new Noise(PATTERN, false, staticKey, { psk, curve });
     noise.initialise(PROLOGUE);
-    return payloadOf(noise, message1)?.length === 0 ? { noise, message2: noise.send(identity) } : null;
+    if (payloadOf(noise, message1)?.length !== 0) return null;
+    try {
+      return { noise, message2: noise.send(identity) };
+    } catch {
+      // The ephemeral key in message 1 is of small order.
+      return null;
+    }
   };
   let unused = begin();
   if (unused === null) return null;
