@@ -1,8 +1,8 @@
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createLogger } from './logger.ts';
 import type { LoggerOptions, NodeLogger } from './logger.ts';
-import { FakeTarget } from '../../test/support/fake-line-target.ts';
+import { FakeDestination } from '../../test/support/fake-destination.ts';
 import { eventually } from '../../test/support/http-client.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 
@@ -105,7 +105,7 @@ it('writes nothing below its level', async () => {
 });
 
 it('ignores lines after its close', async () => {
-  const out = new FakeTarget('stdout');
+  const out = new FakeDestination();
   const log = createLogger({ level: 'info', format: 'pretty', file: null, node: 'nodeA', out });
   log.info('before');
   await log.close();
@@ -114,7 +114,7 @@ it('ignores lines after its close', async () => {
 });
 
 it('applies a new level, format and file while it runs', async () => {
-  const out = new FakeTarget('stdout');
+  const out = new FakeDestination();
   const log = createLogger({ level: 'info', format: 'pretty', file: null, node: 'nodeA', out });
   log.debug('silent');
   log.reload({ level: 'debug', format: 'json', file: null });
@@ -136,7 +136,7 @@ describe('a log file', () => {
         format: 'pretty',
         node: 'nodeA',
         file,
-        out: new FakeTarget('stdout'),
+        out: new FakeDestination(),
       });
       for (let i = 0; i < 1000; i += 1) log.info('line', { run, i });
       await log.close();
@@ -148,9 +148,9 @@ describe('a log file', () => {
 
   it('is rotated at its size, between two lines, and stays private; one old file is kept', async () => {
     const file = join(directory, 'rotated.log');
-    const read = (name: string): readonly string[] => readFileSync(name, 'utf8').trimEnd().split('\n');
+    const read = (name: string): readonly string[] => textOf(name).split('\n').slice(0, -1);
     writeFileSync(file, '', { mode: 0o600 });
-    const out = new FakeTarget('stdout');
+    const out = new FakeDestination();
     const log = createLogger({
       level: 'info',
       format: 'json',
@@ -161,7 +161,8 @@ describe('a log file', () => {
     });
     for (let i = 0; i < 50; i += 1) {
       log.info('line', { i });
-      await eventually(() => existsSync(file) && readFileSync(file, 'utf8').includes(`"i":${i}}`));
+      // The line that fills a file moves with it.
+      await eventually(() => [file, `${file}.old`].some((name) => textOf(name).includes(`"i":${i}}`)));
     }
     await log.close();
     const kept = [...read(`${file}.old`), ...read(file)].map((line) => (JSON.parse(line) as { i: number }).i);
@@ -171,21 +172,115 @@ describe('a log file', () => {
     if (process.platform !== 'win32') expect(statSync(file).mode & 0o777).toBe(0o600);
   });
 
+  it('that cannot be renamed goes on growing', async () => {
+    const file = join(directory, 'stuck.log');
+    writeFileSync(file, 'x'.repeat(2_000));
+    mkdirSync(`${file}.old`);
+    const { log } = make({ file, fileBytesMax: 1_000 });
+    log.info('lost');
+    await eventually(() => textOf(file).includes('log lines were dropped'));
+    log.info('kept');
+    await log.close();
+    expect(textOf(file)).toMatch(/kept\n$/);
+  });
+
+  it('has the waiting lines after a flush, without a turn of the event loop', async () => {
+    const file = join(directory, 'flushed.log');
+    const { log } = make({ file });
+    log.info('first');
+    log.error('crashed');
+    log.flush();
+    expect(textOf(file)).toContain('crashed');
+    await log.close();
+    expect(
+      textOf(file)
+        .match(/first|crashed/g)
+        ?.toSorted(),
+    ).toEqual(['crashed', 'first']);
+  });
+
   it('that cannot be written does not stop the node', async () => {
-    const lines = await logged('pretty', (log) => log.info('still here'), { file: directory });
+    const { log, out } = make({ file: directory });
+    log.info('still here');
+    await eventually(() => log.failure !== null);
+    await log.close();
+    const lines = out.lines();
     expect(lines).toHaveLength(2);
     expect(lines[0]).toContain('still here');
     expect(lines[1]).toMatch(/warn .*log lines cannot be written {2}sink=file reason=failed code=EISDIR$/);
   });
 });
 
+describe('standard output', () => {
+  it('that stalls keeps 1 Mi characters, counts the other lines, and reports them when it resumes', async () => {
+    const { log, out } = make();
+    out.stall();
+    for (let i = 0; i < 3_000; i += 1) log.info('x'.repeat(1_000));
+    expect(log.failure).toBe('stdout (EAGAIN)');
+    out.resume();
+    await eventually(() => log.failure === null);
+    const lost = droppedBy(log, 'slow');
+    expect(out.text.length).toBeLessThan(1_048_576 + 2_000);
+    expect(out.lines().filter((line) => line.endsWith('xxx')).length).toBeGreaterThanOrEqual(3_000 - lost);
+    expect(out.lines().at(-1)).toContain(`[LOG] ${lost} log lines were dropped`);
+  });
+
+  it('that stalls does not delay the close for long', async () => {
+    const { log, out } = make();
+    out.stall();
+    log.info('taken');
+    log.info('waiting');
+    await log.close();
+    expect(out.lines()).toHaveLength(1);
+  });
+
+  it.each([
+    ['EPIPE', 'gone'],
+    ['ENOSPC', 'full'],
+  ])('that fails with %s loses lines as %s, and is tried again', async (code, reason) => {
+    const { log, out } = make({ level: 'error' });
+    out.code = code;
+    log.error('one');
+    await eventually(() => log.failure === `stdout (${code})`);
+    log.error('two');
+    expect(droppedBy(log, reason)).toBe(2);
+    out.code = null;
+    await eventually(() => log.failure === null);
+    log.error('three');
+    await log.close();
+    expect(out.lines()).toEqual([
+      expect.stringContaining('2 log lines were dropped'),
+      expect.stringContaining('three'),
+    ]);
+  });
+});
+
+function make(more: Partial<LoggerOptions> = {}): { log: NodeLogger; out: FakeDestination } {
+  const out = new FakeDestination();
+  return {
+    log: createLogger({ level: 'info', format: 'pretty', file: null, node: 'nodeA', out, ...more }),
+    out,
+  };
+}
+
+function droppedBy(log: NodeLogger, reason: string): number {
+  return log.dropped().find((one) => one.sink === 'stdout' && one.reason === reason)?.lines ?? 0;
+}
+
+/** Empty while a rotation has moved the file. */
+function textOf(file: string): string {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
 async function logged(
   format: LoggerOptions['format'],
   write: (log: NodeLogger) => void,
-  more: Partial<LoggerOptions> = {},
 ): Promise<readonly string[]> {
-  const out = new FakeTarget('stdout');
-  const log = createLogger({ level: 'info', format, file: null, node: 'nodeA', out, ...more });
+  const { log, out } = make({ format });
   write(log);
   await log.close();
   return out.lines();

@@ -7,13 +7,16 @@
  * Control characters are escaped, so text from a peer cannot break a line. Fields with the name of a secret are not
  * written. The field `event` is for machines: pretty lines leave it out, because their message already describes it.
  */
-import { Writable } from 'node:stream';
 import winston from 'winston';
-import type { Clock, LogFields, Logger } from '../ports.ts';
-import { DROP_REASONS, LineSink, noneDropped } from './line-sink.ts';
-import type { Dropped, DropReason } from './line-sink.ts';
-import { logFile, standardOutput } from './line-targets.ts';
-import type { LineTarget } from './line-targets.ts';
+import type { LogFields, Logger } from '../ports.ts';
+import {
+  DROP_REASONS,
+  logFile,
+  LogOutput,
+  standardOutput,
+  type Destination,
+  type DropReason,
+} from './log-output.ts';
 
 /** Settings that may change while the node runs. */
 export interface LogSettings {
@@ -29,15 +32,16 @@ export interface LoggerOptions extends LogSettings {
   /** name of this node, written on every line */
   readonly node: string;
   /** default: standard output */
-  readonly out?: LineTarget;
+  readonly out?: Destination;
 }
 
+/** The log, with the controls that the composition root needs. */
 export interface NodeLogger extends Logger {
   /**
    * Applies the settings. It always opens the file again, because the old one may have been moved by a log rotation.
    */
   reload(settings: LogSettings): void;
-  /** See `LineSink.failure`. */
+  /** Why lines are being lost, such as `file (ENOSPC)`; null: they are not. */
   readonly failure: string | null;
   /** Lines that were lost since the start. */
   dropped(): readonly DroppedLines[];
@@ -47,153 +51,144 @@ export interface NodeLogger extends Logger {
   close(): Promise<void>;
 }
 
+/** One series of `aethel_log_lines_dropped_total`. */
 export interface DroppedLines {
-  readonly sink: LineTarget['name'];
+  readonly sink: Destination['name'];
   readonly reason: DropReason;
   readonly lines: number;
 }
 
-const SINKS: readonly LineTarget['name'][] = ['stdout', 'file'];
+const SINKS: readonly Destination['name'][] = ['stdout', 'file'];
 
 type Level = LogSettings['level'];
-type Fields = Readonly<Record<string, unknown>>;
+type Info = winston.Logform.TransformableInfo;
 
 /** Time for a slow reader to read the last lines, in ms. The whole stop may take five seconds. */
 const CLOSE_MS = 500;
+/** Where winston's formats put the finished line. */
+const MESSAGE = Symbol.for('message');
 
+/** Never throws and never blocks, whatever happens to standard output or the file. */
 export function createLogger(options: LoggerOptions): NodeLogger {
-  let settings: LogSettings = options;
-  const dropped = { stdout: noneDropped(), file: noneDropped() };
-  const textOf = (level: string, message: string, fields: Fields): string => {
-    const toText = settings.format === 'json' ? jsonLine : prettyLine;
-    return toText(new Date(), level, options.node, message, fields);
-  };
-  const open = (target: LineTarget): LineSink => newSink(target, dropped[target.name], textOf, others);
-  const others = (target: LineTarget): readonly LineSink[] =>
-    sinks.filter(({ name }) => name !== target.name);
-  let sinks: LineSink[] = [];
-  sinks = [options.out ?? standardOutput(), ...fileOf(settings)].map(open);
-
+  const formatOf = ({ format }: LogSettings): winston.Logform.Format =>
+    winston.format.combine(
+      winston.format.timestamp(),
+      withoutSecrets(),
+      format === 'json' ? jsonFormat(options.node) : prettyFormat(options.node),
+      escapeControls(),
+    );
   const logger = winston.createLogger({
     level: options.level,
     levels: { error: 0, warn: 1, info: 2, debug: 3 },
-    format: winston.format.printf((info) =>
-      textOf(info.level, String(info.message), (info['fields'] ?? {}) as Fields),
-    ),
-    transports: [new winston.transports.Stream({ stream: toEach(() => sinks), eol: '\n' })],
+    format: formatOf(options),
   });
+  let isClosed = false;
   const write =
     (level: Level) =>
     (message: string, fields: LogFields = {}): void => {
-      // Signals and connections may still log after `close`. winston would report that as an error.
-      if (isClosed) return;
       // winston formats a line before it looks at the level.
-      if (logger.isLevelEnabled(level)) logger.log({ level, message, fields });
+      if (!isClosed && logger.isLevelEnabled(level)) logger.log({ level, message, fields });
     };
-  let isClosed = false;
+
+  const dropped = SINKS.flatMap((sink) => DROP_REASONS.map((reason) => ({ sink, reason, lines: 0 })));
+  const attach = (destination: Destination): Attached => {
+    const sink = destination.name;
+    const output = new LogOutput({
+      destination,
+      dropped: (reason, lines) => {
+        for (const one of dropped) if (one.sink === sink && one.reason === reason) one.lines += lines;
+      },
+      failed: (reason, code) =>
+        write('warn')('log lines cannot be written', { tag: 'LOG', sink, reason, code }),
+      // This line goes to one output only, at every level.
+      gapLine: (lines) => {
+        const info = {
+          level: 'warn',
+          message: `${lines} log lines were dropped`,
+          fields: { tag: 'LOG', sink, lines },
+        };
+        return `${String((logger.format.transform(info) as Info)[MESSAGE])}\n`;
+      },
+    });
+    const transport = new winston.transports.Stream({ stream: output, eol: '\n' });
+    logger.add(transport);
+    return { output, transport };
+  };
+  const attachFile = ({ file, fileBytesMax = 0 }: LogSettings): Attached | null =>
+    file === null ? null : attach(logFile(file, fileBytesMax));
+  const stdout = attach(options.out ?? standardOutput());
+  let file = attachFile(options);
+
   return {
     error: write('error'),
     warn: write('warn'),
     info: write('info'),
     debug: write('debug'),
-    reload: (next) => {
-      const isMoved = next.file !== settings.file || next.fileBytesMax !== settings.fileBytesMax;
-      settings = next;
-      logger.level = next.level;
-      if (!isMoved) {
-        for (const sink of sinks) sink.reopen();
-        return;
-      }
-      for (const old of sinks.filter(({ name }) => name === 'file')) void old.close(CLOSE_MS);
-      sinks = [...sinks.filter(({ name }) => name !== 'file'), ...fileOf(next).map(open)];
+    reload: (settings) => {
+      logger.level = settings.level;
+      logger.format = formatOf(settings);
+      const old = file;
+      file = attachFile(settings);
+      if (old === null) return;
+      logger.remove(old.transport);
+      void old.output.close(CLOSE_MS);
     },
     get failure() {
-      return sinks.find(({ failure }) => failure !== null)?.failure ?? null;
+      return stdout.output.failure ?? file?.output.failure ?? null;
     },
-    dropped: () =>
-      SINKS.flatMap((sink) => DROP_REASONS.map((reason) => ({ sink, reason, lines: dropped[sink][reason] }))),
+    dropped: () => dropped,
     flush: () => {
-      for (const sink of sinks) sink.flush();
+      stdout.output.flush();
+      file?.output.flush();
     },
     close: async () => {
       isClosed = true;
-      const finished = new Promise((resolve) => logger.once('finish', resolve));
-      logger.end();
-      await finished;
-      // The timers of the sinks do not keep the process alive, so this one does.
-      const awake = setTimeout(() => undefined, 2 * CLOSE_MS);
-      await Promise.all(sinks.map((sink) => sink.close(CLOSE_MS)));
-      clearTimeout(awake);
+      await Promise.all([stdout.output.close(CLOSE_MS), file?.output.close(CLOSE_MS)]);
     },
   };
 }
 
-/** A clock whose timers do not keep the process alive. */
-const idleClock: Pick<Clock, 'monotonicMs' | 'after'> = {
-  monotonicMs: () => performance.now(),
-  after: (ms, run) => {
-    const timer = setTimeout(run, ms).unref();
-    return () => clearTimeout(timer);
-  },
-};
+interface Attached {
+  readonly output: LogOutput;
+  readonly transport: winston.transport;
+}
 
-/**
- * Replaces winston's own transports. Those buffer without limit when a reader is slow, and give up a file after one
- * failure.
- */
-function toEach(sinks: () => readonly LineSink[]): Writable {
-  return new Writable({
-    decodeStrings: false,
-    write: (line: string, _encoding, done) => {
-      for (const sink of sinks()) sink.add(line);
-      done();
-    },
+/** The caller's fields stand apart in `fields`, so that none can replace winston's `level` or `message`. */
+function fieldsOf(info: Info): LogFields {
+  return info['fields'] as LogFields;
+}
+
+const withoutSecrets = winston.format((info) => {
+  const entries = Object.entries(fieldsOf(info)).filter(([, value]) => value !== undefined);
+  const fields = Object.fromEntries(entries.map(([name, value]) => [name, plain(name, value, 0)]));
+  return { ...info, fields };
+});
+
+function prettyFormat(node: string): winston.Logform.Format {
+  return winston.format.printf((info) => {
+    const { tag, event: _, ...facts } = fieldsOf(info);
+    const label = tag === undefined ? '' : `[${tag}] `;
+    const words = Object.entries(facts).map(([name, value]) => `${name}=${wordOf(value)}`);
+    const tail = words.length === 0 ? '' : `  ${words.join(' ')}`;
+    return `${String(info['timestamp'])} ${info.level.padEnd(5)} ${node} ${label}${String(info.message)}${tail}`;
   });
 }
 
-function fileOf({ file, fileBytesMax = 0 }: LogSettings): readonly LineTarget[] {
-  return file === null ? [] : [logFile(file, fileBytesMax)];
-}
-
-function newSink(
-  target: LineTarget,
-  dropped: Dropped,
-  textOf: (level: string, message: string, fields: Fields) => string,
-  others: (target: LineTarget) => readonly LineSink[],
-): LineSink {
-  const about = { tag: 'LOG', sink: target.name };
-  return new LineSink({
-    target,
-    clock: idleClock,
-    dropped,
-    missing: (lines) => `${textOf('warn', `${lines} log lines were dropped`, { ...about, lines })}\n`,
-    trouble: (reason, code) => {
-      const line = `${textOf('warn', 'log lines cannot be written', { ...about, reason, code })}\n`;
-      for (const sink of others(target)) sink.add(line);
-    },
+/** A field that has the name of one of the line's own gets an underscore. */
+function jsonFormat(node: string): winston.Logform.Format {
+  const flatten = winston.format((info) => {
+    const { tag, ...facts } = fieldsOf(info);
+    const line: Info = { at: info['timestamp'], level: info.level, node, tag, message: info.message };
+    for (const [name, value] of Object.entries(facts))
+      line[Object.hasOwn(line, name) ? `${name}_` : name] = value;
+    return Object.assign(line, { [Symbol.for('level')]: info.level });
   });
+  return winston.format.combine(flatten(), winston.format.json({ deterministic: false }));
 }
 
-function prettyLine(at: Date, level: string, node: string, message: string, fields: Fields): string {
-  const { tag, event: _, ...facts } = fields;
-  const label = typeof tag === 'string' ? `[${tag}] ` : '';
-  const words = Object.entries(facts)
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name}=${wordOf(plain(name, value, 0))}`);
-  const tail = words.length === 0 ? '' : `  ${words.join(' ')}`;
-  return `${at.toISOString()} ${level.padEnd(5)} ${node} ${label}${oneLine(message)}${tail}`;
-}
-
-function jsonLine(at: Date, level: string, node: string, message: string, fields: Fields): string {
-  const { tag, ...facts } = fields;
-  const line: Record<string, unknown> = { at: at.toISOString(), level, node };
-  if (tag !== undefined) line['tag'] = tag;
-  line['message'] = message;
-  for (const [name, value] of Object.entries(facts)) {
-    line[Object.hasOwn(line, name) ? `${name}_` : name] = plain(name, value, 0);
-  }
-  return oneLine(JSON.stringify(line));
-}
+const escapeControls = winston.format((info) =>
+  Object.assign(info, { [MESSAGE]: oneLine(String(info[MESSAGE])) }),
+);
 
 /**
  * Names of fields whose values are never written: clusterKey, apiToken, seed, … It does not match publicKey and
@@ -228,7 +223,7 @@ function isSecretName(name: string): boolean {
 
 function wordOf(value: unknown): string {
   if (typeof value === 'string' && /^[\w./:@→+-]+$/.test(value)) return value;
-  return oneLine(JSON.stringify(value) ?? String(value));
+  return JSON.stringify(value);
 }
 
 /** Control characters (line breaks, terminal escapes, direction overrides) become visible escapes. */
