@@ -2,21 +2,25 @@
  * Mistakes that concern more than one value: misspelt names, quotes or other settings that became part of a value, and
  * contradicting settings.
  */
+import { closest, distance } from 'fastest-levenshtein';
 import { memoryLimitBytes, stateBytesMaxOf, stateBytesThatFit } from './memory.ts';
-import { nearest } from './nearest.ts';
 import { normalized, swallowed } from './env-file.ts';
 import { PROXY_VARIABLES } from './proxies.ts';
 import { SECRETS } from './secrets.ts';
 import { clip, SETTING_START, type Complain, type Env } from './values.ts';
 import { KNOWN, TOOLING, Variables } from './variables.ts';
 
+/** A known name within this Levenshtein distance is suggested. */
+const TYPO_EDITS_MAX = 3;
+
+/** Reports unknown `AETHEL_…` names, and known ones in another spelling. */
 export function complainOfNames(given: Env, complain: Complain): void {
   for (const name of Object.keys(given)) {
     if (KNOWN.includes(name) || TOOLING.test(name)) continue;
     const meant = normalized(name);
     if (name.startsWith('AETHEL_')) {
-      const near = nearest(name, KNOWN);
-      const hint = near === null ? '' : `; did you mean ${near}?`;
+      const near = closest(name, KNOWN);
+      const hint = distance(name, near) > TYPO_EDITS_MAX ? '' : `; did you mean ${near}?`;
       complain(shownName(name), `is not a setting of the node${hint}`);
     } else if (KNOWN.includes(meant)) {
       complain(meant, `is written ${name}, which is not a setting`);

@@ -100,16 +100,14 @@ describe('a value that docker compose reads differently', () => {
     expect(file.warnings).toEqual([{ line: 2, name: DIR, text: expect.stringContaining('docker compose') }]);
   });
 
-  it('gets a warning when a carriage return alone ends a line', () => {
+  it('is not lost when a carriage return alone ends a line', () => {
     const file = read('A=1\nAETHEL_STATE_DIR=a\rAETHEL_API_TOKEN=b\n');
     expect(file.variables).toEqual({ [DIR]: 'a', [TOKEN]: 'b' });
-    expect(file.warnings.map(({ line }) => line)).toEqual([2]);
   });
 
-  it('is accepted when only the comment after a secret differs, with a warning', () => {
+  it('is accepted when only the comment after a secret differs', () => {
     const file = read('AETHEL_API_TOKEN=abc # $x\n');
     expect(file).toMatchObject({ variables: { [TOKEN]: 'abc' }, problems: [] });
-    expect(file.warnings.map(({ name }) => name)).toEqual([TOKEN]);
   });
 });
 
@@ -143,7 +141,6 @@ describe('quotes', () => {
     expect(read('PEM="x\nAETHEL_STATE_DIR=a\n')).toMatchObject({
       variables: { [DIR]: 'a' },
       problems: [],
-      warnings: [{ line: 1 }],
     });
   });
 });

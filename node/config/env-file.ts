@@ -1,13 +1,7 @@
 /**
- * Reads a `.env` file by the rules of dotenv, but one line at a time, so that no line can swallow the next. Each line
- * that another program would read differently gets a problem or a warning. Messages never contain values.
- *
- * Docker compose reads the same file by its own rules. dotenv 18 differs from compose 2.26 in these points:
- *   `#` without a space before it    cut off here, kept there
- *   `$` outside single quotes        kept here, substituted there
- *   `\` in quotes                    mostly kept here, an escape there
- *   `…`                              quotes here, text there
- * In a secret such a difference is a problem, elsewhere a warning. Single quotes mean the same to both.
+ * Reads a `.env` file with dotenv, one line at a time, so that no line can swallow the next. dotenv skips what it does
+ * not understand, and a skipped API token would open the node for writes. So such lines are reported here, and so are
+ * values that docker compose reads differently from the same file. Messages never contain values.
  */
 import { isUtf8 } from 'node:buffer';
 import dotenv from 'dotenv';
@@ -35,13 +29,15 @@ export interface EnvFileRules {
 }
 
 const FILE_BYTES_MAX = 65_536;
+const PREFIX = 'AETHEL_';
 const ASSIGNMENT = /^\s*(?:export\s+)?([\w.-]+)\s*=(.*)$/s;
 /** Node reads these before the file is read. */
 const TOO_LATE = new Set(['NODE_EXTRA_CA_CERTS', 'NODE_OPTIONS']);
-const QUOTES = new Set(["'", '"', '`']);
-/** A line with this text was meant for the node. */
-const MEANT = /aethel_/i;
-const PREFIX = 'AETHEL_';
+/** A value in quotes, at the start of the text after `=`. */
+const QUOTED = /^\s*(['"`])(?:\\.|(?!\1).)*\1/;
+/** What dotenv 18 and compose 2.26 read alike: plain text, or quotes without escapes and variables; then a comment. */
+const PORTABLE =
+  /^\s*(?:(?:'[^']*(?<!\\)'|"(?:[^"$\\]|\\[nr])*")\s*(?:#.*)?|(?:[^\s'"`#$][^#$]*?(?: #.*)?)?)$/;
 /** Invisible characters: line breaks that only some programs know, and whitespace other than space and tab. */
 const INVISIBLE =
   // eslint-disable-next-line no-control-regex
@@ -53,176 +49,67 @@ export function readEnvFile(bytes: Uint8Array, { known, isSecret }: EnvFileRules
   const lines = new Map<string, number>();
   const problems: EnvFileFinding[] = [];
   const warnings: EnvFileFinding[] = [];
-  const result = { variables, lines, problems, warnings };
   const refusal = refusalOf(bytes);
-  if (refusal !== null) {
-    problems.push(refusal);
-    return result;
-  }
-  const text = new TextDecoder().decode(bytes);
-  const rows = text.split(/\r\n|\n|\r/);
-  const lone = /\r(?!\n)/.exec(text);
-  if (lone !== null) {
-    const line = text.slice(0, lone.index).split('\n').length;
-    const text_ = 'a carriage return alone ends a line for the node, but not for docker compose';
-    warnings.push({ line, name: null, text: text_ });
-  }
+  if (refusal !== null) return { variables, lines, problems: [refusal], warnings };
 
-  for (let at = 0; at < rows.length; at += 1) {
-    const row = rows[at] ?? '';
-    const line = at + 1;
+  const isOurs = (name: string): boolean => known.has(name) || name.startsWith(PREFIX);
+  const file = new TextDecoder().decode(bytes);
+  const foreignValues = Object.entries(dotenv.parse(file)).flatMap(([name, value]) =>
+    isOurs(name) ? [] : value,
+  );
+
+  for (const [index, row] of file.split(/\r\n|\n|\r/).entries()) {
     if (/^\s*(#|$)/.test(row)) continue;
+    const line = index + 1;
     const [, name = '', rest = ''] = ASSIGNMENT.exec(row) ?? [];
-    if (name === '') {
-      const about = nameIn(row, known);
-      if (about === null && !MEANT.test(row)) {
-        warnings.push({ line, name: null, text: 'is not a setting (NAME=value), and is ignored' });
-      } else
-        problems.push({ line, name: about, text: 'looks like a setting but is not one: write NAME=value' });
-      continue;
-    }
-    const meant = normalized(name);
-    if (meant !== name && (known.has(meant) || name.toUpperCase().startsWith(PREFIX))) {
-      const about = known.has(meant) ? meant : null;
-      const text = 'would be ignored; write the name in capitals with underscores (AETHEL_…)';
-      problems.push({ line, name: about, text });
-      continue;
-    }
-    if (!known.has(name) && !name.startsWith(PREFIX)) {
-      if (TOO_LATE.has(name))
+    const isInForeignValue = foreignValues.some((value) => value.includes(`\n${row.split(/['"`]/, 1)[0]}`));
+    if (!isOurs(name)) {
+      const problem = problemOfForeignLine(row, known);
+      if (problem !== null) problems.push({ line, ...problem });
+      else if (TOO_LATE.has(name))
         warnings.push({ line, name, text: 'has no effect here: set it in the environment' });
-      const bare = beforeComment(afterQuotes(rest.trimStart()));
-      const other = [...known].find((one) => one.startsWith(PREFIX) && bare.includes(`${one}=`));
-      if (other !== undefined) problems.push({ line, name: null, text: swallowed(other) });
-      at = passForeign(rows, at, rest);
+      else if (name === '' && !isInForeignValue)
+        warnings.push({ line, name: null, text: 'is not a setting (NAME=value), and is ignored' });
       continue;
     }
-    const judged = judge(row, name, rest);
-    if (judged.problem !== null) problems.push({ line, name, text: judged.problem });
-    for (const doubt of judged.differences)
-      (isSecret(name) ? problems : warnings).push({ line, name, text: doubt });
-    if (isSecret(name) && judged.isCommented) {
-      warnings.push({ line, name, text: 'has a comment after it, which is not part of the secret' });
+    const problem = isInForeignValue ? 'is inside quotes that an earlier line opens' : problemOfValue(rest);
+    if (problem !== null) problems.push({ line, name, text: problem });
+    else if (!PORTABLE.test(rest)) {
+      const text =
+        'has a #, $, backslash or backtick that docker compose reads differently; use single quotes';
+      (isSecret(name) ? problems : warnings).push({ line, name, text });
     }
-    const before = lines.get(name);
-    if (before !== undefined)
-      warnings.push({ line, name, text: `was already set in line ${before}; this line counts` });
+    if (lines.has(name))
+      warnings.push({ line, name, text: `was already set in line ${lines.get(name)}; this line counts` });
     lines.set(name, line);
-    variables[name] = judged.value;
+    variables[name] = dotenv.parse(row)[name] ?? '';
   }
-  return result;
-
-  /** Skips a variable of another program. Quotes may spread it over several lines, so only its end matters. */
-  function passForeign(all: readonly string[], at: number, rest: string): number {
-    const quote = rest.trimStart().charAt(0);
-    if (!QUOTES.has(quote) || closing(rest.trimStart(), quote) > 0) return at;
-    let end = at + 1;
-    while (end < all.length && closing(`${quote}${all[end] ?? ''}`, quote) < 0) end += 1;
-    const last = `${quote}${all[end] ?? ''}`;
-    if (
-      end === all.length ||
-      /[^#]/.test(
-        last
-          .slice(closing(last, quote) + 1)
-          .trimStart()
-          .charAt(0),
-      )
-    ) {
-      const text = 'opens quotes that are not closed at the end of a line';
-      warnings.push({ line: at + 1, name: null, text });
-      return at;
-    }
-    for (let inner = at + 1; inner <= end; inner += 1) {
-      const [, within = ''] = ASSIGNMENT.exec(all[inner] ?? '') ?? [];
-      if (!known.has(within) && !within.startsWith(PREFIX)) continue;
-      const text = `is inside quotes that line ${at + 1} opens, so it is not a setting`;
-      problems.push({ line: inner + 1, name: null, text });
-    }
-    return end;
-  }
+  return { variables, lines, problems, warnings };
 }
 
-interface Judgement {
-  readonly value: string;
-  readonly problem: string | null;
-  /** points in which docker compose reads the value differently */
-  readonly differences: readonly string[];
-  readonly isCommented: boolean;
+/** Finds a setting of the node in a line that does not set one. The line may hold a secret, so only names are used. */
+function problemOfForeignLine(row: string, known: ReadonlySet<string>): Omit<EnvFileFinding, 'line'> | null {
+  const [, assigned, rest = ''] = ASSIGNMENT.exec(row) ?? [];
+  const words = assigned === undefined ? row.split(/[^\w.-]+/, 4) : [assigned];
+  const name = words.map(normalized).find((word) => known.has(word)) ?? null;
+  if (name !== null || (assigned === undefined ? /aethel_/i.test(row) : /^aethel_/i.test(assigned)))
+    return { name, text: 'looks like a setting but is not one: write NAME=value, with the name in capitals' };
+  const [, inside] = /^[^#]*?(AETHEL_\w+)=/.exec(rest.replace(QUOTED, '')) ?? [];
+  return inside !== undefined && known.has(inside) ? { name: null, text: swallowed(inside) } : null;
 }
 
-function judge(row: string, name: string, rest: string): Judgement {
-  const parsed = dotenv.parse(row);
-  const value = Object.hasOwn(parsed, name) ? (parsed[name] ?? '') : '';
-  const written = rest.trimStart();
-  const quote = written.charAt(0);
-  const differences: string[] = [];
-  const judgement = (problem: string | null, isCommented: boolean): Judgement => ({
-    value,
-    problem,
-    differences,
-    isCommented,
-  });
-  if (INVISIBLE.test(rest)) return judgement('has an invisible character; type the line again', false);
-  if (!QUOTES.has(quote)) {
-    const comment = written.indexOf('#');
-    const isCommented = comment > 0 && written.charAt(comment - 1) === ' ';
-    if (comment >= 0 && !isCommented) {
-      differences.push(
-        'has a # without quotes or a space before it: cut off there by the node, but not by docker compose; ' +
-          'use single quotes',
-      );
-    }
-    if (beforeComment(written).includes('$')) differences.push(DOLLAR);
-    return judgement(null, isCommented);
-  }
-  const end = closing(written, quote);
-  if (end < 0) return judgement('opens quotes that its line does not close', false);
-  const behind = written.slice(end + 1).trim();
-  if (behind !== '' && !behind.startsWith('#')) return judgement('has text after its closing quotes', false);
-  const inside = written.slice(1, end);
-  if (quote === '`') differences.push('is in backticks: quotes for the node, text for docker compose');
-  if (quote === '"' && inside.includes('$')) differences.push(DOLLAR);
-  if (quote === '"' ? /\\[^nr]/.test(inside) : quote === "'" && inside.includes("\\'")) {
-    differences.push('has a backslash in quotes: an escape for docker compose, text for the node');
-  }
-  return judgement(null, behind !== '');
+/** @param written the text after `=` */
+function problemOfValue(written: string): string | null {
+  if (INVISIBLE.test(written)) return 'has an invisible character; type the line again';
+  const isWellQuoted = QUOTED.test(written) && /^\s*(#|$)/.test(written.replace(QUOTED, ''));
+  return /^\s*['"`]/.test(written) && !isWellQuoted
+    ? 'has quotes that do not close at the end of its value'
+    : null;
 }
-
-const DOLLAR =
-  'has a $ outside of single quotes: text for the node, a variable for docker compose; use single quotes';
 
 /** The problem of a value that contains the setting `name`. */
 export function swallowed(name: string): string {
   return `has ${name}= inside its value; write each setting on a line of its own`;
-}
-
-/** The text after the closing quotes, or all of it if it does not begin with quotes. */
-function afterQuotes(written: string): string {
-  const quote = written.charAt(0);
-  if (!QUOTES.has(quote)) return written;
-  const end = closing(written, quote);
-  return end < 0 ? '' : written.slice(end + 1);
-}
-
-function beforeComment(written: string): string {
-  const comment = written.indexOf('#');
-  return comment < 0 ? written : written.slice(0, comment);
-}
-
-/** Position of the quote that closes the text, or -1. A quote after a backslash does not count. */
-function closing(text: string, quote: string): number {
-  for (let at = text.indexOf(quote, 1); at >= 0; at = text.indexOf(quote, at + 1)) {
-    if (text.charAt(at - 1) !== '\\') return at;
-  }
-  return -1;
-}
-
-/**
- * The known setting at the start of a line without `=`. The rest of the line may be a secret, so only the name is used.
- */
-function nameIn(row: string, known: ReadonlySet<string>): string | null {
-  const words = row.split(/[^\w.-]+/, 4).map(normalized);
-  return words.find((word) => known.has(word)) ?? null;
 }
 
 /** The name in the node's spelling. */
@@ -235,14 +122,8 @@ function refusalOf(bytes: Uint8Array): EnvFileFinding | null {
   if (bytes.length > FILE_BYTES_MAX) return refuse(1, `the file is larger than ${FILE_BYTES_MAX} bytes`);
   if (isUtf16(bytes)) return refuse(1, 'the file is UTF-16; save it as UTF-8');
   if (isUtf8(bytes)) return null;
-  let line = 1;
-  for (let from = 0; from < bytes.length; line += 1) {
-    const end = bytes.indexOf(0x0a, from);
-    const to = end < 0 ? bytes.length : end + 1;
-    if (!isUtf8(bytes.subarray(from, to))) break;
-    from = to;
-  }
-  return refuse(line, 'is not UTF-8');
+  const rows = new TextDecoder().decode(bytes).split('\n');
+  return refuse(rows.findIndex((row) => row.includes('\ufffd')) + 1, 'is not UTF-8');
 }
 
 /** Recognises a byte order mark, or Latin text, in which every second byte is 0. */
