@@ -24,7 +24,7 @@ import { ConditionWatch } from '../observe/condition-watch.ts';
 import { EventLog } from '../observe/events.ts';
 import type { NodeLogger } from '../observe/logger.ts';
 import { meteredApi, NodeMetrics } from '../observe/metrics.ts';
-import { Traces } from '../observe/traces.ts';
+import type { Traces } from '../observe/traces.ts';
 import type { Keeper, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
 import type { LatticeEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
@@ -75,7 +75,7 @@ export interface ComposedNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lu
 export async function composeNode(config: Config, outside: Outside): Promise<ComposedNode> {
   const state = await openState(config, outside.logger);
   try {
-    return connect(state, outside);
+    return connect(state, outside, await loadTraces(config, state.identity.id));
   } catch (error) {
     await state.storage.close();
     throw error;
@@ -83,7 +83,7 @@ export async function composeNode(config: Config, outside: Outside): Promise<Com
 }
 
 /** Parts that need each other receive functions. These run only after all parts exist. */
-function connect(state: OpenState, outside: Outside): ComposedNode {
+function connect(state: OpenState, outside: Outside, traces: Traces | null): ComposedNode {
   const { logger, server, settings, end } = outside;
   const { config, identity, storage, stateWatch, core, reserve, faults, loss } = state;
   const metrics = new NodeMetrics({
@@ -112,7 +112,6 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
       p2p?.current.healed(event.peer);
   };
-  const traces = makeTraces(config, identity.id);
   const keeper: Keeper = {
     keep: (batch) => (stateWatch.failure === null ? storage.keep(batch) : Promise.reject(stateWatch.failure)),
   };
@@ -259,9 +258,11 @@ function connect(state: OpenState, outside: Outside): ComposedNode {
   };
 }
 
-function makeTraces({ traces, nodeName }: Config, self: NodeId): Traces | null {
+async function loadTraces({ traces, nodeName }: Config, self: NodeId): Promise<Traces | null> {
   const { url, percent } = traces;
-  return url === null ? null : new Traces({ clock }, { url, share: percent / 100, self, name: nodeName });
+  if (url === null) return null;
+  const tracing = await import('../observe/traces.ts');
+  return new tracing.Traces({ clock }, { url, share: percent / 100, self, name: nodeName });
 }
 
 interface AppParts extends Pick<Outside, 'logger' | 'settings' | 'server'> {

@@ -15,9 +15,8 @@ afterEach(() => {
 });
 
 it.each([200, 500])('does not read the endless answer %i of a receiver', async (status) => {
-  const { traces, clock, asked } = await traced(1);
+  const { traces, asked } = await traced(1);
   traces.answered(answerOf(1), 0);
-  clock.pass(1_000);
   const [, response] = await asked;
   // More than the buffers of both sockets hold.
   const bytesMax = 64 * 2 ** 20;
@@ -37,7 +36,6 @@ it.each([200, 500])('does not read the endless answer %i of a receiver', async (
 it('gives up a receiver that answers one byte at a time', async () => {
   const { traces, clock, asked } = await traced(1);
   traces.answered(answerOf(1), 0);
-  clock.pass(1_000);
   const [, response] = await asked;
   const drip = setInterval(() => response.write(' '), 100);
   response.once('close', () => clearInterval(drip)).flushHeaders();
@@ -47,19 +45,17 @@ it('gives up a receiver that answers one byte at a time', async () => {
 });
 
 it('warns when the receiver refuses the spans', async () => {
-  const { traces, clock, asked } = await traced(1);
+  const { traces, asked } = await traced(1);
   traces.answered(answerOf(1), 0);
-  clock.pass(1_000);
-  (await asked)[1].writeHead(503).end();
+  (await asked)[1].writeHead(500).end();
   await eventually(() => traces.failure !== null);
-  expect(traces.failure).toContain('503');
+  expect(traces.failure).toBe('Internal Server Error');
 });
 
 it("adds one span to the client's trace, however many records the request writes", async () => {
-  const { traces, clock, asked } = await traced(0);
+  const { traces, asked } = await traced(0);
   traces.began({ headers: { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01` } } as never);
   traces.answered(answerOf(3), 0);
-  clock.pass(1_000);
   const spans = [{ traceId: 'a'.repeat(32), links: [{}, {}, {}] }];
   expect(await json((await asked)[0])).toMatchObject({ resourceSpans: [{ scopeSpans: [{ spans }] }] });
 });
@@ -77,6 +73,6 @@ async function traced(share: number) {
 }
 
 function answerOf(records: number): WriteAnswer {
-  const written = Array.from({ length: records }, (_, i) => ({ version: String(i).repeat(64) }));
+  const written = Array.from({ length: records }, (_, i) => ({ version: String(i + 1).repeat(64) }));
   return { ok: true, written } as unknown as WriteAnswer;
 }

@@ -13,6 +13,7 @@ const nanos = z.string().regex(/^\d{19}$/);
 const attributes = z.array(
   z.strictObject({ key: z.string(), value: z.strictObject({ stringValue: z.string() }) }),
 );
+const none = z.literal(0);
 const Span = z.strictObject({
   traceId: id(16),
   spanId: id(8),
@@ -22,12 +23,26 @@ const Span = z.strictObject({
   startTimeUnixNano: nanos,
   endTimeUnixNano: nanos,
   attributes,
-  links: z.array(z.strictObject({ traceId: id(16), spanId: id(8) })).optional(),
+  links: z.array(
+    z.strictObject({
+      traceId: id(16),
+      spanId: id(8),
+      attributes,
+      droppedAttributesCount: none,
+      flags: z.int(),
+    }),
+  ),
+  flags: z.int(),
+  status: z.strictObject({ code: z.literal(0) }),
+  events: z.tuple([]),
+  droppedAttributesCount: none,
+  droppedEventsCount: none,
+  droppedLinksCount: none,
 });
 const Message = z.strictObject({
   resourceSpans: z.array(
     z.strictObject({
-      resource: z.strictObject({ attributes }),
+      resource: z.strictObject({ attributes, droppedAttributesCount: none }),
       scopeSpans: z.array(
         z.strictObject({
           scope: z.strictObject({ name: z.string(), version: z.string() }),
@@ -85,7 +100,7 @@ it('shows a write in one trace, from the answer to the last disk, and in that of
   expect([more, new Set(stores.map(({ from }) => from)).size]).toEqual([[], 3]);
   expect(stores.every(({ parentSpanId }) => parentSpanId === write?.spanId)).toBe(true);
   expect(new Set(stores.map(({ spanId }) => spanId)).size).toBe(3);
-  const links = [{ traceId: write?.traceId, spanId: write?.spanId }];
+  const links = [expect.objectContaining({ traceId: write?.traceId, spanId: write?.spanId })];
   expect(spans.filter(({ traceId }) => traceId === trace)).toEqual([
     expect.objectContaining({ name: 'write', parentSpanId: parent, from: write?.from, links }),
   ]);
