@@ -46,7 +46,7 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
       end: () => void stop(),
       settings: { config, failure: null },
       secretFiles: [],
-      fileMarks: new Map(),
+      fileVersions: new Map(),
       onSecretChange: () => undefined,
     });
     let stopping: Promise<void> | null = null;

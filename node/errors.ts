@@ -28,6 +28,7 @@ export abstract class StartError extends Error {
 
 // ---- configuration -------------------------------------------------------------------------------------------------
 
+/** A mistake in one setting. It never contains a secret. */
 export interface ConfigProblem {
   /** the setting, or the file where the problem concerns the file itself */
   readonly name: string;
@@ -208,6 +209,7 @@ export class NodeCatchingUpError extends Error {
     'This node has not caught up with the members since its start (see `aethel doctor`)';
 }
 
+/** Why the P2P lung did not start. The codes appear in the log and the status. */
 export type P2pStartCode =
   /** `start` took longer than `startTimeoutMs` */
   | 'p2p_start_timeout'
@@ -287,6 +289,7 @@ const PROBLEMS = {
   'no-answer': [504, 'No answer in time'],
 } as const satisfies Record<string, readonly [number, string]>;
 
+/** The end of the URN of a problem type. Slugs are a contract. */
 export type ProblemSlug = keyof typeof PROBLEMS;
 
 export const PROBLEM_SLUGS = Object.keys(PROBLEMS) as readonly ProblemSlug[];
@@ -295,10 +298,12 @@ export function isProblem(name: string): name is ProblemSlug {
   return Object.hasOwn(PROBLEMS, name);
 }
 
+/** The HTTP status of a problem type. */
 export function statusOf(slug: ProblemSlug): number {
   return PROBLEMS[slug][0];
 }
 
+/** The `title` of a problem type, which is the same in every answer (RFC 9457). */
 export function titleOf(slug: ProblemSlug): string {
   return PROBLEMS[slug][1];
 }

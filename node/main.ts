@@ -25,9 +25,9 @@ async function runNode(): Promise<void> {
   if (short !== null) return fail(EXIT.config, short);
   const { loadConfig } = await import('./config/config.ts');
   const { disk } = await import('./config/exposure.ts');
-  const { marking } = await import('./config/file-marks.ts');
-  const fileMarks = new Map<string, string | null>();
-  const files = marking(disk, fileMarks);
+  const { recordingVersions } = await import('./config/file-versions.ts');
+  const fileVersions = new Map<string, string | null>();
+  const files = recordingVersions(disk, fileVersions);
   const readConfig = (): Config => loadConfig(process.env, files.atReload);
   let config: Config;
   try {
@@ -50,12 +50,12 @@ async function runNode(): Promise<void> {
   const refusal = await server.listen().then(() => null, messageOf);
 
   const { createLogger } = await import('./observe/logger.ts');
-  const { guardOutput } = await import('./observe/guard-output.ts');
+  const { captureConsole } = await import('./observe/capture-console.ts');
   const logger = createLogger({ ...config.log, node: config.nodeName });
   process.on('exit', () => logger.flush());
   process.on('uncaughtException', (error) => crash(logger, error));
   process.on('unhandledRejection', (error) => crash(logger, error));
-  guardOutput(logger);
+  captureConsole(logger);
   server.onRefused = (error, connections) =>
     logger.warn('Connections cannot be accepted', { tag: 'STARTUP', error: error.message, connections });
   logger.info('Aethel Lattice node', { tag: 'STARTUP', node: config.nodeName, env_file: config.envFile });
@@ -63,10 +63,10 @@ async function runNode(): Promise<void> {
     for (const warning of config.warnings) logger.warn(lineOf(warning), { tag: 'STARTUP' });
   };
   warn();
-  const { doorsOf } = await import('./config/doors.ts');
+  const { accessOf } = await import('./config/access.ts');
   logger.info('Who may use the HTTP API', {
     tag: 'STARTUP',
-    ...doorsOf(config),
+    ...accessOf(config),
     tls: config.tls.cert !== null,
   });
 
@@ -100,7 +100,7 @@ async function runNode(): Promise<void> {
         () => config.tls.keyFile,
         () => config.tls.clientCaFile,
       ],
-      fileMarks,
+      fileVersions,
       onSecretChange: () => reload(() => withSecretsOf(config, readConfig())),
     });
   } catch (error) {

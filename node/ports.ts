@@ -1,6 +1,6 @@
 /**
- * What the runtime needs of the world, and what the world may ask of the runtime. Adapters (lungs, storage, signing,
- * http, observe) implement or use these types and do not know one another; compose/ connects them.
+ * The interfaces between the modules. The runtime and the adapters (lungs, storage, signing, http, observe) implement
+ * or use them, and never import one another; compose/ connects them.
  */
 import type { Held } from './protocol/backup/format.ts';
 import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/border.ts';
@@ -57,6 +57,7 @@ export const TOLD_ADDRESSES_MAX = 4;
 /** Both lungs forget an address where nobody answers after this time, unless it is named again. A guess. */
 export const ADDRESS_FORGET_MS = 600_000;
 
+/** Receives everything that a lung observes. */
 export type LungSink = (event: LungEvent) => void;
 
 /** The largest message of gossip. Larger ones are never sent, and refused when they arrive. */
@@ -67,6 +68,7 @@ export const REQUEST_BYTES = 4_096;
 /** The largest question or answer of anti-entropy. A larger one ends its stream. */
 export { EXCHANGE_BYTES_MAX } from './protocol/sync/messages.ts';
 
+/** What the runtime asks a lung to do. */
 export type LungEffect =
   | { readonly type: 'publish'; readonly bytes: Uint8Array }
   /** to this member alone; lost when there is no link */
@@ -84,6 +86,7 @@ export type LungEffect =
   /** link with these members only, and with those that dial us; null: with all. It may come before `start` */
   | { readonly type: 'view'; readonly peers: readonly NodeId[] | null };
 
+/** What a lung reports. `peer` is authenticated; everything that the peer says may be false. */
 export type LungEvent =
   /**
    * an authenticated link to this member is up (p2p: connected and subscribed to the topic; http: an encrypted answer)
@@ -170,6 +173,7 @@ export interface BatchMeta extends StoreMeta {
   readonly follows?: number;
 }
 
+/** The metadata that is stored atomically with each batch of records. */
 export interface StoreMeta {
   /** the last sequence that this node used for a record of its own */
   readonly sequence: number;
@@ -194,6 +198,7 @@ export interface StoreFault {
 /** The operator creates this file in the state directory to accept the loss of what is damaged. */
 export const ACCEPT_LOSS_FILE = 'accept-loss';
 
+/** The node's durable store of records and metadata. */
 export interface Storage {
   /**
    * All sound records in slot order, for a start. A record's bytes are valid until the next one is read.
@@ -254,6 +259,7 @@ export interface Verifier {
   ): void;
 }
 
+/** Time and timers. Tests pass a clock that they advance by hand. */
 export interface Clock {
   /** ms since the epoch; may jump */
   wallMs(): number;
@@ -265,6 +271,7 @@ export interface Clock {
   lagMs?(): number;
 }
 
+/** The log. Keep the message constant, and put the facts into fields. Fields named like a secret are redacted. */
 export interface Logger {
   error(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
@@ -287,12 +294,14 @@ export interface Identity {
   sign(bytes: Uint8Array): Uint8Array;
 }
 
+/** The health of one peer over one lung. Times are in ms; null: not measured yet. */
 export interface LinkStatus {
   readonly state: LinkState;
   readonly lastHeardMs: number | null;
   readonly rttMs: number | null;
 }
 
+/** One peer, as the status shows it. */
 export interface PeerStatus {
   readonly peerId: NodeId;
   readonly zone: string | null;
@@ -304,6 +313,7 @@ export interface PeerStatus {
   readonly stableSlot: number;
 }
 
+/** A snapshot of the node, for `/api/lattice/p2p/status` and the metrics. */
 export interface NodeStatus {
   readonly name: string;
   /** the slot of a shared volume that holds the state; null: the node has a state directory of its own */
@@ -353,6 +363,7 @@ export interface Condition {
   readonly remedy: string;
 }
 
+/** The winning record of a key, with its siblings. */
 export interface ReadEntry {
   readonly key: string;
   /** JSON text; null: the winner is a tombstone, shown because concurrent writes lost to it (`siblings`) */
@@ -375,6 +386,7 @@ export interface ReadEntry {
 /** Which keys a listing shows, and in which order. */
 export type Listed = KeyRange & Walk;
 
+/** One page of a listing of keys. */
 export interface KeyPage {
   readonly keys: readonly string[];
   /** the last key of the page when more keys follow, else null */
@@ -420,6 +432,7 @@ export interface Span {
   readonly to: number;
 }
 
+/** The Merkle root and size of the durable state. */
 export interface StateSummary {
   readonly root: Digest;
   /** keys that have a value */

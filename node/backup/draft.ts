@@ -19,6 +19,7 @@ import { partsOf, verifyBackup } from './file.ts';
 /** A backup contains all data in plain text. */
 const PRIVATE = { mode: 0o600, flush: true } as const;
 
+/** The parts of one backup that have arrived so far, kept in `FILE.part`. */
 export class BackupDraft {
   readonly #file: string;
   readonly directory: string;

@@ -15,8 +15,10 @@ import type { StateNote } from '../protocol/state/state-note.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
+/** What a rollback compares and writes of a record. */
 export type Entry = Pick<SignedRecord, 'key' | 'value' | 'expiresAt'>;
 
+/** The running cluster, reached through one of its nodes. */
 export interface Cluster {
   /** Records the operator's action before anything is written. */
   announce(backup: StateNote): Promise<void>;
@@ -30,6 +32,7 @@ export interface Cluster {
   write(entries: readonly Entry[]): Promise<readonly string[]>;
 }
 
+/** What a rollback changed. */
 export interface ClusterRestored {
   readonly written: number;
   readonly deleted: number;

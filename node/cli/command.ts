@@ -7,6 +7,7 @@
  */
 import type { NodeClient } from './node-client.ts';
 
+/** One command, from which the parser, `--help` and the completion are generated. */
 export interface Command {
   /** its words, for example `key add` */
   readonly name: string;
@@ -35,6 +36,7 @@ export interface Command {
   readonly run: (call: Call) => Promise<number | undefined>;
 }
 
+/** One run of a command: its arguments and options, and its output. */
 export interface Call {
   readonly args: readonly string[];
   readonly isJson: boolean;

@@ -17,14 +17,14 @@ export function makeKeyFile(file: string): KeygenOutcome {
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
     const key = `${randomBytes(32).toString('hex')}\n`;
-    return existsSync(file) || !createFile(file, key) ? judge(file) : 'made';
+    return existsSync(file) || !createFile(file, key) ? keepValid(file) : 'made';
   } catch (error) {
     if (error instanceof KeygenError) throw error;
     throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
   }
 }
 
-function judge(file: string): KeygenOutcome {
+function keepValid(file: string): KeygenOutcome {
   readKeyFile(file);
   return 'kept';
 }

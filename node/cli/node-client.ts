@@ -7,11 +7,13 @@ import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
 
+/** A response of the node, with its body as text. */
 export interface Answer {
   readonly status: number;
   readonly text: string;
 }
 
+/** A request to the node. */
 export interface Question {
   readonly method?: 'GET' | 'HEAD' | 'POST';
   /** JSON text */
@@ -32,6 +34,7 @@ const GATEWAY_STATUSES: ReadonlySet<number> = new Set([502, 503, 504]);
 
 export const CUT_OFF = 'the node reaches no other member, so its data may be old';
 
+/** The HTTP client with which commands ask one node. */
 export class NodeClient {
   /** without a slash at the end */
   readonly url: string;

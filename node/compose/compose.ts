@@ -46,7 +46,8 @@ import { VERIFYING_DEFAULTS, VerifyingThreads } from '../signing/verifying-threa
  */
 const DRAIN_MS = 2_000;
 
-export interface Outside {
+/** What the process that runs a node provides: main.ts, or a program that calls `createNode`. */
+export interface NodeHost {
   readonly logger: NodeLogger;
   /** already listening; the app takes over when the node starts */
   readonly server: HttpServer;
@@ -54,13 +55,14 @@ export interface Outside {
   readonly settings: CheckedParts['settings'];
   /** the paths of the files with secrets; a reload may change them */
   readonly secretFiles: readonly (() => string | null)[];
-  /** by path: the marks of these files when the settings were read */
-  readonly fileMarks: ReadonlyMap<string, string | null>;
+  /** by path: the versions of these files when the settings were read */
+  readonly fileVersions: ReadonlyMap<string, string | null>;
   readonly onSecretChange: () => void;
   /** ends the process, as SIGTERM does */
   readonly end: () => void;
 }
 
+/** A node whose modules are connected. Nothing runs before `start`. */
 export interface ComposedNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lungs, 'changeKeys'> {
   /** notes what an operator did */
   readonly audit: (action: OperatorAction) => void;
@@ -72,10 +74,10 @@ export interface ComposedNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lu
  *
  * @throws StartError, and the system's own errors
  */
-export async function composeNode(config: Config, outside: Outside): Promise<ComposedNode> {
-  const state = await openState(config, outside.logger);
+export async function composeNode(config: Config, host: NodeHost): Promise<ComposedNode> {
+  const state = await openState(config, host.logger);
   try {
-    return connect(state, outside, await loadTraces(config, state.identity.id));
+    return connect(state, host, await loadTraces(config, state.identity.id));
   } catch (error) {
     await state.storage.close();
     throw error;
@@ -83,8 +85,8 @@ export async function composeNode(config: Config, outside: Outside): Promise<Com
 }
 
 /** Parts that need each other receive functions. These run only after all parts exist. */
-function connect(state: OpenState, outside: Outside, traces: Traces | null): ComposedNode {
-  const { logger, server, settings, end } = outside;
+function connect(state: OpenState, host: NodeHost, traces: Traces | null): ComposedNode {
+  const { logger, server, settings, end } = host;
   const { config, identity, storage, stateWatch, core, reserve, faults, loss } = state;
   const metrics = new NodeMetrics({
     status: () => api.status(),
@@ -210,9 +212,9 @@ function connect(state: OpenState, outside: Outside, traces: Traces | null): Com
     audit,
   });
 
-  const secretWatches = outside.secretFiles.map(
+  const secretWatches = host.secretFiles.map(
     (file) =>
-      new SecretWatch({ clock, file, changed: outside.onSecretChange }, outside.fileMarks.get(file() ?? '')),
+      new SecretWatch({ clock, file, changed: host.onSecretChange }, host.fileVersions.get(file() ?? '')),
   );
   const lifecycle = new Lifecycle(
     {
@@ -265,7 +267,7 @@ async function loadTraces({ traces, nodeName }: Config, self: NodeId): Promise<T
   return new tracing.Traces({ clock }, { url, share: percent / 100, self, name: nodeName });
 }
 
-interface AppParts extends Pick<Outside, 'logger' | 'settings' | 'server'> {
+interface AppParts extends Pick<NodeHost, 'logger' | 'settings' | 'server'> {
   readonly traces: Traces | null;
   readonly audit: AuditLog;
   readonly api: LatticeApi;

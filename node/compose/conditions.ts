@@ -19,6 +19,7 @@ interface Fallible {
   readonly failure: string | null;
 }
 
+/** The parts of a node that the health checks read. */
 export interface CheckedParts extends OpenState {
   readonly driver: Driver;
   readonly healing: Healing;
@@ -36,6 +37,7 @@ export interface CheckedParts extends OpenState {
 const NETWORK_PATIENCE_MS = 30_000;
 const RENEW = 'Renew it and replace the file; no restart is needed. `aethel tls init` renews what it made.';
 
+/** All health checks: first those that block readiness, then the warnings. */
 export function checksOf(parts: CheckedParts): readonly Check[] {
   const blocking = reasonsOf(parts).map((check): Check => ({ ...check, blocksReadiness: true }));
   return [...blocking, ...warningsOf(parts)];

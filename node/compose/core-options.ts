@@ -22,6 +22,7 @@ type Settings = Pick<
   | 'memoryMax'
 >;
 
+/** The core's defaults, with the operator's settings and the limits that follow from this machine's memory. */
 export function coreOptionsOf(settings: Settings): CoreOptions {
   const { heartbeatIntervalMs, suspicionMs, httpPollIntervalMs, memberAbsenceMs, membersMax, operator } =
     settings;

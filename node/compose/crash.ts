@@ -9,6 +9,7 @@ import type { Logger } from '../ports.ts';
 /** Time for Node's thread pool to write the last log lines, while this thread is blocked. A guess. */
 const FLUSH_MS = 200;
 
+/** Logs the error and exits with 1. It blocks the thread for 200 ms, so that the log can be written. */
 export function crash(logger: Logger & { flush(): void }, error: unknown): never {
   try {
     logger.error('crashed', { tag: 'STARTUP', error: error instanceof Error ? error.stack : String(error) });

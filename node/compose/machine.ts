@@ -1,9 +1,10 @@
 /** What the machine gives a node: a clock, processors, addresses and names. */
 import { lookup, Resolver } from 'node:dns/promises';
 import { availableParallelism, networkInterfaces } from 'node:os';
-import { watchedClock } from '../observe/lag.ts';
+import { withLagMonitor } from '../observe/lag.ts';
 
-export const systemClock = watchedClock({
+/** The real clock and timers. It also measures the event loop's lag. */
+export const systemClock = withLagMonitor({
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   after: (ms, run) => {
@@ -20,10 +21,12 @@ export function verifyingThreads(): number {
   return Math.min(Math.max(1, availableParallelism() - 1), VERIFYING_THREADS_MAX);
 }
 
+/** The IP addresses of all interfaces, the loopback included. */
 export function ownAddresses(): readonly string[] {
   return Object.values(networkInterfaces()).flatMap((list) => list?.map(({ address }) => address) ?? []);
 }
 
+/** All IP addresses of a name, by the system's resolver. Rejects if the name does not resolve. */
 export async function addressesOf(name: string): Promise<readonly string[]> {
   return (await lookup(name, { all: true })).map(({ address }) => address);
 }

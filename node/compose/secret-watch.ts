@@ -2,11 +2,11 @@
  * Checks twice a second whether a file with secrets has changed. A change counts when two checks in a row see the
  * same file, so that nobody reads a file that is still being written.
  */
-import { markOf } from '../config/file-marks.ts';
+import { fileVersionOf } from '../config/file-versions.ts';
 import { repeat } from '../system/timers.ts';
 import type { Clock } from '../ports.ts';
 
-const LOOK_MS = 500;
+const CHECK_EVERY_MS = 500;
 
 export interface SecretWatchModules {
   readonly clock: Clock;
@@ -15,6 +15,7 @@ export interface SecretWatchModules {
   readonly changed: () => void;
 }
 
+/** Calls `changed` once for each change of one file, 0.5 to 1 s after it. A missing file is no change. */
 export class SecretWatch {
   readonly #modules: SecretWatchModules;
   /** what the node has read */
@@ -22,27 +23,27 @@ export class SecretWatch {
   #seen: string | null;
   #cancel: () => void = () => undefined;
 
-  /** @param known the mark of the file when the node read it; default: its mark now */
-  constructor(modules: SecretWatchModules, known = markOf(modules.file())) {
+  /** @param known the version of the file when the node read it; default: its version now */
+  constructor(modules: SecretWatchModules, known = fileVersionOf(modules.file())) {
     this.#modules = modules;
     this.#known = known;
-    this.#seen = markOf(modules.file());
+    this.#seen = fileVersionOf(modules.file());
   }
 
   start(): void {
-    this.#cancel = repeat(this.#modules.clock, LOOK_MS, () => this.#look());
+    this.#cancel = repeat(this.#modules.clock, CHECK_EVERY_MS, () => this.#check());
   }
 
   stop(): void {
     this.#cancel();
   }
 
-  #look(): void {
-    const mark = markOf(this.#modules.file());
-    const isSettled = mark === this.#seen;
-    this.#seen = mark;
-    if (mark === null || mark === this.#known || !isSettled) return;
-    this.#known = mark;
+  #check(): void {
+    const version = fileVersionOf(this.#modules.file());
+    const isSettled = version === this.#seen;
+    this.#seen = version;
+    if (version === null || version === this.#known || !isSettled) return;
+    this.#known = version;
     this.#modules.changed();
   }
 }

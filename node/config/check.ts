@@ -4,7 +4,7 @@
  */
 import type { Inspection } from './config.ts';
 import { lineOf, type ConfigProblem } from '../errors.ts';
-import { foreseeLogFile } from './log-file.ts';
+import { checkLogFile } from './log-file.ts';
 import { SECRETS } from './secrets.ts';
 
 export interface Report {
@@ -12,19 +12,20 @@ export interface Report {
   readonly isFine: boolean;
 }
 
+/** The output of `config check`, as text or JSON. It shows the length and source of secrets, never their value. */
 export function checkConfig(inspection: Inspection, isJson: boolean): Report {
   const { settings, secrets, warnings } = inspection;
   const problems = [...inspection.problems, ...problemOfLog(inspection)];
   const isFine = problems.length === 0;
   if (isJson) {
-    const told = {
+    const report = {
       ok: isFine,
       settings: Object.fromEntries(settings.map(({ name, value, from }) => [name, { value, from }])),
       secrets: Object.fromEntries(SECRETS.map((name) => [name, secrets.get(name) ?? null])),
       problems,
       warnings,
     };
-    return { text: JSON.stringify(told, null, 2), isFine };
+    return { text: JSON.stringify(report, null, 2), isFine };
   }
   const width = Math.max(...[...settings.map(({ name }) => name), ...SECRETS].map((name) => name.length)) + 2;
   const rows = settings.map(({ name, value, from }) => `${name.padEnd(width)}${wordOf(value)}  (${from})`);
@@ -50,7 +51,7 @@ function section(title: string, list: readonly ConfigProblem[]): readonly string
 
 function problemOfLog({ config }: Inspection): readonly ConfigProblem[] {
   const file = config?.log.file ?? null;
-  const problem = file === null ? null : foreseeLogFile(file);
+  const problem = file === null ? null : checkLogFile(file);
   return problem === null ? [] : [{ name: 'AETHEL_LOG_FILE', problem }];
 }
 

@@ -7,22 +7,22 @@ import { hostname } from 'node:os';
 import * as z from 'zod';
 import { readEnvFile, type EnvFileFinding } from './env-file.ts';
 import {
-  complainOfLargeState,
-  complainOfNames,
-  complainOfNoToken,
-  complainOfQuotes,
-  complainOfSlowHeartbeat,
-  complainOfTwoGrounds,
+  checkStateLimit,
+  checkNames,
+  checkTokenIsSet,
+  checkQuotes,
+  checkHeartbeat,
+  checkStateDirectories,
   describeInjected,
   shownName,
-  withoutSwallowed,
-} from './complaints.ts';
+  withoutJoinedSettings,
+} from './cross-checks.ts';
 import { withoutInjected } from './injected.ts';
 import { CLOSED, type Exposure, type Files } from './exposure.ts';
 import { readProxies, withProxies, type Proxies } from './proxies.ts';
 import {
   clusterKeyOf,
-  isClosedEnough,
+  checkPermissions,
   isSecret,
   readSecret,
   SECRETS,
@@ -37,6 +37,7 @@ import { codeOf, ConfigError, type ConfigProblem } from '../errors.ts';
 import type { ApiTokens } from '../http/auth/tokens.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
+/** The validated settings of a node, frozen. It holds secrets, so never log it. */
 export interface Config {
   readonly nodeName: string;
   /** `names`: host names under which clients reach the API, besides addresses and private names */
@@ -151,32 +152,32 @@ export function inspectConfig(env: Env, files: Files): Inspection {
   const problems: ConfigProblem[] = [];
   const warnings: ConfigProblem[] = [];
   const file = readFileOf(env, files, (name, problem) => problems.push({ name, problem }));
-  const tellOf =
-    (heap: ConfigProblem[]): Complain =>
+  const reportTo =
+    (list: ConfigProblem[]): Complain =>
     (name, problem) => {
       const line = file.lines.get(name);
       const { path } = file;
-      heap.push(
+      list.push(
         line === undefined || path === null ? { name, problem } : { name, problem, at: { file: path, line } },
       );
     };
-  const complain = tellOf(problems);
-  const warn = tellOf(warnings);
+  const complain = reportTo(problems);
+  const warn = reportTo(warnings);
   problems.push(...file.problems);
   warnings.push(...file.warnings);
 
-  const { given: sifted, injected } = withoutInjected(env);
+  const { given: filtered, injected } = withoutInjected(env);
   if (injected.length > 0) warn(injected[0] ?? '', describeInjected(injected));
-  const all = withoutSwallowed({ ...withProxies(sifted), ...withProxies(file.variables) }, complain);
+  const all = withoutJoinedSettings({ ...withProxies(filtered), ...withProxies(file.variables) }, complain);
   const given = withoutEmpty(all);
-  complainOfNames(given, complain);
-  complainOfQuotes(given, complain);
+  checkNames(given, complain);
+  checkQuotes(given, complain);
 
   const variables = Variables.safeParse(given);
   for (const issue of variables.error?.issues ?? []) complain(String(issue.path[0]), issue.message);
-  complainOfSlowHeartbeat(given, complain);
-  complainOfTwoGrounds(given, complain);
-  if (variables.success) complainOfLargeState(variables.data, warn);
+  checkHeartbeat(given, complain);
+  checkStateDirectories(given, complain);
+  if (variables.success) checkStateLimit(variables.data, warn);
   const peers = {
     latticeNodes: Variables.shape.AETHEL_LATTICE_NODES.safeParse(given['AETHEL_LATTICE_NODES']).data ?? [],
     isDiscovering: given['AETHEL_DISCOVERY_DNS'] !== undefined,
@@ -185,7 +186,7 @@ export function inspectConfig(env: Env, files: Files): Inspection {
 
   const context = { given: all, files, complain, warn };
   const inFile = SECRETS.find((name) => name in file.variables);
-  if (inFile !== undefined) isClosedEnough(inFile, file.path ?? '', file.exposure, context);
+  if (inFile !== undefined) checkPermissions(inFile, file.path ?? '', file.exposure, context);
   const clusterKey = readSecret('AETHEL_CLUSTER_KEY', context);
   const givenKey = readSecret('AETHEL_CLUSTER_KEY_ACCEPTED', context);
   const inKeyFile = clusterKey?.accepted ?? null;
@@ -203,7 +204,7 @@ export function inspectConfig(env: Env, files: Files): Inspection {
   }
   const apiTokensFile = given['AETHEL_API_TOKENS_FILE']?.trim() ?? null;
   const tokens = apiTokensFile === null ? null : readTokens(apiTokensFile, context, files);
-  if (token === null && apiTokensFile === null) complainOfNoToken(given, complain);
+  if (token === null && apiTokensFile === null) checkTokenIsSet(given, complain);
   if (token !== null && !/^[\x21-\x7e]+$/.test(textOf(token))) {
     complain(token.source, 'must be visible ASCII without spaces, as it goes into a header');
   }
@@ -229,8 +230,8 @@ export function inspectConfig(env: Env, files: Files): Inspection {
   const refused = problems.map(({ name }) => name).filter((name) => name.endsWith('_FILE'));
   const settings = settingsOf(given, proxies, originOf).filter(({ name }) => !refused.includes(name));
   const apiToken = token === null ? null : textOf(token);
-  const told = { problems, warnings, secrets, settings, clusterKeyFile, apiTokensFile, apiToken };
-  if (problems.length > 0 || !variables.success || clusterKey === null) return { config: null, ...told };
+  const findings = { problems, warnings, secrets, settings, clusterKeyFile, apiTokensFile, apiToken };
+  if (problems.length > 0 || !variables.success || clusterKey === null) return { config: null, ...findings };
   const config = toConfig(variables.data, {
     proxies,
     clusterKey: clusterKeyOf(clusterKey),
@@ -247,7 +248,7 @@ export function inspectConfig(env: Env, files: Files): Inspection {
     envFile: file.path,
     warnings,
   });
-  return { config: frozen(config), ...told };
+  return { config: frozen(config), ...findings };
 }
 
 function settingsOf(given: Env, proxies: Proxies, originOf: (name: string) => string): readonly Setting[] {
@@ -275,7 +276,7 @@ function textOf({ bytes }: Secret): string {
   return Buffer.from(bytes).toString('utf8');
 }
 
-interface Besides extends Pick<
+interface OtherFields extends Pick<
   Config,
   | 'proxies'
   | 'clusterKey'
@@ -289,10 +290,10 @@ interface Besides extends Pick<
   readonly tokens: Pick<Config['api'], 'token' | 'tokenFile' | 'tokens' | 'tokensFile'>;
 }
 
-function toConfig(variables: z.infer<typeof Variables>, { tokens, ...besides }: Besides): Config {
+function toConfig(variables: z.infer<typeof Variables>, { tokens, ...others }: OtherFields): Config {
   const reads = variables.AETHEL_API_READS ?? (tokens.tokens === null ? 'open' : 'token');
   return {
-    ...besides,
+    ...others,
     nodeName: variables.AETHEL_NODE_NAME ?? hostname(),
     http: {
       host: variables.AETHEL_HTTP_HOST,
@@ -377,8 +378,8 @@ function readFileOf(env: Env, files: Files, complain: Complain): FileRead {
     problem,
     at: { file, line },
   });
-  const told = { problems: problems.map(toProblem), warnings: warnings.map(toProblem) };
-  return { path, exposure, variables, lines, ...told };
+  const findings = { problems: problems.map(toProblem), warnings: warnings.map(toProblem) };
+  return { path, exposure, variables, lines, ...findings };
 }
 
 /** An empty variable counts as absent: compose files pass one for `${NAME:-}`. */

@@ -95,7 +95,7 @@ function problemOfForeignLine(row: string, known: ReadonlySet<string>): Omit<Env
   if (name !== null || (assigned === undefined ? /aethel_/i.test(row) : /^aethel_/i.test(assigned)))
     return { name, text: 'looks like a setting but is not one: write NAME=value, with the name in capitals' };
   const [, inside] = /^[^#]*?(AETHEL_\w+)=/.exec(rest.replace(QUOTED, '')) ?? [];
-  return inside !== undefined && known.has(inside) ? { name: null, text: swallowed(inside) } : null;
+  return inside !== undefined && known.has(inside) ? { name: null, text: joinedSetting(inside) } : null;
 }
 
 /** @param written the text after `=` */
@@ -108,7 +108,7 @@ function problemOfValue(written: string): string | null {
 }
 
 /** The problem of a value that contains the setting `name`. */
-export function swallowed(name: string): string {
+export function joinedSetting(name: string): string {
   return `has ${name}= inside its value; write each setting on a line of its own`;
 }
 

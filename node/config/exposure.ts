@@ -19,6 +19,7 @@ export interface Files {
   readonly exposure: (path: string) => Exposure;
 }
 
+/** What users other than the owner can do with a file. */
 export interface Exposure {
   readonly is: 'closed' | 'readable' | 'writable' | 'unprotected';
   /** permissions, as `chmod` takes them */
@@ -30,6 +31,7 @@ export const CLOSED: Exposure = { is: 'closed', mode: '600' };
 /** Above the largest list of tokens. A wrong file must not use up the memory of a running node. */
 const FILE_BYTES_MAX = 16 * 1_048_576;
 
+/** The real file system. `read` refuses files above 16 MiB with EFBIG. */
 export const disk: Files = {
   read: (path) => {
     if (statSync(path).size > FILE_BYTES_MAX) throw Object.assign(new Error('too large'), { code: 'EFBIG' });
@@ -44,11 +46,11 @@ export function exposureOf(
   { mode, uid, gid }: Pick<Stats, 'mode' | 'uid' | 'gid'>,
   fileSystem: number,
 ): Exposure {
-  const told = { mode: (mode & 0o777).toString(8).padStart(3, '0') };
+  const permissions = { mode: (mode & 0o777).toString(8).padStart(3, '0') };
   if ((mode & (uid === gid ? 0o002 : 0o022)) !== 0)
-    return { ...told, is: WITHOUT_OWNERS.has(fileSystem) ? 'unprotected' : 'writable' };
+    return { ...permissions, is: WITHOUT_OWNERS.has(fileSystem) ? 'unprotected' : 'writable' };
   const isOpen = (mode & 0o004) !== 0 && !IN_MEMORY.has(fileSystem);
-  return { ...told, is: isOpen ? 'readable' : 'closed' };
+  return { ...permissions, is: isOpen ? 'readable' : 'closed' };
 }
 
 /** tmpfs, ramfs */

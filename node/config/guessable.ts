@@ -26,6 +26,7 @@ const WORD = new RegExp(WORDS.join('|'), 'g');
 const SEPARATOR = /[\s._-]/g;
 const HEX = /^(?:[0-9a-f]{2}){16,}$/i;
 
+/** Whether the secret has fewer than eight characters beyond well-known words and patterns. */
 export function isGuessable(secret: Uint8Array): boolean {
   const text = Buffer.from(secret).toString('latin1');
   const rest = text.toLowerCase().replace(SEPARATOR, '').replace(WORD, '');

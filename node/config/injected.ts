@@ -9,13 +9,14 @@
  */
 import type { Env } from './values.ts';
 
-export interface Sifted {
+export interface FilteredEnv {
   readonly given: Env;
   /** names, in order */
   readonly injected: readonly string[];
 }
 
-export function withoutInjected(env: Env): Sifted {
+/** Removes the variables that Kubernetes or Docker set for other services, and names them. */
+export function withoutInjected(env: Env): FilteredEnv {
   const links = Object.keys(env).flatMap((name) =>
     isLinkName(name, env) ? [name.slice(0, -'NAME'.length)] : [],
   );

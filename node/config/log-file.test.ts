@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { foreseeLogFile, prepareLogFile } from './log-file.ts';
+import { checkLogFile, prepareLogFile } from './log-file.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 
 let directory: string;
@@ -14,7 +14,7 @@ beforeEach(() => {
 it.each(['file', 'new', 'directory/new', 'new/newer/newest', '/dev/null'])('accepts the path %s', (name) => {
   const path = name.startsWith('/') ? name : join(directory, name);
   const before = readdirSync(directory);
-  expect(foreseeLogFile(path)).toBeNull();
+  expect(checkLogFile(path)).toBeNull();
   expect(readdirSync(directory)).toEqual(before);
   expect(prepareLogFile(path)).toBeNull();
 });
@@ -25,6 +25,6 @@ it.each([
   ['file/new/newer', 'ENOTDIR'],
 ])('refuses %s, also without creating anything: %s', (name, code) => {
   const path = join(directory, name);
-  expect(foreseeLogFile(path)).toContain(code);
+  expect(checkLogFile(path)).toContain(code);
   expect(prepareLogFile(path)).toContain(code);
 });

@@ -8,9 +8,9 @@ const FULL = new Set(['ENOSPC', 'EDQUOT']);
 
 /** Creates the directory and the file. @returns the problem, or null */
 export function prepareLogFile(path: string): string | null {
-  const foreseen = foreseeLogFile(path);
-  if (foreseen !== null) return foreseen;
-  return tell(path, () => {
+  const problem = checkLogFile(path);
+  if (problem !== null) return problem;
+  return problemOf(path, () => {
     if (isDevice(path)) return;
     mkdirSync(dirname(path), { recursive: true });
     try {
@@ -23,8 +23,8 @@ export function prepareLogFile(path: string): string | null {
 }
 
 /** Like `prepareLogFile`, as far as that can be checked without creating anything. */
-export function foreseeLogFile(path: string): string | null {
-  return tell(path, () => {
+export function checkLogFile(path: string): string | null {
+  return problemOf(path, () => {
     if (isDevice(path)) return;
     let nearest = resolve(path);
     while (statSync(nearest, { throwIfNoEntry: false }) === undefined) nearest = dirname(nearest);
@@ -40,9 +40,9 @@ function isDevice(path: string): boolean {
   return stat !== undefined && !stat.isFile() && !stat.isDirectory();
 }
 
-function tell(path: string, look: () => void): string | null {
+function problemOf(path: string, attempt: () => void): string | null {
   try {
-    look();
+    attempt();
     return null;
   } catch (error) {
     return `${clip(path)} cannot be written (${codeOf(error)})`;

@@ -18,11 +18,12 @@ const BYTES_MIN = 16 * MIB;
 const HOT_KEY_SHARE_BYTES = 65_536;
 const HOT_KEYS_MIN = 1_024;
 
+/** The default of `AETHEL_STATE_BYTES_MAX` for a process that may take `limitBytes`. */
 export function stateBytesMaxOf(limitBytes: number): number {
   return Math.max(BYTES_MIN, Math.floor((limitBytes - NODE_BYTES) * RECORDS_SHARE));
 }
 
-/** The most that records can take beside the rest of a node. A greater limit is reached after the memory's. */
+/** The most that records can take beside the rest of a node. With a higher limit, memory runs out first. */
 export function stateBytesThatFit(limitBytes: number): number {
   return Math.max(BYTES_MIN, limitBytes - NODE_BYTES);
 }

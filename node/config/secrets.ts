@@ -13,9 +13,11 @@ import { isGuessable } from './guessable.ts';
 import { isLikeTwoKeys, keysIn, LOOKS_CUT_OFF } from './key-file.ts';
 import { clip, unreadable, type Complain, type Env } from './values.ts';
 
+/** Settings whose values are never printed. Each may also come from the file that `<NAME>_FILE` names. */
 export const SECRETS = ['AETHEL_CLUSTER_KEY', 'AETHEL_CLUSTER_KEY_ACCEPTED', 'AETHEL_API_TOKEN'] as const;
 export type SecretName = (typeof SECRETS)[number];
 
+/** A secret that passed validation: 16 to 1,024 bytes. */
 export interface Secret {
   readonly bytes: Uint8Array;
   /** the variable that gave it */
@@ -58,7 +60,7 @@ export function readSecret(name: SecretName, context: SecretContext): Secret | n
     complain(name, `is set, but ${fileName} is set too; choose one`);
     return null;
   }
-  if (direct !== undefined) return judge(name, ofText(direct), context);
+  if (direct !== undefined) return validate(name, ofText(direct), context);
   return path === undefined ? null : fromFile(fileName, path, context);
 }
 
@@ -67,7 +69,7 @@ function fromFile(source: string, path: string, context: SecretContext): Secret 
   let bytes: Uint8Array;
   try {
     bytes = files.read(path);
-    if (!isClosedEnough(source, path, files.exposure(path), context)) return null;
+    if (!checkPermissions(source, path, files.exposure(path), context)) return null;
   } catch (error) {
     complain(source, unreadable(error));
     return null;
@@ -79,14 +81,14 @@ function fromFile(source: string, path: string, context: SecretContext): Secret 
   if (source.startsWith('AETHEL_CLUSTER_KEY') && /^[0-9a-f]{16,63}$/i.test(Buffer.from(bytes).toString()))
     context.warn(source, LOOKS_CUT_OFF);
   const secret = isUtf8(bytes) ? ofText(new TextDecoder().decode(bytes)) : bytes;
-  if (source !== 'AETHEL_CLUSTER_KEY_FILE') return judge(source, secret, context);
+  if (source !== 'AETHEL_CLUSTER_KEY_FILE') return validate(source, secret, context);
   const { own, accepted } = keysIn(secret);
-  const judged = judge(source, own, context);
-  return judged && { ...judged, accepted };
+  const valid = validate(source, own, context);
+  return valid && { ...valid, accepted };
 }
 
 /** @returns false when a file with a secret is refused, because others can change it */
-export function isClosedEnough(
+export function checkPermissions(
   source: string,
   path: string,
   { is, mode }: Exposure,
@@ -108,7 +110,7 @@ export function isClosedEnough(
   }
 }
 
-function judge(source: string, bytes: Uint8Array, { complain, warn }: SecretContext): Secret | null {
+function validate(source: string, bytes: Uint8Array, { complain, warn }: SecretContext): Secret | null {
   if (!source.endsWith('_FILE') && Buffer.from(bytes).includes(REPLACEMENT)) {
     complain(source, 'has bytes that are not UTF-8, which a variable cannot carry; put it into a file');
     return null;

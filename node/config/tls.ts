@@ -1,7 +1,7 @@
 /** The certificate of the HTTP API and its key, and the authority whose certificates clients need. All PEM. */
 import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
 import { codeOf } from '../errors.ts';
-import { isClosedEnough, type SecretContext } from './secrets.ts';
+import { checkPermissions, type SecretContext } from './secrets.ts';
 import { clip, unreadable } from './values.ts';
 
 export interface TlsFiles {
@@ -133,7 +133,7 @@ function read<T>(
   let bytes: Uint8Array;
   try {
     bytes = files.read(path);
-    if (name === 'AETHEL_TLS_KEY_FILE' && !isClosedEnough(name, path, files.exposure(path), context))
+    if (name === 'AETHEL_TLS_KEY_FILE' && !checkPermissions(name, path, files.exposure(path), context))
       return null;
   } catch (error) {
     complain(name, unreadable(error));

@@ -8,7 +8,7 @@ import * as z from 'zod';
 import { subjectOf, type ApiTokens, type Rights } from '../http/auth/tokens.ts';
 import { codeOf } from '../errors.ts';
 import type { Exposure, Files } from './exposure.ts';
-import { isClosedEnough, type SecretContext } from './secrets.ts';
+import { checkPermissions, type SecretContext } from './secrets.ts';
 import { clip, unreadable } from './values.ts';
 
 /** Guesses: more than people manage by hand, and few enough to search for each request. */
@@ -91,7 +91,8 @@ export function readTokens(
     complain(SOURCE, `${unreadable(error)}${hint}`);
     return null;
   }
-  if (exposure.is !== 'readable' && !isClosedEnough(SOURCE, path, exposure, { complain, warn })) return null;
+  if (exposure.is !== 'readable' && !checkPermissions(SOURCE, path, exposure, { complain, warn }))
+    return null;
   const entries = parseTokenFile(text);
   if (typeof entries === 'string') {
     complain(SOURCE, `${clip(path)} is not a list of tokens: ${entries}`);

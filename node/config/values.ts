@@ -4,15 +4,19 @@ import * as z from 'zod';
 import { codeOf } from '../errors.ts';
 import { isNodeId } from '../protocol/ids.ts';
 
+/** Variables by name, as in `process.env`. */
 export type Env = Readonly<Record<string, string | undefined>>;
+/** Reports a problem or warning about the setting `name`. The text must not contain a secret. */
 export type Complain = (name: string, problem: string) => void;
 
 const LIST_MAX = 256;
 
+/** Text that matches the pattern. */
 export function text(pattern: RegExp, problem: string) {
   return parsed((value) => (pattern.test(value) ? value : null), problem);
 }
 
+/** Decimal digits for a number from `min` to `max`, both included. */
 export function integer(min: number, max: number) {
   return parsed((value) => {
     const number = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;
@@ -20,6 +24,7 @@ export function integer(min: number, max: number) {
   }, `must be a whole number from ${min} to ${max}`);
 }
 
+/** true, 1, yes, on, or their opposites, in any case. */
 export function flag() {
   return parsed((value) => {
     const word = value.toLowerCase();
@@ -28,6 +33,7 @@ export function flag() {
   }, 'must be true or false');
 }
 
+/** One of the options, which are in lower case. The value may be in any case. */
 export function choice<const T extends string>(options: readonly T[]) {
   return parsed(
     (value) => options.find((option) => option === value.toLowerCase()) ?? null,
@@ -58,6 +64,7 @@ export function list(parse: (item: string) => string | null, problem: string) {
   });
 }
 
+/** A zod schema from a function that gets the trimmed text, and returns null if it is invalid. */
 export function parsed<T>(parse: (value: string) => T | null, problem: string) {
   return z.string().transform((value, context): T => {
     const result = parse(value.trim());
@@ -71,6 +78,7 @@ export function parsed<T>(parse: (value: string) => T | null, problem: string) {
   });
 }
 
+/** An IP address or a host name, without a final dot; null: neither. */
 export function hostOf(value: string): string | null {
   if (isIPv4(value) || isIPv6(value)) return value;
   const name = dnsNameOf(value);

@@ -29,9 +29,9 @@ const OF_THE_STACK = /^AETHEL_(REPLICAS(_PER_MACHINE)?|PUBLISHED_PORT|ZONE_LETTE
  */
 export const TOOLING = new RegExp(`${OF_SCRIPTS.source}|${OF_THE_STACK.source}`);
 
-/** One field per variable. secrets.ts reads the secrets, because they may also come from a file. */
 const path = (): ReturnType<typeof text> => text(/^[^\0]{1,4096}$/, 'must be a path');
 
+/** One field per variable. secrets.ts reads the secrets, because they may also come from a file. */
 export const Variables = z.object({
   AETHEL_NODE_NAME: text(
     /^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/,

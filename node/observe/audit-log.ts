@@ -35,6 +35,9 @@ export const NOTHING = '0'.repeat(64);
 const LINE = /^(\{.*),"signature":"([A-Za-z0-9+/]{86}==)"\}$/s;
 const NEWLINE = 0x0a;
 
+/**
+ * Appends signed, hash-chained lines in the order of `note`, and flushes each. A failed write is logged, not thrown.
+ */
 export class AuditLog {
   readonly #file: string;
   readonly #modules: AuditLogModules;
@@ -158,6 +161,7 @@ export function entryOf(line: string): Entry | null {
   return isGenuine ? { ...entry, node, previous } : null;
 }
 
+/** The non-empty lines of a file; none if it does not exist. */
 export function linesOf(file: string): readonly string[] {
   return existsSync(file)
     ? readFileSync(file, 'utf8')
@@ -166,6 +170,7 @@ export function linesOf(file: string): readonly string[] {
     : [];
 }
 
+/** SHA-256 in hex; 64 zeros for the line before the first. */
 export function hashOf(line: string | undefined): string {
   return line === undefined ? NOTHING : hash('sha256', line);
 }

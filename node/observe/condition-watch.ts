@@ -2,6 +2,7 @@
 import { repeat } from '../system/timers.ts';
 import type { Clock, Condition, Logger } from '../ports.ts';
 
+/** One health check, with the advice that an operator gets when it fails. */
 export interface Check {
   /** the label in the metrics */
   readonly name: string;
@@ -15,8 +16,9 @@ export interface Check {
 }
 
 /** A condition that comes and goes is logged at most this often. A guess. */
-const LOOK_MS = 5_000;
+const CHECK_EVERY_MS = 5_000;
 
+/** Evaluates the health checks on demand, and every 5 s for the log. */
 export class ConditionWatch {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -33,7 +35,7 @@ export class ConditionWatch {
   }
 
   start(): void {
-    this.#cancel = repeat(this.#clock, LOOK_MS, () => this.#log());
+    this.#cancel = repeat(this.#clock, CHECK_EVERY_MS, () => this.#log());
   }
 
   stop(): void {

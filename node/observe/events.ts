@@ -5,7 +5,7 @@
 import type { Clock, Logger } from '../ports.ts';
 import type { DatedEvent, LatticeEvent, LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { Strangers, STRANGERS_HINT } from './strangers.ts';
+import { RefusalAlarm, REFUSALS_HINT } from './refusal-alarm.ts';
 
 export interface EventLogModules {
   readonly logger: Logger;
@@ -24,13 +24,16 @@ export interface EventLogOptions {
 /** Strangers decide how often something is refused, so only this many refusals a minute are logged. */
 const REFUSED_LINES_PER_MINUTE = 20;
 
+/**
+ * Passes each event to the metrics, the log and the subscribers. A subscriber that throws does not stop the others.
+ */
 export class EventLog {
   readonly #modules: EventLogModules;
   readonly #keptMax: number;
   readonly #kept: DatedEvent[] = [];
   readonly #listeners = new Set<(event: DatedEvent) => void>();
   #lastId = 0;
-  readonly #strangers = new Strangers();
+  readonly #refusalAlarm = new RefusalAlarm();
   #refusedMinute = 0;
   #refusedLines = 0;
 
@@ -46,7 +49,7 @@ export class EventLog {
     if (this.#kept.length > this.#keptMax) this.#kept.shift();
     this.#modules.metrics?.observe(dated);
     this.#write(dated);
-    for (const listener of this.#listeners) this.#tell(listener, dated);
+    for (const listener of this.#listeners) this.#notify(listener, dated);
   }
 
   /** @returns a function that ends the subscription */
@@ -62,7 +65,7 @@ export class EventLog {
     return [...this.#kept];
   }
 
-  #tell(listener: (event: DatedEvent) => void, dated: DatedEvent): void {
+  #notify(listener: (event: DatedEvent) => void, dated: DatedEvent): void {
     try {
       listener(dated);
     } catch (error) {
@@ -72,7 +75,8 @@ export class EventLog {
 
   #write(dated: DatedEvent): void {
     const { event } = dated;
-    if (this.#strangers.note(event, dated.at)) this.#modules.logger.warn(STRANGERS_HINT, { tag: 'STARTUP' });
+    if (this.#refusalAlarm.note(event, dated.at))
+      this.#modules.logger.warn(REFUSALS_HINT, { tag: 'STARTUP' });
     if (event.type === 'refused' && !this.#mayLogRefusal(dated.at)) return;
     const { logger } = this.#modules;
     const { level, tag, lines } = linesOf(event, (peer) => this.#modules.urlOf?.(peer) ?? peer);
@@ -95,7 +99,7 @@ export class EventLog {
   }
 }
 
-interface Told {
+interface LogLines {
   readonly level: 'error' | 'warn' | 'info' | 'debug';
   readonly tag: string;
   readonly lines: readonly string[];
@@ -110,7 +114,7 @@ const WHY_NOT = {
 } as const;
 
 /** The log lines of an event. The event itself is a field of the first line. */
-function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): Told {
+function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines {
   switch (event.type) {
     case 'lung':
       return {
@@ -300,7 +304,7 @@ function twinAdvice({ instance, sinceMs, isOurs, stops }: Extract<LatticeEvent, 
     : '  This one is the older and continues. Stop the other one, and start it with an empty state directory';
 }
 
-function modeLines(event: Extract<LatticeEvent, { type: 'mode' }>): Told {
+function modeLines(event: Extract<LatticeEvent, { type: 'mode' }>): LogLines {
   const change = `sync_mode ${event.from} → ${event.to} (${event.reason})`;
   switch (event.to) {
     case 'HTTP':
@@ -320,7 +324,7 @@ function modeLines(event: Extract<LatticeEvent, { type: 'mode' }>): Told {
   }
 }
 
-function reconciliationLines(event: Extract<LatticeEvent, { type: 'reconciliation' }>): Told {
+function reconciliationLines(event: Extract<LatticeEvent, { type: 'reconciliation' }>): LogLines {
   const result = {
     equal: 'roots equal',
     unlike: 'roots still differ',

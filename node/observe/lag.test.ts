@@ -1,4 +1,4 @@
-import { watchedClock } from './lag.ts';
+import { withLagMonitor } from './lag.ts';
 
 describe('the lag of a process', () => {
   it('is the largest recent delay of its timers, halved every second', () => {
@@ -36,7 +36,7 @@ describe('the lag of a process', () => {
 class World {
   #now = 0;
   #run: () => void = () => undefined;
-  readonly clock = watchedClock({
+  readonly clock = withLagMonitor({
     wallMs: () => this.#now,
     monotonicMs: () => this.#now,
     after: (_ms, run) => {

@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../ports.ts';
 
-export interface WatchedClock extends Clock {
+export interface LagMonitoredClock extends Clock {
   lagMs(): number;
 }
 
@@ -14,7 +14,8 @@ const HALF_LIFE_MS = 1_000;
 /** A longer delay means that the process was stopped. That does not make it busy afterwards. */
 const LAG_MS_MAX = 2_000;
 
-export function watchedClock(clock: Clock): WatchedClock {
+/** The same clock with `lagMs`: the recent delay of its timers, at most 2,000 ms. */
+export function withLagMonitor(clock: Clock): LagMonitoredClock {
   let peakMs = 0;
   let peakAt = 0;
   const lagAt = (now: number): number => peakMs * 2 ** ((peakAt - now) / HALF_LIFE_MS);

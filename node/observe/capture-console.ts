@@ -5,7 +5,8 @@
 import { format } from 'node:util';
 import type { Logger } from '../ports.ts';
 
-export function guardOutput(logger: Logger): void {
+/** Replaces the methods of the global `console`, so only the program calls it, never the library. */
+export function captureConsole(logger: Logger): void {
   const warn = (...words: readonly unknown[]): void => logger.warn(format(...words), { tag: 'CONSOLE' });
   const inform = (...words: readonly unknown[]): void => logger.info(format(...words), { tag: 'CONSOLE' });
   Object.assign(console, { log: inform, info: inform, debug: inform, warn, error: warn, trace: warn });

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { loadConfig } from './config.ts';
-import { doorsOf } from './doors.ts';
+import { accessOf } from './access.ts';
 import { CLOSED } from './exposure.ts';
 import type { Env } from './values.ts';
 
@@ -19,7 +19,7 @@ it.each<[string, Env, readonly (string | undefined)[]]>([
   ['leaves reads open on demand', { ...LIST, AETHEL_API_READS: 'open' }, [all, all, some]],
   ['leaves metrics open on demand', { ...LIST, AETHEL_API_METRICS: 'open' }, [some, all, some]],
 ])('%s', (_name, env, [reads, metrics, writes]) => {
-  expect(doorsOf(load(env))).toEqual({ reads, metrics, writes });
+  expect(accessOf(load(env))).toEqual({ reads, metrics, writes });
 });
 
 it.each(['AETHEL_API_READS', 'AETHEL_API_METRICS'])('refuses %s=token where nobody has one', (name) => {
@@ -32,8 +32,8 @@ it('closes reads under docker-compose.yml once there is a list of tokens', () =>
   // Compose replaces an unset variable with its default.
   const reads = services.node.environment['AETHEL_API_READS']?.replace(/^\$\{\w+:-(.*)\}$/, '$1');
   const env = { ...ONE, AETHEL_API_READS: reads };
-  expect(doorsOf(load(env)).reads).toBe(all);
-  expect(doorsOf(load({ ...env, ...LIST })).reads).toBe(some);
+  expect(accessOf(load(env)).reads).toBe(all);
+  expect(accessOf(load({ ...env, ...LIST })).reads).toBe(some);
 });
 
 it('says how to make the list of tokens that is missing', () => {

@@ -4,7 +4,7 @@
  */
 import { closest, distance } from 'fastest-levenshtein';
 import { memoryLimitBytes, stateBytesMaxOf, stateBytesThatFit } from './memory.ts';
-import { normalized, swallowed } from './env-file.ts';
+import { normalized, joinedSetting } from './env-file.ts';
 import { PROXY_VARIABLES } from './proxies.ts';
 import { SECRETS } from './secrets.ts';
 import { clip, SETTING_START, type Complain, type Env } from './values.ts';
@@ -14,7 +14,7 @@ import { KNOWN, TOOLING, Variables } from './variables.ts';
 const TYPO_EDITS_MAX = 3;
 
 /** Reports unknown `AETHEL_…` names, and known ones in another spelling. */
-export function complainOfNames(given: Env, complain: Complain): void {
+export function checkNames(given: Env, complain: Complain): void {
   for (const name of Object.keys(given)) {
     if (KNOWN.includes(name) || TOOLING.test(name)) continue;
     const meant = normalized(name);
@@ -35,19 +35,19 @@ export function shownName(name: string): string {
 }
 
 /** Reports values that contain another setting, and cuts it off, because it may be a secret. */
-export function withoutSwallowed(env: Env, complain: Complain): Env {
+export function withoutJoinedSettings(env: Env, complain: Complain): Env {
   const entries = Object.entries(env).map(([name, value]): [string, string | undefined] => {
     const isOurs = name.startsWith('AETHEL_') || PROXY_VARIABLES.some((proxy) => proxy === name);
     const other = isOurs ? SETTING_START.exec(value ?? '') : null;
     if (other === null) return [name, value];
-    complain(shownName(name), swallowed(other[1] ?? ''));
+    complain(shownName(name), joinedSetting(other[1] ?? ''));
     return [name, other.input.slice(0, other.index).trimEnd()];
   });
   return Object.fromEntries(entries);
 }
 
 /** `docker run --env-file` keeps quotes as part of the value. */
-export function complainOfQuotes(given: Env, complain: Complain): void {
+export function checkQuotes(given: Env, complain: Complain): void {
   for (const name of KNOWN) {
     if (!/^\s*(['"`]).*\1\s*$/s.test(given[name] ?? '')) continue;
     complain(name, 'has quotes as part of its value (docker run --env-file keeps them); leave them out');
@@ -63,7 +63,7 @@ export function describeInjected(names: readonly string[]): string {
 }
 
 /** Reported even when other settings are wrong, as long as these two are valid by themselves. */
-export function complainOfSlowHeartbeat(given: Env, complain: Complain): void {
+export function checkHeartbeat(given: Env, complain: Complain): void {
   const { AETHEL_HEARTBEAT_INTERVAL_MS, AETHEL_SUSPICION_MS } = Variables.shape;
   const heartbeat = AETHEL_HEARTBEAT_INTERVAL_MS.safeParse(given['AETHEL_HEARTBEAT_INTERVAL_MS']);
   const suspicion = AETHEL_SUSPICION_MS.safeParse(given['AETHEL_SUSPICION_MS']);
@@ -76,7 +76,7 @@ export function complainOfSlowHeartbeat(given: Env, complain: Complain): void {
 }
 
 /** Reports settings that require a token for reads although no token is configured. */
-export function complainOfNoToken(given: Env, complain: Complain): void {
+export function checkTokenIsSet(given: Env, complain: Complain): void {
   for (const name of ['AETHEL_API_READS', 'AETHEL_API_METRICS']) {
     if (given[name]?.trim().toLowerCase() !== 'token') continue;
     complain(name, 'is token, which needs AETHEL_API_TOKEN, AETHEL_API_TOKEN_FILE or AETHEL_API_TOKENS_FILE');
@@ -84,14 +84,14 @@ export function complainOfNoToken(given: Env, complain: Complain): void {
 }
 
 /** The image sets the directory, so naming the same one for slots is no contradiction. */
-export function complainOfTwoGrounds(given: Env, complain: Complain): void {
+export function checkStateDirectories(given: Env, complain: Complain): void {
   const { AETHEL_STATE_DIR: dir, AETHEL_STATE_SLOTS: slots } = given;
   if (dir === undefined || slots === undefined || dir.trim() === slots.trim()) return;
   complain('AETHEL_STATE_SLOTS', 'is set, but AETHEL_STATE_DIR names another directory; choose one');
 }
 
 /** With such a limit, the system ends the node before any write gets 507. */
-export function complainOfLargeState(variables: ReturnType<typeof Variables.parse>, warn: Complain): void {
+export function checkStateLimit(variables: ReturnType<typeof Variables.parse>, warn: Complain): void {
   const memoryBytes = memoryLimitBytes(variables.AETHEL_MEMORY_MAX);
   if ((variables.AETHEL_STATE_BYTES_MAX ?? 0) <= stateBytesThatFit(memoryBytes)) return;
   warn(

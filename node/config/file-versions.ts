@@ -5,21 +5,21 @@ import type { Files } from './exposure.ts';
 /**
  * Reading a pipe or a device may block for ever. So only the start does it, and a reload gets what the start read.
  *
- * @param marks gets the mark of each file, by path, just before the start reads the file
+ * @param versions gets the version of each file, by path, just before the start reads the file
  */
-export function marking(
+export function recordingVersions(
   files: Files,
-  marks: Map<string, string | null>,
+  versions: Map<string, string | null>,
 ): Record<'atStart' | 'atReload', Files> {
   const piped = new Map<string, Uint8Array>();
   const read = (path: string): Uint8Array => {
-    marks.set(path, markOf(path));
+    versions.set(path, fileVersionOf(path));
     const bytes = files.read(path);
-    if (marks.get(path) === null) piped.set(path, bytes);
+    if (versions.get(path) === null) piped.set(path, bytes);
     return bytes;
   };
   const readAgain = (path: string): Uint8Array => {
-    const bytes = markOf(path) === null && existsSync(path) ? piped.get(path) : files.read(path);
+    const bytes = fileVersionOf(path) === null && existsSync(path) ? piped.get(path) : files.read(path);
     if (bytes === undefined) throw Object.assign(new Error('not read'), { code: 'not a regular file' });
     return bytes;
   };
@@ -27,7 +27,7 @@ export function marking(
 }
 
 /** Changes whenever the file is written or replaced; null: there is no regular file, or `stat` failed. */
-export function markOf(file: string | null): string | null {
+export function fileVersionOf(file: string | null): string | null {
   if (file === null) return null;
   try {
     const stats = statSync(file);

@@ -9,13 +9,14 @@ const REFUSALS = 3;
 const WITHIN_MS = 60_000;
 const QUIET_MS = 600_000;
 
-export const STRANGERS_HINT =
+export const REFUSALS_HINT =
   'a node that keeps trying to connect has another cluster key, topic or cluster name, and is refused. If it is ' +
   'a member, give it the settings of this node, or see "Changing the cluster key" in docs/OPERATIONS.md';
 
-export class Strangers {
+/** Fires after three refused peers within a minute, at most once in ten minutes. */
+export class RefusalAlarm {
   #refusedAt: readonly number[] = [];
-  #toldAt: number | null = null;
+  #warnedAt: number | null = null;
 
   /** @returns whether to log the warning now */
   note(event: LatticeEvent, at: number): boolean {
@@ -23,8 +24,8 @@ export class Strangers {
     this.#refusedAt = [...this.#refusedAt, at].slice(-REFUSALS);
     const first = this.#refusedAt[0] ?? at;
     if (this.#refusedAt.length < REFUSALS || at - first > WITHIN_MS) return false;
-    if (this.#toldAt !== null && at - this.#toldAt < QUIET_MS) return false;
-    this.#toldAt = at;
+    if (this.#warnedAt !== null && at - this.#warnedAt < QUIET_MS) return false;
+    this.#warnedAt = at;
     return true;
   }
 }
