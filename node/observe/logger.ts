@@ -19,7 +19,7 @@ import {
 } from './log-output.ts';
 
 /** Settings that may change while the node runs. */
-export interface LogSettings {
+interface LogSettings {
   readonly level: 'error' | 'warn' | 'info' | 'debug';
   readonly format: 'pretty' | 'json';
   /** the file is appended to, and its directory is created; null: no file */
