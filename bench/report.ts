@@ -1,74 +1,56 @@
-/** What a run prints: the machine, a table with ratios, the bars, and a verdict as the last line. */
-import { againstBaseline } from './baseline.ts';
-import type { Accepted } from './baseline.ts';
-import type { Machine } from './machine.ts';
-import { ratioOf } from './suite.ts';
-import type { Judged, Row } from './suite.ts';
+/** What a run prints: the machine, a table, and a verdict as the last line. */
+import os from 'node:os';
+import { isMet, type Row } from './suite.ts';
 
-export function renderMachine(machine: Machine, load: number): string {
-  const versions = Object.entries(machine.packages).map(([name, version]) => `${name} ${version}`);
+export function describeMachine(): string {
+  const cpus = os.cpus();
   return [
-    `${machine.cpu}, ${machine.cores} cores, ${machine.memoryGib} GiB, ${machine.platform}, Node ${machine.node}`,
-    ...(versions.length === 0 ? [] : [`beside ${versions.join(', ')}`]),
-    ...(load > 0.5
-      ? [`note: this machine was busy with other work (load ${load.toFixed(1)} at the start)`]
-      : []),
-  ].join('\n');
+    cpus[0]?.model.trim() ?? 'unknown processor',
+    `${cpus.length} cores`,
+    `${Math.round(os.totalmem() / 2 ** 30)} GiB`,
+    `${os.platform()} ${os.arch()} ${os.release()}`,
+    `Node ${process.version}`,
+    `load ${os.loadavg()[0]?.toFixed(1)} at the start`,
+  ].join(', ');
 }
 
-export function renderTable(rows: readonly Row[], baseline: Accepted | null): string {
-  const peers = [...new Set(rows.flatMap((row) => Object.keys(row.peers)))];
-  const head = ['', 'unit', 'ours', ...peers.flatMap((peer) => [peer, 'ratio']), 'vs baseline'];
+export function renderTable(rows: readonly Row[]): string {
+  const referenceName = rows.find(({ reference }) => reference !== undefined)?.reference?.name;
+  const head = ['', 'unit', 'measured', referenceName ?? '', referenceName === undefined ? '' : 'ratio'];
   const lines = rows.map((row) => [
-    row.what,
+    row.name,
     row.unit,
-    number(row.ours),
-    ...peers.flatMap((peer) => {
-      const theirs = row.peers[peer];
-      return theirs === undefined ? ['', ''] : [number(theirs), times(ratioOf(row, peer))];
-    }),
-    baselineCell(againstBaseline(row, baseline)),
+    formatNumber(row.value),
+    row.reference === undefined ? '' : formatNumber(row.reference.value),
+    row.reference === undefined ? '' : formatNumber(row.reference.ratio),
+    ...thresholdCells(row),
   ]);
-  return aligned([head, ...lines]);
+  return alignColumns([head, ...lines]);
 }
 
-export function renderBars(judged: readonly Judged[]): string {
-  const lines = judged.map(({ bar, measured, isMet }) => {
-    const limit = 'atLeast' in bar.limit ? `at least ${bar.limit.atLeast}` : `at most ${bar.limit.atMost}`;
-    const name = bar.against === null ? bar.what : `${bar.what}, ratio to ${bar.against}`;
-    return [isMet ? 'met' : 'MISSED', name, limit, number(measured)];
-  });
-  return aligned(lines);
+export function verdictOf(suite: string, rows: readonly Row[]): string {
+  const total = rows.filter(({ threshold }) => threshold !== undefined).length;
+  const missed = rows.filter((row) => !isMet(row)).map(({ name }) => name);
+  if (total === 0) return `bench ${suite}: no thresholds`;
+  if (missed.length === 0) return `bench ${suite}: ${total} of ${total} thresholds met`;
+  return `bench ${suite}: ${missed.length} of ${total} thresholds missed: ${missed.join('; ')}`;
 }
 
-export function verdictOf(suite: string, judged: readonly Judged[]): string {
-  if (judged.length === 0) return `bench ${suite}: this part has no bars`;
-  const missed = judged.filter(({ isMet }) => !isMet);
-  if (missed.length === 0) return `bench ${suite}: all ${judged.length} bars met`;
-  const names = missed.map(
-    ({ bar, measured }) =>
-      `${bar.what}${bar.against === null ? '' : ` against ${bar.against}`} (${number(measured)})`,
-  );
-  return `bench ${suite}: ${missed.length} of ${judged.length} bars missed: ${names.join('; ')}`;
-}
-
-function baselineCell(ratio: number | null): string {
-  return ratio === null ? '-' : times(ratio);
-}
-
-function times(ratio: number): string {
-  return `${number(ratio)}×`;
-}
-
-/** Three significant digits; a dash for an unknown value. */
-function number(value: number): string {
+/** Three significant digits, or the whole number from 100 on; a dash for NaN. */
+export function formatNumber(value: number): string {
   if (Number.isNaN(value)) return '-';
-  if (value >= 100) return Math.round(value).toLocaleString('en');
-  return value.toPrecision(3);
+  return Math.abs(value) >= 100 ? Math.round(value).toLocaleString('en') : value.toPrecision(3);
 }
 
-/** Columns as wide as their widest cell; the first to the left, numbers to the right. */
-function aligned(lines: readonly (readonly string[])[]): string {
+function thresholdCells(row: Row): readonly string[] {
+  const { threshold } = row;
+  if (threshold === undefined) return [];
+  const limit = 'atLeast' in threshold ? `≥ ${threshold.atLeast}` : `≤ ${threshold.atMost}`;
+  return [limit, isMet(row) ? 'met' : 'MISSED'];
+}
+
+/** The first two columns are aligned left, the others right. */
+function alignColumns(lines: readonly (readonly string[])[]): string {
   const width = (column: number): number => Math.max(...lines.map((line) => line[column]?.length ?? 0));
   return lines
     .map((line) =>

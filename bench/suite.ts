@@ -1,92 +1,66 @@
-/**
- * What a suite is: something measured beside its peers in one process run, and the bars it must clear.
- *
- * A suite is one file that exports a `Suite`, and one line in `suites.ts`. It returns rows; the harness names the
- * machine, works out ratios, compares with the baseline, judges the bars and prints it all.
- */
-export interface Suite {
+/** What a suite is: a command that measures, and returns the rows of a table. A row may carry a threshold. */
+import { InvalidArgumentError, Option } from 'commander';
+import type { Sandbox } from './sandbox.ts';
+
+export interface Suite<Options> {
   readonly name: string;
   /** one line for --help */
-  readonly describe: string;
-  /** packages of bench/node_modules that it loads; their versions are printed */
-  readonly packages: readonly string[];
-  /** what `n` counts, and its default */
-  readonly size: { readonly what: string; readonly usual: number };
-  /** what else the command line sets, by name without the dashes */
-  readonly options?: Readonly<Record<string, SuiteOption>>;
-  readonly bars: readonly Bar[];
-  /** Whether a run with these options leaves that row out; its bars are not judged then. Default: never. */
-  leavesOut?(what: string, options: RunOptions['options']): boolean;
-  run(options: RunOptions): Promise<readonly Row[]>;
+  readonly description: string;
+  readonly options: readonly Option[];
+  /** @throws if it could not measure; it has then ended all that it started outside the sandbox */
+  run(options: Options, context: Context): Promise<readonly Row[]>;
 }
 
-interface SuiteOption {
-  /** the default */
-  readonly value: string;
-  readonly describe: string;
+export interface Context {
+  /** removed after the run */
+  readonly sandbox: Sandbox;
+  /** aborted by Ctrl-C */
+  readonly signal: AbortSignal;
+  readonly progress: (line: string) => void;
 }
 
-export interface RunOptions {
-  /** size of the problem, see `Suite.size` */
-  readonly n: number;
-  /** reports progress */
-  readonly say: (line: string) => void;
-  /** a line of the report */
-  readonly note: (line: string) => void;
-  /** by name, as `Suite.options` has them */
-  readonly options: Readonly<Record<string, string>>;
-}
-
-/** Somebody pressed Ctrl-C, and everything that the suite had made is gone again. */
-export class InterruptedError extends Error {
-  readonly exitCode: number;
-
-  constructor(exitCode: number) {
-    super('interrupted');
-    this.exitCode = exitCode;
-  }
-}
-
-/** One thing measured, by us and by each peer. */
 export interface Row {
-  /** the same in every run: the baseline and the bars find it by this */
-  readonly what: string;
+  readonly name: string;
   readonly unit: string;
-  readonly better: 'lower' | 'higher';
-  readonly ours: number;
-  /** by name; empty where there is nobody to compare with */
-  readonly peers: Readonly<Record<string, number>>;
+  readonly value: number;
+  /** The same measure of something else, such as etcd or another build. `ratio` is ours divided by theirs. */
+  readonly reference?: { readonly name: string; readonly value: number; readonly ratio: number };
+  /** applies to the ratio if there is a reference, and else to the value */
+  readonly threshold?: Threshold;
 }
 
-/**
- * Must hold with --gate. With `against`, the limit is on the ratio, which says how many times better we are than that
- * peer; without, on our own number.
- */
-export interface Bar {
-  readonly what: string;
-  readonly against: string | null;
-  readonly limit: { readonly atLeast: number } | { readonly atMost: number };
+type Threshold = { readonly atLeast: number } | { readonly atMost: number };
+
+/** A row without a threshold is met. A value that could not be measured (NaN) meets no threshold. */
+export function isMet({ value, reference, threshold }: Row): boolean {
+  if (threshold === undefined) return true;
+  const measured = reference?.ratio ?? value;
+  return 'atLeast' in threshold ? measured >= threshold.atLeast : measured <= threshold.atMost;
 }
 
-/** How many times better than the peer we are: 2 is twice as fast, or half as large. */
-export function ratioOf(row: Row, peer: string): number {
-  const theirs = row.peers[peer];
-  if (theirs === undefined) throw new RangeError(`no peer ${peer} in "${row.what}"`);
-  return row.better === 'lower' ? theirs / row.ours : row.ours / theirs;
-}
-
-export interface Judged {
-  readonly bar: Bar;
-  readonly measured: number;
-  readonly isMet: boolean;
-}
-
-export function judge(bars: readonly Bar[], rows: readonly Row[]): readonly Judged[] {
-  return bars.map((bar) => {
-    const row = rows.find(({ what }) => what === bar.what);
-    if (row === undefined) throw new RangeError(`a bar for "${bar.what}", which was not measured`);
-    const measured = bar.against === null ? row.ours : ratioOf(row, bar.against);
-    const isMet = 'atLeast' in bar.limit ? measured >= bar.limit.atLeast : measured <= bar.limit.atMost;
-    return { bar, measured, isMet };
+/** An option that takes a whole number from `min` to `max`. */
+export function integerOption(
+  flags: string,
+  description: string,
+  { min, max, byDefault }: { readonly min: number; readonly max: number; readonly byDefault: number },
+): Option {
+  return new Option(flags, description).default(byDefault).argParser((text) => {
+    const value = Number(text);
+    if (Number.isInteger(value) && value >= min && value <= max) return value;
+    throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
   });
+}
+
+/** `--only`, which selects some of a suite's measures. Its value is all of them by default. */
+export function onlyOption(measures: readonly string[]): Option {
+  return new Option('--only <measures...>', 'run only these').choices(measures).default(measures, 'all');
+}
+
+/** The mean of the two middle values if their number is even. @throws RangeError for an empty list */
+export function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  const upper = sorted[Math.floor(sorted.length / 2)];
+  const lower = sorted[Math.floor((sorted.length - 1) / 2)];
+  if (upper === undefined || lower === undefined) throw new RangeError('no values for a median');
+  return (lower + upper) / 2;
 }

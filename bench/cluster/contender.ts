@@ -1,7 +1,4 @@
-/**
- * A cluster of five servers that the suite writes to, watches and breaks. Each kind has a file: aethel.ts, etcd.ts,
- * nats.ts.
- */
+/** A cluster of five servers that the suite writes to, watches and breaks: ours (aethel.ts), or etcd (etcd.ts). */
 import type { ChildProcess } from 'node:child_process';
 
 export const SERVERS = 5;
@@ -11,18 +8,16 @@ export const VALUE = '{"n":12345,"text":"a value of a usual size"}';
 
 export interface Contender {
   readonly name: string;
-  /** what an acknowledged write promises */
-  readonly about: string;
   readonly servers: readonly ChildProcess[];
   /** Resolves when the write is acknowledged. @throws if it is refused or the connection breaks */
   put(server: number, key: string): Promise<void>;
-  /** Whether that server has the key in its own state. Null: its reads cannot be tied to a server. */
-  readonly has: ((server: number, key: string) => Promise<boolean>) | null;
+  /** Whether that server has the key in its own state. */
+  has(server: number, key: string): Promise<boolean>;
   /** Whether all servers hold the same. */
-  isSettled(): Promise<boolean>;
+  isConverged(): Promise<boolean>;
   /** The server whose loss hurts most; any server if there is no leader. */
   leader(): Promise<number>;
-  /** Closes the connections. `Ground` stops the servers. */
+  /** Closes the connections. The sandbox stops the servers. */
   close(): void;
 }
 

@@ -3,16 +3,14 @@
  * Reads are serializable: the member answers from its own state, as our nodes do.
  */
 import { spawn } from 'node:child_process';
-import { join } from 'node:path';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
+import type { Sandbox } from '../sandbox.ts';
 import { memberOf, SERVERS, VALUE, type Contender } from './contender.ts';
-import type { Ground } from './ground.ts';
-import { bodyOf, HTTP } from './http.ts';
-import { Pool } from './pool.ts';
+import { bodyOf, HttpPool } from './http-pool.ts';
 
 const START_LIMIT_MS = 20_000;
-const LOOK_EVERY_MS = 50;
+const POLL_EVERY_MS = 50;
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const VALUE_BASE64 = base64(VALUE);
 
@@ -23,7 +21,7 @@ interface Status {
   readonly raftAppliedIndex: string;
 }
 
-export async function startEtcd(ground: Ground): Promise<Contender> {
+export async function startEtcd(sandbox: Sandbox): Promise<Contender> {
   const ports = await freePorts(2 * SERVERS);
   const [clientPorts, peerPorts] = [ports.slice(0, SERVERS), ports.slice(SERVERS)];
   const urlOf = (port: number): string => `http://127.0.0.1:${port}`;
@@ -31,7 +29,7 @@ export async function startEtcd(ground: Ground): Promise<Contender> {
     const peerUrl = urlOf(memberOf(peerPorts, i));
     const flags = {
       name: `m${i}`,
-      'data-dir': join(ground.directory, `etcd-${i}`),
+      'data-dir': sandbox.newDirectory('etcd'),
       'listen-client-urls': urlOf(port),
       'advertise-client-urls': urlOf(port),
       'listen-peer-urls': peerUrl,
@@ -40,13 +38,13 @@ export async function startEtcd(ground: Ground): Promise<Contender> {
       logger: 'zap',
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
-    return ground.adopt(spawn('etcd', args, { stdio: 'ignore' }));
+    return sandbox.adopt(spawn('etcd', args, { stdio: 'ignore' }));
   });
-  const pools = clientPorts.map((port) => new Pool(port, HTTP));
-  const ask = async (server: number, path: string, body: string): Promise<string> =>
-    bodyOf(await memberOf(pools, server).ask({ method: 'POST', path, body }));
+  const pools = clientPorts.map((port) => new HttpPool(port));
+  const post = async (server: number, path: string, body: string): Promise<string> =>
+    bodyOf(await memberOf(pools, server).request('POST', path, body));
   const statuses = async (): Promise<readonly Status[]> => {
-    const answers = await Promise.all(pools.map((_, i) => ask(i, '/v3/maintenance/status', '{}')));
+    const answers = await Promise.all(pools.map((_, i) => post(i, '/v3/maintenance/status', '{}')));
     return answers.map((answer) => JSON.parse(answer) as Status);
   };
   const leader = async (): Promise<number> =>
@@ -54,22 +52,21 @@ export async function startEtcd(ground: Ground): Promise<Contender> {
 
   const contender: Contender = {
     name: 'etcd',
-    about: 'synced to the disks of a majority, three of five',
     servers,
     put: async (server, key) => {
-      await ask(server, '/v3/kv/put', `{"key":"${base64(key)}","value":"${VALUE_BASE64}"}`);
+      await post(server, '/v3/kv/put', `{"key":"${base64(key)}","value":"${VALUE_BASE64}"}`);
     },
     has: async (server, key) => {
       const range = `{"key":"${base64(key)}","serializable":true,"count_only":true}`;
-      return (await ask(server, '/v3/kv/range', range)).includes('"count"');
+      return (await post(server, '/v3/kv/range', range)).includes('"count"');
     },
-    isSettled: async () =>
+    isConverged: async () =>
       new Set((await statuses()).map(({ raftAppliedIndex }) => raftAppliedIndex)).size === 1,
     leader,
     close: () => pools.forEach((pool) => pool.close()),
   };
   const isUp = async (): Promise<true | null> => ((await leader().catch(() => -1)) >= 0 ? true : null);
-  const waiting = { everyMs: LOOK_EVERY_MS, budgetMs: START_LIMIT_MS, signal: ground.signal };
+  const waiting = { everyMs: POLL_EVERY_MS, budgetMs: START_LIMIT_MS, signal: sandbox.signal };
   if ((await poll(isUp, waiting)) === null) throw new Error('etcd has no leader');
   return contender;
 }

@@ -4,8 +4,8 @@ import { poll } from '../../chaos/kernel/poll.ts';
 import { cpuMsOf } from '../proc.ts';
 import type { Contender } from './contender.ts';
 
-const SETTLE_LIMIT_MS = 30_000;
-const LOOK_EVERY_MS = 20;
+const CONVERGE_LIMIT_MS = 30_000;
+const POLL_EVERY_MS = 20;
 
 let keys = 0;
 
@@ -15,11 +15,11 @@ export function newKey(): string {
   return `bench-${keys}`;
 }
 
-export interface Driven {
+interface LoadResult {
   readonly writes: number;
   readonly seconds: number;
   /** from the first write until all servers held the same */
-  readonly settledSeconds: number;
+  readonly convergedSeconds: number;
   /** of each acknowledged write */
   readonly latenciesMs: readonly number[];
   /** processor time of all servers until all held the same */
@@ -32,7 +32,7 @@ export async function drive(
   servers: readonly number[],
   ms: number,
   nextKey: () => string = newKey,
-): Promise<Driven> {
+): Promise<LoadResult> {
   const cpuBefore = cpuOf(contender);
   const startedAt = performance.now();
   const latenciesMs: number[] = [];
@@ -46,11 +46,11 @@ export async function drive(
   };
   await Promise.all(servers.map(client));
   const seconds = (performance.now() - startedAt) / 1_000;
-  await untilSettled(contender);
+  await untilConverged(contender);
   return {
     writes: latenciesMs.length,
     seconds,
-    settledSeconds: (performance.now() - startedAt) / 1_000,
+    convergedSeconds: (performance.now() - startedAt) / 1_000,
     latenciesMs,
     cpuMs: cpuOf(contender) - cpuBefore,
   };
@@ -65,10 +65,10 @@ export async function pace(write: () => void, everyMs: number, ms: number): Prom
   }
 }
 
-export async function untilSettled(contender: Contender): Promise<void> {
-  const look = async (): Promise<true | null> => ((await contender.isSettled()) ? true : null);
-  const settled = await poll(look, { everyMs: LOOK_EVERY_MS, budgetMs: SETTLE_LIMIT_MS });
-  if (settled === null) throw new Error(`${contender.name}: the servers did not converge`);
+export async function untilConverged(contender: Contender): Promise<void> {
+  const check = async (): Promise<true | null> => ((await contender.isConverged()) ? true : null);
+  const converged = await poll(check, { everyMs: POLL_EVERY_MS, budgetMs: CONVERGE_LIMIT_MS });
+  if (converged === null) throw new Error(`${contender.name}: the servers did not converge`);
 }
 
 export function cpuOf({ servers }: Contender): number {

@@ -4,43 +4,42 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { quantile } from '../../chaos/checkers/quantile.ts';
 import { residentBytesOf } from '../proc.ts';
 import { memberOf, SERVERS, type Contender } from './contender.ts';
-import type { Figures } from './figures.ts';
-import { cpuOf, drive, newKey, pace, untilSettled } from './load.ts';
+import type { Sample } from './metrics.ts';
+import { cpuOf, drive, newKey, pace, untilConverged } from './load.ts';
 
 const CLIENTS = 64;
 const LOAD_MS = 2_000;
 /** V8 compiles the code of our nodes while it runs; until then, a write costs them several times as much. */
 const WARM_MS = 8_000;
-const ALONE_MS = 1_000;
+const ONE_CLIENT_MS = 1_000;
 const READ_EVERY_MS = 1;
 /** In all, 100 writes a second. */
 const WRITE_EVERY_MS = 10;
 /** To each of the four others: 200 writes a second in all. */
-const WRITE_EVERY_STRUCK_MS = 20;
+const OUTAGE_WRITE_EVERY_MS = 20;
 /** Polling for a write loads the servers, so only every fifth write is tracked. */
-const LOOK_FOR_EVERY = 5;
+const TRACK_EVERY = 5;
 const FEW_KEYS = 1_000;
 const OVERWRITTEN_KEYS = 5_000;
-/** Time for our nodes to start resting. */
-const REST_MS = 8_000;
-const IDLE_MS = 10_000;
+/** In the first half of this time, our nodes slow their heartbeats and V8 shrinks their heaps. */
+const IDLE_MS = 20_000;
 /** etcd elects a leader after 1 to 2 s without one. */
-const STRUCK_MS = 4_000;
+const FAULT_MS = 4_000;
 const STEADY_MS = 1_000;
 
-/** All clusters are idle at the same time. */
-export async function idle(contenders: readonly Contender[]): Promise<readonly Figures[]> {
+/** All clusters are idle at the same time. Processor time is that of the second half; memory is read at the end. */
+export async function idle(contenders: readonly Contender[], ms = IDLE_MS): Promise<readonly Sample[]> {
   for (const contender of contenders) {
     for (let i = 0; i < FEW_KEYS; i += CLIENTS)
       await Promise.all(
         Array.from({ length: Math.min(CLIENTS, FEW_KEYS - i) }, () => contender.put(0, newKey())),
       );
-    await untilSettled(contender);
+    await untilConverged(contender);
   }
-  await pause(REST_MS);
+  await pause(ms / 2);
   const before = contenders.map(cpuOf);
   const startedAt = performance.now();
-  await pause(IDLE_MS);
+  await pause(ms / 2);
   const tookMs = performance.now() - startedAt;
   return contenders.map((contender, i) => ({
     idlePercent: (100 * (cpuOf(contender) - memberOf(before, i))) / tookMs / SERVERS,
@@ -49,18 +48,22 @@ export async function idle(contenders: readonly Contender[]): Promise<readonly F
 }
 
 /** 64 clients of one server: the leader, where there is one. */
-export async function one(contender: Contender): Promise<Figures> {
+export async function oneNode(contender: Contender, ms = LOAD_MS): Promise<Sample> {
   const leader = await contender.leader();
-  const { writes, seconds, settledSeconds, cpuMs } = await drive(
+  const { writes, seconds, convergedSeconds, cpuMs } = await drive(
     contender,
     Array.from({ length: CLIENTS }, () => leader),
-    LOAD_MS,
+    ms,
   );
-  return { one: writes / seconds, oneSettled: writes / settledSeconds, oneCpuUs: (1_000 * cpuMs) / writes };
+  return {
+    oneNode: writes / seconds,
+    oneNodeConverged: writes / convergedSeconds,
+    oneNodeCpuUs: (1_000 * cpuMs) / writes,
+  };
 }
 
-/** Like `one`, for keys that exist, in random order: balances or sessions. The warm-up writes each key first. */
-export async function overwrite(contender: Contender): Promise<Figures> {
+/** Like `oneNode`, for keys that exist, in random order: balances or sessions. The warm-up writes each key first. */
+export async function overwrite(contender: Contender): Promise<Sample> {
   const leader = await contender.leader();
   const servers = Array.from({ length: CLIENTS }, () => leader);
   let count = 0;
@@ -72,33 +75,31 @@ export async function overwrite(contender: Contender): Promise<Figures> {
 
 const SPREAD = Array.from({ length: CLIENTS }, (_, i) => i % SERVERS);
 
-export async function warmUp(contender: Contender): Promise<void> {
-  await drive(contender, SPREAD, WARM_MS);
+export async function warmUp(contender: Contender, ms = WARM_MS): Promise<void> {
+  await drive(contender, SPREAD, ms);
 }
 
 /** 64 clients, spread over all servers. */
-export async function spread(contender: Contender): Promise<Figures> {
-  const { writes, seconds, settledSeconds, cpuMs } = await drive(contender, SPREAD, LOAD_MS);
+export async function spread(contender: Contender, ms = LOAD_MS): Promise<Sample> {
+  const { writes, seconds, convergedSeconds, cpuMs } = await drive(contender, SPREAD, ms);
   return {
     spread: writes / seconds,
-    spreadSettled: writes / settledSeconds,
+    spreadConverged: writes / convergedSeconds,
     spreadCpuUs: (1_000 * cpuMs) / writes,
   };
 }
 
-export async function alone(contender: Contender): Promise<Figures> {
-  const { latenciesMs } = await drive(contender, [await contender.leader()], ALONE_MS);
-  return { aloneP50: quantile(latenciesMs, 0.5), aloneP99: quantile(latenciesMs, 0.99) };
+export async function oneClient(contender: Contender): Promise<Sample> {
+  const { latenciesMs } = await drive(contender, [await contender.leader()], ONE_CLIENT_MS);
+  return { oneClientP50: quantile(latenciesMs, 0.5), oneClientP99: quantile(latenciesMs, 0.99) };
 }
 
 /** Measures the time from sending a write to one server until it is readable on all. */
-export async function readable(contender: Contender): Promise<Figures> {
-  const { has } = contender;
-  if (has === null) return {};
+export async function readable(contender: Contender): Promise<Sample> {
   const leader = await contender.leader();
   const seen: Promise<number>[] = [];
   const isOn = async (server: number, key: string): Promise<void> => {
-    while (!(await has(server, key))) await pause(READ_EVERY_MS);
+    while (!(await contender.has(server, key))) await pause(READ_EVERY_MS);
   };
   const follow = async (key: string): Promise<number> => {
     const sentAt = performance.now();
@@ -110,7 +111,7 @@ export async function readable(contender: Contender): Promise<Figures> {
   const others: Promise<void>[] = [];
   const write = (): void => {
     count += 1;
-    if (count % LOOK_FOR_EVERY === 0) seen.push(follow(newKey()));
+    if (count % TRACK_EVERY === 0) seen.push(follow(newKey()));
     else others.push(contender.put(leader, newKey()));
   };
   await pace(write, WRITE_EVERY_MS, LOAD_MS);
@@ -122,11 +123,11 @@ export async function readable(contender: Contender): Promise<Figures> {
  * Freezes the leader, also under full load, and then kills the leader, while clients write to the others. The gap is
  * the longest time in which the clients of one server got no write acknowledged.
  */
-export async function gap(contender: Contender): Promise<Figures> {
+export async function outage(contender: Contender): Promise<Sample> {
   return {
-    calmGap: await gapAfter(contender, null),
+    healthyGap: await gapAfter(contender, null),
     frozenGap: await gapAfter(contender, 'SIGSTOP'),
-    busyGap: await gapAfter(contender, 'SIGSTOP', CLIENTS),
+    frozenBusyGap: await gapAfter(contender, 'SIGSTOP', CLIENTS),
     killedGap: await gapAfter(contender, 'SIGKILL'),
   };
 }
@@ -141,35 +142,35 @@ async function gapAfter(
   signal: 'SIGSTOP' | 'SIGKILL' | null,
   clients = 0,
 ): Promise<number> {
-  await untilSettled(contender);
+  await untilConverged(contender);
   const victim = await contender.leader();
   const others = contender.servers.map((_, server) => server).filter((server) => server !== victim);
-  let isStruck = false;
+  let isFaulty = false;
   const lastMs = new Map(others.map((server) => [server, performance.now()]));
   let longestMs = 0;
-  const tell = (server: number): void => {
+  const recordAck = (server: number): void => {
     const now = performance.now();
-    if (isStruck) longestMs = Math.max(longestMs, now - (lastMs.get(server) ?? now));
+    if (isFaulty) longestMs = Math.max(longestMs, now - (lastMs.get(server) ?? now));
     lastMs.set(server, now);
   };
   // A failed write counts as not acknowledged.
   const put = (server: number): Promise<void> =>
     contender.put(server, newKey()).then(
-      () => tell(server),
-      () => pause(WRITE_EVERY_STRUCK_MS),
+      () => recordAck(server),
+      () => pause(OUTAGE_WRITE_EVERY_MS),
     );
   const write = (): void => others.forEach((server) => void put(server));
-  const endsAt = performance.now() + STEADY_MS + STRUCK_MS;
+  const endsAt = performance.now() + STEADY_MS + FAULT_MS;
   const client = async (server: number): Promise<void> => {
     while (performance.now() < endsAt) await put(server);
   };
   // Nobody waits for the clients: a write that went to a frozen leader may never be answered.
   for (let i = 0; i < clients; i += 1) void client(memberOf(others, i % others.length));
-  await pace(write, WRITE_EVERY_STRUCK_MS, STEADY_MS);
+  await pace(write, OUTAGE_WRITE_EVERY_MS, STEADY_MS);
   if (signal !== null) memberOf(contender.servers, victim).kill(signal);
-  isStruck = true;
-  await pace(write, WRITE_EVERY_STRUCK_MS, STRUCK_MS);
-  others.forEach(tell);
+  isFaulty = true;
+  await pace(write, OUTAGE_WRITE_EVERY_MS, FAULT_MS);
+  others.forEach(recordAck);
   if (signal === 'SIGSTOP') memberOf(contender.servers, victim).kill('SIGCONT');
   return longestMs;
 }

@@ -1,20 +1,26 @@
 /** Nodes in the lab's containers, cut apart by the lab's partition. */
-import { randomBytes } from 'node:crypto';
 import { breakable } from '../../chaos/faults/cluster.ts';
 import { split } from '../../chaos/faults/grudges.ts';
 import { hold } from '../../chaos/nemesis/hold.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
 import { startContainerCluster } from '../../chaos/backends/containers/lattice.ts';
 import type { LatticeNode } from '../../chaos/backends/containers/lattice-node.ts';
+import { newRunId } from '../nodes.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 
 /** Probes between all pairs would cost more than the nodes. The suite checks the effect of the cut itself. */
 const NO_PROBES = { probes: false };
 const NODE_STATUS = 'cat "$(grep -l MainThread /proc/[0-9]*/status | head -n 1)"';
 
-export async function startContainers({ nodes: count, minority, env, signal }: FleetOptions): Promise<Fleet> {
-  const runId = `scale-${randomBytes(4).toString('hex')}`;
-  const cluster = breakable(await startContainerCluster({ nodes: 1, runId, env, signal }));
+export async function startContainers({
+  nodes: count,
+  minority,
+  env,
+  sandbox,
+}: FleetOptions): Promise<Fleet> {
+  const cluster = breakable(
+    await startContainerCluster({ nodes: 1, runId: newRunId('scale'), env, signal: sandbox.signal }),
+  );
   const nodes = Array.from({ length: count }, (_, i): FleetNode => {
     const node = (): LatticeNode => {
       const made = cluster.nodes[i];

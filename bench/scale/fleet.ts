@@ -1,5 +1,6 @@
 /** Many real nodes on this machine, as the scale suite needs them: processes or containers. */
 import type { LatticeClient } from '../../chaos/backends/client.ts';
+import type { Sandbox } from '../sandbox.ts';
 
 export interface FleetNode {
   readonly client: LatticeClient;
@@ -21,7 +22,7 @@ export interface Fleet {
    * number of dropped packets
    */
   cut(): Promise<() => Promise<number>>;
-  /** Ends all nodes, and removes everything that was made for them. */
+  /** Removes all that was made outside the sandbox. */
   close(): Promise<void>;
 }
 
@@ -30,7 +31,7 @@ export interface FleetOptions {
   readonly minority: number;
   /** further settings of every node */
   readonly env: Readonly<Record<string, string>>;
-  readonly signal: AbortSignal;
+  readonly sandbox: Sandbox;
 }
 
 /** Fifty nodes that start on two cores answer slowly. */

@@ -5,74 +5,71 @@
  */
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { BackendUnavailableError } from '../../chaos/kernel/cluster.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
-import { bundleNode, endNodes, findPlaces, startBundledNode, warmUp, type Place } from '../bundled-nodes.ts';
+import { buildNode } from '../build.ts';
+import { reservePorts, spawnNode, urlOf, type Ports } from '../nodes.ts';
 import { cpuMsOf } from '../proc.ts';
+import { stopProcess } from '../sandbox.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 
 /** Group ids that no account of Debian has. */
 const GROUPS = { minority: 64_901, majority: 64_902 };
 const TABLE = `inet aethel_scale_${process.pid}`;
 
-export async function startProcesses({ nodes: count, minority, env, signal }: FleetOptions): Promise<Fleet> {
+export async function startProcesses({ nodes: count, minority, env, sandbox }: FleetOptions): Promise<Fleet> {
   if (spawnSync('nft', ['list', 'tables']).status !== 0)
     throw new BackendUnavailableError(
       'processes cannot be cut apart here',
       'install nftables and run this as root, or use --cluster containers',
     );
-  bundleNode();
-  const places = await findPlaces(count);
-  const directory = mkdtempSync(join(tmpdir(), 'aethel-scale-'));
-  const children = new Map<Place, ChildProcess>();
+  const build = await buildNode(sandbox);
+  const allPorts = await reservePorts(count);
+  const children = new Map<Ports, ChildProcess>();
   const lifts: (() => Promise<number>)[] = [];
-  const nodes = places.map((place, i): FleetNode => {
+  const nodes = allPorts.map((ports, i): FleetNode => {
     const gid = i < minority ? GROUPS.minority : GROUPS.majority;
+    const directory = sandbox.newDirectory('node');
     return {
-      client: new LatticeClient(() => `http://127.0.0.1:${place.http}`, null, CLIENT_OPTIONS),
+      client: new LatticeClient(() => urlOf(ports), null, CLIENT_OPTIONS),
       start: async () => {
         // As the containers' DNS name does, the list names only nodes that were started.
-        const others = places.slice(0, Math.max(2, i, children.size)).filter((other) => other !== place);
-        const child = startBundledNode(place, others, join(directory, `${i}`), env, { gid });
+        const seeds = allPorts.slice(0, Math.max(2, i, children.size)).filter((other) => other !== ports);
+        const child = spawnNode(build, { ports, seeds, directory, env, gid }, sandbox);
         await once(child, 'spawn');
-        children.set(place, child);
+        children.set(ports, child);
       },
-      kill: () => endNodes([children.get(place) ?? []].flat(), 'SIGKILL'),
-      cpuMs: async () => cpuMsOf(children.get(place)?.pid),
-      procStatus: async () => readFileSync(`/proc/${children.get(place)?.pid}/status`, 'utf8'),
+      kill: async () => {
+        const child = children.get(ports);
+        if (child !== undefined) await stopProcess(child, 'SIGKILL');
+      },
+      cpuMs: async () => cpuMsOf(children.get(ports)?.pid),
+      procStatus: async () => readFileSync(`/proc/${children.get(ports)?.pid}/status`, 'utf8'),
     };
-  });
-  await warmUp(directory, signal).catch((error: unknown) => {
-    rmSync(directory, { recursive: true, force: true });
-    throw error;
   });
   return {
     nodes,
     cut: async () => {
-      const lift = await dropBetween(places.slice(0, minority), places.slice(minority));
+      const lift = await dropBetween(allPorts.slice(0, minority), allPorts.slice(minority));
       lifts.push(lift);
       return lift;
     },
     close: async () => {
-      await endNodes([...children.values()], 'SIGKILL');
       await Promise.all(lifts.map((lift) => lift()));
-      rmSync(directory, { recursive: true, force: true });
     },
   };
 }
 
 /** The table belongs to an `nft` that reads our pipe, so the kernel removes it even if this process is killed. */
 async function dropBetween(
-  minority: readonly Place[],
-  majority: readonly Place[],
+  minority: readonly Ports[],
+  majority: readonly Ports[],
 ): Promise<() => Promise<number>> {
-  const remember = (gid: number, places: readonly Place[]): string => {
-    const ports = places.flatMap(({ http, p2p }) => [http, p2p]).join(', ');
-    return `oif lo meta skgid ${gid} tcp dport { ${ports} } add @crossing { tcp sport . tcp dport } counter drop;`;
+  const remember = (gid: number, side: readonly Ports[]): string => {
+    const list = side.flatMap(({ http, p2p }) => [http, p2p]).join(', ');
+    return `oif lo meta skgid ${gid} tcp dport { ${list} } add @crossing { tcp sport . tcp dport } counter drop;`;
   };
   const rules = [
     remember(GROUPS.minority, majority),

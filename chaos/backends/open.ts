@@ -4,17 +4,13 @@
  */
 import type { ClusterOptions, LabBackend, Backend } from '../kernel/cluster.ts';
 import type { ContainerSite } from './containers/lattice.ts';
-import type { ProcessSite } from './processes/cluster.ts';
+import type { ProcessClusterOptions, ProcessSite } from './processes/cluster.ts';
 import type { SimulatedSite } from './simulated/cluster.ts';
 
 export type AnySite = ContainerSite | ProcessSite | SimulatedSite;
 
-export interface OpenOptions extends ClusterOptions {
-  /** the program that runs as a node in the process backend; default: the product's main */
-  readonly main?: string;
-  /** further environment for that program, which guests do not get */
-  readonly mainEnv?: Readonly<Record<string, string>>;
-}
+/** Only the process backend reads `command`, `main` and `mainEnv`. */
+export type OpenOptions = ClusterOptions & Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv'>;
 
 /** Throws BackendUnavailableError, NodeStartError, or the signal's reason. */
 export async function openSite(backend: Backend, options: OpenOptions): Promise<ContainerSite | ProcessSite>;

@@ -14,10 +14,6 @@ export const BUDGETS_MS = {
   recovery: 2_000,
   /** a node is killed → all others count it as gone */
   noticed: 300,
-  /** a node is started → it answers over HTTP */
-  httpAfterStart: 500,
-  /** a node is started → P2P is ready */
-  p2pAfterStart: 1_500,
 } as const;
 
 /**
@@ -37,6 +33,3 @@ const LIMITS_MS = {
 export function limitMs(what: keyof typeof LIMITS_MS, backend: string): number {
   return LIMITS_MS[what][backend === 'simulated' ? 'simulated' : 'real'];
 }
-
-/** The CPU time that an idle node may use, in % of a core. */
-export const IDLE_BUDGET_PERCENT = 1;

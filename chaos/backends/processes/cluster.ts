@@ -30,6 +30,8 @@ import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
 export interface ProcessClusterOptions extends ClusterOptions {
   /** one per node; default: free ports */
   readonly httpPorts?: readonly number[];
+  /** the Node executable that runs the nodes, and its flags; default: our own, without flags */
+  readonly command?: readonly [string, ...string[]];
   /** the program that runs as a node; default: the product's main */
   readonly main?: string;
   /** further environment for that program, which guests do not get */
@@ -200,6 +202,7 @@ class LoopbackCluster implements ProcessSite {
     const node = new ProcessNode({
       name,
       directory: path.join(this.directory, name),
+      command: this.#options.command ?? [process.execPath],
       main: guest?.program === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
       env: () => ({ ...this.#envOf(name), ...(guest?.env ?? this.#options.mainEnv) }),
       url: () => `http://127.0.0.1:${this.#placeOf(name).httpPort}`,

@@ -29,6 +29,8 @@ const STOP_BUDGET_MS = 8_000;
 interface ProcessNodeOptions {
   readonly name: string;
   readonly directory: string;
+  /** the Node executable, and its flags */
+  readonly command: readonly [string, ...string[]];
   readonly main: string;
   /** called at every start, because the addresses in it may have changed */
   readonly env: () => Readonly<Record<string, string>>;
@@ -86,7 +88,8 @@ export class ProcessNode implements LabNode {
     if (this.#child !== null) return this.#started;
     const launchedAt = Date.now();
     const log = openSync(this.#logFile, 'a');
-    const child = spawn(process.execPath, ['--import', REDIRECT, this.#options.main], {
+    const [executable, ...flags] = this.#options.command;
+    const child = spawn(executable, [...flags, '--import', REDIRECT, this.#options.main], {
       // Run in its own directory, so that no .env overrides the lab's settings.
       cwd: this.#options.directory,
       env: { ...inherited(), ...this.#options.env() },

@@ -2,20 +2,20 @@
  * What the failover suite does to a node, by name. `black-hole`: its libp2p port is silently dropped, both ways.
  * `one-way`: the same, but inbound only. `both-cut`: both lungs. `kill`: SIGKILL. `freeze`: the process is paused.
  */
-import type { Backend } from '../chaos/kernel/cluster.ts';
-import { oneWay, isolate } from '../chaos/faults/grudges.ts';
-import type { FaultSpec } from '../chaos/faults/registry.ts';
+import type { Backend } from '../../chaos/kernel/cluster.ts';
+import { oneWay, isolate } from '../../chaos/faults/grudges.ts';
+import type { FaultSpec } from '../../chaos/faults/registry.ts';
 
-export const STRIKES = ['black-hole', 'one-way', 'kill', 'freeze', 'both-cut'] as const;
-export type Strike = (typeof STRIKES)[number];
+export const FAULTS = ['black-hole', 'one-way', 'kill', 'freeze', 'both-cut'] as const;
+export type FaultName = (typeof FAULTS)[number];
 
 export function specOf(
-  strike: Strike,
+  fault: FaultName,
   backend: Backend,
   names: readonly string[],
   victim: string,
 ): FaultSpec {
-  switch (strike) {
+  switch (fault) {
     case 'black-hole':
       return { kind: 'partition', grudges: isolate(names, victim), ports: ['p2p'], how: 'drop' };
     case 'one-way':

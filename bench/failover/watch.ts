@@ -4,11 +4,11 @@
  */
 import http from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ClusterNode } from '../chaos/kernel/cluster.ts';
-import { readSse } from '../dashboard/sse.ts';
-import { parseDatedEvent } from '../dashboard/wire.ts';
-import { StatusResponse } from '../node/http/schemas.ts';
-import type { DatedEvent, LinkState, SyncMode } from '../node/protocol/events.ts';
+import type { ClusterNode } from '../../chaos/kernel/cluster.ts';
+import { readSse } from '../../dashboard/sse.ts';
+import { parseDatedEvent } from '../../dashboard/wire.ts';
+import { StatusResponse } from '../../node/http/schemas.ts';
+import type { DatedEvent, LinkState, SyncMode } from '../../node/protocol/events.ts';
 
 /** A value, and since when: ms since the epoch, by the node's clock, which is the machine's. */
 interface Since<T> {
@@ -56,13 +56,13 @@ export class Watch {
   async #read(signal: AbortSignal): Promise<void> {
     for await (const message of readSse(await open(`${this.node.url}/api/lattice/events`, signal))) {
       const dated = parseDatedEvent(message.data);
-      if (dated !== null) this.#take(dated);
-      else if (message.name === 'snapshot') this.#start(StatusResponse.parse(JSON.parse(message.data)));
+      if (dated !== null) this.#apply(dated);
+      else if (message.name === 'snapshot') this.#reset(StatusResponse.parse(JSON.parse(message.data)));
       this.#changed(this);
     }
   }
 
-  #start(status: StatusResponse): void {
+  #reset(status: StatusResponse): void {
     const now = Date.now();
     this.id = status.peer_id;
     this.mode = { value: status.sync_mode, at: status.mode_since };
@@ -71,7 +71,7 @@ export class Watch {
     for (const { peer_id: peer, p2p } of status.peers) this.links.set(peer, { value: p2p.state, at: now });
   }
 
-  #take(dated: DatedEvent): void {
+  #apply(dated: DatedEvent): void {
     this.events.push(dated);
     const { at, event } = dated;
     if (event.type === 'mode') this.mode = { value: event.to, at };
@@ -106,6 +106,10 @@ export class Watches {
     this.all = nodes.map((node) => new Watch(node, (watch) => this.#changed(watch)));
   }
 
+  get names(): readonly string[] {
+    return this.all.map(({ name }) => name);
+  }
+
   async listen(): Promise<void> {
     await Promise.all(this.all.map((watch) => watch.listen(this.#signal)));
   }
@@ -116,28 +120,28 @@ export class Watches {
   }
 
   /** Re-checks the pending conditions, for changes that come without an event. */
-  look(): void {
-    for (const ask of this.#waiting) ask();
+  recheck(): void {
+    for (const check of this.#waiting) check();
   }
 
   /** Resolves whether it became true in time. Throws the signal's reason. */
-  async until(claim: () => boolean, limitMs: number): Promise<boolean> {
+  async until(condition: () => boolean, limitMs: number): Promise<boolean> {
     this.#signal.throwIfAborted();
     const held = await new Promise<boolean>((resolve) => {
       const end = (result: boolean): void => {
         clearTimeout(timer);
-        this.#waiting.delete(ask);
+        this.#waiting.delete(check);
         this.#signal.removeEventListener('abort', giveUp);
         resolve(result);
       };
-      const ask = (): void => {
-        if (claim()) end(true);
+      const check = (): void => {
+        if (condition()) end(true);
       };
       const giveUp = (): void => end(false);
       const timer = setTimeout(giveUp, limitMs);
-      this.#waiting.add(ask);
+      this.#waiting.add(check);
       this.#signal.addEventListener('abort', giveUp);
-      ask();
+      check();
     });
     this.#signal.throwIfAborted();
     return held;
@@ -145,6 +149,17 @@ export class Watches {
 
   #changed(watch: Watch): void {
     for (const listener of this.#listeners) listener(watch);
-    this.look();
+    this.recheck();
   }
+}
+
+/** Whether all nodes are in P2P mode, have live P2P links with each other, and have one root. */
+export function isSteady(all: readonly Watch[]): boolean {
+  return (
+    new Set(all.map(({ root }) => root.value)).size === 1 &&
+    all.every(({ mode }) => mode.value === 'P2P') &&
+    all.every((watch) =>
+      all.every((other) => watch === other || watch.links.get(other.id)?.value === 'alive'),
+    )
+  );
 }

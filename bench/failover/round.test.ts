@@ -1,17 +1,17 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { ClusterNode } from '../chaos/kernel/cluster.ts';
-import type { Cluster } from '../chaos/faults/cluster.ts';
-import { quantile } from '../chaos/checkers/quantile.ts';
-import { evidenceOf } from '../chaos/kernel/fault.ts';
-import type { Fault } from '../chaos/kernel/fault.ts';
-import type { LatticeEvent, LinkState } from '../node/protocol/events.ts';
-import type { NodeId } from '../node/protocol/ids.ts';
-import { Facts, unseenMs } from './failover-facts.ts';
-import { renderCurves, renderRounds } from './failover-report.ts';
-import { isSteady, playRound } from './failover-rounds.ts';
-import type { Round } from './failover-rounds.ts';
-import { Watches } from './failover-watch.ts';
+import type { ClusterNode } from '../../chaos/kernel/cluster.ts';
+import type { Cluster } from '../../chaos/faults/cluster.ts';
+import { quantile } from '../../chaos/checkers/quantile.ts';
+import { evidenceOf } from '../../chaos/kernel/fault.ts';
+import type { Fault } from '../../chaos/kernel/fault.ts';
+import type { LatticeEvent, LinkState } from '../../node/protocol/events.ts';
+import type { NodeId } from '../../node/protocol/ids.ts';
+import { WriteProbe, unseenMs } from './write-probe.ts';
+import { problemsOf, renderRounds } from './report.ts';
+import { runRound } from './round.ts';
+import type { Round } from './round.ts';
+import { isSteady, Watches } from './watch.ts';
 
 describe('quantiles', () => {
   it.each([
@@ -29,13 +29,13 @@ describe('quantiles', () => {
 });
 
 describe('how long a write stayed unseen', () => {
-  const fact = { key: 'k', writer: 'a', ackedAt: 100 };
+  const write = { key: 'k', writer: 'a', ackedAt: 100 };
 
   it('is told by the node that saw it last, and goes on where one has not', () => {
     expect(
       unseenMs(
         {
-          ...fact,
+          ...write,
           seenAt: new Map([
             ['b', 105],
             ['c', 130],
@@ -47,7 +47,7 @@ describe('how long a write stayed unseen', () => {
     expect(
       unseenMs(
         {
-          ...fact,
+          ...write,
           seenAt: new Map([
             ['b', 105],
             ['c', null],
@@ -59,21 +59,8 @@ describe('how long a write stayed unseen', () => {
   });
 
   it('is nothing where it was read before its acknowledgement came, or by nobody', () => {
-    expect(unseenMs({ ...fact, seenAt: new Map([['b', 99]]) }, 900)).toBe(0);
-    expect(unseenMs({ ...fact, seenAt: new Map() }, 900)).toBe(0);
-  });
-});
-
-describe('the plot', () => {
-  it('has a curve for each measure and an upright for each budget', () => {
-    const svg = renderCurves('T', [
-      { name: 'quick', times: [10, 20, 40], budgetMs: 100 },
-      { name: 'slow', times: [900], budgetMs: 1000 },
-    ]);
-    expect(svg.match(/stroke-dasharray/g)).toHaveLength(2);
-    expect(svg).toContain('>quick<');
-    expect(svg).toContain('>budget 1000 ms<');
-    expect(svg).not.toContain('NaN');
+    expect(unseenMs({ ...write, seenAt: new Map([['b', 99]]) }, 900)).toBe(0);
+    expect(unseenMs({ ...write, seenAt: new Map() }, 900)).toBe(0);
   });
 });
 
@@ -85,42 +72,42 @@ describe('a round', () => {
   afterEach(() => backend.close());
 
   it('times what the nodes say, and finds nothing wrong', async () => {
-    const round = await backend.play();
+    const round = await backend.run();
     expect(round).toMatchObject({
-      kind: 'black-hole',
+      fault: 'black-hole',
       victim: 'n0',
       falseSwitches: [],
-      unproven: [],
-      late: [],
+      failedChecks: [],
+      timedOut: [],
     });
-    // As planted in `strike` and `mend`; a loaded machine is later, never earlier.
+    // As planted in `inject` and `lift`; a loaded machine is later, never earlier.
     expect(round.ms.suspected).toBeGreaterThanOrEqual(19);
     expect(round.ms.detect).toBeGreaterThanOrEqual(39);
-    expect(round.ms.flip).toBeGreaterThanOrEqual(59);
-    expect(round.ms.decide).toBeCloseTo((round.ms.flip ?? 0) - (round.ms.detect ?? 0), 5);
-    expect(round.ms.tail).toBeGreaterThanOrEqual(19);
+    expect(round.ms.failover).toBeGreaterThanOrEqual(59);
+    expect(round.ms.decide).toBeCloseTo((round.ms.failover ?? 0) - (round.ms.detect ?? 0), 5);
+    expect(round.ms.firstLink).toBeGreaterThanOrEqual(19);
     expect(round.ms.failback).toBeGreaterThanOrEqual(39);
-    expect(round.ms.healed).toBe(Math.max(round.ms.failback ?? 0, round.ms.equal ?? 0));
+    expect(round.ms.recovered).toBe(Math.max(round.ms.failback ?? 0, round.ms.equal ?? 0));
     expect(renderRounds([round])).toMatch(/black-hole[^\n]*p50[^\n]*\n[^\n]*first suspicion/);
   });
 
-  it('tells of a bystander that changed its mode', async () => {
-    backend.flickers = true;
-    const round = await backend.play();
+  it('reports a bystander that changed its mode', async () => {
+    backend.flaps = true;
+    const round = await backend.run();
     expect(round.falseSwitches).toEqual([expect.stringMatching(/^n1 P2P → HTTP after \d+ ms \(planted\)$/)]);
   });
 
-  it('tells of a fault that did not bite', async () => {
-    backend.bites = false;
-    expect((await backend.play()).unproven).toEqual(['it bites']);
+  it('reports a fault that had no effect', async () => {
+    backend.takesEffect = false;
+    expect(problemsOf(await backend.run())).toEqual(['black-hole of n0, round 1: failed: it takes effect']);
   });
 });
 
-/** Three nodes that say what they are told to, and show each other's writes at once; `n0` is struck. */
+/** Three nodes that say what they are told to, and show each other's writes at once; `n0` is the victim. */
 class FakeBackend {
   readonly nodes: readonly FakeNode[] = [0, 1, 2].map((i) => new FakeNode(i, (key) => this.#written(key)));
-  flickers = false;
-  bites = true;
+  flaps = false;
+  takesEffect = true;
   readonly #ending = new AbortController();
   #count = 0;
 
@@ -130,22 +117,20 @@ class FakeBackend {
     return backend;
   }
 
-  async play(): Promise<Round> {
+  async run(): Promise<Round> {
     const nodes = this.nodes.map((node) => node.asClusterNode());
-    const [victim] = nodes;
-    if (victim === undefined) throw new RangeError('no node');
     const watches = new Watches(nodes, this.#ending.signal);
     const listening = watches.listen();
-    const facts = new Facts(nodes, watches, { everyMs: 5, apiToken: null });
+    const probe = new WriteProbe(nodes, watches, { everyMs: 5, apiToken: null });
     try {
       expect(await watches.until(() => isSteady(watches.all), 5_000)).toBe(true);
       const cluster = { fault: () => this.#fault() } as unknown as Cluster;
-      return await playRound(
-        { cluster, watches, facts },
-        { kind: 'black-hole', round: 1, victim, thorough: true },
+      return await runRound(
+        { cluster, watches, probe },
+        { fault: 'black-hole', number: 1, victim: 0, probes: true },
       );
     } finally {
-      facts.close();
+      probe.close();
       this.#ending.abort();
       await listening;
     }
@@ -168,20 +153,20 @@ class FakeBackend {
       plan: () => [],
       inject: async () => {
         const beganAt = Date.now();
-        void this.#strike();
+        void this.#inject();
         return { beganAt, completeAt: beganAt };
       },
-      evidence: async () => evidenceOf([{ claim: 'it bites', holds: this.bites }], nothing),
+      evidence: async () => evidenceOf([{ claim: 'it takes effect', holds: this.takesEffect }], nothing),
       lift: async () => {
         const liftedAt = Date.now();
-        void this.#mend();
+        void this.#lift();
         return liftedAt;
       },
       heal: async () => evidenceOf([{ claim: 'it is gone', holds: true }], nothing),
     };
   }
 
-  async #strike(): Promise<void> {
+  async #inject(): Promise<void> {
     const [victim, bystander] = this.nodes;
     await later(20);
     this.#links('alive', 'suspect');
@@ -189,18 +174,18 @@ class FakeBackend {
     this.#links('suspect', 'dead');
     await later(20);
     victim?.say({ type: 'mode', from: 'P2P', to: 'HTTP', reason: 'planted' });
-    if (!this.flickers) return;
+    if (!this.flaps) return;
     bystander?.say({ type: 'mode', from: 'P2P', to: 'HTTP', reason: 'planted' });
   }
 
-  async #mend(): Promise<void> {
+  async #lift(): Promise<void> {
     const [victim, bystander] = this.nodes;
     await later(20);
     this.#links('dead', 'alive');
     await later(20);
     victim?.say({ type: 'mode', from: 'HTTP', to: 'P2P', reason: 'planted' });
     // The snapshot's word, so that it is no second change.
-    if (this.flickers) bystander?.greet();
+    if (this.flaps) bystander?.greet();
   }
 
   #links(from: LinkState, to: LinkState): void {

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { ClusterNode } from '../chaos/kernel/cluster.ts';
-import { Facts, unseenMs } from './failover-facts.ts';
-import type { Watches } from './failover-watch.ts';
+import type { ClusterNode } from '../../chaos/kernel/cluster.ts';
+import { WriteProbe, unseenMs } from './write-probe.ts';
+import type { Watches } from './watch.ts';
 
 /** ES modules have no global `jest`. */
 const timers = (import.meta as ImportMeta & { readonly jest: typeof jest }).jest;
@@ -26,14 +26,14 @@ describe('a write that becomes readable just after a missed read', () => {
   });
 
   it('is seen 2 ms late while reading closely', async () => {
-    const { facts, measuredMs } = await backend();
-    facts.readClosely();
+    const { probe, measuredMs } = await backend();
+    probe.readClosely();
     expect(await measuredMs()).toBe(2);
   });
 
   it('is left to the fallback poll again after close reading has stopped', async () => {
-    const { facts, measuredMs } = await backend();
-    const stop = facts.readClosely();
+    const { probe, measuredMs } = await backend();
+    const stop = probe.readClosely();
     stop();
     expect(await measuredMs()).toBe(100);
   });
@@ -53,24 +53,28 @@ async function backend() {
       return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     },
   }));
-  const looks = new EventTarget();
-  const watches = { all: [], onChange: () => undefined, look: () => looks.dispatchEvent(new Event('look')) };
+  const rechecks = new EventTarget();
+  const watches = {
+    all: [],
+    onChange: () => undefined,
+    recheck: () => rechecks.dispatchEvent(new Event('recheck')),
+  };
   const options = { everyMs: 1_000, apiToken: null };
-  const facts = new Facts(nodes as unknown as ClusterNode[], watches as unknown as Watches, options);
+  const probe = new WriteProbe(nodes as unknown as ClusterNode[], watches as unknown as Watches, options);
   ends.push(() => {
-    facts.close();
+    probe.close();
     server.close();
   });
   const measuredMs = async (): Promise<number | null> => {
-    const fact = await facts.write('writer');
-    await once(looks, 'look');
+    const write = await probe.write('writer');
+    await once(rechecks, 'recheck');
     const before = requests;
     for (let ms = 0; ms < 1_000; ms += 1) {
       timers.advanceTimersByTime(1);
       if (requests > before) break;
     }
-    await once(looks, 'look');
-    return fact && unseenMs(fact, Infinity);
+    await once(rechecks, 'recheck');
+    return write && unseenMs(write, Infinity);
   };
-  return { facts, measuredMs };
+  return { probe, measuredMs };
 }

@@ -4,11 +4,11 @@
  * roots only every 100 ms; `readClosely` gives finer times.
  */
 import http from 'node:http';
-import type { ClusterNode } from '../chaos/kernel/cluster.ts';
-import type { Watches } from './failover-watch.ts';
+import type { ClusterNode } from '../../chaos/kernel/cluster.ts';
+import type { Watches } from './watch.ts';
 
 /** Times in ms since the epoch. */
-export interface Fact {
+export interface ProbeWrite {
   readonly key: string;
   readonly writer: string;
   readonly ackedAt: number;
@@ -16,40 +16,40 @@ export interface Fact {
   readonly seenAt: ReadonlyMap<string, number | null>;
 }
 
-interface GrowingFact extends Fact {
+interface PendingWrite extends ProbeWrite {
   readonly seenAt: Map<string, number | null>;
   /** by reader: the last time the write was known to be absent (not yet written, or a read missed it) */
   readonly absentAt: Map<string, number>;
 }
 
-export interface FactsOptions {
+interface WriteProbeOptions {
   readonly everyMs: number;
   readonly apiToken: string | null;
 }
 
 /** Fallback poll interval, in case a root change between two reads goes unnoticed. */
-const LOOK_AGAIN_MS = 50;
+const POLL_EVERY_MS = 50;
 const CLOSELY_MS = 2;
 const ANSWER_LIMIT_MS = 3_000;
 
-export class Facts {
+export class WriteProbe {
   readonly #nodes: ReadonlyMap<string, ClusterNode>;
   readonly #watches: Watches;
-  readonly #options: FactsOptions;
+  readonly #options: WriteProbeOptions;
   readonly #agents = new Map<string, http.Agent>();
   /** by reader: the writes not yet seen there, oldest first */
-  readonly #unseen = new Map<string, GrowingFact[]>();
-  readonly #looking = new Set<string>();
-  readonly #lookAgain = new Set<string>();
+  readonly #unseen = new Map<string, PendingWrite[]>();
+  readonly #reading = new Set<string>();
+  readonly #readAgain = new Set<string>();
   readonly #timers: readonly NodeJS.Timeout[];
-  readonly #facts: Fact[] = [];
+  readonly #writes: ProbeWrite[] = [];
   #connected: readonly string[];
   #writers: readonly string[] = [];
   #turn = 0;
   #count = 0;
   #refused = 0;
 
-  constructor(nodes: readonly ClusterNode[], watches: Watches, options: FactsOptions) {
+  constructor(nodes: readonly ClusterNode[], watches: Watches, options: WriteProbeOptions) {
     this.#nodes = new Map(nodes.map((node) => [node.name, node]));
     this.#watches = watches;
     this.#options = options;
@@ -58,16 +58,16 @@ export class Facts {
       this.#agents.set(name, new http.Agent({ keepAlive: true, maxSockets: 8 }));
       this.#unseen.set(name, []);
     }
-    watches.onChange(({ name }) => void this.#look(name));
+    watches.onChange(({ name }) => void this.#read(name));
     this.#timers = [
       setInterval(() => this.#writeNext(), options.everyMs),
-      setInterval(() => this.#lookEverywhere(LOOK_AGAIN_MS), LOOK_AGAIN_MS),
+      setInterval(() => this.#readEverywhere(POLL_EVERY_MS), POLL_EVERY_MS),
     ];
   }
 
   /** acknowledged so far */
-  get facts(): readonly Fact[] {
-    return this.#facts;
+  get writes(): readonly ProbeWrite[] {
+    return this.#writes;
   }
 
   /** periodic writes that were not acknowledged */
@@ -79,7 +79,7 @@ export class Facts {
   rotate(writers: readonly string[], connected: readonly string[]): void {
     this.#writers = writers;
     this.#connected = connected;
-    for (const [name, facts] of this.#unseen) if (!connected.includes(name)) facts.length = 0;
+    for (const [name, writes] of this.#unseen) if (!connected.includes(name)) writes.length = 0;
   }
 
   pause(): void {
@@ -92,36 +92,36 @@ export class Facts {
    * @returns a function that stops it
    */
   readClosely(): () => void {
-    const timer = setInterval(() => this.#lookEverywhere(0), CLOSELY_MS);
+    const timer = setInterval(() => this.#readEverywhere(0), CLOSELY_MS);
     return () => clearInterval(timer);
   }
 
   /** Whether everything acknowledged is seen by all that must see it. */
   get allSeen(): boolean {
-    return [...this.#unseen.values()].every((facts) => facts.length === 0);
+    return [...this.#unseen.values()].every((writes) => writes.length === 0);
   }
 
   /** @returns null when it was not acknowledged */
-  async write(writer: string): Promise<Fact | null> {
+  async write(writer: string): Promise<ProbeWrite | null> {
     this.#count += 1;
     const invokedAt = Date.now();
     const key = `bench/${String(this.#count).padStart(7, '0')}`;
     const status = await this.#request(writer, 'PUT', key, JSON.stringify({ value: this.#count }));
     if (status !== 200 && status !== 201) return null;
     const readers = this.#connected.includes(writer) ? this.#connected.filter((name) => name !== writer) : [];
-    const fact: GrowingFact = {
+    const write: PendingWrite = {
       key,
       writer,
       ackedAt: Date.now(),
       seenAt: new Map(readers.map((name) => [name, null])),
       absentAt: new Map(readers.map((name) => [name, invokedAt])),
     };
-    this.#facts.push(fact);
+    this.#writes.push(write);
     for (const name of readers) {
-      this.#unseen.get(name)?.push(fact);
-      void this.#look(name);
+      this.#unseen.get(name)?.push(write);
+      void this.#read(name);
     }
-    return fact;
+    return write;
   }
 
   close(): void {
@@ -132,45 +132,45 @@ export class Facts {
   #writeNext(): void {
     const writer = this.#writers[this.#turn++ % Math.max(1, this.#writers.length)];
     if (writer === undefined) return;
-    void this.write(writer).then((fact) => {
-      if (fact === null) this.#refused += 1;
-      this.#watches.look();
+    void this.write(writer).then((write) => {
+      if (write === null) this.#refused += 1;
+      this.#watches.recheck();
     });
   }
 
-  #lookEverywhere(ageMs: number): void {
+  #readEverywhere(ageMs: number): void {
     const before = Date.now() - ageMs;
-    for (const [name, facts] of this.#unseen)
-      if (facts[0] !== undefined && facts[0].ackedAt < before) void this.#look(name);
+    for (const [name, writes] of this.#unseen)
+      if (writes[0] !== undefined && writes[0].ackedAt < before) void this.#read(name);
   }
 
   /** Asks a reader for the oldest unseen write of each writer, and moves on to the next if the reader has it. */
-  async #look(reader: string): Promise<void> {
-    this.#lookAgain.add(reader);
-    if (this.#looking.has(reader)) return;
-    this.#looking.add(reader);
-    while (this.#lookAgain.delete(reader)) {
-      const facts = this.#unseen.get(reader) ?? [];
-      const silent = new Set<string>();
-      for (const fact of facts.slice()) {
-        if (silent.has(fact.writer) || !facts.includes(fact)) continue;
+  async #read(reader: string): Promise<void> {
+    this.#readAgain.add(reader);
+    if (this.#reading.has(reader)) return;
+    this.#reading.add(reader);
+    while (this.#readAgain.delete(reader)) {
+      const writes = this.#unseen.get(reader) ?? [];
+      const lagging = new Set<string>();
+      for (const write of writes.slice()) {
+        if (lagging.has(write.writer) || !writes.includes(write)) continue;
         const askedAt = Date.now();
-        const status = await this.#request(reader, 'GET', fact.key);
-        if (status === 404) fact.absentAt.set(reader, askedAt);
+        const status = await this.#request(reader, 'GET', write.key);
+        if (status === 404) write.absentAt.set(reader, askedAt);
         if (status === 200) {
-          fact.seenAt.set(reader, this.#readableSince(reader, fact));
-          if (facts.includes(fact)) facts.splice(facts.indexOf(fact), 1);
-        } else silent.add(fact.writer);
+          write.seenAt.set(reader, this.#readableSince(reader, write));
+          if (writes.includes(write)) writes.splice(writes.indexOf(write), 1);
+        } else lagging.add(write.writer);
       }
     }
-    this.#looking.delete(reader);
-    this.#watches.look();
+    this.#reading.delete(reader);
+    this.#watches.recheck();
   }
 
   /** The time of the reader's last root change, or now if the write was still absent after that change. */
-  #readableSince(reader: string, fact: GrowingFact): number {
+  #readableSince(reader: string, write: PendingWrite): number {
     const changedAt = this.#watches.all.find(({ name }) => name === reader)?.root.at ?? 0;
-    return changedAt >= (fact.absentAt.get(reader) ?? 0) ? changedAt : Date.now();
+    return changedAt >= (write.absentAt.get(reader) ?? 0) ? changedAt : Date.now();
   }
 
   /** @returns the status; null without an answer */
@@ -200,6 +200,6 @@ export class Facts {
  * How long a write stayed unseen on the node that saw it last.
  * @param now used as the time for nodes that have not seen it yet
  */
-export function unseenMs(fact: Fact, now: number): number {
-  return Math.max(0, ...[...fact.seenAt.values()].map((at) => (at ?? now) - fact.ackedAt));
+export function unseenMs(write: ProbeWrite, now: number): number {
+  return Math.max(0, ...[...write.seenAt.values()].map((at) => (at ?? now) - write.ackedAt));
 }

@@ -1,0 +1,83 @@
+/**
+ * What a replicated write costs: five nodes of ours beside five members of etcd, on this machine and by turns.
+ * README.md says how it measures, and what an acknowledged write means for each.
+ */
+import { spawnSync } from 'node:child_process';
+import { buildNode } from '../build.ts';
+import { integerOption, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
+import { startAethel } from './aethel.ts';
+import { startEtcd } from './etcd.ts';
+import { idle, oneClient, oneNode, outage, overwrite, readable, spread, warmUp } from './measures.ts';
+import { Samples } from './metrics.ts';
+
+/** Measured by turns, round after round. */
+const IN_ROUNDS = { 'one-node': oneNode, spread, 'one-client': oneClient, readable } as const;
+const MEASURES = ['idle', ...Object.keys(IN_ROUNDS), 'overwrite', 'outage'];
+/** These also run with `w=majority`, to match etcd's guarantee. The others do not depend on `w`. */
+const WITH_MAJORITY: readonly string[] = ['one-node', 'spread', 'one-client'];
+
+interface Options {
+  readonly rounds: number;
+  readonly only: readonly string[];
+}
+
+export const cluster: Suite<Options> = {
+  name: 'cluster',
+  description: 'what a replicated write costs: five nodes beside five members of etcd',
+  options: [
+    integerOption('--rounds <n>', 'turns of each cluster; the median counts', {
+      min: 1,
+      max: 100,
+      byDefault: 2,
+    }),
+    onlyOption(MEASURES),
+  ],
+  run,
+};
+
+async function run({ rounds, only }: Options, { sandbox, progress }: Context): Promise<readonly Row[]> {
+  progress('starting the clusters');
+  const [ours, majority] = await startAethel(await buildNode(sandbox), sandbox);
+  const version = etcdVersion();
+  console.log(version ?? 'etcd is not installed and is left out');
+  const etcd = version === null ? null : await startEtcd(sandbox);
+  const contenders = etcd === null ? [ours] : [ours, etcd];
+  const samples = new Samples();
+  try {
+    if (only.includes('idle')) {
+      progress('idle');
+      const measured = await idle(contenders);
+      contenders.forEach((contender, i) => samples.add(contender, measured[i] ?? {}));
+    }
+    const inRounds = Object.entries(IN_ROUNDS).filter(([name]) => only.includes(name));
+    if (inRounds.length > 0) {
+      progress('warming up');
+      for (const contender of contenders) await warmUp(contender);
+    }
+    for (let round = 1; round <= rounds; round += 1) {
+      for (const [name, measure] of inRounds) {
+        progress(`${name}, round ${round} of ${rounds}`);
+        for (const contender of WITH_MAJORITY.includes(name) ? [...contenders, majority] : contenders)
+          samples.add(contender, await measure(contender));
+      }
+    }
+    // The outage comes last, because it kills a server.
+    for (const [name, measure] of Object.entries({ overwrite, outage })) {
+      if (!only.includes(name)) continue;
+      progress(name);
+      for (const contender of contenders) samples.add(contender, await measure(contender));
+    }
+    const majorityRows = samples
+      .rows(majority, etcd)
+      .map((row) => ({ ...row, name: `${row.name}, w=majority` }));
+    return [...samples.rows(ours, etcd), ...majorityRows];
+  } finally {
+    for (const contender of [...contenders, majority]) contender.close();
+  }
+}
+
+/** @returns null where etcd is not installed */
+function etcdVersion(): string | null {
+  const { stdout, error } = spawnSync('etcd', ['--version'], { encoding: 'utf8' });
+  return error === undefined ? (stdout.split('\n')[0] ?? 'etcd') : null;
+}

@@ -1,0 +1,177 @@
+/**
+ * Compares this checkout with another one: the write rate of five nodes, their idle memory, failover and failback. Both
+ * builds get the same load from this checkout's code, by turns, so the ratios hold on any machine.
+ */
+import { Option } from 'commander';
+import { buildNode } from '../build.ts';
+import { startAethel } from '../cluster/aethel.ts';
+import { idle, oneNode, spread, warmUp } from '../cluster/measures.ts';
+import { METRICS } from '../cluster/metrics.ts';
+import { withObservedCluster, type ObservedCluster } from '../failover/observed-cluster.ts';
+import { problemsOf, timesOf } from '../failover/report.ts';
+import { runRound, type Round } from '../failover/round.ts';
+import { labOptionsOf, type Build } from '../nodes.ts';
+import { withSandbox } from '../sandbox.ts';
+import { integerOption, median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
+import { prepareCheckout } from './checkout.ts';
+import { byTurns, describePair, rowsOf, type Compared, type Pair } from './pairs.ts';
+
+/** A change may cost a fifth of the write rate, and 15 % of time or memory. */
+const RATE = { atLeast: 0.8 };
+const COST = { atMost: 1.15 };
+
+const COMPARED = {
+  oneNode: { ...METRICS.oneNode, threshold: RATE },
+  oneNodeCpuUs: METRICS.oneNodeCpuUs,
+  spread: { ...METRICS.spread, threshold: RATE },
+  spreadCpuUs: METRICS.spreadCpuUs,
+  memoryMb: { ...METRICS.memoryMb, threshold: COST },
+  failover: { name: 'failover: P2P dropped → sync_mode HTTP', unit: 'ms', threshold: COST },
+  failback: { name: 'failback: lifted → P2P and equal roots', unit: 'ms', threshold: COST },
+} satisfies Compared;
+
+const MEASURES = ['writes', 'memory', 'failover'] as const;
+/** How long the warm-up and the idle time are, in multiples of `--seconds`. */
+const WARM_UP_FACTOR = 3;
+const IDLE_FACTOR = 5;
+
+interface Options {
+  readonly against: string;
+  readonly pairs: number;
+  readonly seconds: number;
+  readonly rounds: number;
+  readonly only: readonly (typeof MEASURES)[number][];
+}
+
+export const compare: Suite<Options> = {
+  name: 'compare',
+  description: 'this checkout beside another: write rate, idle memory, failover and failback',
+  options: [
+    new Option(
+      '--against <checkout>',
+      'a git revision, or a directory in which npm ci has run',
+    ).makeOptionMandatory(),
+    integerOption('--pairs <n>', 'turns of each build; the median ratio counts', {
+      min: 1,
+      max: 100,
+      byDefault: 5,
+    }),
+    integerOption('--seconds <n>', 'length of a load; warm-up and idle time grow with it', {
+      min: 1,
+      max: 10,
+      byDefault: 2,
+    }),
+    integerOption('--rounds <n>', 'failovers in one turn', { min: 1, max: 100, byDefault: 4 }),
+    onlyOption(MEASURES),
+  ],
+  run,
+};
+
+async function run(options: Options, context: Context): Promise<readonly Row[]> {
+  const { against, pairs, only } = options;
+  const { sandbox, progress } = context;
+  const checkout = await prepareCheckout(against, context);
+  progress('building both');
+  const builds = { new: await buildNode(sandbox), old: await buildNode(sandbox, checkout) };
+  for (const [side, { command, env }] of Object.entries(builds))
+    console.log(`${side}: ${command.join(' ')}, NODE_OPTIONS=${env['NODE_OPTIONS'] ?? ''}`);
+  console.log(`old is ${against}; medians of ${pairs} pairs`);
+
+  const rows: Row[] = [];
+  if (only.includes('writes') || only.includes('memory'))
+    rows.push(...(await compareLoad(builds, options, context)));
+  if (only.includes('failover')) rows.push(...(await compareFailover(builds, options, context)));
+  return rows;
+}
+
+/** Each pair has fresh clusters, because processes of the same build differ in how V8 compiles them. */
+async function compareLoad(
+  builds: Pair<Build>,
+  { pairs, seconds, only }: Options,
+  { signal, progress }: Context,
+): Promise<readonly Row[]> {
+  const ms = 1_000 * seconds;
+  return comparePairs(pairs, progress, (pair) =>
+    withSandbox(signal, async (sandbox) => {
+      const clusters = await byTurns(pair, async (side) => (await startAethel(builds[side], sandbox))[0]);
+      try {
+        const [idleNew, idleOld] = only.includes('memory')
+          ? await idle([clusters.new, clusters.old], IDLE_FACTOR * ms)
+          : [];
+        const loaded = await byTurns(pair, async (side) => {
+          if (!only.includes('writes')) return {};
+          await warmUp(clusters[side], WARM_UP_FACTOR * ms);
+          return { ...(await oneNode(clusters[side], ms)), ...(await spread(clusters[side], ms)) };
+        });
+        return { new: { ...idleNew, ...loaded.new }, old: { ...idleOld, ...loaded.old } };
+      } finally {
+        clusters.new.close();
+        clusters.old.close();
+      }
+    }),
+  );
+}
+
+/** Timers decide these times, so one cluster of each build serves all pairs. */
+async function compareFailover(
+  builds: Pair<Build>,
+  { pairs, rounds }: Options,
+  { signal, progress }: Context,
+): Promise<readonly Row[]> {
+  const withCluster = <T>(build: Build, work: (cluster: ObservedCluster) => Promise<T>): Promise<T> =>
+    withObservedCluster('processes', { ...labOptionsOf(build), signal }, work);
+  let invalid = 0;
+
+  const compareClusters = async (clusters: Pair<ObservedCluster>): Promise<readonly Row[]> => {
+    const blackHole = async (side: keyof typeof clusters, number: number): Promise<Round> => {
+      const round = await runRound(clusters[side], {
+        fault: 'black-hole',
+        number,
+        victim: number,
+        probes: number === 0,
+      });
+      for (const problem of problemsOf(round)) console.log(`note: ${side} build, ${problem}`);
+      if (round.failedChecks.length > 0 || round.timedOut.length > 0) invalid += 1;
+      return round;
+    };
+    // Round 0 is the warm-up. It also probes every port, to prove that the fault is what it should be.
+    await byTurns(0, (side) => blackHole(side, 0));
+    return comparePairs(pairs, progress, (pair) =>
+      byTurns(pair, async (side) => {
+        const done: Round[] = [];
+        for (let i = 1; i <= rounds; i += 1) done.push(await blackHole(side, pair * rounds + i));
+        return {
+          failover: median(timesOf(done, 'black-hole', 'failover')),
+          failback: median(timesOf(done, 'black-hole', 'recovered')),
+        };
+      }),
+    );
+  };
+  const rows = await withCluster(builds.new, (ours) =>
+    withCluster(builds.old, (theirs) => compareClusters({ new: ours, old: theirs })),
+  );
+  // A median would hide these.
+  return [
+    ...rows,
+    {
+      name: 'rounds with a timeout or a failed check',
+      unit: 'rounds',
+      value: invalid,
+      threshold: { atMost: 0 },
+    },
+  ];
+}
+
+async function comparePairs(
+  count: number,
+  progress: Context['progress'],
+  measure: (pair: number) => Promise<Pair<Readonly<Record<string, number>>>>,
+): Promise<readonly Row[]> {
+  const pairs = [];
+  for (let pair = 0; pair < count; pair += 1) {
+    const measured = await measure(pair);
+    progress(`pair ${pair + 1} of ${count}, new / old: ${describePair(COMPARED, measured)}`);
+    pairs.push(measured);
+  }
+  return rowsOf(COMPARED, pairs);
+}
