@@ -202,8 +202,9 @@ export class MemberClient {
         },
         httpAgent: endpoint.agent,
         httpsAgent: endpoint.agent,
-        // With `false`, axios would bypass the agent's proxy.
-        ...(!endpoint.isProxied && { proxy: false }),
+        // `false` keeps axios from applying the variables of the process. But it would also bypass the proxy of
+        // Node's own agent, which http:// members use.
+        ...(!(endpoint.isProxied && endpoint.url.startsWith('http:')) && { proxy: false }),
         maxRedirects: 0,
         maxContentLength: encryptedBytesMax(call.answerBytesMax),
         maxBodyLength: encryptedBytesMax(EXCHANGE_BYTES_MAX) + MARGIN_BYTES,

@@ -5,8 +5,10 @@
  *
  * Agents handle this, because they keep proxied sockets in the endpoint's own pool, where giving up on a member
  * closes them too. axios would keep its tunnels in an inaccessible pool.
+ *
+ * `proxy-from-env` does not decide the exemptions: it reads only `process.env`, and knows no ranges or CIDR blocks.
  */
-import { Agent as HttpAgent, type AgentOptions } from 'node:http';
+import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { BlockList, isIP } from 'node:net';
 import { TunnelAgent } from './tunnels.ts';
@@ -22,7 +24,7 @@ export interface Proxies {
 
 /** The kept-alive sockets to one URL. */
 export interface Pool {
-  readonly agent: HttpAgent | HttpsAgent;
+  readonly agent: HttpAgent;
   readonly isProxied: boolean;
 }
 
@@ -34,7 +36,7 @@ export function poolFor(url: string, proxies: Proxies): Pool {
   const { protocol, hostname, port } = new URL(url);
   const isTls = protocol === 'https:';
   const proxy = isTls ? proxies.https : proxies.http;
-  const options: AgentOptions = { keepAlive: true, maxSockets: SOCKETS_MAX, maxFreeSockets: SOCKETS_MAX };
+  const options = { keepAlive: true, maxSockets: SOCKETS_MAX, maxFreeSockets: SOCKETS_MAX };
   const host = hostname.replace(/^\[|\]$/g, '');
   const isExempt = (entry: string): boolean =>
     exempts(entry.toLowerCase(), host, port || (isTls ? '443' : '80'));
@@ -42,7 +44,7 @@ export function poolFor(url: string, proxies: Proxies): Pool {
     return { agent: isTls ? new HttpsAgent(options) : new HttpAgent(options), isProxied: false };
   }
   const agent = isTls
-    ? new TunnelAgent(proxy, options)
+    ? new TunnelAgent(proxy, { ...options, noDelay: true })
     : new HttpAgent({ ...options, proxyEnv: { HTTP_PROXY: proxy } });
   return { agent, isProxied: true };
 }

@@ -20,7 +20,7 @@ it('closes the connection to a proxy that refuses a tunnel and keeps the connect
 it('gives up on an answer whose head does not end', async () => {
   const { proxy, errors } = await connecting();
   proxy.write(`HTTP/1.1 200 OK\r\nX: ${'x'.repeat(100_000)}`);
-  expect(await eventually(() => errors[0])).toMatch(/overflow/i);
+  expect(await eventually(() => errors[0])).toMatch(/headers too large/);
   await eventually(() => proxy.destroyed);
 });
 
@@ -44,7 +44,7 @@ it('closes a tunnel whose TLS handshake is not over when the pool is destroyed',
 it('names an IPv6 member in brackets, and sends the decoded credentials', async () => {
   const { asked } = await connecting('https://[2001:db8::1]:8443', 'user:50%25@');
   expect(asked).toMatch(/^CONNECT \[2001:db8::1\]:8443 HTTP\/1\.1\r\n/);
-  expect(asked).toContain(`proxy-authorization: Basic ${btoa('user:50%')}\r\n`);
+  expect(asked).toContain(`Proxy-Authorization: Basic ${btoa('user:50%')}\r\n`);
 });
 
 /** A request whose CONNECT has arrived at a proxy. The test plays the proxy. */
