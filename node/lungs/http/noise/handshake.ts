@@ -114,7 +114,10 @@ function respondWith(
   message1: Uint8Array,
 ): Responder | null {
   const ephemeralSecret = randomBytes(X25519_BYTES);
-  const curve = { ...x25519, generateKeyPair: () => x25519.generateKeyPair(Uint8Array.from(ephemeralSecret)) };
+  const curve = {
+    ...x25519,
+    generateKeyPair: () => x25519.generateKeyPair(Uint8Array.from(ephemeralSecret)),
+  };
   const begin = (): { readonly noise: Noise; readonly message2: Uint8Array } | null => {
     const noise = new Noise(PATTERN, false, staticKey, { psk, curve });
     noise.initialise(PROLOGUE);
