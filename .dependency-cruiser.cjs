@@ -49,14 +49,14 @@ module.exports = {
       },
     },
     {
-      name: 'state-knows-no-other-room',
+      name: 'state-knows-no-other-module',
       severity: 'error',
       from: { path: room('protocol/state') },
       to: { path: room('protocol/(contact|gossip|members|sync|upkeep|mode)') },
     },
     {
-      name: 'rooms-of-the-protocol-are-strangers',
-      comment: 'rooms.ts tells each room whom it may ask; what they share stands in state/ or above them',
+      name: 'protocol-modules-are-independent',
+      comment: 'wiring.ts tells each module whom it may ask; what they share stands in state/ or above them',
       severity: 'error',
       from: { path: room('protocol/(contact|gossip|members|sync|upkeep|mode)'), pathNot: TESTS },
       to: { path: room('protocol/(contact|gossip|members|sync|upkeep|mode)'), pathNot: '^node/protocol/$1/' },

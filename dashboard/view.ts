@@ -282,7 +282,7 @@ function heardFrom(node: NodeView, dated: DatedEvent): NodeView {
       );
     case 'lung':
     case 'divergence':
-    case 'rung':
+    case 'strategy':
     case 'hedged':
     case 'limited':
     case 'reconciliation':

@@ -38,7 +38,7 @@ function parseJson(text: string): unknown {
 const nodeId = z.string().transform((text) => text as NodeId);
 const digest = z.string().transform((text) => text as Digest);
 const count = z.number().int().nonnegative();
-const RungSchema = z.enum(['equal', 'delta', 'snapshot', 'sketch', 'descent']);
+const StrategySchema = z.enum(['equal', 'delta', 'snapshot', 'sketch', 'descent']);
 
 const LinkSchema = z.object({ state: LinkStateSchema });
 const SnapshotSchema: z.ZodType<StatusSnapshot> = z.object({
@@ -86,7 +86,7 @@ const LatticeEventSchema: z.ZodType<LatticeEvent> = z.discriminatedUnion('type',
     type: z.literal('reconciliation'),
     peer: nodeId,
     lung: LungNameSchema,
-    rung: RungSchema,
+    strategy: StrategySchema,
     pulled: count,
     pushed: count,
     roundTrips: count,
@@ -95,10 +95,10 @@ const LatticeEventSchema: z.ZodType<LatticeEvent> = z.discriminatedUnion('type',
     reason: z.string(),
   }),
   z.object({
-    type: z.literal('rung'),
+    type: z.literal('strategy'),
     peer: nodeId,
     lung: LungNameSchema,
-    rung: RungSchema,
+    strategy: StrategySchema,
     reason: z.string(),
   }),
   z.object({ type: z.literal('hedged'), records: count, members: count }),

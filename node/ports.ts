@@ -3,18 +3,18 @@
  * or use them, and never import one another; compose/ connects them.
  */
 import type { Held } from './protocol/backup/format.ts';
-import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/border.ts';
+import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/inputs-effects.ts';
 import type { DatedEvent, LinkState, LungName, SyncMode } from './protocol/events.ts';
 import type { Digest, NodeId } from './protocol/ids.ts';
 import type { MembersReport } from './protocol/read-view.ts';
 import type { MemberVerdict } from './protocol/members/certificate.ts';
-import type { LogEnd } from './protocol/state/author-log.ts';
-import type { CommitLog } from './protocol/state/commit-log.ts';
+import type { LogEnd } from './protocol/state/log/author-log.ts';
+import type { CommitLog } from './protocol/state/log/commit-log.ts';
 import type { KeyRange, Walk } from './protocol/state/key-range.ts';
-import type { LogEntry } from './protocol/state/log-page.ts';
+import type { LogEntry } from './protocol/state/log/log-page.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './protocol/state/record.ts';
 import type { Use } from './protocol/state/write.ts';
-import type { SizeDoubt } from './protocol/sync/loads.ts';
+import type { SizeDoubt } from './protocol/sync/page-size.ts';
 
 /** Reaches the other members: a transport with its exchange discipline. It carries bytes and knows no records. */
 export interface Lung {
@@ -169,7 +169,7 @@ export interface StoreBatch {
 }
 
 export interface BatchMeta extends StoreMeta {
-  /** Size in bytes of the stored knowledge to which this knowledge is appended. Absent: it replaces the stored one. */
+  /** Size in bytes of the stored metadata to which this metadata is appended. Absent: it replaces the stored one. */
   readonly follows?: number;
 }
 
@@ -181,7 +181,7 @@ export interface StoreMeta {
   readonly wallMs: number;
   readonly counter: number;
   /** opaque to the store; null: never written */
-  readonly knowledge: Uint8Array | null;
+  readonly metadata: Uint8Array | null;
 }
 
 /** Damage in the store. */
@@ -411,7 +411,7 @@ export interface Watch {
   close(): void;
 }
 
-/** A JSON document that a third party can check offline; see protocol/state/proof-document.ts. */
+/** A JSON document that a third party can check offline; see protocol/state/proof/proof-document.ts. */
 export type ProofDocument = object;
 
 /** The outcome of a write, with the root of the durable state at that time, which includes the write. */

@@ -1,7 +1,7 @@
-import { originOf, writeCheckpoint } from '../node/protocol/state/checkpoint.ts';
-import type { CommitLog } from '../node/protocol/state/commit-log.ts';
-import { verifierKey } from '../node/protocol/state/signed-note.ts';
-import { base64 } from '../node/protocol/state/strict-json.ts';
+import { originOf, writeCheckpoint } from '../node/protocol/state/log/checkpoint.ts';
+import type { CommitLog } from '../node/protocol/state/log/commit-log.ts';
+import { verifierKey } from '../node/protocol/state/proof/signed-note.ts';
+import { base64 } from '../node/protocol/state/proof/strict-json.ts';
 import { logOf, testEntries } from '../test/support/commit-log.ts';
 import { testIdentity } from '../test/support/records.ts';
 import { judgeCheckpoints } from './checkpoints.ts';

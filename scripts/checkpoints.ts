@@ -2,14 +2,14 @@
 import { LogResponse } from '../node/http/schemas.ts';
 import { CodecError } from '../node/protocol/codec.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
-import { originOf, readCheckpoint, type Checkpoint } from '../node/protocol/state/checkpoint.ts';
-import { HASH_BYTES } from '../node/protocol/state/commit-tree.ts';
-import { hashOfStatement } from '../node/protocol/state/commit.ts';
-import { isConsistent, isIncluded } from '../node/protocol/state/log-proofs.ts';
-import { verifyDocument } from '../node/protocol/state/proof-document.ts';
+import { originOf, readCheckpoint, type Checkpoint } from '../node/protocol/state/log/checkpoint.ts';
+import { HASH_BYTES } from '../node/protocol/state/log/commit-tree.ts';
+import { hashOfStatement } from '../node/protocol/state/log/commit.ts';
+import { isConsistent, isIncluded } from '../node/protocol/state/log/log-proofs.ts';
+import { verifyDocument } from '../node/protocol/state/proof/proof-document.ts';
 import { signedOf } from '../node/protocol/state/record.ts';
-import { verifierKey } from '../node/protocol/state/signed-note.ts';
-import { base64, base64Of } from '../node/protocol/state/strict-json.ts';
+import { verifierKey } from '../node/protocol/state/proof/signed-note.ts';
+import { base64, base64Of } from '../node/protocol/state/proof/strict-json.ts';
 import type { StoriesVerdict } from './stories.ts';
 
 /** A signed checkpoint, with the unsigned proofs that came with it. */

@@ -8,9 +8,9 @@ import {
   storyOfRecord,
   storyOfStatement,
   type Story,
-} from '../node/protocol/state/contradiction.ts';
+} from '../node/protocol/state/log/contradiction.ts';
 import { decodeRecord, verifyRecord } from '../node/protocol/state/record.ts';
-import { readStateNote } from '../node/protocol/state/state-note.ts';
+import { readStateNote } from '../node/protocol/state/proof/state-note.ts';
 
 interface Told {
   /** one line about what was read */

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { ackStatement } from '../node/protocol/state/acknowledgement.ts';
-import { hashOfStatement, statementOf } from '../node/protocol/state/commit.ts';
+import { hashOfStatement, statementOf } from '../node/protocol/state/log/commit.ts';
 import { publicKeyOf, type RecordId } from '../node/protocol/ids.ts';
 import { testIdentity } from '../test/support/records.ts';
 import { judgeAcknowledgements } from './acknowledgements.ts';

@@ -4,16 +4,14 @@
  */
 import { createReadStream } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { isNodeId, nodeIdOf } from '../node/protocol/ids.ts';
-import type { NodeId } from '../node/protocol/ids.ts';
+import { isNodeId, nodeIdOf, type NodeId } from '../node/protocol/ids.ts';
 import { isExpiry } from '../node/protocol/state/expiry.ts';
 import { contenders } from '../node/protocol/state/key-view.ts';
-import { verifyDocument } from '../node/protocol/state/proof-document.ts';
+import { verifyDocument, type DocumentVerdict } from '../node/protocol/state/proof/proof-document.ts';
 import { judgeAcknowledgements } from './acknowledgements.ts';
 import { judgeCheckpoints } from './checkpoints.ts';
 import { judgeStories, type StoriesVerdict } from './stories.ts';
 import { UsageError } from '../sim/usage-error.ts';
-import type { DocumentVerdict } from '../node/protocol/state/proof-document.ts';
 
 const HELP = `Usage: node scripts/verify-proof.ts [options] [FILE...]
 

@@ -1,5 +1,5 @@
 /** A write with `w=` changes the lung as soon as P2P is suspect, although a question is under way there. */
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 

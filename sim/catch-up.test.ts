@@ -1,5 +1,5 @@
 /** A member catches up while clients go on writing, and receives few records twice (ADR 82). */
-import type { AckDemand } from '../node/protocol/border.ts';
+import type { AckDemand } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { itInFull } from '../test/support/volume.ts';

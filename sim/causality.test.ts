@@ -1,7 +1,7 @@
 /** Deletes, backups, double signatures and bad clocks, among several nodes. */
-import { evidenceOf } from '../node/protocol/state/contradiction.ts';
+import { evidenceOf } from '../node/protocol/state/log/contradiction.ts';
 import { signRecord } from '../node/protocol/state/record.ts';
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { Host } from './host.ts';
 import { below } from './rng.ts';

@@ -3,7 +3,7 @@
  * because what follows proves nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Input, WriteOutcome } from '../node/protocol/border.ts';
+import type { Input, WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { NodeId, RecordId } from '../node/protocol/ids.ts';

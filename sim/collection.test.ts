@@ -169,7 +169,7 @@ it('recovers after both sides of a partition filled up with tombstones', () => {
   const { a, b, run, isolate } = cluster(QUOTA, QUOTA);
   isolate(b);
   for (const host of [a, b]) {
-    for (let n = 0; host.core.room().store.bytes < 0.7 * QUOTA; n += 1)
+    for (let n = 0; host.core.usage().store.bytes < 0.7 * QUOTA; n += 1)
       for (const value of ['1', null]) run(20, host, { [`${host.number}/${n}`]: value });
     run(20, host, { [host.number]: '1' });
   }

@@ -1,5 +1,5 @@
 /** Performs the steps of a schedule, each at its time, on the hosts of a world. */
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CodecError } from '../node/protocol/codec.ts';
 import type { LungName } from '../node/protocol/events.ts';
 import { decodeBatch } from '../node/protocol/gossip/batch.ts';

@@ -2,7 +2,7 @@
  * Promise P2 under load. The other random runs stop their clients before they check. Here clients overwrite a few hot
  * keys without a pause, so roots are hardly ever equal, and the cluster must still recover from random faults.
  */
-import type { WriteEntry } from '../node/protocol/border.ts';
+import type { WriteEntry } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { volume } from '../test/support/volume.ts';
@@ -58,7 +58,7 @@ const RECOVERED: Readonly<Record<string, (host: Host, run: Run) => boolean>> = {
   'has removed expired values': ({ core }) =>
     BULKY.every((key) => core.state.live(key).every(({ value }) => value === null)),
   'counts every member': ({ core }, { hosts }) => core.members().counted === hosts.length,
-  'refuses nothing': ({ core }) => !core.room().isShort && core.clock().isSane,
+  'refuses nothing': ({ core }) => !core.usage().isShort && core.clock().isSane,
 };
 
 it.each(SEEDS)(

@@ -2,11 +2,11 @@
  * A disk that keeps only synced data. A sync takes time, and writes that arrive meanwhile form the next group (group
  * commit, as in the node). A crash loses that next group. The group being synced may or may not survive.
  */
-import type { Effect } from '../node/protocol/border.ts';
+import type { Effect } from '../node/protocol/inputs-effects.ts';
 import type { Kept } from '../node/protocol/defaults.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
-import { decodeKnowledge, encodeKnowledge, type Knowledge } from '../node/protocol/state/knowledge.ts';
-import { isBuried } from '../node/protocol/state/kept-record.ts';
+import { decodeMetadata, encodeMetadata, type ReplicaMetadata } from '../node/protocol/state/metadata.ts';
+import { isCollected } from '../node/protocol/state/kept-record.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 
 type Persist = Effect & { readonly type: 'persist' };
@@ -20,13 +20,13 @@ export interface Platter {
 /** One group commit: the writes that become durable together, and the effects that wait for them. */
 interface Group {
   readonly persists: Persist[];
-  knowledge: Knowledge | null;
+  metadata: ReplicaMetadata | null;
   readonly waiting: Effect[];
 }
 
 export interface DiskModules {
   /** what the node knows beside its records, as of its last step */
-  readonly knowledge: () => Knowledge;
+  readonly metadata: () => ReplicaMetadata;
   /** begins a sync; `done` is called when the platter has it */
   readonly sync: (done: () => void) => void;
   /** reports the records that a commit added and removed, once it is durable */
@@ -47,7 +47,7 @@ export class Disk {
   /** collected tombstones, which are not live */
   #graves = new Map<number, VerifiedRecord>();
   /** encoded only when somebody reads it */
-  #meta: (Omit<Kept, 'knowledge'> & { readonly knowledge: Knowledge | null }) | null = null;
+  #meta: (Omit<Kept, 'metadata'> & { readonly metadata: ReplicaMetadata | null }) | null = null;
   #gathering: Group | null = null;
   #committing: Group | null = null;
 
@@ -95,7 +95,7 @@ export class Disk {
   }
 
   persist(effect: Persist): void {
-    this.#gathering ??= { persists: [], knowledge: null, waiting: [] };
+    this.#gathering ??= { persists: [], metadata: null, waiting: [] };
     this.#gathering.persists.push(effect);
     this.#begin();
   }
@@ -124,16 +124,16 @@ export class Disk {
 
   restore({ records, meta }: Platter): void {
     const all = [...records];
-    this.#records = new Map(all.filter(([, { bytes }]) => !isBuried(bytes)));
-    this.#graves = new Map(all.filter(([, { bytes }]) => isBuried(bytes)));
+    this.#records = new Map(all.filter(([, { bytes }]) => !isCollected(bytes)));
+    this.#graves = new Map(all.filter(([, { bytes }]) => isCollected(bytes)));
     this.#ids = new Map([...this.#records].map(([slot, { id }]) => [id, slot]));
-    const knowledge = meta?.knowledge ?? null;
-    this.#meta = meta && { ...meta, knowledge: knowledge && decodeKnowledge(knowledge) };
+    const metadata = meta?.metadata ?? null;
+    this.#meta = meta && { ...meta, metadata: metadata && decodeMetadata(metadata) };
   }
 
   #kept(): Kept | null {
-    const knowledge = this.#meta?.knowledge ?? null;
-    return this.#meta && { ...this.#meta, knowledge: knowledge && encodeKnowledge(knowledge) };
+    const metadata = this.#meta?.metadata ?? null;
+    return this.#meta && { ...this.#meta, metadata: metadata && encodeMetadata(metadata) };
   }
 
   #begin(): void {
@@ -141,7 +141,7 @@ export class Disk {
     if (group === null || this.#committing !== null) return;
     this.#gathering = null;
     this.#committing = group;
-    group.knowledge = this.#modules.knowledge();
+    group.metadata = this.#modules.metadata();
     this.#modules.sync(() => {
       if (this.#committing !== group) return;
       const { put, removed } = this.#apply(group);
@@ -152,14 +152,14 @@ export class Disk {
     });
   }
 
-  #apply({ persists, knowledge }: Group): Applied {
+  #apply({ persists, metadata }: Group): Applied {
     const all: VerifiedRecord[] = [];
     const removed: VerifiedRecord[] = [];
     for (const { put, remove, sequence, wallMs, counter } of persists) {
       for (const { slot, record } of put) {
         // The core persists only records that were verified on arrival.
         const own = record as VerifiedRecord;
-        if (isBuried(own.bytes)) {
+        if (isCollected(own.bytes)) {
           this.#graves.set(slot, own);
           continue;
         }
@@ -171,7 +171,7 @@ export class Disk {
         const gone = this.#remove(slot);
         if (gone !== null) removed.push(gone);
       }
-      this.#meta = { sequence, wallMs, counter, knowledge };
+      this.#meta = { sequence, wallMs, counter, metadata };
     }
     return { put: all, removed };
   }

@@ -1,7 +1,7 @@
 /** Messages with a record that its author never signed, one for each way to lie about a commit. */
 import { encodeBatch } from '../node/protocol/gossip/batch.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
-import { AuthorLog } from '../node/protocol/state/author-log.ts';
+import { AuthorLog } from '../node/protocol/state/log/author-log.ts';
 import { bodyBytesOf, draftRecord, type DraftRecord } from '../node/protocol/state/record.ts';
 import type { Forgery } from './schedule.ts';
 

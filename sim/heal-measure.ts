@@ -2,7 +2,7 @@
  * What a heal costs: a few nodes of a cluster are cut off while clients write on both sides, and come back. Counts what
  * each node receives against what it lacked, in virtual time.
  */
-import type { Input } from '../node/protocol/border.ts';
+import type { Input } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';

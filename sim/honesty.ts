@@ -2,7 +2,7 @@
  * Checks P3 from outside: compares what each host heard over each lung with the mode that it claims. Times are
  * attentive time, which leaves out the host's own stalls, as in its failure detector.
  */
-import type { Input } from '../node/protocol/border.ts';
+import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent, LungName } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
@@ -28,7 +28,7 @@ interface Ear {
 /** After a failover the standby lung is polled again; the answer may be held for this long, in ms. */
 const ASKED_ANEW_MS = 1_500;
 /**
- * How long a peer's clock reading stays valid (upkeep/knobs.ts), with a margin, in ms; and how many peers it takes for
+ * How long a peer's clock reading stays valid (upkeep/options.ts), with a margin, in ms; and how many peers it takes for
  * a certain verdict.
  */
 const CLOCK_FRESH_MS = 35_000;

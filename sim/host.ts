@@ -12,13 +12,13 @@ import type {
   TimerName,
   WriteEntry,
   WriteOutcome,
-} from '../node/protocol/border.ts';
+} from '../node/protocol/inputs-effects.ts';
 import { Core } from '../node/protocol/core.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
-import type { Rest } from '../node/protocol/members/rest.ts';
+import type { Rest } from '../node/protocol/members/shutdown.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
 import { keptForm } from '../node/protocol/state/kept-record.ts';
 import type { Loss } from '../node/protocol/state/loss.ts';
@@ -175,7 +175,7 @@ export class Host implements ExchangeMachine, HttpMachine {
       this,
     );
     this.disk = new Disk({
-      knowledge: () => this.#core.knowledge(),
+      metadata: () => this.#core.metadata(),
       sync: (done) => void this.later(options.flushMs, done),
       durable: (put, removed) => this.#durable(put, removed),
       perform: (effect) => this.#perform(effect),

@@ -2,7 +2,7 @@
  * The polling part of a simulated machine's HTTP lung. Polls are conditional: the peer holds one until its root
  * changes.
  */
-import type { Beacon } from '../node/protocol/border.ts';
+import type { Beacon } from '../node/protocol/inputs-effects.ts';
 import type { Digest } from '../node/protocol/ids.ts';
 import type { Planned } from './heap.ts';
 import type { Machine } from './machine.ts';

@@ -1,4 +1,4 @@
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { impostorOf } from './impostor.ts';

@@ -2,7 +2,7 @@
  * A lattice with bounded views, as real nodes form above 16 members (ADR 67). Every host knows the whole list of
  * members and all URLs. It chooses its links itself.
  */
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import type { Policy } from '../node/protocol/policy.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';

@@ -2,7 +2,7 @@
  * A member that lies. It holds a valid identity and takes part in everything, but its messages may be false. It cannot
  * sign in the name of others. The same liar runs on simulated nodes (host.ts) and on real ones (chaos/byzantine).
  */
-import type { Beacon, Effect, Input } from '../node/protocol/border.ts';
+import type { Beacon, Effect, Input } from '../node/protocol/inputs-effects.ts';
 import type { BatchAcknowledgement } from '../node/protocol/gossip/batch.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
 import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';

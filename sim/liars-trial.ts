@@ -4,7 +4,7 @@
  * back, and `w=` may count no honest member whose disk lacks the write. In the end the honest members must have equal
  * roots, and take writes that wait for as many members as are honest.
  */
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { verifyRecord } from '../node/protocol/state/record.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';

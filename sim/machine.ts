@@ -1,5 +1,5 @@
 /** What a lung needs of the simulated machine that it is in. */
-import type { Input } from '../node/protocol/border.ts';
+import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import type { Planned } from './heap.ts';
 

@@ -1,4 +1,4 @@
-import { CONCEDED_MAX } from '../node/protocol/sync/knobs.ts';
+import { CONCEDED_MAX } from '../node/protocol/sync/options.ts';
 import { itInFull } from '../test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';

@@ -1,6 +1,6 @@
 /** Members that are too full to ask for refused records again, and whose clients never pause. */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
-import { SESSION_DEFAULTS } from '../node/protocol/sync/knobs.ts';
+import { SESSION_DEFAULTS } from '../node/protocol/sync/options.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -12,14 +12,14 @@ const WRITE_EVERY_MS = 25;
 it('members stop missing refused values that were deleted, and collect the tombstones', () => {
   const { world, hosts } = refusing();
   for (const host of hosts) write(host, `extra/${host.number}`, null);
-  const isOver = ({ core }: Host): boolean => !core.room().isShort && core.state.tombstoneCount === 0;
+  const isOver = ({ core }: Host): boolean => !core.usage().isShort && core.state.tombstoneCount === 0;
   expect(world.pollUntil(() => hosts.every(isOver), world.now + 30_000, 1_000)).toBe(true);
 }, 60_000);
 
 it('members keep missing a refused value while one member has it', () => {
   const { world, hosts } = refusing();
   write(hosts[0], 'extra/0', null);
-  const isAnyContent = (): boolean => hosts.slice(1).some(({ core }) => !core.room().isShort);
+  const isAnyContent = (): boolean => hosts.slice(1).some(({ core }) => !core.usage().isShort);
   expect(world.runUntil(isAnyContent, world.now + 15_000)).toBe(false);
 }, 60_000);
 
@@ -31,7 +31,7 @@ it('members keep missing a refused value if their comparisons are cut short', ()
     'roundTripsMax',
     SESSION_DEFAULTS.passesMax + 1,
   );
-  const isAnyContent = (): boolean => hosts.some(({ core }) => !core.room().isShort);
+  const isAnyContent = (): boolean => hosts.some(({ core }) => !core.usage().isShort);
   const wasContent = world.runUntil(isAnyContent, world.now + 30_000);
   limit.restore();
   expect(wasContent).toBe(false);
@@ -61,7 +61,7 @@ function refusing(): { readonly world: World; readonly hosts: readonly Host[] } 
   world.runTo(6_000);
   for (const host of hosts) write(host, `extra/${host.number}`, 4_500);
   world.runTo(7_000);
-  expect(hosts.map(({ core }) => core.room().isShort)).toEqual([true, true, true]);
+  expect(hosts.map(({ core }) => core.usage().isShort)).toEqual([true, true, true]);
   return { world, hosts };
 }
 

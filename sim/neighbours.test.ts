@@ -1,5 +1,5 @@
 /** A cluster in which all are linked, and each node watches a few: nothing that a small one promises is lost. */
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { NEIGHBOURS_MAX } from '../node/protocol/contact/neighbours.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
 import { allIn, freshWriteEverywhere, haveEqualRoots, startHosts } from './cluster.ts';

@@ -4,7 +4,7 @@
  * a bounded view it dials the wanted machines only, and hangs up on others that it dialled (wanted.ts of the real
  * lung).
  */
-import type { Beacon } from '../node/protocol/border.ts';
+import type { Beacon } from '../node/protocol/inputs-effects.ts';
 import {
   ACKNOWLEDGEMENT_BYTES_MAX,
   encodeRelayed,

@@ -1,5 +1,5 @@
 import { freshWriteEverywhere, allIn, haveEqualRoots, startHosts } from './cluster.ts';
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { draw, NO_WISHES } from './draw.ts';
 import type { Host, Sabotage } from './host.ts';
 import { run } from './run.ts';

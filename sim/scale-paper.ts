@@ -6,10 +6,10 @@ import { ByteWriter } from '../node/protocol/codec.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
 import { NEIGHBOURS_MAX } from '../node/protocol/contact/neighbours.ts';
 import { nodeIdOf } from '../node/protocol/ids.ts';
-import { KnowledgeLog, type KnowledgePiece } from '../node/protocol/state/knowledge-log.ts';
+import { MetadataLog, type MetadataUpdate } from '../node/protocol/state/metadata-log.ts';
 import { VersionVector } from '../node/protocol/state/version-vector.ts';
 import { mean } from './scale-measure.ts';
-import { EVERYBODY_MAX } from '../node/protocol/contact/knobs.ts';
+import { EVERYBODY_MAX } from '../node/protocol/contact/options.ts';
 
 /**
  * A lower bound on the hops to the last node: successive hops reach at most 1 + d + d(d−1) + d(d−1)² + … nodes. A
@@ -64,13 +64,13 @@ export function vectorBytes(members: number): number {
   return vectorOf(members).write(new ByteWriter(BYTES_MAX)).finish().length;
 }
 
-/** Bytes that a commit with one record stores beside it, on average (knowledge-log.ts). */
-export function knowledgeBytes(members: number): number {
+/** Bytes that a commit with one record stores beside it, on average (metadata-log.ts). */
+export function metadataBytes(members: number): number {
   const vector = vectorOf(members);
   const names = vector.authors();
-  const log = new KnowledgeLog();
+  const log = new MetadataLog();
   const known = names.map((id) => ({ id, silentMs: 0, heardAtMs: 0 }));
-  const commit = (): KnowledgePiece => {
+  const commit = (): MetadataUpdate => {
     const seen = vector.clone();
     return log.next({
       head: new Uint8Array(32),
@@ -81,13 +81,13 @@ export function knowledgeBytes(members: number): number {
       membersEdition: 0,
     });
   };
-  // Average from one full copy of the knowledge to the next.
-  const sizes = [commit().knowledge.length];
+  // Average from one full copy of the metadata to the next.
+  const sizes = [commit().metadata.length];
   for (const author of [...names, ...names]) {
     vector.add({ author, sequence: vector.last(author) + 1 });
-    const { knowledge, follows } = commit();
+    const { metadata, follows } = commit();
     if (follows === undefined) break;
-    sizes.push(knowledge.length);
+    sizes.push(metadata.length);
   }
   return Math.round(mean(sizes));
 }

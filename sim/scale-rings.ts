@@ -8,7 +8,7 @@ import { feedersOf } from '../node/protocol/contact/view.ts';
 import { nodeIdOf, type NodeId } from '../node/protocol/ids.ts';
 import { renderChart } from './scale-chart.ts';
 import { mean } from './scale-measure.ts';
-import { knowledgeBytes, vectorBytes } from './scale-paper.ts';
+import { metadataBytes, vectorBytes } from './scale-paper.ts';
 import { one, table, whole, type Part, type Tell } from './scale-part.ts';
 
 const SIZES = [30, 100, 300, 1_000, 3_000, 10_000];
@@ -26,13 +26,13 @@ export interface RingCosts {
 export function rings(most: number, tell: Tell): Part {
   const costs = SIZES.filter((nodes) => nodes <= Math.max(most, 30)).map((nodes) => {
     tell(`${nodes} nodes`);
-    return { nodes, ...ringCosts(nodes), knowledge: knowledgeBytes(nodes), vector: vectorBytes(nodes) };
+    return { nodes, ...ringCosts(nodes), metadata: metadataBytes(nodes), vector: vectorBytes(nodes) };
   });
   const rows = [
     ['links of a node', 'links'],
     ['copies per node', 'copies'],
     ['hops of a write', 'hops'],
-    ['bytes per commit', 'knowledge'],
+    ['bytes per commit', 'metadata'],
     ['bytes of a version vector', 'vector'],
   ] as const;
   const svg = renderChart({

@@ -4,7 +4,7 @@ import { measure } from './scale-measure.ts';
 import {
   beatsPerSecond,
   copiesOfBatch,
-  knowledgeBytes,
+  metadataBytes,
   leastRounds,
   pollsPerSecond,
   vectorBytes,
@@ -57,7 +57,7 @@ it('knows the bytes of a vector, which grow with the members up to a limit', () 
 });
 
 it('knows that what a commit stores does not grow with the members', () => {
-  expect(knowledgeBytes(300) / knowledgeBytes(30)).toBeCloseTo(1, 1);
+  expect(metadataBytes(300) / metadataBytes(30)).toBeCloseTo(1, 1);
 });
 
 it('draws a straight line for a power law, and escapes what it is told', () => {

@@ -1,5 +1,5 @@
 /** A client that asks for signatures gets one from each counted member, however the acknowledgement came (ADR 71). */
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { isAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
 import { startHosts } from './cluster.ts';
 import type { Host } from './host.ts';

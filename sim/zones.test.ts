@@ -1,5 +1,5 @@
 /** Three zones with 80 ms and 1 % loss between them: few links cross, and the lattice stays one (ADR 58). */
-import type { WriteOutcome } from '../node/protocol/border.ts';
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { zonedNeighboursOf } from '../node/protocol/contact/bridges.ts';
 import { placesOf } from '../node/protocol/contact/neighbours.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';

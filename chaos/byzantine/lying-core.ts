@@ -1,6 +1,6 @@
 /** Makes the core of a real node lie: whoever calls it gets effects and a root that may be untrue. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Effect, Input, Now } from '../../node/protocol/border.ts';
+import type { Effect, Input, Now } from '../../node/protocol/inputs-effects.ts';
 import type { Core } from '../../node/protocol/core.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import type { StateView } from '../../node/protocol/read-view.ts';

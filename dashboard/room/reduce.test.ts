@@ -146,7 +146,7 @@ describe('the control room', () => {
       type: 'reconciliation',
       peer: 'n2' as never,
       lung: 'p2p',
-      rung: 'delta',
+      strategy: 'delta',
       pulled: 2,
       pushed: 1,
       roundTrips: 1,

@@ -140,7 +140,7 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
     case 'peer':
     case 'root':
     case 'divergence':
-    case 'rung':
+    case 'strategy':
     case 'hedged':
     case 'limited':
     case 'crowded':

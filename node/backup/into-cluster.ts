@@ -11,7 +11,7 @@ import { hash } from 'node:crypto';
 import type { BackupContent } from '../protocol/backup/content.ts';
 import { compareRecords, type Ranked } from '../protocol/state/merge.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
-import type { StateNote } from '../protocol/state/state-note.ts';
+import type { StateNote } from '../protocol/state/proof/state-note.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 

@@ -16,7 +16,7 @@ import { markStore, RESTORE_DRAFT, STORE_DIR } from '../storage/past.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
 /** The new node has written nothing. It learns the greatest stamp from the records. */
-const META: StoreMeta = { sequence: 0, wallMs: 0, counter: 0, knowledge: null };
+const META: StoreMeta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
 
 /** A new file system has an empty directory lost+found. */
 function isState(name: string): boolean {

@@ -96,13 +96,13 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
   const quota = (of: 'memory' | 'store', setting: string): Check => ({
     name: `${of}_quota`,
     find: () => {
-      const { bytes, bytesMax } = core.room()[of];
+      const { bytes, bytesMax } = core.usage()[of];
       const percent = Math.round((100 * bytes) / bytesMax);
       return (
         bytes >= NEARLY_FULL * bytesMax && `records take ${percent} % of ${setting}; writes end at 100 %`
       );
     },
-    remedy: () => `${core.howToMakeRoom()} Or raise ${setting}.`,
+    remedy: () => `${core.howToFreeSpace()} Or raise ${setting}.`,
   });
   return [
     quota('memory', 'AETHEL_STATE_BYTES_MAX'),
@@ -110,12 +110,12 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
     {
       name: 'disk',
       find: () => reserve.isNearlyFull && 'the disk is nearly full, and writes may get 507',
-      remedy: () => `${core.howToMakeRoom()} Or enlarge the disk.`,
+      remedy: () => `${core.howToFreeSpace()} Or enlarge the disk.`,
     },
     {
       name: 'missing_records',
       find: () =>
-        core.room().isShort && 'this node is full, and other members have records that are missing here',
+        core.usage().isShort && 'this node is full, and other members have records that are missing here',
       remedy: 'Make room, and it fetches them. Until then, reads and backups at this node lack them.',
     },
     {

@@ -70,7 +70,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
     mark({ stateDir, storage, logger });
     const reserve: DiskReserve = new DiskReserve({
       space: () => storage.space(),
-      howToMakeRoom: () => restored.core.howToMakeRoom(),
+      howToFreeSpace: () => restored.core.howToFreeSpace(),
       hasKey: (key) => restored.core.state.live(key, 'stub').length > 0,
       clock: systemClock,
     });

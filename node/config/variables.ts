@@ -96,7 +96,7 @@ export const Variables = z.object({
     (name) => (isNodeId(name) ? name : null),
     'must be a peer id, as `operator init` prints it',
   ).optional(),
-  /** as many as a store remembers, see contact/knobs.ts */
+  /** as many as a store remembers, see contact/options.ts */
   AETHEL_MEMBERS_MAX: integer(1, 4_096).default(4_096),
   /** larger lattices keep bounded views, see contact/view.ts. Up to nine members all watch each other anyway */
   AETHEL_FULL_MESH_MAX: integer(9, 4_096).default(16),

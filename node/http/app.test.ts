@@ -6,7 +6,7 @@ import { NodeStoppingError, StorageFailedError } from '../errors.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import type { Answer, CallOptions } from '../../test/support/http-client.ts';
-import type { AckDemand, WriteOutcome } from '../protocol/border.ts';
+import type { AckDemand, WriteOutcome } from '../protocol/inputs-effects.ts';
 import {
   AbsentProblem,
   BatchResponse,

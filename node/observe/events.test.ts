@@ -45,7 +45,7 @@ it.each<[LatticeEvent, readonly string[]]>([
       type: 'reconciliation',
       peer,
       lung: 'http',
-      rung: 'descent',
+      strategy: 'descent',
       pulled: 3,
       pushed: 2,
       roundTrips: 2,

@@ -177,11 +177,11 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
               'something on the way drops messages of that size; smaller ones are sent',
         ],
       };
-    case 'rung':
+    case 'strategy':
       return {
-        level: event.rung === 'delta' ? 'debug' : 'info',
+        level: event.strategy === 'delta' ? 'debug' : 'info',
         tag: 'RECONCILIATION',
-        lines: [`${event.rung} with ${event.peer} over ${event.lung} (${event.reason})`],
+        lines: [`${event.strategy} with ${event.peer} over ${event.lung} (${event.reason})`],
       };
     case 'reconciliation':
       return reconciliationLines(event);
@@ -335,7 +335,7 @@ function reconciliationLines(event: Extract<LatticeEvent, { type: 'reconciliatio
     level: event.outcome === 'failed' ? 'warn' : isQuiet ? 'debug' : 'info',
     tag: 'RECONCILIATION',
     lines: [
-      `${event.rung} with ${event.peer} over ${event.lung}: pulled ${event.pulled}, pushed ${event.pushed}, ` +
+      `${event.strategy} with ${event.peer} over ${event.lung}: pulled ${event.pulled}, pushed ${event.pushed}, ` +
         `${counted(event.roundTrips, 'round trip')}, ${Math.round(event.tookMs)} ms, ${result}`,
     ],
   };

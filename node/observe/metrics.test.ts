@@ -20,7 +20,7 @@ const EVENTS: readonly LatticeEvent[] = [
     type: 'reconciliation',
     peer,
     lung,
-    rung: 'descent',
+    strategy: 'descent',
     pulled: 3,
     pushed: 2,
     roundTrips: 2,

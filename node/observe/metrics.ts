@@ -6,7 +6,7 @@ import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom
 import type { CountBytes, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
 import type { Check } from './condition-watch.ts';
 import type { DroppedLines } from './logger.ts';
-import type { WriteOutcome } from '../protocol/border.ts';
+import type { WriteOutcome } from '../protocol/inputs-effects.ts';
 import type { DatedEvent, LinkState, LungName, SyncMode } from '../protocol/events.ts';
 import { VERSION } from '../version.ts';
 import type { Traces } from './traces.ts';
@@ -83,7 +83,7 @@ export class NodeMetrics {
   ]);
   readonly #rungs = this.#counter(
     'aethel_reconciliation_rungs_total',
-    'Rungs of the ladder of anti-entropy that sessions took',
+    'Strategies of anti-entropy that sessions used',
     ['lung', 'rung', 'reason'],
   );
   readonly #hedged = this.#counter(
@@ -228,7 +228,7 @@ export class NodeMetrics {
         this.#divergences.inc({ lung: event.lung });
         return;
       case 'reconciliation':
-        this.#reconciliations.inc({ lung: event.lung, rung: event.rung, outcome: event.outcome });
+        this.#reconciliations.inc({ lung: event.lung, rung: event.strategy, outcome: event.outcome });
         this.#reconciled.inc({ lung: event.lung, direction: 'pulled' }, event.pulled);
         this.#reconciled.inc({ lung: event.lung, direction: 'pushed' }, event.pushed);
         this.#reconciliation.observe(event.tookMs / 1000);
@@ -236,8 +236,8 @@ export class NodeMetrics {
       case 'hedged':
         this.#hedged.inc(event.records);
         return;
-      case 'rung':
-        this.#rungs.inc({ lung: event.lung, rung: event.rung, reason: event.reason });
+      case 'strategy':
+        this.#rungs.inc({ lung: event.lung, rung: event.strategy, reason: event.reason });
         return;
       case 'damaged':
         this.#damaged.inc(event.values);

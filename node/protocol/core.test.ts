@@ -1,5 +1,5 @@
 /** One core and what its lungs tell it: how often it wakes, whom it watches, when it forgets, what it refuses. */
-import type { Beacon, Effect, Input, WriteOutcome } from './border.ts';
+import type { Beacon, Effect, Input, WriteOutcome } from './inputs-effects.ts';
 import { Core } from './core.ts';
 import { CORE_DEFAULTS } from './defaults.ts';
 import type { LungName } from './events.ts';
@@ -29,9 +29,9 @@ it('knows that it lacks refused records until all members have its root, not jus
   node.beatFrom(roomy, false, false, 1, 'f'.repeat(64) as Digest);
   node.step({ type: 'gossip', peer: roomy, records: [record], awaited: null });
   node.beatFrom(full, false);
-  expect(node.core.room().isShort).toBe(true);
+  expect(node.core.usage().isShort).toBe(true);
   node.beatFrom(roomy, false);
-  expect(node.core.room().isShort).toBe(false);
+  expect(node.core.usage().isShort).toBe(false);
 });
 
 describe('an idle node', () => {
@@ -490,7 +490,7 @@ class Node {
           this.states.push({ at: this.#now, peer: effect.event.peer, to: effect.event.to });
         return;
       case 'persist':
-        this.kept.push(this.core.knowledge().members.map(({ id }) => id));
+        this.kept.push(this.core.metadata().members.map(({ id }) => id));
         return;
       case 'publish':
       case 'acknowledge':

@@ -1,21 +1,29 @@
 /**
  * The core of one node: `step(input, now): readonly Effect[]`. Pure: time, randomness and signatures are passed in,
- * everything that touches the world goes out as data. The border is `border.ts`; the caller's duties are in README.md.
+ * everything that touches the world goes out as data. See `inputs-effects.ts`, and README.md for the caller's duties.
  *
- * This file only routes: it says which room gets an input, and in which order. Each room keeps its own state of every
- * member and its own knobs, and answers the others' questions through a few declared functions.
+ * This file only routes: it says which module gets an input, and in which order. Each module keeps its own state of every
+ * member and its own options, and answers the others' questions through a few declared functions.
  */
-import type { Effect, Input, Now, TimerName, WriteEntry, WriteOutcome, WriteRequest } from './border.ts';
+import type {
+  Effect,
+  Input,
+  Now,
+  TimerName,
+  WriteEntry,
+  WriteOutcome,
+  WriteRequest,
+} from './inputs-effects.ts';
 import { orInvalid } from './codec.ts';
 import type { CoreModules, CoreOptions, Kept } from './defaults.ts';
 import type { Cause, LungName } from './events.ts';
 import { needOf } from './gossip/acks.ts';
 import type { WaitingWrite } from './gossip/gossip.ts';
 import type { Digest, NodeId } from './ids.ts';
-import { toEnd, type Pieces } from './pieces.ts';
+import { runToEnd, type CooperativeTask } from './cooperative-task.ts';
 import type { ClockReport, MembersReport, ModeReport, PeerReport, ReadView, StateView } from './read-view.ts';
-import { makeRooms, type Rooms } from './rooms.ts';
-import { decodeKnowledge, type CurrentKnowledge } from './state/knowledge.ts';
+import { wireModules, type Modules } from './wiring.ts';
+import { decodeMetadata, type CurrentMetadata } from './state/metadata.ts';
 import type { SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { LoadedRecord } from './state/live-records.ts';
 import type { Session } from './sync/session.ts';
@@ -28,66 +36,66 @@ type Of<T extends Input['type']> = Input & { readonly type: T };
 
 export class Core implements ReadView {
   readonly #self: NodeId;
-  readonly #step: Rooms['step'];
-  readonly #replica: Rooms['replica'];
-  readonly #contact: Rooms['contact'];
-  readonly #roster: Rooms['roster'];
-  readonly #mode: Rooms['mode'];
-  readonly #refusals: Rooms['refusals'];
-  readonly #admission: Rooms['admission'];
-  readonly #clock: Rooms['clock'];
-  readonly #twin: Rooms['twin'];
-  readonly #tombstones: Rooms['tombstones'];
-  readonly #expiries: Rooms['expiries'];
-  readonly #repair: Rooms['repair'];
-  readonly #exchanges: Rooms['exchanges'];
-  readonly #questions: Rooms['questions'];
-  readonly #reconciler: Rooms['reconciler'];
-  readonly #initialSync: Rooms['initialSync'];
-  readonly #gossip: Rooms['gossip'];
-  readonly #answerTo: Rooms['answerTo'];
+  readonly #step: Modules['step'];
+  readonly #replica: Modules['replica'];
+  readonly #contact: Modules['contact'];
+  readonly #roster: Modules['roster'];
+  readonly #mode: Modules['mode'];
+  readonly #refusals: Modules['refusals'];
+  readonly #admission: Modules['admission'];
+  readonly #clock: Modules['clock'];
+  readonly #twin: Modules['twin'];
+  readonly #tombstones: Modules['tombstones'];
+  readonly #expiries: Modules['expiries'];
+  readonly #repair: Modules['repair'];
+  readonly #exchanges: Modules['exchanges'];
+  readonly #questions: Modules['questions'];
+  readonly #reconciler: Modules['reconciler'];
+  readonly #initialSync: Modules['initialSync'];
+  readonly #gossip: Modules['gossip'];
+  readonly #answerTo: Modules['answerTo'];
   #announced: { root: Digest | null; cause: Cause } = { root: null, cause: 'write' };
 
   constructor(modules: CoreModules, options: CoreOptions) {
-    const rooms = makeRooms(modules, options);
+    const wired = wireModules(modules, options);
     this.#self = modules.self;
-    this.#step = rooms.step;
-    this.#replica = rooms.replica;
-    this.#contact = rooms.contact;
-    this.#roster = rooms.roster;
-    this.#mode = rooms.mode;
-    this.#refusals = rooms.refusals;
-    this.#admission = rooms.admission;
-    this.#clock = rooms.clock;
-    this.#twin = rooms.twin;
-    this.#tombstones = rooms.tombstones;
-    this.#expiries = rooms.expiries;
-    this.#repair = rooms.repair;
-    this.#exchanges = rooms.exchanges;
-    this.#questions = rooms.questions;
-    this.#reconciler = rooms.reconciler;
-    this.#initialSync = rooms.initialSync;
-    this.#gossip = rooms.gossip;
-    this.#answerTo = rooms.answerTo;
+    this.#step = wired.step;
+    this.#replica = wired.replica;
+    this.#contact = wired.contact;
+    this.#roster = wired.roster;
+    this.#mode = wired.mode;
+    this.#refusals = wired.refusals;
+    this.#admission = wired.admission;
+    this.#clock = wired.clock;
+    this.#twin = wired.twin;
+    this.#tombstones = wired.tombstones;
+    this.#expiries = wired.expiries;
+    this.#repair = wired.repair;
+    this.#exchanges = wired.exchanges;
+    this.#questions = wired.questions;
+    this.#reconciler = wired.reconciler;
+    this.#initialSync = wired.initialSync;
+    this.#gossip = wired.gossip;
+    this.#answerTo = wired.answerTo;
   }
 
   /** As `loading`, in one go. */
   load(kept: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): void {
-    toEnd(this.loading(kept, records, wallMs));
+    runToEnd(this.loading(kept, records, wallMs));
   }
 
   /**
    * Restores what the store kept; run it once, to completion, before the first step.
    *
-   * @param kept null, or with a null `knowledge`, if the store has only records. The node then remembers less, which is
+   * @param kept null, or with a null `metadata`, if the store has only records. The node then remembers less, which is
    *   safe
    */
-  *loading(kept: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): Pieces<void> {
-    const bytes = kept?.knowledge ?? null;
-    const knowledge = bytes === null ? null : decodeKnowledge(bytes);
-    yield* this.#replica.loading(kept, records, knowledge, wallMs);
+  *loading(kept: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): CooperativeTask<void> {
+    const bytes = kept?.metadata ?? null;
+    const metadata = bytes === null ? null : decodeMetadata(bytes);
+    yield* this.#replica.loading(kept, records, metadata, wallMs);
     // mutation point: remember-members
-    this.#contact.members.load(knowledge?.members ?? []);
+    this.#contact.members.load(metadata?.members ?? []);
   }
 
   step(input: Input, now: Now): readonly Effect[] {
@@ -281,7 +289,7 @@ export class Core implements ReadView {
       this.#refusal(need, acks?.zones ?? 0) ??
       orInvalid(() => this.#replica.write(entries(), precondition, this.#step.wallMs));
     if (result.ok) return { request, need: result.written.length > 0 ? need : 1, acks, result };
-    this.#reply(request, result.reason === 'full' ? { ...result, remedy: this.howToMakeRoom() } : result);
+    this.#reply(request, result.reason === 'full' ? { ...result, remedy: this.howToFreeSpace() } : result);
     return null;
   }
 
@@ -420,7 +428,7 @@ export class Core implements ReadView {
   }
 
   /** What a beacon says about the catch-up. */
-  get syncFlags(): Rooms['initialSync']['told'] {
+  get syncFlags(): Modules['initialSync']['told'] {
     return this.#initialSync.told;
   }
 
@@ -436,13 +444,13 @@ export class Core implements ReadView {
     return this.#clock.report();
   }
 
-  room(): ReturnType<ReadView['room']> {
+  usage(): ReturnType<ReadView['usage']> {
     const { memory, store } = this.#replica.quotas;
     return { memory, store, isShort: this.#refusals.hasCrowdedOut };
   }
 
-  howToMakeRoom(): string {
-    return this.#tombstones.howToMakeRoom(this.members().absent);
+  howToFreeSpace(): string {
+    return this.#tombstones.howToFreeSpace(this.members().absent);
   }
 
   get damagedValues(): number {
@@ -450,7 +458,7 @@ export class Core implements ReadView {
   }
 
   /** Lost records count as seen until they are recovered. */
-  knowledge(): CurrentKnowledge {
+  metadata(): CurrentMetadata {
     const vector = this.#replica.vector.clone();
     const { lost } = this.#reconciler;
     if (lost !== null) vector.join(lost);

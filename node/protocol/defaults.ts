@@ -1,12 +1,12 @@
-/** The modules that a core needs, and the defaults of its knobs. Each knob is documented in its room. */
-import { DETECTOR_DEFAULTS, type DetectorOptions } from './contact/knobs.ts';
+/** The modules that a core needs, and the defaults of its options. Each option is documented in its module. */
+import { DETECTOR_DEFAULTS, type DetectorOptions } from './contact/options.ts';
 import type { NodeId } from './ids.ts';
-import { MODE_DEFAULTS, type ModeOptions } from './mode/knobs.ts';
+import { MODE_DEFAULTS, type ModeOptions } from './mode/options.ts';
 import { POLICY_DEFAULTS, type Policy } from './policy.ts';
-import { AHEAD_MAX_MS } from './state/knobs.ts';
+import { AHEAD_MAX_MS } from './state/options.ts';
 import type { BodyReader } from './state/memory/bodies.ts';
 import type { AtHand } from './state/memory/packed-records.ts';
-import type { DiskRoom } from './state/quotas.ts';
+import type { DiskQuota } from './state/quotas.ts';
 import { SKETCH_DEFAULTS, type SketchOptions } from './state/sketch/sketch.ts';
 
 export interface CoreModules {
@@ -21,7 +21,7 @@ export interface CoreModules {
   /** Reads the bytes of large records from the store. Default none: all records are held in memory. */
   readonly bodies?: BodyReader;
   /** Says whether members' records fit on the disk. Default none: they all do. */
-  readonly disk?: DiskRoom;
+  readonly disk?: DiskQuota;
 }
 
 export interface CoreOptions {
@@ -44,7 +44,7 @@ export interface Kept {
   readonly sequence: number;
   readonly wallMs: number;
   readonly counter: number;
-  readonly knowledge: Uint8Array | null;
+  readonly metadata: Uint8Array | null;
 }
 
 export const CORE_DEFAULTS: CoreOptions = {

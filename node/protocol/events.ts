@@ -1,4 +1,4 @@
-/** The events that the protocol emits. Rooms emit events; only observe/ knows loggers, Prometheus and streams. */
+/** The events that the protocol emits. Modules emit events; only observe/ knows loggers, Prometheus and streams. */
 import type { Digest, NodeId } from './ids.ts';
 
 export type LungName = 'p2p' | 'http';
@@ -16,7 +16,7 @@ export type Cause = 'write' | 'gossip' | 'push' | 'sync';
  * The ways to reconcile replicas, cheapest first: version vectors; a snapshot (the same, for most of the state); coded
  * symbols; a descent of the Merkle tries.
  */
-export type Rung = 'equal' | 'delta' | 'snapshot' | 'sketch' | 'descent';
+export type SyncStrategy = 'equal' | 'delta' | 'snapshot' | 'sketch' | 'descent';
 
 /**
  * `met`: heard or admitted; `silent`: for too long; `resting`: stopped on purpose, and silent since; `left`: for good;
@@ -55,8 +55,8 @@ export type LatticeEvent =
       readonly type: 'reconciliation';
       readonly peer: NodeId;
       readonly lung: LungName;
-      /** the last rung taken; `equal`: nothing had to be moved */
-      readonly rung: Rung;
+      /** the last strategy used; `equal`: nothing had to be moved */
+      readonly strategy: SyncStrategy;
       readonly pulled: number;
       readonly pushed: number;
       readonly roundTrips: number;
@@ -64,12 +64,12 @@ export type LatticeEvent =
       readonly outcome: 'equal' | 'unlike' | 'failed';
       readonly reason: string;
     }
-  /** a session takes a rung of the ladder of anti-entropy, and why */
+  /** a session changes to this strategy, and why */
   | {
-      readonly type: 'rung';
+      readonly type: 'strategy';
       readonly peer: NodeId;
       readonly lung: LungName;
-      readonly rung: Rung;
+      readonly strategy: SyncStrategy;
       readonly reason: string;
     }
   /**

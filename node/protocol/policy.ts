@@ -1,11 +1,12 @@
-/** The knobs of all rooms, each documented in its own room. No two share a name. */
-import { CONTACT_DEFAULTS, type ContactKnobs } from './contact/knobs.ts';
-import { GOSSIP_DEFAULTS, type GossipKnobs } from './gossip/knobs.ts';
-import { MEMBERS_DEFAULTS, type MembersKnobs } from './members/knobs.ts';
-import { SYNC_DEFAULTS, type SyncKnobs } from './sync/knobs.ts';
-import { UPKEEP_DEFAULTS, type UpkeepKnobs } from './upkeep/knobs.ts';
+/** The options of all modules, each documented in its own module. No two share a name. */
+import { CONTACT_DEFAULTS, type ContactOptions } from './contact/options.ts';
+import { GOSSIP_DEFAULTS, type GossipOptions } from './gossip/options.ts';
+import { MEMBERS_DEFAULTS, type MembershipOptions } from './members/options.ts';
+import { SYNC_DEFAULTS, type SyncOptions } from './sync/options.ts';
+import { UPKEEP_DEFAULTS, type UpkeepOptions } from './upkeep/options.ts';
 
-export interface Policy extends ContactKnobs, GossipKnobs, MembersKnobs, SyncKnobs, UpkeepKnobs {}
+export interface Policy
+  extends ContactOptions, GossipOptions, MembershipOptions, SyncOptions, UpkeepOptions {}
 
 export const POLICY_DEFAULTS: Policy = {
   ...CONTACT_DEFAULTS,

@@ -7,7 +7,7 @@
 import type { SyncMode } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
 import type { LinkHealth } from './contact/detector.ts';
-import type { CurrentKnowledge } from './state/knowledge.ts';
+import type { CurrentMetadata } from './state/metadata.ts';
 import type { Replica } from './state/replica.ts';
 import type { Use } from './state/write.ts';
 import type { VersionVector } from './state/version-vector.ts';
@@ -29,9 +29,9 @@ export interface ReadView {
   /** In order of first acquaintance. */
   peers(): readonly PeerReport[];
   /** What the records take, in memory and in the store. `isShort`: members have records for which there was no room. */
-  room(): { readonly memory: Use; readonly store: Use; readonly isShort: boolean };
+  usage(): { readonly memory: Use; readonly store: Use; readonly isShort: boolean };
   /** Advice for the operator of a full node, in sentences. */
-  howToMakeRoom(): string;
+  howToFreeSpace(): string;
   /** Large values that the store has lost, and no member has returned yet. */
   readonly damagedValues: number;
   /** Why this node has stopped accepting writes; null: it accepts them. */
@@ -40,7 +40,7 @@ export interface ReadView {
   readonly isHealing: boolean;
   readonly initialSync: InitialSyncState;
   /** What the store keeps beside the records: to be read when a commit begins, before the next step. */
-  knowledge(): CurrentKnowledge;
+  metadata(): CurrentMetadata;
 }
 
 /** Read-only access to the records. */

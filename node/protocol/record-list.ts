@@ -12,8 +12,8 @@
  */
 import { CodecError, type ByteReader, type ByteWriter } from './codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf } from './ids.ts';
-import { toEnd, type Pieces } from './pieces.ts';
-import { HASH_BYTES, lackingIn, lackingOfRun, PartialTree } from './state/commit-tree.ts';
+import { runToEnd, type CooperativeTask } from './cooperative-task.ts';
+import { HASH_BYTES, lackingIn, lackingOfRun, PartialTree } from './state/log/commit-tree.ts';
 import {
   checkPlace,
   SEAL_HEAD_BYTES,
@@ -21,7 +21,7 @@ import {
   statementOf,
   writeSealHead,
   type Seal,
-} from './state/commit.ts';
+} from './state/log/commit.ts';
 import { ID_AT } from './state/kept-record.ts';
 import { receiveRecord, type ReceivedRecord } from './state/received-record.ts';
 import { bodyBytesOf, flagsOf, sealOf, STAMP_AT, type SignedRecord } from './state/record.ts';
@@ -40,10 +40,10 @@ interface Member {
 }
 
 export function writeRecords(writer: ByteWriter, records: readonly SignedRecord[]): void {
-  toEnd(writingRecords(writer, records));
+  runToEnd(writingRecords(writer, records));
 }
 
-export function* writingRecords(writer: ByteWriter, records: readonly SignedRecord[]): Pieces<void> {
+export function* writingRecords(writer: ByteWriter, records: readonly SignedRecord[]): CooperativeTask<void> {
   writer.varint(records.length);
   let group: Member[] = [];
   let piece = 0;
@@ -69,14 +69,14 @@ export function readRecords(
   bytesMax: number,
   countMax?: number,
 ): readonly SignedRecord[] {
-  return toEnd(readingRecords(reader, bytesMax, countMax));
+  return runToEnd(readingRecords(reader, bytesMax, countMax));
 }
 
 export function* readingRecords(
   reader: ByteReader,
   bytesMax: number,
   countMax: number = READ_MAX,
-): Pieces<readonly SignedRecord[]> {
+): CooperativeTask<readonly SignedRecord[]> {
   const count = reader.varint();
   if (count > countMax) throw new CodecError(`message of ${count} records, at most ${countMax}`);
   const records: SignedRecord[] = [];

@@ -1,8 +1,8 @@
 /**
- * The current step: its time, and the effects that the rooms produce in it, in order. All rooms share one instance, so
+ * The current step: its time, and the effects that the modules produce in it, in order. All modules share one instance, so
  * they need not pass times and effects around, and none can act between two steps.
  */
-import type { Effect, Now, TimerName } from './border.ts';
+import type { Effect, Now, TimerName } from './inputs-effects.ts';
 import type { LatticeEvent } from './events.ts';
 
 /** A guess: gossip crosses about ten members in a large lattice, and each may be as slow as this one. */

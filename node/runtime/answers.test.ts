@@ -1,7 +1,7 @@
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
-import { toEnd } from '../protocol/pieces.ts';
+import { runToEnd } from '../protocol/cooperative-task.ts';
 import { decodeReply } from '../protocol/sync/codec.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
 import { TEST_SALT, testIdentity } from '../../test/support/records.ts';
@@ -78,7 +78,7 @@ function answerOf(core: Core, message: Question['message'], answersMax = Infinit
     },
     turns: {
       soon: (_payer, work) => work(),
-      inPieces: (_payer, pieces, done) => done(toEnd(pieces)),
+      inPieces: (_payer, pieces, done) => done(runToEnd(pieces)),
       taken: () => undefined,
     },
     logger: { error: () => undefined },

@@ -8,7 +8,7 @@ import type { Logger } from '../ports.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import type { Pieces } from '../protocol/pieces.ts';
+import type { CooperativeTask } from '../protocol/cooperative-task.ts';
 import { listBytes, WRITTEN_MAX } from '../protocol/record-list.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { encodingReply } from '../protocol/sync/codec.ts';
@@ -84,7 +84,7 @@ export class Answers {
   }
 
   /** @returns null when no lung could carry the answer */
-  *#encoding(reply: SyncReply): Pieces<Uint8Array | null> {
+  *#encoding(reply: SyncReply): CooperativeTask<Uint8Array | null> {
     try {
       return yield* encodingReply(reply);
     } catch (error) {

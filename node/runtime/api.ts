@@ -32,14 +32,14 @@ import type {
   WriteAnswer,
 } from '../ports.ts';
 import type { Held } from '../protocol/backup/format.ts';
-import type { AckDemand, Precondition, WriteEntry } from '../protocol/border.ts';
+import type { AckDemand, Precondition, WriteEntry } from '../protocol/inputs-effects.ts';
 import { readCertificate, type MemberVerdict } from '../protocol/members/certificate.ts';
 import type { DatedEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LinkHealth } from '../protocol/contact/detector.ts';
 import type { PeerReport, ReadView } from '../protocol/read-view.ts';
-import type { CommitLog } from '../protocol/state/commit-log.ts';
-import { proofDocument, signRoot, type ProofDocument } from '../protocol/state/proof-document.ts';
+import type { CommitLog } from '../protocol/state/log/commit-log.ts';
+import { proofDocument, signRoot, type ProofDocument } from '../protocol/state/proof/proof-document.ts';
 
 /** What the runtime does not know itself; read for each status. */
 interface Surroundings {
@@ -241,7 +241,7 @@ export class Api implements LatticeApi {
       size: core.state.size(),
       siblings: core.state.siblingCount(),
       tombstones: core.state.tombstoneCount,
-      room: core.room(),
+      room: core.usage(),
       peers: core
         .peers()
         .map((peer) => peerStatus(peer, core.zoneOf(peer.id), surroundings.urlOf(peer.id), now)),

@@ -12,7 +12,7 @@ import type { StateView } from '../protocol/read-view.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
 import { pathOf } from '../protocol/state/merkle.ts';
 import type { Dot, SignedRecord } from '../protocol/state/record.ts';
-import { writeStateNote } from '../protocol/state/state-note.ts';
+import { writeStateNote } from '../protocol/state/proof/state-note.ts';
 import type { Driver } from './driver.ts';
 
 export interface BackupModules {

@@ -17,7 +17,7 @@ it('removes a repaired record from the store, which has its damaged bytes', () =
   const group = new CommitGroup();
   group.add({ ...step, put: [{ slot: 1, record, isRepair: true }], remove: [] });
   group.add({ ...step, put: [], remove: [1] });
-  const { put, remove } = group.batch({ knowledge: new Uint8Array() });
+  const { put, remove } = group.batch({ metadata: new Uint8Array() });
   expect([put.size, remove]).toEqual([0, [1]]);
 });
 

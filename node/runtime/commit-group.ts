@@ -1,10 +1,10 @@
 /** What one commit makes durable, and what waits for it. */
 import type { KeptBatch, StoreMeta } from '../ports.ts';
-import type { Effect } from '../protocol/border.ts';
+import type { Effect } from '../protocol/inputs-effects.ts';
 import type { RecordId } from '../protocol/ids.ts';
 import type { FormerRecord } from '../protocol/state/former-record.ts';
-import type { KnowledgePiece } from '../protocol/state/knowledge-log.ts';
-import type { LogEntry } from '../protocol/state/log-page.ts';
+import type { MetadataUpdate } from '../protocol/state/metadata-log.ts';
+import type { LogEntry } from '../protocol/state/log/log-page.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 
 type Persist = Extract<Effect, { readonly type: 'persist' }>;
@@ -30,7 +30,7 @@ export class CommitGroup {
   /** of the steps that are not in that map yet */
   readonly #unread: Persist['before'][] = [];
   readonly #commits: LogEntry[] = [];
-  #meta: Omit<StoreMeta, 'knowledge'> = { sequence: 0, wallMs: 0, counter: 0 };
+  #meta: Omit<StoreMeta, 'metadata'> = { sequence: 0, wallMs: 0, counter: 0 };
   #bytes = 0;
   /** in the order of the steps */
   held: HeldEffect[] = [];
@@ -68,8 +68,8 @@ export class CommitGroup {
     }
   }
 
-  batch(knowledge: KnowledgePiece): KeptBatch {
-    const meta = { ...this.#meta, ...knowledge };
+  batch(metadata: MetadataUpdate): KeptBatch {
+    const meta = { ...this.#meta, ...metadata };
     return { put: this.#put, remove: [...this.#remove], meta, commits: this.#commits };
   }
 

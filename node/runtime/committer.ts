@@ -12,11 +12,11 @@
  */
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, Keeper, Logger } from '../ports.ts';
-import type { Effect, WriteRequest } from '../protocol/border.ts';
+import type { Effect, WriteRequest } from '../protocol/inputs-effects.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import { recalled } from '../protocol/state/former-record.ts';
-import { KnowledgeLog, type KnowledgePiece } from '../protocol/state/knowledge-log.ts';
+import { MetadataLog, type MetadataUpdate } from '../protocol/state/metadata-log.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { CommitGroup, type HeldEffect } from './commit-group.ts';
 import { Company, COMPANY_DEFAULTS, type CompanyOptions } from './company.ts';
@@ -88,7 +88,7 @@ export class Committer {
   readonly #company: Company;
   readonly #deferral: Deferral;
   readonly #watchdog: Watchdog;
-  readonly #knowledge = new KnowledgeLog();
+  readonly #metadata = new MetadataLog();
   /** a step is scheduled for the end of this turn */
   #isStepDue = false;
   /** cancels the wait for more writes */
@@ -281,7 +281,7 @@ export class Committer {
       this.#stepped = 0;
       const hasWriters = group.requests.size > 0 || group.held.some(({ type }) => type === 'reply');
       // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
-      const committed = this.#commit(group, this.#knowledge.next(this.#modules.core.knowledge()));
+      const committed = this.#commit(group, this.#metadata.next(this.#modules.core.metadata()));
       // Only writers need this root. In back-to-back commits, as during a snapshot, computing it would take longer
       // than storing the records.
       const state = hasWriters ? this.#state() : null;
@@ -330,9 +330,9 @@ export class Committer {
   }
 
   /** Tries until the store accepts the group. @returns false when the store refuses it and the node is stopping */
-  async #commit(group: CommitGroup, knowledge: KnowledgePiece): Promise<boolean> {
+  async #commit(group: CommitGroup, metadata: MetadataUpdate): Promise<boolean> {
     const { keeper, clock, logger, committed } = this.#modules;
-    const batch = group.batch(knowledge);
+    const batch = group.batch(metadata);
     for (;;) {
       const startedAt = performance.now();
       try {

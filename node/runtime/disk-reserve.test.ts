@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { testIdentity } from '../../test/support/records.ts';
-import type { WriteEntry } from '../protocol/border.ts';
+import type { WriteEntry } from '../protocol/inputs-effects.ts';
 import { auditEndKey } from '../protocol/members/audit-end.ts';
 import { DiskReserve } from './disk-reserve.ts';
 
@@ -77,7 +77,7 @@ describe('members’ records', () => {
     reserve.take(large);
     const roomy = [31, 36, 38].map((room) => {
       disk.room = room;
-      return reserve.isRoomy();
+      return reserve.hasHeadroom();
     });
     expect(roomy).toEqual([false, false, true]);
   });
@@ -87,19 +87,19 @@ describe('members’ records', () => {
     ['large', large, false],
   ])(
     'that are %s are requested again for scattered free pages only if they fit in one',
-    (_, record, isRoomy) => {
+    (_, record, hasHeadroom) => {
       const disk = { room: 8, used: 100, live: 100 };
       const reserve = reserveOf(disk);
       expect(reserve.take(record)).toBe(false);
       disk.live = 50;
-      expect(reserve.isRoomy()).toBe(isRoomy);
+      expect(reserve.hasHeadroom()).toBe(hasHeadroom);
     },
   );
 });
 
 function reserveOf(disk: { room: number; used: number; live: number }): DiskReserve {
   return new DiskReserve({
-    howToMakeRoom: () => 'Delete keys.',
+    howToFreeSpace: () => 'Delete keys.',
     space: () => ({
       roomBytes: disk.room * MIB,
       usedBytes: disk.used * MIB,

@@ -8,9 +8,9 @@
  */
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, DiskSpace } from '../ports.ts';
-import type { WriteEntry } from '../protocol/border.ts';
-import { ROOMY_SHARE } from '../protocol/state/knobs.ts';
-import type { DiskRoom } from '../protocol/state/quotas.ts';
+import type { WriteEntry } from '../protocol/inputs-effects.ts';
+import { HEADROOM_SHARE } from '../protocol/state/options.ts';
+import type { DiskQuota } from '../protocol/state/quotas.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import type { Driver } from './driver.ts';
 
@@ -21,7 +21,7 @@ export interface DiskReserveModules {
   /** null: unknown */
   readonly space: () => DiskSpace | null;
   readonly hasKey: (key: string) => boolean;
-  readonly howToMakeRoom: () => string;
+  readonly howToFreeSpace: () => string;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -54,10 +54,10 @@ const MEASUREMENT_MS_MAX = 100;
 const PAGE_BYTES = 4_096;
 /** What a stored record takes beside its key and value, in a leaf that is half full. A guess. */
 const RECORD_BYTES = 1_024;
-/** Refused records are requested again when `ROOMY_SHARE` of the store fits, or this much. A guess. */
+/** Refused records are requested again when `HEADROOM_SHARE` of the store fits, or this much. A guess. */
 const ROOMY_BYTES_MAX = 64 * MIB;
 
-export class DiskReserve implements DiskRoom {
+export class DiskReserve implements DiskQuota {
   readonly #modules: DiskReserveModules;
   #space: DiskSpace | null = null;
   #measuredAtMs = -Infinity;
@@ -84,7 +84,7 @@ export class DiskReserve implements DiskRoom {
       return Promise.reject(
         new StorageFailedError({
           code: 'DISK_RESERVE',
-          detail: `the disk is nearly full. ${this.#modules.howToMakeRoom()}`,
+          detail: `the disk is nearly full. ${this.#modules.howToFreeSpace()}`,
         }),
       );
     this.#pendingBytes += bytes;
@@ -116,7 +116,7 @@ export class DiskReserve implements DiskRoom {
     return true;
   }
 
-  isRoomy(): boolean {
+  hasHeadroom(): boolean {
     if (this.isShort) return false;
     this.#refused = null;
     return true;
@@ -126,7 +126,7 @@ export class DiskReserve implements DiskRoom {
   get isShort(): boolean {
     const space = this.#refused === null ? null : this.#modules.space();
     if (space === null || space.liveBytes + this.#pendingBytes + MIB < GUARDED_BYTES_MIN) return false;
-    const roomyBytes = Math.max(MIB, Math.min(space.liveBytes * ROOMY_SHARE, ROOMY_BYTES_MAX));
+    const roomyBytes = Math.max(MIB, Math.min(space.liveBytes * HEADROOM_SHARE, ROOMY_BYTES_MAX));
     return spareBytesOf(space, this.#refused === 'small') - this.#pendingBytes < roomyBytes;
   }
 

@@ -6,16 +6,16 @@ import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import type { Digest } from '../protocol/ids.ts';
 import { ackStatement } from '../protocol/state/acknowledgement.ts';
-import { decodeKnowledge, encodeKnowledge } from '../protocol/state/knowledge.ts';
+import { decodeMetadata, encodeMetadata } from '../protocol/state/metadata.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { ALL_KEYS } from '../protocol/state/key-range.ts';
 import { sealOf, verifyRecord, type VerifiedRecord } from '../protocol/state/record.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
-import { CONTACT_DEFAULTS } from '../protocol/contact/knobs.ts';
+import { CONTACT_DEFAULTS } from '../protocol/contact/options.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { decodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf as offeredIn, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
-import { UPKEEP_DEFAULTS } from '../protocol/upkeep/knobs.ts';
+import { UPKEEP_DEFAULTS } from '../protocol/upkeep/options.ts';
 import { COMMITTER_DEFAULTS } from './committer.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 import { Listing } from './listing.ts';
@@ -98,10 +98,8 @@ describe('the driver', () => {
     const { driver, store } = make({ members: 0 });
     linkPeer(driver);
     await store.asked(1);
-    const { knowledge } = store.batches[0]?.meta ?? { knowledge: null };
-    expect(decodeKnowledge(knowledge ?? new Uint8Array()).members).toMatchObject([
-      { id: testIdentity(2).id },
-    ]);
+    const { metadata } = store.batches[0]?.meta ?? { metadata: null };
+    expect(decodeMetadata(metadata ?? new Uint8Array()).members).toMatchObject([{ id: testIdentity(2).id }]);
     const refused = driver.write([{ key: 'k', value: '1' }], null, { need: 3, timeoutMs: 100 });
     let isTold = false;
     void refused.then(() => {
@@ -252,15 +250,15 @@ describe('the driver', () => {
     for (const record of told) expect(verifyRecord(record)).not.toBeNull();
   });
 
-  it('stores with a commit no knowledge of records that come during it', async () => {
+  it('stores with a commit no metadata of records that come during it', async () => {
     const { driver, store, core } = make();
     const writing = driver.write([{ key: 'k', value: '1' }], null);
     await store.asked(1);
     const late = testRecord({ author: testIdentity(2), key: 'late' });
     driver.dispatch({ type: 'gossip', peer: testIdentity(2).id, records: [late] });
     expect(core.state.vector.has(late.dot)).toBe(true);
-    const { knowledge } = store.batches[0]?.meta ?? { knowledge: null };
-    expect(knowledge && decodeKnowledge(knowledge).vector.has(late.dot)).toBe(false);
+    const { metadata } = store.batches[0]?.meta ?? { metadata: null };
+    expect(metadata && decodeMetadata(metadata).vector.has(late.dot)).toBe(false);
     store.finish();
     await writing;
   });
@@ -467,9 +465,9 @@ describe('the driver', () => {
     const { driver, core } = make({ keeper: { keep }, members: 40 });
     for (let n = 1; n <= 60; n += 1) {
       await driver.write([{ key: 'k', value: `${n}` }], null);
-      const stored = decodeKnowledge(storage.load().meta?.knowledge ?? new Uint8Array());
+      const stored = decodeMetadata(storage.load().meta?.metadata ?? new Uint8Array());
       expect([stored.vector.count, stored.members.length, stored.hasGap]).toEqual([n, 40, false]);
-      expect(Buffer.from(stored.head)).toEqual(Buffer.from(core.knowledge().head));
+      expect(Buffer.from(stored.head)).toEqual(Buffer.from(core.metadata().head));
     }
     expect(wholes).toBeLessThan(5);
   });
@@ -489,7 +487,7 @@ describe('the driver', () => {
     await stopping;
     expect(await told).toBe('no space left');
     for (let turns = 0; turns < 20; turns += 1) await turn();
-    // What came next would have been stored with the knowledge of what was not.
+    // What came next would have been stored with the metadata of what was not.
     expect(store.batches).toHaveLength(1);
     expect(sent.filter(({ type }) => type === 'publish')).toEqual([]);
   });
@@ -815,13 +813,13 @@ function make(options: MakeOptions = {}) {
     silentMs: 0,
     heardAtMs: 1,
   }));
-  const knowledge = encodeKnowledge({
+  const metadata = encodeMetadata({
     head: new Uint8Array(32),
     forgottenMs: 0,
     vector: new VersionVector(),
     members: met,
   });
-  core.load({ sequence: 0, wallMs: 0, counter: 0, knowledge }, [], 0);
+  core.load({ sequence: 0, wallMs: 0, counter: 0, metadata }, [], 0);
   const sent: LungEffect[] = [];
   let steps = 0;
   const timers: { ms: number; run: () => void }[] = [];

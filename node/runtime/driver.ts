@@ -15,13 +15,13 @@ import type {
   TimerName,
   WriteEntry,
   WriteRequest,
-} from '../protocol/border.ts';
+} from '../protocol/inputs-effects.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { Core } from '../protocol/core.ts';
 import type { LatticeEvent, LungName } from '../protocol/events.ts';
 import { encodeAcknowledgement, encodeBatch, encodeRelayed } from '../protocol/gossip/batch.ts';
 import type { MemberVerdict } from '../protocol/members/certificate.ts';
-import type { Parting } from '../protocol/members/rest.ts';
+import type { ShutdownNotice } from '../protocol/members/shutdown.ts';
 import { encodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf, type SyncReply } from '../protocol/sync/messages.ts';
 import type { HeldEffect } from './commit-group.ts';
@@ -170,7 +170,7 @@ export class Driver {
   }
 
   /** Writes a signed record saying that this node stops, and waits as for any write. */
-  part(parting: Parting, acks: AckDemand): Promise<WriteAnswer> {
+  part(parting: ShutdownNotice, acks: AckDemand): Promise<WriteAnswer> {
     return this.#write({ entries: [], precondition: null, acks, parting });
   }
 

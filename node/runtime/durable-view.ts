@@ -4,7 +4,7 @@
  * durable, and no version vector: from a dot in the vector without its record they would conclude that the record was
  * replaced.
  */
-import type { Effect } from '../protocol/border.ts';
+import type { Effect } from '../protocol/inputs-effects.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { versionOf, viewOf, type KeyView } from '../protocol/state/key-view.ts';

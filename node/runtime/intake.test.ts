@@ -1,9 +1,9 @@
 import type { Verifier } from '../ports.ts';
-import type { Input } from '../protocol/border.ts';
+import type { Input } from '../protocol/inputs-effects.ts';
 import type { LatticeEvent } from '../protocol/events.ts';
 import { encodeBatch } from '../protocol/gossip/batch.ts';
 import { decodeRecord, type Dot, type SignedRecord, type VerifiedRecord } from '../protocol/state/record.ts';
-import { toEnd } from '../protocol/pieces.ts';
+import { runToEnd } from '../protocol/cooperative-task.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { encodeReply, encodeRequest } from '../protocol/sync/codec.ts';
@@ -226,7 +226,7 @@ function make(known: readonly SignedRecord[] = [], backlogBytes = 0) {
         },
         spend: (_payer, work) => work(),
         soon: (_payer, work) => work(),
-        inPieces: (_payer, pieces, done) => done(toEnd(pieces)),
+        inPieces: (_payer, pieces, done) => done(runToEnd(pieces)),
         taken: () => {},
         charge: () => {},
         mayBeHeard: () => true,

@@ -3,7 +3,7 @@
  * The time spent on unsolicited messages is charged to their sender (turns.ts).
  */
 import type { LungEvent, LungSink } from '../ports.ts';
-import type { Input } from '../protocol/border.ts';
+import type { Input } from '../protocol/inputs-effects.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { LungName } from '../protocol/events.ts';
 import {
@@ -13,7 +13,7 @@ import {
   decodingBatch,
 } from '../protocol/gossip/batch.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import type { Pieces } from '../protocol/pieces.ts';
+import type { CooperativeTask } from '../protocol/cooperative-task.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { decodingReply, decodingRequest, versionRefusal } from '../protocol/sync/codec.ts';
 import { isPush, recordsOf } from '../protocol/sync/messages.ts';
@@ -200,7 +200,7 @@ export class Intake {
   }
 
   /** As `#decoded`, for long messages. */
-  *#decoding<T>(lung: LungName, peer: NodeId, decoding: Pieces<T>): Pieces<T | null> {
+  *#decoding<T>(lung: LungName, peer: NodeId, decoding: CooperativeTask<T>): CooperativeTask<T | null> {
     try {
       return yield* decoding;
     } catch (error) {

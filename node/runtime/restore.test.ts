@@ -4,8 +4,8 @@ import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
-import { KnowledgeLog } from '../protocol/state/knowledge-log.ts';
-import { encodeKnowledge } from '../protocol/state/knowledge.ts';
+import { MetadataLog } from '../protocol/state/metadata-log.ts';
+import { encodeMetadata } from '../protocol/state/metadata.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { restore } from './restore.ts';
 
@@ -36,8 +36,8 @@ describe('a restore', () => {
     const vector = new VersionVector();
     vector.add(recordOf(1).dot);
     const members = [{ id: testIdentity(2).id, silentMs: 7, heardAtMs: 8 }];
-    const knowledge = encodeKnowledge({ head: new Uint8Array(32), forgottenMs: 0, vector, members });
-    const meta = { sequence: 1, wallMs: 0, counter: 0, knowledge };
+    const metadata = encodeMetadata({ head: new Uint8Array(32), forgottenMs: 0, vector, members });
+    const meta = { sequence: 1, wallMs: 0, counter: 0, metadata };
     await storage.commit({ put: [{ slot: 1, bytes: keptForm(recordOf(1)) }], remove: [], meta });
     const { core } = await restoreDamaged(storage);
     expect(core.state.vector.count).toBe(0);
@@ -48,7 +48,7 @@ describe('a restore', () => {
     ['trusts its version vector if all addenda are there', [0, 1, 2], 3],
     ['does not trust its version vector if the journal lost an addendum', [0, 2], undefined],
   ])('of a damaged store %s', async (_, kept, seen) => {
-    const log = new KnowledgeLog();
+    const log = new MetadataLog();
     const vector = new VersionVector();
     const members = Array.from({ length: 40 }, (_one, n) => ({
       id: testIdentity(n + 2).id,
@@ -59,11 +59,11 @@ describe('a restore', () => {
       vector.add(recordOf(n).dot);
       const dots = { vector: vector.clone(), needed: vector.clone() };
       return log.next({ head: new Uint8Array(32), forgottenMs: 0, ...dots, members, membersEdition: 0 })
-        .knowledge;
+        .metadata;
     });
     const storage = new MemoryStorage();
-    const knowledge = Buffer.concat(pieces.filter((_piece, n) => kept.includes(n)));
-    await storage.commit({ put: [], remove: [], meta: { sequence: 3, wallMs: 0, counter: 0, knowledge } });
+    const metadata = Buffer.concat(pieces.filter((_piece, n) => kept.includes(n)));
+    await storage.commit({ put: [], remove: [], meta: { sequence: 3, wallMs: 0, counter: 0, metadata } });
     const { loss } = await restoreDamaged(storage);
     expect(loss).not.toBeNull();
     expect(loss?.seen?.count).toBe(seen);
@@ -98,7 +98,7 @@ async function storageWith(count: number): Promise<MemoryStorage> {
   await storage.commit({
     put,
     remove: [],
-    meta: { sequence: count, wallMs: 0, counter: 0, knowledge: null },
+    meta: { sequence: count, wallMs: 0, counter: 0, metadata: null },
   });
   return storage;
 }

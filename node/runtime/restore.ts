@@ -10,9 +10,9 @@
 import { NodeDamagedError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE, type Clock, type Storage, type StoreFault, type StoreMeta } from '../ports.ts';
 import type { Core } from '../protocol/core.ts';
-import type { Pieces } from '../protocol/pieces.ts';
-import { canonicalOf, isBuried } from '../protocol/state/kept-record.ts';
-import { decodeKnowledge, membersOnly } from '../protocol/state/knowledge.ts';
+import type { CooperativeTask } from '../protocol/cooperative-task.ts';
+import { canonicalOf, isCollected } from '../protocol/state/kept-record.ts';
+import { decodeMetadata, membersOnly } from '../protocol/state/metadata.ts';
 import { dotHint, Loss } from '../protocol/state/loss.ts';
 import type { Dot } from '../protocol/state/record.ts';
 import { keyHint } from '../protocol/state/record-key.ts';
@@ -61,13 +61,13 @@ export async function restore(
   const unknowing = newCore();
   const vital = again.meta && {
     ...again.meta,
-    knowledge: again.meta.knowledge && membersOnly(again.meta.knowledge),
+    metadata: again.meta.metadata && membersOnly(again.meta.metadata),
   };
   await inTurns(unknowing.loading(vital, again.records, modules.clock.wallMs()), modules);
-  const stored = again.meta?.knowledge ? decodeKnowledge(again.meta.knowledge) : null;
+  const stored = again.meta?.metadata ? decodeMetadata(again.meta.metadata) : null;
   const seen = stored === null || stored.hasGap ? null : stored.vector;
   // Collected tombstones are kept only as evidence, and members have them too.
-  const lost = faults.filter(({ bytes }) => bytes === null || !isBuried(canonicalOf(bytes)));
+  const lost = faults.filter(({ bytes }) => bytes === null || !isCollected(canonicalOf(bytes)));
   const loss = new Loss({ seen, sound: unknowing.state.vector.clone(), ...extentOf(lost) });
   return { core: unknowing, faults, loss, believed: vital };
 }
@@ -90,7 +90,7 @@ function extentOf(faults: readonly StoreFault[]): { records: number | null; dots
   return { records, dots };
 }
 
-async function inTurns(pieces: Pieces<void>, { clock, turn }: RestoreModules): Promise<void> {
+async function inTurns(pieces: CooperativeTask<void>, { clock, turn }: RestoreModules): Promise<void> {
   let since = clock.monotonicMs();
   while (pieces.next().done !== true) {
     if (clock.monotonicMs() - since < TURN_EVERY_MS) continue;

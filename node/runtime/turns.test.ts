@@ -1,6 +1,6 @@
 import { HandClock } from '../../test/support/hand-clock.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import type { Pieces } from '../protocol/pieces.ts';
+import type { CooperativeTask } from '../protocol/cooperative-task.ts';
 import { Slices } from './slices.ts';
 import { Turns, TURNS_DEFAULTS, type Bill } from './turns.ts';
 
@@ -123,7 +123,7 @@ describe('a member that does not take its answers', () => {
 });
 
 describe('long work for a member', () => {
-  function* pieces(used: { ms: number }, count: number): Pieces<string> {
+  function* pieces(used: { ms: number }, count: number): CooperativeTask<string> {
     for (let n = 0; n < count; n += 1) {
       used.ms += 10;
       yield;

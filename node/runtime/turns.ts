@@ -14,7 +14,7 @@
  */
 import type { Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import type { Pieces } from '../protocol/pieces.ts';
+import type { CooperativeTask } from '../protocol/cooperative-task.ts';
 import { Slices } from './slices.ts';
 
 export interface TurnsOptions {
@@ -185,7 +185,7 @@ export class Turns {
   /** As `spend`, for long work: some pieces now, the others in later turns of the event loop. */
   inPieces<T>(
     payer: NodeId | null,
-    pieces: Pieces<T>,
+    pieces: CooperativeTask<T>,
     done: (result: T) => void,
     bill: Bill | null = null,
   ): void {

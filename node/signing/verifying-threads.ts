@@ -9,7 +9,7 @@
  */
 import { BatchThread } from '../batch-thread.ts';
 import type { Logger, Verifier } from '../ports.ts';
-import { sharedBy } from '../protocol/state/commit.ts';
+import { sharedBy } from '../protocol/state/log/commit.ts';
 import {
   verifySigned,
   type Signed,

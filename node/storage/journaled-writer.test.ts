@@ -27,7 +27,7 @@ describe('a store with a journal', () => {
   const batch = (n: number, bytes = 200): StoreBatch => ({
     put: [{ slot: n, bytes: Buffer.alloc(bytes, n) }],
     remove: n > 100 ? [n - 100] : [],
-    meta: { sequence: n, wallMs: n, counter: 0, knowledge: null },
+    meta: { sequence: n, wallMs: n, counter: 0, metadata: null },
   });
   const found = async (salvage = false) => {
     const storage = await LmdbStorage.open(dir, { salvage });

@@ -13,7 +13,7 @@ import { MISSING_UNKNOWN } from './tally.ts';
 import { decodeBatch, encodeBatch } from './writing-message.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
-/** Maximum size of the store's description, without the caller's knowledge. */
+/** Maximum size of the store's description, without the caller's metadata. */
 const META_BYTES_MAX = 512;
 const SEAL_BYTES = 4;
 
@@ -196,8 +196,8 @@ class PendingSize implements CommitSize {
       this.#slotMax = Math.max(this.#slotMax, slot);
     }
     for (const _slot of remove) this.scattered.push(0);
-    const knowledgeBytes = (meta.follows ?? 0) + (meta.knowledge?.length ?? 0);
-    this.metaBytes = Math.max(this.metaBytes, META_BYTES_MAX + knowledgeBytes);
+    const metadataBytes = (meta.follows ?? 0) + (meta.metadata?.length ?? 0);
+    this.metaBytes = Math.max(this.metaBytes, META_BYTES_MAX + metadataBytes);
     return () => {
       [this.appended.length, this.scattered.length, this.logEntries] = before;
     };

@@ -25,7 +25,7 @@ const FLIPS = volume(30, 120);
 const TRANSACTIONS = volume(150, 600);
 /** Below some 1,500 commits the file never reaches its limit, so there is no quick version. */
 const COMMITS_WITHOUT_ROOM = 3_500;
-const META = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
+const META = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
 
 describe('LmdbStorage', () => {
   let parent: string;

@@ -17,7 +17,7 @@ import { join, resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiskSpace, KeptBatch, Keeper, Storage, StoreBatch, StoreFault } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import type { CommitLog } from '../protocol/state/commit-log.ts';
+import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { messageOf, StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
 import {
@@ -50,10 +50,7 @@ import { STORAGE_KNOBS } from './knobs.ts';
  */
 const VITAL: ReadonlyMap<number, Buffer> = new Map([
   [FORMAT_KEY, Buffer.from(FORMAT)],
-  [
-    META_KEY,
-    sealedMeta({ meta: { sequence: 0, wallMs: 0, counter: 0, knowledge: null }, tally: TALLY_LOST }),
-  ],
+  [META_KEY, sealedMeta({ meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null }, tally: TALLY_LOST })],
 ]);
 
 export interface LmdbStorageOptions {

@@ -1,7 +1,7 @@
 /**
  * The description of a store, kept beside its records: the caller's meta, and the tally of all records.
  *
- *   length of the text (uint32 big-endian) ++ JSON text ++ the caller's knowledge, opaque
+ *   length of the text (uint32 big-endian) ++ JSON text ++ the caller's metadata, opaque
  */
 import type { BatchMeta, StoreMeta } from '../ports.ts';
 import type { Tally } from './tally.ts';
@@ -17,24 +17,24 @@ interface Text {
   readonly counter: number;
   readonly records: number;
   readonly sum: number;
-  /** false: there is none, which differs from knowledge of no bytes */
+  /** false: there is none, which differs from metadata of no bytes */
   readonly hasKnowledge: boolean;
 }
 
-/** The meta of a store after a batch. An addendum without stored knowledge to extend is unreadable, and is dropped. */
+/** The meta of a store after a batch. An addendum without stored metadata to extend is unreadable, and is dropped. */
 export function metaAfter(before: StoreMeta | null, { follows, ...meta }: BatchMeta): StoreMeta {
   if (follows === undefined) return meta;
-  const stored = before?.knowledge ?? null;
-  return { ...meta, knowledge: stored && Buffer.concat([stored, meta.knowledge ?? new Uint8Array(0)]) };
+  const stored = before?.metadata ?? null;
+  return { ...meta, metadata: stored && Buffer.concat([stored, meta.metadata ?? new Uint8Array(0)]) };
 }
 
 export function encodeDescribed({ meta, tally }: Described): Buffer {
-  const { sequence, wallMs, counter, knowledge } = meta;
-  const text: Text = { sequence, wallMs, counter, ...tally, hasKnowledge: knowledge !== null };
+  const { sequence, wallMs, counter, metadata } = meta;
+  const text: Text = { sequence, wallMs, counter, ...tally, hasKnowledge: metadata !== null };
   const bytes = Buffer.from(JSON.stringify(text));
   const length = Buffer.alloc(4);
   length.writeUInt32BE(bytes.length);
-  return Buffer.concat([length, bytes, knowledge ?? new Uint8Array(0)]);
+  return Buffer.concat([length, bytes, metadata ?? new Uint8Array(0)]);
 }
 
 /** @param bytes as encoded; their checksum was verified */
@@ -43,6 +43,6 @@ export function decodeDescribed(bytes: Uint8Array): Described {
   const end = 4 + all.readUInt32BE(0);
   const text = JSON.parse(all.toString('utf8', 4, end)) as Text;
   const { sequence, wallMs, counter, records, sum, hasKnowledge } = text;
-  const knowledge = hasKnowledge ? Uint8Array.from(all.subarray(end)) : null;
-  return { meta: { sequence, wallMs, counter, knowledge }, tally: { records, sum } };
+  const metadata = hasKnowledge ? Uint8Array.from(all.subarray(end)) : null;
+  return { meta: { sequence, wallMs, counter, metadata }, tally: { records, sum } };
 }

@@ -9,9 +9,9 @@ import { poll } from '../../chaos/kernel/poll.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { itInFull } from '../../test/support/volume.ts';
 import type { LogFields, StoreBatch } from '../ports.ts';
-import type { CommitLog } from '../protocol/state/commit-log.ts';
-import type { LogEntry } from '../protocol/state/log-page.ts';
-import { base64 } from '../protocol/state/strict-json.ts';
+import type { CommitLog } from '../protocol/state/log/commit-log.ts';
+import type { LogEntry } from '../protocol/state/log/log-page.ts';
+import { base64 } from '../protocol/state/proof/strict-json.ts';
 import { encodeMark, Journal } from './journal.ts';
 import { JOURNAL_KEY, LOG_KEY, openDatabase } from './lmdb-environment.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
@@ -21,7 +21,7 @@ const PAGE = 4_096;
 const DAMAGED = 'a page of the log of commits is damaged';
 const ENDED = 'the log of commits ends here; the next commit begins one with a new name';
 const DROPPED = 'the last frame of the journal is torn or damaged, and is dropped';
-const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
+const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
 const batch = (commits: readonly LogEntry[]): StoreBatch => ({ put: [], remove: [], meta, commits });
 const proofIn = (log: CommitLog | null, from: number) => [
   log?.size,

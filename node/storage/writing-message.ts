@@ -2,19 +2,19 @@
  * The messages to and from the writing thread, each in one piece of memory that is transferred, not copied. Frames of
  * the journal have the same form. Numbers are little-endian; slots are f64.
  *
- *     u32 1, u32 epoch, u32 bytes that the knowledge follows (0: it replaces)
- *     u32 records, u32 values, u32 removes, u32 bytes of knowledge + 1 (0: none)
+ *     u32 1, u32 epoch, u32 bytes that the metadata follows (0: it replaces)
+ *     u32 records, u32 values, u32 removes, u32 bytes of metadata + 1 (0: none)
  *     f64 sequence, f64 wallMs, f64 counter
  *     records × (slot, u32 length, canonical bytes)
  *     values × (slot, u32 length, bytes as they are stored)
  *     removes × slot
- *     knowledge
+ *     metadata
  *     u32 commits, commits × (f64 first, u32 leaves, 32 hash)
  *
  * The answer is u32 0; or u32 1, u32 length and the failure as JSON text.
  */
 import type { BatchMeta, KeptBatch, StoreBatch } from '../ports.ts';
-import { HASH_BYTES } from '../protocol/state/commit-tree.ts';
+import { HASH_BYTES } from '../protocol/state/log/commit-tree.ts';
 import { keptFormOf } from '../protocol/state/kept-record.ts';
 import { StorageFailedError } from '../errors.ts';
 
@@ -41,18 +41,18 @@ export function writeBatch(
 ): ArrayBuffer {
   const { remove, meta, commits = [] } = batch;
   const { records, values } = entriesOf(batch);
-  const knowledge = meta.knowledge ?? NO_BYTES;
-  let bytes = HEAD_BYTES + 8 * remove.length + knowledge.length + 4 + commits.length * COMMIT_BYTES;
+  const metadata = meta.metadata ?? NO_BYTES;
+  let bytes = HEAD_BYTES + 8 * remove.length + metadata.length + 4 + commits.length * COMMIT_BYTES;
   const entries = records.concat(values);
   for (const entry of entries) bytes += ENTRY_HEAD_BYTES + entry.bytes.length;
   const message = new Writer(memoryOf(bytes));
   for (const number of [BATCH, epoch, meta.follows ?? 0]) message.u32(number);
   for (const list of [records, values, remove]) message.u32(list.length);
-  message.u32(meta.knowledge === null ? 0 : knowledge.length + 1);
+  message.u32(meta.metadata === null ? 0 : metadata.length + 1);
   for (const number of [meta.sequence, meta.wallMs, meta.counter]) message.f64(number);
   for (const { slot, bytes: content } of entries) message.entry(slot, content);
   for (const slot of remove) message.f64(slot);
-  message.bytes(knowledge);
+  message.bytes(metadata);
   message.u32(commits.length);
   for (const { first, leaves, hash } of commits) {
     message.f64(first);
@@ -84,7 +84,7 @@ export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readon
   const [kind, epoch, follows = 0] = times(3, () => message.u32());
   if (kind !== BATCH) throw new Error('the message is not a batch');
   const [records, values, removes] = times(3, () => message.u32()) as Numbers;
-  const knowledgeBytes = message.u32();
+  const metadataBytes = message.u32();
   const [sequence, wallMs, counter] = times(3, () => message.f64()) as Numbers;
   const put: Entry[] = times(records, () => {
     const { slot, bytes } = message.entry();
@@ -97,8 +97,8 @@ export function readBatch(memory: ArrayBuffer): { readonly epoch: number; readon
     }),
   );
   const remove = times(removes, () => message.f64());
-  const knowledge = knowledgeBytes === 0 ? null : Buffer.from(message.bytes(knowledgeBytes - 1));
-  const meta: BatchMeta = { sequence, wallMs, counter, knowledge, ...(follows > 0 && { follows }) };
+  const metadata = metadataBytes === 0 ? null : Buffer.from(message.bytes(metadataBytes - 1));
+  const meta: BatchMeta = { sequence, wallMs, counter, metadata, ...(follows > 0 && { follows }) };
   const commits = times(message.u32(), () => ({
     first: message.f64(),
     leaves: message.u32(),

@@ -33,7 +33,7 @@ function batchOf(list: readonly StoredRecord[]): KeptBatch {
   return {
     put,
     remove: [],
-    meta: { sequence: slots, wallMs: 1, counter: 2, knowledge: Uint8Array.of(1, 2, 3) },
+    meta: { sequence: slots, wallMs: 1, counter: 2, metadata: Uint8Array.of(1, 2, 3) },
   };
 }
 
@@ -148,7 +148,7 @@ it('ends its thread when it is closed, even one that is still starting', async (
   expect((await found()).records.size).toBe(3);
 });
 
-const META = (sequence: number) => ({ sequence, wallMs: 1, counter: 0, knowledge: null });
+const META = (sequence: number) => ({ sequence, wallMs: 1, counter: 0, metadata: null });
 const value = (sequence: number, text: string) => ({
   put: [{ slot: 1, bytes: Buffer.from(text) }],
   remove: [],

@@ -2,7 +2,7 @@
  * Lies in every message: what the member has seen, which root it has, what it replaced, what is on its disk, what time
  * it is. The seed chooses each lie.
  */
-import type { Beacon } from '../../node/protocol/border.ts';
+import type { Beacon } from '../../node/protocol/inputs-effects.ts';
 import type { BatchAcknowledgement } from '../../node/protocol/gossip/batch.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import { acknowledgerOf } from '../../node/protocol/state/acknowledgement.ts';

@@ -1,6 +1,6 @@
-import type { WriteOutcome } from '../../node/protocol/border.ts';
+import type { WriteOutcome } from '../../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../../node/protocol/defaults.ts';
-import { hashOfStatement } from '../../node/protocol/state/commit.ts';
+import { hashOfStatement } from '../../node/protocol/state/log/commit.ts';
 import { sealOf, signedOf, type SignedRecord } from '../../node/protocol/state/record.ts';
 import { haveEqualRoots, makeHosts } from '../cluster.ts';
 import type { Host } from '../host.ts';

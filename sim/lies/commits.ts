@@ -1,6 +1,6 @@
 /** Lies about signed commits (ADR 30). The liar really signs its commits, so each lie has exactly one flaw. */
 import type { NodeId } from '../../node/protocol/ids.ts';
-import { AuthorLog } from '../../node/protocol/state/author-log.ts';
+import { AuthorLog } from '../../node/protocol/state/log/author-log.ts';
 import {
   draftRecord,
   sealOf,

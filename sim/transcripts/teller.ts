@@ -1,5 +1,5 @@
 /** Says in prose what a simulated node hears and what it finds out. Heartbeats, polls and timers go unmentioned. */
-import type { Input, WriteOutcome } from '../../node/protocol/border.ts';
+import type { Input, WriteOutcome } from '../../node/protocol/inputs-effects.ts';
 import type { LatticeEvent, LungName } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from '../../node/protocol/sync/messages.ts';
@@ -52,8 +52,8 @@ export function tellEvent(event: LatticeEvent, nameOf: NameOf): string | null {
       return `finds ${nameOf(event.peer)} ${event.to} over ${LUNGS[event.lung]}: ${event.reason}`;
     case 'divergence':
       return `begins a session with ${nameOf(event.peer)} over ${LUNGS[event.lung]}: roots differ`;
-    case 'rung':
-      return `takes the rung ${event.rung}: ${event.reason}`;
+    case 'strategy':
+      return `uses the strategy ${event.strategy}: ${event.reason}`;
     case 'reconciliation': {
       const { peer, pulled, pushed, roundTrips, outcome, reason } = event;
       const moved = `${pulled} pulled, ${pushed} pushed, ${count(roundTrips, 'round trip')}`;

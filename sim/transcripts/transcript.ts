@@ -2,7 +2,7 @@
  * Runs the commands of a transcript on a small simulated cluster, and writes below each block what happened. See
  * README.md.
  */
-import type { AckDemand } from '../../node/protocol/border.ts';
+import type { AckDemand } from '../../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../../node/protocol/defaults.ts';
 import type { LungName } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';

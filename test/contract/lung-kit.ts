@@ -1,7 +1,7 @@
 /** What tests of lungs share: a real clock, identities from seeds, a recorder of events, polling with a budget. */
 import { createPrivateKey, createPublicKey, sign } from 'node:crypto';
 import type { Clock, Identity, Logger, Lung, LungEvent } from '../../node/ports.ts';
-import type { Beacon } from '../../node/protocol/border.ts';
+import type { Beacon } from '../../node/protocol/inputs-effects.ts';
 import { nodeIdOf } from '../../node/protocol/ids.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 

@@ -42,7 +42,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       await storage.commit(batch(2, { 65_536: 'big', 8: '' }));
       await reopen();
       expect(dump(storage)).toEqual({
-        meta: { sequence: 2, wallMs: 1002, counter: 0, knowledge: null },
+        meta: { sequence: 2, wallMs: 1002, counter: 0, metadata: null },
         records: [
           [0, 'zero'],
           [7, 'seven'],
@@ -85,7 +85,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       await storage.commit(batch(41, {}));
       await reopen();
       expect(dump(storage)).toEqual({
-        meta: { sequence: 41, wallMs: 1041, counter: 0, knowledge: null },
+        meta: { sequence: 41, wallMs: 1041, counter: 0, metadata: null },
         records: [],
       });
     });
@@ -102,7 +102,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       expect(finished).toEqual(numbers);
       await reopen();
       expect(dump(storage)).toEqual({
-        meta: { sequence: 200, wallMs: 1200, counter: 0, knowledge: null },
+        meta: { sequence: 200, wallMs: 1200, counter: 0, metadata: null },
         records: [
           [0, 'last 200'],
           [200, 'n200'],
@@ -119,7 +119,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       await storage.commit({
         put: values.map((bytes, slot) => ({ slot, bytes })),
         remove: [],
-        meta: { sequence: 1, wallMs: 1, counter: 65_535, knowledge: null },
+        meta: { sequence: 1, wallMs: 1, counter: 65_535, metadata: null },
       });
       await reopen();
       const kept = Array.from(storage.load().records, ({ bytes }) => Uint8Array.from(bytes));
@@ -131,7 +131,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       const done = storage.commit({
         put: [{ slot: 1, bytes }],
         remove: [],
-        meta: { sequence: 1, wallMs: 1, counter: 0, knowledge: null },
+        meta: { sequence: 1, wallMs: 1, counter: 0, metadata: null },
       });
       await done;
       bytes.fill(0);
@@ -163,27 +163,27 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       );
     });
 
-    it('keeps its knowledge, tells none from empty, and has none after the restart of a new store', async () => {
-      const knowledges = [null, new Uint8Array(0), Uint8Array.from({ length: 5_000 }, (_, i) => i % 251)];
-      for (const knowledge of knowledges) {
+    it('keeps its metadata, tells none from empty, and has none after the restart of a new store', async () => {
+      const samples = [null, new Uint8Array(0), Uint8Array.from({ length: 5_000 }, (_, i) => i % 251)];
+      for (const metadata of samples) {
         await storage.commit({
           put: [],
           remove: [],
-          meta: { sequence: 1, wallMs: 1, counter: 0, knowledge },
+          meta: { sequence: 1, wallMs: 1, counter: 0, metadata },
         });
         await reopen();
-        expect(storage.load().meta?.knowledge).toEqual(knowledge);
+        expect(storage.load().meta?.metadata).toEqual(metadata);
       }
     });
 
-    it('appends knowledge that follows, and replaces all with knowledge that does not', async () => {
+    it('appends metadata that follows, and replaces all with metadata that does not', async () => {
       const commit = (text: string, more: { readonly follows?: number } = {}): Promise<void> => {
-        const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: Buffer.from(text), ...more };
+        const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: Buffer.from(text), ...more };
         return storage.commit({ put: [], remove: [], meta });
       };
       const stored = async (): Promise<string> => {
         await reopen();
-        return Buffer.from(storage.load().meta?.knowledge ?? []).toString();
+        return Buffer.from(storage.load().meta?.metadata ?? []).toString();
       };
       await commit('one');
       await commit(' two', { follows: 3 });
@@ -268,7 +268,7 @@ function batch(n: number, put: Readonly<Record<number, string>>, remove: readonl
   return {
     put: Object.entries(put).map(([slot, text]) => ({ slot: Number(slot), bytes: Buffer.from(text) })),
     remove,
-    meta: { sequence: n, wallMs: 1000 + n, counter: 0, knowledge: null },
+    meta: { sequence: n, wallMs: 1000 + n, counter: 0, metadata: null },
   };
 }
 

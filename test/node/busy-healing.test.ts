@@ -1,7 +1,7 @@
 /** Healing on a simulated member while the others never pause their writes, so that no roots are equal (ADR 78). */
 import { Loss } from '../../node/protocol/state/loss.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
-import { ANSWER_DEFAULTS } from '../../node/protocol/sync/knobs.ts';
+import { ANSWER_DEFAULTS } from '../../node/protocol/sync/options.ts';
 import { Healing } from '../../node/runtime/healing.ts';
 import { startHosts } from '../../sim/cluster.ts';
 import type { Host } from '../../sim/host.ts';

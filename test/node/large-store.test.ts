@@ -82,7 +82,7 @@ async function stored(authors: number) {
     });
     return { slot: n + 1, bytes: keptForm(record) };
   };
-  const meta = { sequence: 0, wallMs: 0, counter: 0, knowledge: null };
+  const meta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
   for (let from = 0; from < RECORDS; from += BATCH)
     await storage.commit({
       put: Array.from({ length: BATCH }, (_, i) => keptOf(from + i)),

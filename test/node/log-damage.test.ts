@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LogResponse } from '../../node/http/schemas.ts';
-import { readCheckpoint } from '../../node/protocol/state/checkpoint.ts';
+import { readCheckpoint } from '../../node/protocol/state/log/checkpoint.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
 import { useClosables } from '../support/closables.ts';
 import { damageLogPage } from '../support/damage-log.ts';

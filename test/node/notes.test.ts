@@ -2,8 +2,8 @@
 import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
 import { LogResponse, StateResponse } from '../../node/http/schemas.ts';
-import { doContradict, storyOfNote } from '../../node/protocol/state/contradiction.ts';
-import { readStateNote, type StateNote } from '../../node/protocol/state/state-note.ts';
+import { doContradict, storyOfNote } from '../../node/protocol/state/log/contradiction.ts';
+import { readStateNote, type StateNote } from '../../node/protocol/state/proof/state-note.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
 
 let cluster: ProcessSite;

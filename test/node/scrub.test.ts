@@ -5,7 +5,7 @@ import { keptForm } from '../../node/protocol/state/kept-record.ts';
 import { Bodies } from '../../node/protocol/state/memory/bodies.ts';
 import { Replica, REPLICA_DEFAULTS } from '../../node/protocol/state/replica.ts';
 import { Step } from '../../node/protocol/step.ts';
-import { UPKEEP_DEFAULTS } from '../../node/protocol/upkeep/knobs.ts';
+import { UPKEEP_DEFAULTS } from '../../node/protocol/upkeep/options.ts';
 import { Scrub } from '../../node/protocol/upkeep/scrub.ts';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { useDirectory } from '../support/directory.ts';
@@ -152,7 +152,7 @@ describe('the scrub', () => {
       });
     const commit = async (): Promise<void> => {
       const { put = [], remove = [] } = replica.takeChanges() ?? {};
-      const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
+      const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
       await storage.commit({
         put: put.map(({ slot, record }) => ({ slot, bytes: keptForm(record) })),
         remove,

@@ -4,7 +4,7 @@ import { BackupReader, BackupWriter } from '../../node/protocol/backup/format.ts
 import { MerkleTrie } from '../../node/protocol/state/memory/merkle-trie.ts';
 import { pathOf } from '../../node/protocol/state/merkle.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
-import { writeStateNote } from '../../node/protocol/state/state-note.ts';
+import { writeStateNote } from '../../node/protocol/state/proof/state-note.ts';
 import { testCommits, testIdentity, testRecord } from './records.ts';
 
 export const SIGNER = testIdentity(1);

@@ -1,7 +1,7 @@
 /** Logs of commits in memory, and RFC 6962 written down as the RFC has it, to compare them with. */
 import { createHash } from 'node:crypto';
-import { CommitLog } from '../../node/protocol/state/commit-log.ts';
-import { appended, type LogEntry, type LogPage } from '../../node/protocol/state/log-page.ts';
+import { CommitLog } from '../../node/protocol/state/log/commit-log.ts';
+import { appended, type LogEntry, type LogPage } from '../../node/protocol/state/log/log-page.ts';
 
 /** Commits of three records each, with a gap of seven sequences after each. */
 export function testEntries(length: number, from = 0): readonly LogEntry[] {

@@ -20,7 +20,7 @@ import type {
   Standing,
   WriteEntry,
   WriteOutcome,
-} from '../../node/protocol/border.ts';
+} from '../../node/protocol/inputs-effects.ts';
 import type { DatedEvent, LatticeEvent } from '../../node/protocol/events.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import { isWithin } from '../../node/protocol/state/key-range.ts';

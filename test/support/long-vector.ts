@@ -1,5 +1,5 @@
 /** Gives simulated members a version vector with too many holes to send. */
-import { SESSION_DEFAULTS } from '../../node/protocol/sync/knobs.ts';
+import { SESSION_DEFAULTS } from '../../node/protocol/sync/options.ts';
 import type { Host } from '../../sim/host.ts';
 import type { World } from '../../sim/world.ts';
 

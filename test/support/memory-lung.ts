@@ -4,7 +4,7 @@
  */
 import { EXCHANGE_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../node/ports.ts';
 import type { Lung, LungEffect, LungEvent, LungSink } from '../../node/ports.ts';
-import type { Beacon } from '../../node/protocol/border.ts';
+import type { Beacon } from '../../node/protocol/inputs-effects.ts';
 import type { LungName } from '../../node/protocol/events.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import type { MemoryNetwork } from './memory-network.ts';

@@ -1,5 +1,5 @@
 /** Records for tests: nodes with fixed keys, and writes by them. */
-import { AuthorLog } from '../../node/protocol/state/author-log.ts';
+import { AuthorLog } from '../../node/protocol/state/log/author-log.ts';
 import type { Stamp } from '../../node/protocol/state/clock.ts';
 import {
   draftRecord,

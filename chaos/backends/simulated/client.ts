@@ -2,19 +2,25 @@
  * A client of a simulated node. It asks the protocol's core directly and answers as the node's HTTP API would, after
  * the same delay. The public client cannot run here, because it uses the machine's clock.
  */
-import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
-import type { Entry, Json, PutOptions, Range, WrittenBatch } from '../../../client/index.ts';
+import {
+  LatticeError,
+  UnknownOutcomeError,
+  type Entry,
+  type Json,
+  type PutOptions,
+  type Range,
+  type WrittenBatch,
+} from '../../../client/index.ts';
 import type { LinkStatusResponse, StatusResponse } from '../../../node/http/schemas.ts';
-import type { WriteEntry, WriteOutcome } from '../../../node/protocol/border.ts';
+import type { WriteEntry, WriteOutcome } from '../../../node/protocol/inputs-effects.ts';
 import type { LinkHealth } from '../../../node/protocol/contact/detector.ts';
 import type { ReadView, StateView } from '../../../node/protocol/read-view.ts';
 import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../../node/protocol/state/key-range.ts';
 import { contenders } from '../../../node/protocol/state/key-view.ts';
-import { proofDocument, signRoot } from '../../../node/protocol/state/proof-document.ts';
+import { proofDocument, signRoot } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { SignedRecord } from '../../../node/protocol/state/record.ts';
 import type { Host } from '../../../sim/host.ts';
-import { NodeUnreachableError } from '../client.ts';
-import type { FoundEntry, NodeClient, Store } from '../client.ts';
+import { NodeUnreachableError, type FoundEntry, type NodeClient, type Store } from '../client.ts';
 import type { VirtualTime } from './time.ts';
 
 /** Round trip on loopback, in ms. A guess; it is constant so that runs are deterministic. */

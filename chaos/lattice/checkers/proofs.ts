@@ -2,10 +2,9 @@
  * P8: for every key there is a proof that a third party can check offline. Each proof in the history must lead to a
  * root that its node has signed, and must prove what the node answered, siblings included.
  */
-import { verifyDocument } from '../../../node/protocol/state/proof-document.ts';
+import { verifyDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Violation } from '../../checkers/checker.ts';
+import { judged, sometimes, type Checker, type Violation } from '../../checkers/checker.ts';
 import { jsonOrText } from '../../kernel/json.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { labelOf } from '../keys.ts';

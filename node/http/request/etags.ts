@@ -2,7 +2,7 @@
  * Entity tags of conditional requests (RFC 9110 section 13): `*`, or a list of quoted tags.
  */
 import type { IncomingMessage } from 'node:http';
-import type { Precondition } from '../../protocol/border.ts';
+import type { Precondition } from '../../protocol/inputs-effects.ts';
 import { HttpProblem } from '../../errors.ts';
 
 const TAGS_MAX = 64;

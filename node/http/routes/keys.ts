@@ -1,7 +1,7 @@
 /** Reads and writes of keys: one by one, in batches, and by prefix. */
 import type { Request, Response, Router } from 'express';
 import type { ProofDocument, ReadEntry, WriteAnswer } from '../../ports.ts';
-import type { AckDemand, Precondition, WriteEntry, Written } from '../../protocol/border.ts';
+import type { AckDemand, Precondition, WriteEntry, Written } from '../../protocol/inputs-effects.ts';
 import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../protocol/state/key-range.ts';
 import { assertCovered } from '../auth/auth.ts';
 import { Backpressure } from '../admission/backpressure.ts';

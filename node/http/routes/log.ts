@@ -1,10 +1,10 @@
 /** `GET /api/lattice/log`: a signed checkpoint of the node's own commits, with proofs (ADR 73). */
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../../errors.ts';
-import { originOf, writeCheckpoint } from '../../protocol/state/checkpoint.ts';
-import type { CommitLog } from '../../protocol/state/commit-log.ts';
-import { verifierKey } from '../../protocol/state/signed-note.ts';
-import { base64 } from '../../protocol/state/strict-json.ts';
+import { originOf, writeCheckpoint } from '../../protocol/state/log/checkpoint.ts';
+import type { CommitLog } from '../../protocol/state/log/commit-log.ts';
+import { verifierKey } from '../../protocol/state/proof/signed-note.ts';
+import { base64 } from '../../protocol/state/proof/strict-json.ts';
 import { parseQuery } from '../request/query.ts';
 import { onlyMethods } from '../middleware/methods.ts';
 import { newRouter, type RouteContext } from './context.ts';

@@ -7,8 +7,8 @@ import { parseQuery } from '../request/query.ts';
 import type { RouteContext } from './context.ts';
 import { StateQuery } from '../schemas.ts';
 import type { StateResponse } from '../schemas.ts';
-import { signRoot } from '../../protocol/state/proof-document.ts';
-import { writeStateNote } from '../../protocol/state/state-note.ts';
+import { signRoot } from '../../protocol/state/proof/proof-document.ts';
+import { writeStateNote } from '../../protocol/state/proof/state-note.ts';
 import type { StateSummary } from '../../ports.ts';
 
 /** The handler of `GET /api/lattice/state`. */

@@ -5,7 +5,7 @@
  * record cannot lose digits or exhaust the stack here.
  */
 import type { LinkStatus, NodeStatus, ProofDocument, ReadEntry } from '../../ports.ts';
-import type { Standing } from '../../protocol/border.ts';
+import type { Standing } from '../../protocol/inputs-effects.ts';
 import type { Use } from '../../protocol/state/write.ts';
 import { ABSENT_TOLD_MAX, VALUE_BYTES_MAX } from '../schemas.ts';
 import type { LinkStatusResponse, StandingResponse, StatusResponse } from '../schemas.ts';

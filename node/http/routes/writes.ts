@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { WriteAnswer } from '../../ports.ts';
-import type { AckDemand, Precondition, WriteEntry } from '../../protocol/border.ts';
+import type { AckDemand, Precondition, WriteEntry } from '../../protocol/inputs-effects.ts';
 import { sessionHeader } from './consistency.ts';
 import { weakTagsNote } from '../request/etags.ts';
 import { HttpProblem } from '../../errors.ts';

@@ -16,7 +16,7 @@ import {
   type ToldMember,
 } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
-import type { SizeDoubt } from '../../protocol/sync/loads.ts';
+import type { SizeDoubt } from '../../protocol/sync/page-size.ts';
 import { ConcurrencyLimit } from '../concurrency-limit.ts';
 import { atOnce, CALM, type Strain } from '../overload.ts';
 import { addressesIn, beaconIn, doubtOf, getOf, isTooLarge, membersIn } from './client/answers.ts';

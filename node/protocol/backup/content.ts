@@ -7,7 +7,7 @@ import type { RecordId } from '../ids.ts';
 import { MerkleTrie } from '../state/memory/merkle-trie.ts';
 import { pathOf } from '../state/merkle.ts';
 import { signedOf, verifySigned, type Signed, type SignedRecord } from '../state/record.ts';
-import type { StateNote } from '../state/state-note.ts';
+import type { StateNote } from '../state/proof/state-note.ts';
 import type { BackupPart } from './format.ts';
 
 export class BackupContent {

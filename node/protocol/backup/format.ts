@@ -13,7 +13,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import { readRecords, writeRecords } from '../record-list.ts';
-import { readStateNote, type StateNote } from '../state/state-note.ts';
+import { readStateNote, type StateNote } from '../state/proof/state-note.ts';
 import type { SignedRecord } from '../state/record.ts';
 
 const FORMAT = 'aethel/backup/v2';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { nodeIdOf, type NodeId } from '../ids.ts';
 import { zonedNeighboursOf, type Zoned } from './bridges.ts';
-import { BRIDGES, EVERYBODY_MAX } from './knobs.ts';
+import { BRIDGES, EVERYBODY_MAX } from './options.ts';
 import { neighboursOf, placesOf } from './neighbours.ts';
 import { volume } from '../../../test/support/volume.ts';
 

@@ -7,7 +7,7 @@
  * count as one extra zone.
  */
 import type { NodeId } from '../ids.ts';
-import { BRIDGES, EVERYBODY_MAX } from './knobs.ts';
+import { BRIDGES, EVERYBODY_MAX } from './options.ts';
 import { neighboursOf, placesOf, type Placed } from './neighbours.ts';
 
 export interface Zoned extends Placed {

@@ -6,7 +6,7 @@
  */
 import type { SyncMode } from '../events.ts';
 import type { Step } from '../step.ts';
-import type { ContactKnobs } from './knobs.ts';
+import type { ContactOptions } from './options.ts';
 
 export interface CadenceModules {
   readonly step: Step;
@@ -20,7 +20,7 @@ export interface CadenceModules {
 /** All times are ms, monotonic. */
 export class Cadence {
   readonly #modules: CadenceModules;
-  readonly #knobs: ContactKnobs;
+  readonly #options: ContactOptions;
   /** something happened that a tick must look at soon */
   #isStirred = false;
   #stirredAt = 0;
@@ -32,16 +32,16 @@ export class Cadence {
   /** the next tick only looks for members that are still silent by then */
   #isTickForDoubt = false;
 
-  constructor(modules: CadenceModules, knobs: ContactKnobs) {
+  constructor(modules: CadenceModules, options: ContactOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
-    this.#beatMs = knobs.beatMs;
+    this.#options = options;
+    this.#beatMs = options.beatMs;
   }
 
   start(): void {
     this.#stirredAt = this.#modules.step.now;
-    this.#setTick(this.#knobs.tickMs);
-    this.#setBeat(this.#knobs.beatMs);
+    this.#setTick(this.#options.tickMs);
+    this.#setBeat(this.#options.beatMs);
   }
 
   /** The latest time at which the next step is due. */
@@ -55,19 +55,19 @@ export class Cadence {
 
   /** Heartbeats are further apart than usual. */
   get isSlow(): boolean {
-    return this.#beatMs > this.#knobs.beatMs;
+    return this.#beatMs > this.#options.beatMs;
   }
 
   /** How much further apart than usual they are. */
   get delayMs(): number {
-    return this.#beatMs - this.#knobs.beatMs;
+    return this.#beatMs - this.#options.beatMs;
   }
 
   /** Nothing has happened for a while, and the mode is P2P. */
   get isResting(): boolean {
     return (
       this.#modules.mode().mode === 'P2P' &&
-      this.#modules.step.now - this.#stirredAt >= this.#knobs.restAfterMs
+      this.#modules.step.now - this.#stirredAt >= this.#options.restAfterMs
     );
   }
 
@@ -89,21 +89,21 @@ export class Cadence {
     const { step } = this.#modules;
     this.#stirredAt = step.now;
     this.lookSoon();
-    if (this.#beatMs === this.#knobs.beatMs || this.#staysSlow) return false;
-    this.#setBeat(this.#knobs.beatMs);
+    if (this.#beatMs === this.#options.beatMs || this.#staysSlow) return false;
+    this.#setBeat(this.#options.beatMs);
     return true;
   }
 
   /** A tick comes soon; heartbeats stay as they are. */
   lookSoon(): void {
-    const isSoon = this.#tickAt !== null && this.#tickAt - this.#modules.step.now <= this.#knobs.tickMs;
-    if (!isSoon) this.#setTick(this.#knobs.wakeMs);
+    const isSoon = this.#tickAt !== null && this.#tickAt - this.#modules.step.now <= this.#options.tickMs;
+    if (!isSoon) this.#setTick(this.#options.wakeMs);
   }
 
   /** Call when a heartbeat is sent. @returns whether a tick comes with it */
   beat(): boolean {
     const isSlow = this.isResting || this.#staysSlow;
-    this.#setBeat(isSlow ? this.#knobs.restBeatMs : this.#knobs.beatMs);
+    this.#setBeat(isSlow ? this.#options.restBeatMs : this.#options.beatMs);
     return this.#tickAt === null;
   }
 
@@ -113,8 +113,8 @@ export class Cadence {
    * excluded: their answer would arrive late enough to trigger the next heartbeat.
    */
   joins(isPeerResting: boolean, rttMs: number | null): boolean {
-    if (!isPeerResting || this.#beatMs === this.#knobs.beatMs || !this.isResting) return false;
-    const { joinRoundTripMs, joinShare } = this.#knobs;
+    if (!isPeerResting || this.#beatMs === this.#options.beatMs || !this.isResting) return false;
+    const { joinRoundTripMs, joinShare } = this.#options;
     const isNear = rttMs !== null && rttMs <= joinRoundTripMs;
     return isNear && this.#beatAt - this.#modules.step.now <= joinShare * this.#beatMs;
   }
@@ -130,7 +130,7 @@ export class Cadence {
   /** @param isBusy something is under way that a tick must look after */
   endTick(isBusy: boolean): void {
     if (!isBusy && !this.#isStirred) return this.#setTickForDoubt();
-    this.#setTick(Math.min(this.#knobs.tickMs, Math.max(1, Math.ceil(this.#modules.nextDoubtMs()))));
+    this.#setTick(Math.min(this.#options.tickMs, Math.max(1, Math.ceil(this.#modules.nextDoubtMs()))));
   }
 
   /** A member was heard: if the next tick only looks for silence, it may come later. */

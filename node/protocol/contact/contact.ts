@@ -1,6 +1,6 @@
 /**
- * Tracks which members are reachable, and over which lung. This room receives the transports' inputs. It keeps links,
- * health, neighbours, polls and heartbeats, and tells the other rooms when a member's health changes, or the lung that
+ * Tracks which members are reachable, and over which lung. This module receives the transports' inputs. It keeps links,
+ * health, neighbours, polls and heartbeats, and tells the other modules when a member's health changes, or the lung that
  * serves it does.
  *
  *     links ─▶ detector ─▶ reach (which lung serves whom) ─▶ polls (how often HTTP is asked) ─▶ detector (how fresh
@@ -9,13 +9,13 @@
  *
  * There is only one cycle: `#serve` tells the detector how often HTTP is polled, never the other way round.
  */
-import type { Beacon, Input } from '../border.ts';
+import type { Beacon, Input } from '../inputs-effects.ts';
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import { Cadence } from './cadence.ts';
 import { Detector, type LinkHealth, type Transition } from './detector.ts';
-import { GUEST_SLOWNESS, type ContactKnobs, type DetectorOptions } from './knobs.ts';
+import { GUEST_SLOWNESS, type ContactOptions, type DetectorOptions } from './options.ts';
 import { Links } from './links.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { Polls } from './polls.ts';
@@ -23,7 +23,7 @@ import { Reach, type ReachModules } from './reach.ts';
 import { View, type ViewModules } from './view.ts';
 import { Watch } from './watch.ts';
 
-/** What the other rooms do when something changes here. */
+/** What the other modules do when something changes here. */
 export interface Followers {
   met(id: NodeId): void;
   forgot(id: NodeId): void;
@@ -59,22 +59,22 @@ export class Contact {
   readonly cadence: Cadence;
   readonly view: View;
   readonly #modules: ContactModules;
-  readonly #knobs: ContactKnobs;
+  readonly #options: ContactOptions;
   readonly #links = new Links();
   readonly #detector: Detector;
   readonly #watch: Watch;
   readonly #polls: Polls;
 
-  constructor(modules: ContactModules, knobs: ContactKnobs & MembersOptions, detection: DetectorOptions) {
+  constructor(modules: ContactModules, options: ContactOptions & MembersOptions, detection: DetectorOptions) {
     const { step, self, rng, mode, root, zoneOf } = modules;
     const links = this.#links;
     const detector = new Detector(detection);
-    const members = new Members(knobs);
-    const reach = new Reach({ step, links, detector, mode }, knobs);
-    const view = new View({ ...modules, members, reach, hasP2pLink: (id) => links.isUp(id, 'p2p') }, knobs);
-    const watch = new Watch({ self, step, links, detector, view, zoneOf, root }, knobs);
+    const members = new Members(options);
+    const reach = new Reach({ step, links, detector, mode }, options);
+    const view = new View({ ...modules, members, reach, hasP2pLink: (id) => links.isUp(id, 'p2p') }, options);
+    const watch = new Watch({ self, step, links, detector, view, zoneOf, root }, options);
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
     this.#detector = detector;
     this.#watch = watch;
     this.reach = reach;
@@ -82,10 +82,10 @@ export class Contact {
     this.members = members;
     this.cadence = new Cadence(
       { step, mode, nextDoubtMs: () => detector.nextDoubtMs, isLarge: () => view.active !== null },
-      knobs,
+      options,
     );
     const delayMs = (): number => this.pollDelayMs;
-    this.#polls = new Polls({ step, rng, links, detector, watch, reach, root, delayMs }, knobs);
+    this.#polls = new Polls({ step, rng, links, detector, watch, reach, root, delayMs }, options);
   }
 
   /** Known members, in order of first acquaintance. */
@@ -125,7 +125,7 @@ export class Contact {
     // Every peer wrongly declared dead costs two handshakes, and many nodes that share a machine cannot afford them.
     this.#detector.setSlowness(this.view.active === null ? slownessMs : recentSlownessMs);
     // Steps are far apart in a large cluster. A stall may have begun right after the last one.
-    const wasStalled = this.view.active !== null && now - this.cadence.dueAt > this.#knobs.usualLagMs;
+    const wasStalled = this.view.active !== null && now - this.cadence.dueAt > this.#options.usualLagMs;
     this.#detector.advance(now, wasStalled ? -Infinity : this.cadence.dueAt);
   }
 
@@ -258,7 +258,7 @@ export class Contact {
    * @param unlikeMs for how long
    */
   noteUnlike(unlikeMs: number): void {
-    if (!this.#isCrowd || unlikeMs > 2 * this.#knobs.restBeatMs) this.cadence.stir();
+    if (!this.#isCrowd || unlikeMs > 2 * this.#options.restBeatMs) this.cadence.stir();
   }
 
   /**
@@ -268,7 +268,7 @@ export class Contact {
   get pollDelayMs(): number {
     if (this.#isCrowd || !this.#modules.isFed()) return 0;
     for (const id of this.#links.ids()) if (!this.reach.mayAnswer(id)) return 0;
-    return this.#knobs.pushedDelayMs;
+    return this.#options.pushedDelayMs;
   }
 
   get #isCrowd(): boolean {
@@ -287,7 +287,7 @@ export class Contact {
       if (this.#detector.isWatched(id)) this.#beat(id);
       this.#serve(id);
     }
-    const { strayTurns, restBeatMs } = this.#knobs;
+    const { strayTurns, restBeatMs } = this.#options;
     this.#detector.setPatience({
       p2p: strayTurns * this.#watch.strayCount * restBeatMs,
       http: strayTurns * this.#polls.strayPollMs,
@@ -304,7 +304,9 @@ export class Contact {
     // remembers the URL of a guest.
     const isGuest = this.#watch.isGuest(id);
     const isLinked = this.#links.isUp(id, 'p2p') || (!isGuest && this.#links.isUp(id, 'http'));
-    const limitMs = isGuest ? this.#knobs.guestMs + GUEST_SLOWNESS * step.slownessMs : this.#knobs.forgetMs;
+    const limitMs = isGuest
+      ? this.#options.guestMs + GUEST_SLOWNESS * step.slownessMs
+      : this.#options.forgetMs;
     if (isLinked || this.#links.silentMs(id, step.now) <= limitMs) return true;
     this.#forget(id);
     return false;
@@ -418,7 +420,7 @@ export class Contact {
     if (!this.#detector.isWatched(id)) return false;
     const { state } = this.#detector.health(id, 'p2p');
     const { now, slownessMs } = this.#modules.step;
-    const patienceMs = this.#knobs.muteBeats * (this.#knobs.beatMs + slownessMs);
+    const patienceMs = this.#options.muteBeats * (this.#options.beatMs + slownessMs);
     const isHeard = state === 'alive' || state === 'suspect';
     return !isHeard && this.#links.p2pAgeMs(id, now) > patienceMs;
   }

@@ -17,7 +17,7 @@ import {
   ROUND_TRIPS_KEPT,
   USUALLY_LATE_MS,
   type DetectorOptions,
-} from './knobs.ts';
+} from './options.ts';
 
 export interface Transition {
   readonly peer: NodeId;

@@ -1,7 +1,7 @@
 /** The known members, and the lungs over which each has a link. A link says nothing about health: see the detector. */
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
-import { STRANGERS_MAX } from './knobs.ts';
+import { STRANGERS_MAX } from './options.ts';
 
 interface Known {
   readonly isUp: Record<LungName, boolean>;

@@ -1,6 +1,6 @@
 /** Whom `w=` counts: silence in waking time, kept over restarts, whatever clocks say. */
 import { nodeIdOf, type NodeId } from '../ids.ts';
-import { MEMBERS_MAX } from './knobs.ts';
+import { MEMBERS_MAX } from './options.ts';
 import { Members, type MembersOptions } from './members.ts';
 
 const MINUTE_MS = 60_000;

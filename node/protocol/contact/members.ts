@@ -9,7 +9,7 @@
 import type { Counting, CountingReason } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { AbsentMember } from '../read-view.ts';
-import { AWAKE_STEP_MAX_MS, MEMBERS_MAX, NOTE_EVERY_MS, SWEEP_EVERY_MS } from './knobs.ts';
+import { AWAKE_STEP_MAX_MS, MEMBERS_MAX, NOTE_EVERY_MS, SWEEP_EVERY_MS } from './options.ts';
 
 /** A member in its stored form. */
 export interface KnownMember {
@@ -214,14 +214,14 @@ export class Members {
   }
 
   #meet(id: NodeId, wallMs: number): void {
-    if (this.#entries.size >= MEMBERS_MAX && !this.#makeRoom()) return;
+    if (this.#entries.size >= MEMBERS_MAX && !this.#evictLongestSilent()) return;
     const entry: Entry = { heardAt: this.#awakeMs, heardAtMs: wallMs, counts: false, notedMs: 0 };
     this.#entries.set(id, entry);
     this.#setCounts(id, entry, 'met');
   }
 
   /** Forgets the member that has been silent longest, among those that do not count. */
-  #makeRoom(): boolean {
+  #evictLongestSilent(): boolean {
     let longest: { readonly id: NodeId; readonly silentMs: number } | null = null;
     for (const { id, silentMs, counts } of this.known())
       if (!counts && silentMs > (longest?.silentMs ?? -1)) longest = { id, silentMs };

@@ -1,5 +1,5 @@
 import type { NodeId } from '../ids.ts';
-import { EVERYBODY_MAX } from './knobs.ts';
+import { EVERYBODY_MAX } from './options.ts';
 import { NEIGHBOURS_MAX, neighboursOf, placesOf, type Placed } from './neighbours.ts';
 
 describe('neighbours', () => {

@@ -10,7 +10,7 @@
  * @see Suresh et al.: Stable and Consistent Membership at Scale with Rapid, USENIX ATC 2018, section 4.1
  */
 import type { NodeId } from '../ids.ts';
-import { EVERYBODY_MAX, RINGS } from './knobs.ts';
+import { EVERYBODY_MAX, RINGS } from './options.ts';
 
 /** Neighbours in a larger cluster. */
 export const NEIGHBOURS_MAX = 2 * RINGS;

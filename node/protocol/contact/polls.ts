@@ -2,7 +2,7 @@
  * HTTP polls: one under way per member. A member that gossip reaches is polled now and then, to keep the lung warm. Any
  * other member gets long polls, which it holds until its root changes.
  */
-import type { TimerName } from '../border.ts';
+import type { TimerName } from '../inputs-effects.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import { jitter, type Step } from '../step.ts';
 import type { Detector } from './detector.ts';
@@ -13,8 +13,8 @@ import {
   RETRY_JITTER,
   STRAY_JITTER,
   WARM_JITTER,
-  type ContactKnobs,
-} from './knobs.ts';
+  type ContactOptions,
+} from './options.ts';
 import type { Links } from './links.ts';
 import { NEIGHBOURS_MAX } from './neighbours.ts';
 import type { Reach } from './reach.ts';
@@ -42,12 +42,12 @@ export interface PollsModules {
 
 export class Polls {
   readonly #modules: PollsModules;
-  readonly #knobs: ContactKnobs;
+  readonly #options: ContactOptions;
   readonly #polled = new Map<NodeId, Polled>();
 
-  constructor(modules: PollsModules, knobs: ContactKnobs) {
+  constructor(modules: PollsModules, options: ContactOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
   }
 
   meet(id: NodeId): void {
@@ -70,7 +70,7 @@ export class Polls {
     if (polled === undefined || !links.isUp(id, 'http')) return;
     polled.since = step.now;
     polled.warmAt = null;
-    const { eagerWaitMs } = this.#knobs;
+    const { eagerWaitMs } = this.#options;
     const { state, heardAt } = detector.health(id, 'http');
     // A member that was silent lately must answer at once: we need to know whether it answers at all.
     const isFresh = heardAt !== null && step.now - heardAt < 2 * eagerWaitMs;
@@ -104,7 +104,7 @@ export class Polls {
     const { step, rng, detector, reach, watch } = this.#modules;
     const polled = this.#polled.get(id);
     if (polled === undefined) return;
-    const { warmPollMs, eagerGapMs, retryMinMs, retryMaxMs } = this.#knobs;
+    const { warmPollMs, eagerGapMs, retryMinMs, retryMaxMs } = this.#options;
     let delayMs: number;
     polled.warmAt = null;
     if (watch.isGuest(id)) return step.setTimer(polled.timer, null);
@@ -124,7 +124,7 @@ export class Polls {
   /** Polls again if the driver has lost the poll under way. */
   replaceLost(id: NodeId): void {
     const polled = this.#polled.get(id);
-    const { eagerWaitMs, pollLostMs } = this.#knobs;
+    const { eagerWaitMs, pollLostMs } = this.#options;
     const isLost = this.#modules.step.now - (polled?.since ?? Infinity) > eagerWaitMs + pollLostMs;
     if (polled === undefined || !isLost) return;
     polled.since = null;
@@ -142,7 +142,7 @@ export class Polls {
     const leftMs = (id: NodeId): number => (this.#polled.get(id)?.warmAt ?? Infinity) - now;
     const linked = [...this.#polled.keys()].filter((id) => this.#modules.links.isUp(id, 'http'));
     if (!linked.some((id) => leftMs(id) <= beatMs)) return;
-    const spreadMs = 2 * WARM_JITTER * OTHERS_TURN * this.#knobs.warmPollMs;
+    const spreadMs = 2 * WARM_JITTER * OTHERS_TURN * this.#options.warmPollMs;
     for (const id of linked) if (leftMs(id) <= beatMs + spreadMs) this.poll(id);
   }
 
@@ -154,7 +154,7 @@ export class Polls {
 
   /** Non-neighbours are polled rarely enough that all of them together cost a quarter of what the neighbours cost. */
   get strayPollMs(): number {
-    const { warmPollMs, strayPollShare } = this.#knobs;
+    const { warmPollMs, strayPollShare } = this.#options;
     return warmPollMs * Math.max(1, (strayPollShare * this.#modules.watch.strayCount) / NEIGHBOURS_MAX);
   }
 }

@@ -1,9 +1,9 @@
-/** Which lung reaches which member now, by evidence: the single source of truth for all other rooms. */
+/** Which lung reaches which member now, by evidence: the single source of truth for all other modules. */
 import type { LinkState, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import type { Detector } from './detector.ts';
-import type { ContactKnobs } from './knobs.ts';
+import type { ContactOptions } from './options.ts';
 import type { Links } from './links.ts';
 
 export interface ReachModules {
@@ -15,12 +15,12 @@ export interface ReachModules {
 
 export class Reach {
   readonly #modules: ReachModules;
-  readonly #knobs: ContactKnobs;
+  readonly #options: ContactOptions;
   readonly #isLungUp: Record<LungName, boolean> = { p2p: false, http: false };
 
-  constructor(modules: ReachModules, knobs: ContactKnobs) {
+  constructor(modules: ReachModules, options: ContactOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
   }
 
   setLung(lung: LungName, isUp: boolean): void {
@@ -91,7 +91,7 @@ export class Reach {
     const { detector, step } = this.#modules;
     if (!detector.isWatched(id)) return false;
     const { heardAt } = detector.health(id, 'p2p');
-    const { overdueBeats, restBeatMs, beatMs } = this.#knobs;
+    const { overdueBeats, restBeatMs, beatMs } = this.#options;
     const limitMs = overdueBeats * (detector.isResting(id) ? restBeatMs : beatMs);
     return heardAt === null || step.now - heardAt > limitMs;
   }

@@ -17,7 +17,7 @@
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import { zonedNeighboursOf, type Zoned } from './bridges.ts';
-import type { ContactKnobs } from './knobs.ts';
+import type { ContactOptions } from './options.ts';
 import type { Members } from './members.ts';
 import { behind, placesOf, type Places } from './neighbours.ts';
 import type { Reach } from './reach.ts';
@@ -38,7 +38,7 @@ export interface ViewModules {
 /** All times are ms, monotonic. */
 export class View {
   readonly #modules: ViewModules;
-  readonly #knobs: ContactKnobs;
+  readonly #options: ContactOptions;
   /** members whose URL the HTTP lung knows; it reports each of them once */
   readonly #urls = new Set<NodeId>();
   #places = new Map<NodeId, Places>();
@@ -54,9 +54,9 @@ export class View {
   #wholeSince: number | null = null;
   #visitedAt = 0;
 
-  constructor(modules: ViewModules, knobs: ContactKnobs) {
+  constructor(modules: ViewModules, options: ContactOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
   }
 
   /** null: the cluster is small, and this node keeps contact with everybody */
@@ -80,7 +80,7 @@ export class View {
 
   /** Whether enough members have answered to make the cluster large, while this node has no active view yet. */
   get isOutgrown(): boolean {
-    return this.#active === null && this.#urls.size >= this.#knobs.fullMeshMax;
+    return this.#active === null && this.#urls.size >= this.#options.fullMeshMax;
   }
 
   /** A P2P link, a zone or a suspicion has changed. */
@@ -115,7 +115,7 @@ export class View {
   look(): boolean {
     const { step, members } = this.#modules;
     const lackingMs = step.now - (this.#lackingSince ?? step.now);
-    const mustMakeDo = lackingMs > step.patienceMs(this.#knobs.addressWaitMs);
+    const mustMakeDo = lackingMs > step.patienceMs(this.#options.addressWaitMs);
     const isOld = members.version === this.#membersVersion && mustMakeDo === this.#isMakingDo;
     if (isOld && !this.#isStale) return false;
     this.#isStale = false;
@@ -133,7 +133,7 @@ export class View {
    */
   nextVisit(): NodeId | null {
     const { step, rng, isOutsider } = this.#modules;
-    if (this.#active === null || step.now - this.#visitedAt < this.#knobs.visitEveryMs) return null;
+    if (this.#active === null || step.now - this.#visitedAt < this.#options.visitEveryMs) return null;
     this.#visitedAt = step.now;
     const id = [...this.#urls][Math.floor(rng() * this.#urls.size)];
     return id !== undefined && this.isPassive(id) && !isOutsider(id) ? id : null;
@@ -170,7 +170,7 @@ export class View {
     const known = [...members.known()].filter(({ counts }) => counts);
     const urls = [...this.#urls].filter((id) => !isOutsider(id) && !members.rests(id));
     const heard = new Set([...urls, ...known.flatMap(({ id, heardAtMs }) => (heardAtMs > 0 ? id : []))]);
-    if (heard.size < this.#knobs.fullMeshMax) return null;
+    if (heard.size < this.#options.fullMeshMax) return null;
     const ids = [...new Set([...known.map(({ id }) => id), ...urls])];
     const all = ids.map((id) => ({ id, places: this.#places.get(id) ?? placesOf(id), zone: zoneOf(id) }));
     this.#places = new Map(all.map(({ id, places }) => [id, places]));

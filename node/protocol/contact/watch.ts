@@ -16,7 +16,7 @@ import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import { zonedNeighboursOf } from './bridges.ts';
 import type { Detector } from './detector.ts';
-import { EVERYBODY_MAX, type ContactKnobs } from './knobs.ts';
+import { EVERYBODY_MAX, type ContactOptions } from './options.ts';
 import type { Links } from './links.ts';
 import { placesOf, type Placed, type Places } from './neighbours.ts';
 import type { View } from './view.ts';
@@ -45,7 +45,7 @@ export interface WatchModules {
 
 export class Watch {
   readonly #modules: WatchModules;
-  readonly #knobs: ContactKnobs;
+  readonly #options: ContactOptions;
   readonly #places: Places;
   readonly #members = new Map<NodeId, Watched>();
   #isStale = true;
@@ -53,9 +53,9 @@ export class Watch {
   #turn = 0;
   #visitedAt = -Infinity;
 
-  constructor(modules: WatchModules, knobs: ContactKnobs) {
+  constructor(modules: WatchModules, options: ContactOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
     this.#places = placesOf(modules.self);
   }
 
@@ -89,14 +89,14 @@ export class Watch {
   /** Watches a member for a while, because its health is in doubt. */
   doubt(id: NodeId): void {
     const member = this.#members.get(id);
-    const { doubtBeats, beatMs } = this.#knobs;
+    const { doubtBeats, beatMs } = this.#options;
     if (member !== undefined) member.doubtedUntil = this.#modules.step.now + doubtBeats * beatMs;
   }
 
   /** The member reports that it watches us. */
   answerTo(id: NodeId): void {
     const member = this.#members.get(id);
-    const { watchingBeats, restBeatMs } = this.#knobs;
+    const { watchingBeats, restBeatMs } = this.#options;
     if (member !== undefined) member.watchesUntil = this.#modules.step.now + watchingBeats * restBeatMs;
   }
 
@@ -164,7 +164,7 @@ export class Watch {
     const { self, zoneOf, step, view } = this.#modules;
     if (
       (zoneOf(self) === null && view.active === null) ||
-      step.now - this.#visitedAt < this.#knobs.visitEveryMs
+      step.now - this.#visitedAt < this.#options.visitEveryMs
     )
       return;
     let next: Watched | null = null;

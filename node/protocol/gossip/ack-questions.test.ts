@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { AckQuestions } from './ack-questions.ts';
-import { ACK_QUESTIONS_DEFAULTS } from './knobs.ts';
+import { ACK_QUESTIONS_DEFAULTS } from './options.ts';
 
 const MEMBER = testIdentity(2).id;
 const RECORDS = Array.from({ length: 32 }, (_, n) =>

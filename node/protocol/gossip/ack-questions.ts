@@ -9,10 +9,10 @@
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { countThatFits } from './batch.ts';
-import type { AckQuestionsOptions } from './knobs.ts';
+import type { AckQuestionsOptions } from './options.ts';
 
 /** What may go to a member in one question. */
-export interface AckFreight {
+export interface AckLimits {
   readonly push: number;
   readonly mayPush: (record: SignedRecord) => boolean;
 }
@@ -72,7 +72,7 @@ export class AckQuestions {
   }
 
   /** @returns the records to send to this member now, or null */
-  next(member: NodeId, now: number, { push, mayPush }: AckFreight): readonly SignedRecord[] | null {
+  next(member: NodeId, now: number, { push, mayPush }: AckLimits): readonly SignedRecord[] | null {
     const lane = this.#lanes.get(member);
     if (lane === undefined || lane.underWay !== null) return null;
     for (const from of [lane.refused, lane.fresh]) {

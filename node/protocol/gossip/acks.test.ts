@@ -1,7 +1,7 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { AckQuestions } from './ack-questions.ts';
 import { Acks } from './acks.ts';
-import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './knobs.ts';
+import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './options.ts';
 
 const [author, near, far] = [1, 2, 3].map(testIdentity) as [Identity, Identity, Identity];
 const SELF = author.id;

@@ -4,10 +4,10 @@
  * members that have not acknowledged.
  */
 import type { NodeId, RecordId } from '../ids.ts';
-import type { WriteOutcome } from '../border.ts';
+import type { WriteOutcome } from '../inputs-effects.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { AckQuestions } from './ack-questions.ts';
-import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './knobs.ts';
+import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './options.ts';
 import type { Signatures } from './signatures.ts';
 
 export interface Waiting {

@@ -1,6 +1,6 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { Announcements } from './announcements.ts';
-import { ANNOUNCEMENTS_DEFAULTS } from './knobs.ts';
+import { ANNOUNCEMENTS_DEFAULTS } from './options.ts';
 
 const author = testIdentity(1);
 const RECORDS = [1, 2, 3].map((sequence) => testRecord({ author, sequence, key: `k${sequence}` }));

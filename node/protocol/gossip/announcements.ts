@@ -4,7 +4,7 @@
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import type { AnnouncementsOptions } from './knobs.ts';
+import type { AnnouncementsOptions } from './options.ts';
 
 export class Announcements {
   readonly #options: AnnouncementsOptions;

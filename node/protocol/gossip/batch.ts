@@ -11,7 +11,7 @@
  */
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
-import { toEnd, type Pieces } from '../pieces.ts';
+import { runToEnd, type CooperativeTask } from '../cooperative-task.ts';
 import { ListBytes, readingRecords, writeRecords, WRITTEN_MAX } from '../record-list.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { SIGNATURE_BYTES } from '../state/signature.ts';
@@ -71,11 +71,11 @@ export interface Batch {
 
 /** @throws CodecError on anything but one whole batch */
 export function decodeBatch(bytes: Uint8Array): Batch {
-  return toEnd(decodingBatch(bytes));
+  return runToEnd(decodingBatch(bytes));
 }
 
 /** As `decodeBatch`. */
-export function* decodingBatch(bytes: Uint8Array): Pieces<Batch> {
+export function* decodingBatch(bytes: Uint8Array): CooperativeTask<Batch> {
   if (bytes.length > BYTES_MAX) throw new CodecError(`batch of ${bytes.length} bytes, at most ${BYTES_MAX}`);
   const reader = new ByteReader(bytes);
   const version = reader.u8();

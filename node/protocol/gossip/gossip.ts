@@ -2,7 +2,7 @@
  * Spreads fresh records. It gossips to the members that gossip reaches, pushes over HTTP to the others, and asks
  * members for the acknowledgements that writes wait for.
  */
-import type { AckDemand } from '../border.ts';
+import type { AckDemand } from '../inputs-effects.ts';
 import type { Cause, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { isAcknowledgement, type Acknowledge } from '../state/acknowledgement.ts';
@@ -19,8 +19,8 @@ import {
   FED_MS,
   PUSHES_DEFAULTS,
   RUMORS_DEFAULTS,
-  type GossipKnobs,
-} from './knobs.ts';
+  type GossipOptions,
+} from './options.ts';
 import { Pushes } from './pushes.ts';
 import { Relays } from './relays.ts';
 import { Rumors } from './rumors.ts';
@@ -56,7 +56,7 @@ export interface GossipModules {
   };
   readonly exchanges: {
     offer(id: NodeId, lung: LungName, records: readonly SignedRecord[], kind: 'push' | 'ack'): void;
-    freight(
+    limitsFor(
       id: NodeId,
       lung: LungName,
     ): { readonly push: number; readonly mayPush: (record: SignedRecord) => boolean };
@@ -89,7 +89,7 @@ interface Batch {
 
 export class Gossip {
   readonly #modules: GossipModules;
-  readonly #knobs: GossipKnobs;
+  readonly #options: GossipOptions;
   readonly #rumors = new Rumors(RUMORS_DEFAULTS);
   readonly #announcements: Announcements;
   readonly #pushes = new Pushes(PUSHES_DEFAULTS);
@@ -100,12 +100,12 @@ export class Gossip {
   /** ms, monotonic */
   #fedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(modules: GossipModules, knobs: GossipKnobs) {
+  constructor(modules: GossipModules, options: GossipOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
     this.#announcements = new Announcements(ANNOUNCEMENTS_DEFAULTS, modules.rng);
     this.#acks = new Acks(Math.floor(modules.rng() * 2 ** 32), modules.zonesOf);
-    this.#relays = new Relays(knobs.relayGatherMs);
+    this.#relays = new Relays(options.relayGatherMs);
   }
 
   forget(id: NodeId): void {
@@ -136,7 +136,7 @@ export class Gossip {
    */
   spread(records: readonly SignedRecord[], cause: Cause, from: NodeId | null): void {
     const { reach, exchanges, ids } = this.#modules;
-    const { announceMax, pushFanoutMax } = this.#knobs;
+    const { announceMax, pushFanoutMax } = this.#options;
     if (cause === 'gossip' || cause === 'push') this.#fedAt = this.#modules.step.now;
     const isAnnounced = cause === 'write' || (cause === 'push' && records.length <= announceMax);
     if (isAnnounced && reach.mayUse('p2p') && reach.reachesOthers(from)) {
@@ -149,7 +149,7 @@ export class Gossip {
     for (const id of ids()) {
       const asked = this.askForAcks(id);
       if (pushed >= pushFanoutMax || id === from || !reach.isAssisted(id) || !reach.httpAnswers(id)) continue;
-      const { mayPush, push } = exchanges.freight(id, 'http');
+      const { mayPush, push } = exchanges.limitsFor(id, 'http');
       const sent = new Set(asked);
       const rest = records.filter((record) => mayPush(record) && !sent.has(record));
       this.#push(id, this.#pushes.offer(id, rest, push));
@@ -165,7 +165,7 @@ export class Gossip {
   announce(learnt: readonly SignedRecord[], from: NodeId | null): void {
     const { step, reach, passive } = this.#modules;
     const records = passive.isThere() ? learnt.filter(({ dot }) => dot.author === from) : learnt;
-    if (records.length === 0 || records.length > this.#knobs.announceMax) return;
+    if (records.length === 0 || records.length > this.#options.announceMax) return;
     if (!reach.mayUse('p2p') || !reach.reachesOthers(from)) return;
     this.#announcements.offer(records, step.now);
     this.pump();
@@ -199,7 +199,7 @@ export class Gossip {
 
   /** The push under way was answered: sends the next one. */
   pushed(id: NodeId): void {
-    this.#push(id, this.#pushes.answered(id, this.#modules.exchanges.freight(id, 'http').push));
+    this.#push(id, this.#pushes.answered(id, this.#modules.exchanges.limitsFor(id, 'http').push));
   }
 
   /** The push under way failed, or gossip reaches this member again. */
@@ -314,7 +314,7 @@ export class Gossip {
     const { step, reach, passive } = this.#modules;
     if (!passive.isThere()) return ACK_PATIENCE_MS;
     if (!reach.mayUse('p2p') || !reach.reachesOthers(null)) return 0;
-    return Math.min(step.patienceMs(this.#knobs.relayPatienceMs), timeoutMs / 2);
+    return Math.min(step.patienceMs(this.#options.relayPatienceMs), timeoutMs / 2);
   }
 
   /** A member has a batch of ours on its disk, if the signature is genuine. */
@@ -334,7 +334,7 @@ export class Gossip {
     this.#acks.askLate(id, step.now);
     const lung = reach.lungFor(id);
     const records =
-      lung === null ? null : this.#acks.questions.next(id, step.now, exchanges.freight(id, lung));
+      lung === null ? null : this.#acks.questions.next(id, step.now, exchanges.limitsFor(id, lung));
     if (lung !== null && records !== null) exchanges.offer(id, lung, records, 'ack');
     return records;
   }

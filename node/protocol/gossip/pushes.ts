@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import type { PushesOptions } from './knobs.ts';
+import type { PushesOptions } from './options.ts';
 import { WaitingRecords } from './waiting.ts';
 
 interface Lane {

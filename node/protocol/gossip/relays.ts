@@ -7,7 +7,7 @@
  */
 import type { NodeId } from '../ids.ts';
 import { RELAYED_MAX, type Awaited, type Relayed, type SignedBy } from './batch.ts';
-import { WAYS_MAX } from './knobs.ts';
+import { WAYS_MAX } from './options.ts';
 
 interface Way extends Awaited {
   /** who sent us the batch; null: it is still being verified here */

@@ -1,5 +1,5 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { RUMORS_DEFAULTS } from './knobs.ts';
+import { RUMORS_DEFAULTS } from './options.ts';
 import { Rumors } from './rumors.ts';
 
 const author = testIdentity(1);

@@ -4,7 +4,7 @@
  * one sends few messages. A node that is short of processor time also waits longer (ADR 80).
  */
 import type { SignedRecord } from '../state/record.ts';
-import { RECENT_MS, type RumorsOptions } from './knobs.ts';
+import { RECENT_MS, type RumorsOptions } from './options.ts';
 import { RecentCount } from './recent-count.ts';
 import { WaitingRecords } from './waiting.ts';
 

@@ -1,5 +1,5 @@
 /** Keeps the acknowledgements of one write, for a client that wants to check them itself (ADR 71). */
-import type { Acknowledgement } from '../border.ts';
+import type { Acknowledgement } from '../inputs-effects.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 
 export class Signatures {

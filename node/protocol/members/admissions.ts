@@ -1,9 +1,9 @@
 /** Limits how fast a node admits newcomers, and decides when it is this node's turn. */
 import type { NodeId } from '../ids.ts';
-import { KEPT_MS, WAITING_MAX, type MembersKnobs } from './knobs.ts';
+import { KEPT_MS, WAITING_MAX, type MembershipOptions } from './options.ts';
 
 export class Admissions {
-  readonly #knobs: MembersKnobs;
+  readonly #options: MembershipOptions;
   /** since when each newcomer has been known, ms monotonic */
   readonly #waiting = new Map<NodeId, number>();
   /** when the first newcomer was admitted, ms monotonic, and how many since then */
@@ -13,9 +13,9 @@ export class Admissions {
   #left: number;
   #filledAt = 0;
 
-  constructor(knobs: MembersKnobs) {
-    this.#knobs = knobs;
-    this.#left = knobs.admissionsAtOnce;
+  constructor(options: MembershipOptions) {
+    this.#options = options;
+    this.#left = options.admissionsAtOnce;
   }
 
   /**
@@ -26,7 +26,7 @@ export class Admissions {
    * @returns whether the newcomer may be admitted now
    */
   take(id: NodeId, turn: number, now: number): boolean {
-    const { foundingMs, foundersMax, admissionsAtOnce, admissionEveryMs, turnMs } = this.#knobs;
+    const { foundingMs, foundersMax, admissionsAtOnce, admissionEveryMs, turnMs } = this.#options;
     const isFounding = now - (this.#foundedAt ?? now) < foundingMs;
     if (!isFounding && now - this.#knownSince(id, now) < turn * turnMs) return false;
     this.#foundedAt ??= now;

@@ -5,7 +5,7 @@
  * A node that was not admitted can write certificates too, but no chain leads from this node to them.
  */
 import type { NodeId } from '../ids.ts';
-import { LEFT_TIMES } from './knobs.ts';
+import { LEFT_TIMES } from './options.ts';
 
 /**
  * @param admitted whom each node admitted

@@ -5,10 +5,10 @@
  * A member that was just revoked gets a short grace period. That lets the revocation reach it, so it stops accepting
  * writes that would never spread.
  */
-import type { Input } from '../border.ts';
+import type { Input } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import { FAREWELL_MS } from './knobs.ts';
+import { FAREWELL_MS } from './options.ts';
 
 type Link = Extract<Input, { readonly type: 'link' }>;
 
@@ -76,7 +76,7 @@ export class Outsiders {
     for (const id of contact.ids()) if (this.has(id) && contact.expel(id)) this.#doors.add(id);
   }
 
-  /** Handles an outsider's input, which no other room gets. */
+  /** Handles an outsider's input, which no other module gets. */
   turnAway(input: Spoken): void {
     const { step } = this.#modules;
     if (input.type === 'link') return this.#turnAwayLink(input);

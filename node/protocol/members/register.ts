@@ -11,8 +11,8 @@ import type { WriteEntry } from '../state/write.ts';
 import { certificateKey, isValid, partiesOf, verdictEntry, verdictIn } from './certificate.ts';
 import type { MemberVerdict, Word } from './certificate.ts';
 import { circleOf } from './circle.ts';
-import type { MembersKnobs } from './knobs.ts';
-import { restingAt, restOf, type Rest } from './rest.ts';
+import type { MembershipOptions } from './options.ts';
+import { restingAt, restOf, type Rest } from './shutdown.ts';
 
 export interface RegisterModules {
   readonly self: NodeId;
@@ -23,16 +23,16 @@ type Out = Exclude<Word, 'admit'>;
 
 export class Register {
   readonly #modules: RegisterModules;
-  readonly #knobs: Pick<MembersKnobs, 'operator' | 'membersMax'>;
+  readonly #options: Pick<MembershipOptions, 'operator' | 'membersMax'>;
   readonly #admitted = new Map<NodeId, Set<NodeId>>();
   /** members that stopped on purpose */
   readonly rests = new Map<NodeId, Rest>();
   /** nodes that this node was told to remove */
   readonly #out = new Map<NodeId, Out>();
 
-  constructor(modules: RegisterModules, knobs: Pick<MembersKnobs, 'operator' | 'membersMax'>) {
+  constructor(modules: RegisterModules, options: Pick<MembershipOptions, 'operator' | 'membersMax'>) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
   }
 
   /** The records of this reserved key have changed. */
@@ -62,12 +62,12 @@ export class Register {
       return false;
     const isAdmitted = this.#admitted.get(parties.admitter)?.has(parties.member) === true;
     // On a full list, a shorter chain to one member can displace another member.
-    return isAdmitted && this.#knobs.operator === null && list.size < this.#knobs.membersMax;
+    return isAdmitted && this.#options.operator === null && list.size < this.#options.membersMax;
   }
 
   /** Whom the operator admitted; null: there is no operator, or it has signed nothing yet. */
   get byOperator(): ReadonlySet<NodeId> | null {
-    const { operator } = this.#knobs;
+    const { operator } = this.#options;
     const admitted = operator === null ? undefined : this.#admitted.get(operator);
     return admitted === undefined ? null : new Set(admitted);
   }
@@ -91,7 +91,7 @@ export class Register {
   }
 
   list(): ReadonlySet<NodeId> {
-    const { operator } = this.#knobs;
+    const { operator } = this.#options;
     const hasLeft = (id: NodeId): boolean => this.hasLeft(id);
     // mutation point: list-of-operator
     if (operator !== null) return new Set([...(this.byOperator ?? [])].filter((id) => !hasLeft(id)));
@@ -102,7 +102,7 @@ export class Register {
     const isGone = (id: NodeId): boolean => this.hasLeft(id) || out.has(id);
     // A node that a revoked member admitted stays on the list only if another member admitted it too.
     const ways = new Map([...this.#admitted].filter(([id]) => out.get(id) !== 'revoke'));
-    const circle = circleOf(this.#modules.self, ways, this.#knobs.membersMax, isGone);
+    const circle = circleOf(this.#modules.self, ways, this.#options.membersMax, isGone);
     return new Set([...circle].filter((id) => !isGone(id)));
   }
 
@@ -143,7 +143,7 @@ export class Register {
     const left = [...(this.#admitted.get(self) ?? [])].filter((id) => this.hasLeft(id));
     if (left.length === 0) return [];
     const stay = new Map([...this.#admitted].filter(([id]) => !this.hasLeft(id)));
-    const circle = circleOf(self, stay, this.#knobs.membersMax);
+    const circle = circleOf(self, stay, this.#options.membersMax);
     return [...this.list()].some((id) => !circle.has(id)) ? [] : left;
   }
 }

@@ -1,6 +1,6 @@
 /** Whom a member admits, how fast, and whose certificates it believes. */
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
-import type { Effect, Input } from '../border.ts';
+import type { Effect, Input } from '../inputs-effects.ts';
 import { Members } from '../contact/members.ts';
 import type { NodeId } from '../ids.ts';
 import { POLICY_DEFAULTS } from '../policy.ts';
@@ -9,13 +9,13 @@ import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { partOf } from '../state/reserved.ts';
 import { Step } from '../step.ts';
 import { CERTIFICATE, signCertificate, type Word } from './certificate.ts';
-import type { MembersKnobs } from './knobs.ts';
+import type { MembershipOptions } from './options.ts';
 import { Roster } from './roster.ts';
 import { Suspicions } from './suspicions.ts';
 import { Zones } from './zones.ts';
 
 const operator = testIdentity(50);
-const knobs = { ...POLICY_DEFAULTS, admission: 'key', foundingMs: 0 } as const;
+const options = { ...POLICY_DEFAULTS, admission: 'key', foundingMs: 0 } as const;
 const names = Array.from({ length: 20 }, (_, i) => testIdentity(100 + i).id);
 
 describe('a member', () => {
@@ -228,11 +228,11 @@ describe('a member', () => {
   });
 });
 
-/** The room with a real replica; what it writes is known at once, as at the end of a step. */
+/** The module with a real replica; what it writes is known at once, as at the end of a step. */
 class Node {
   readonly id: NodeId;
   readonly replica: Replica;
-  readonly presence = new Members(knobs);
+  readonly presence = new Members(options);
   readonly roster: Roster;
   readonly written: SignedRecord[] = [];
   readonly refusals: string[] = [];
@@ -241,7 +241,7 @@ class Node {
   linked: readonly NodeId[] = [];
   readonly #step = new Step(0);
 
-  constructor(n: number, some: Partial<MembersKnobs> = {}) {
+  constructor(n: number, some: Partial<MembershipOptions> = {}) {
     const identity = testIdentity(n);
     const { id } = identity;
     const sign = (bytes: Uint8Array): Uint8Array => identity.sign(bytes);
@@ -280,7 +280,7 @@ class Node {
             members: this.presence,
             isHeard: () => true,
           },
-          knobs,
+          options,
         ),
         isPresumed: () => false,
         stir: () => undefined,
@@ -290,7 +290,7 @@ class Node {
         majorityOf: (count) => Math.floor(count / 2) + 1,
         mayWrite: () => this.mayWrite,
       },
-      { ...knobs, ...some },
+      { ...options, ...some },
     );
   }
 

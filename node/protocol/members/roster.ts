@@ -3,7 +3,7 @@
  * (ADR 35). The list follows from the certificates in the replicated state, see `circle.ts`. The roster also admits
  * nodes that are not on the list and have proved their identity.
  */
-import type { Input, WriteOutcome, WriteRequest } from '../border.ts';
+import type { Input, WriteOutcome, WriteRequest } from '../inputs-effects.ts';
 import type { Counting, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { MembersReport, ZoneReport } from '../read-view.ts';
@@ -15,10 +15,10 @@ import { Admissions } from './admissions.ts';
 import { auditEndEntry } from './audit-end.ts';
 import { verdictEntry } from './certificate.ts';
 import { admittersOf, type Admitter } from './inventions.ts';
-import { SUSPICIOUS_MIN, TELL_EVERY_MS, type MembersKnobs } from './knobs.ts';
+import { SUSPICIOUS_MIN, TELL_EVERY_MS, type MembershipOptions } from './options.ts';
 import { Outsiders, type OutsidersModules } from './outsiders.ts';
 import { Register } from './register.ts';
-import { restEntry } from './rest.ts';
+import { restEntry } from './shutdown.ts';
 import type { Suspicions } from './suspicions.ts';
 import type { Zones } from './zones.ts';
 
@@ -67,7 +67,7 @@ const NOTHING: readonly SignedRecord[] = [];
 export class Roster {
   readonly zones: Zones;
   readonly #modules: RosterModules;
-  readonly #knobs: MembersKnobs;
+  readonly #options: MembershipOptions;
   #list: ReadonlySet<NodeId>;
   readonly #outsiders: Outsiders;
   readonly #admissions: Admissions;
@@ -80,13 +80,13 @@ export class Roster {
   #isSettled = false;
   #toldAt = -Infinity;
 
-  constructor(modules: RosterModules, knobs: MembersKnobs) {
+  constructor(modules: RosterModules, options: MembershipOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
-    this.#list = new Set(knobs.operator === null ? [modules.self] : []);
+    this.#options = options;
+    this.#list = new Set(options.operator === null ? [modules.self] : []);
     this.#outsiders = new Outsiders(modules);
-    this.#admissions = new Admissions(knobs);
-    this.#register = new Register(modules, knobs);
+    this.#admissions = new Admissions(options);
+    this.#register = new Register(modules, options);
     this.zones = modules.zones;
   }
 
@@ -114,7 +114,7 @@ export class Roster {
 
   /** The same for a write that members in this many zones must have. */
   refusalOfZones(need: number): Refusal | null {
-    if (this.#knobs.zone === null)
+    if (this.#options.zone === null)
       return { ok: false, reason: 'invalid', detail: 'w=zones needs a node with a zone; set AETHEL_ZONE.' };
     const reached = this.zones.tally(this.#answering);
     if (reached.size >= need) return null;
@@ -146,7 +146,7 @@ export class Roster {
 
   report(): MembersReport {
     const { presence, view, isHeard, isPresumed, step, majorityOf } = this.#modules;
-    const admitted = this.#knobs.admission === 'open' ? null : this.#list.size;
+    const admitted = this.#options.admission === 'open' ? null : this.#list.size;
     const absent = presence.absent((id) => isHeard(id) || isPresumed(id), step.wallMs);
     return {
       admitted,
@@ -163,7 +163,7 @@ export class Roster {
 
   /** Members that admitted many nodes never heard here, which may be invented. Empty while a majority answers. */
   get #suspects(): readonly Admitter[] {
-    if (this.#knobs.operator !== null || this.#reachable >= this.#modules.majorityOf(this.count)) return [];
+    if (this.#options.operator !== null || this.#reachable >= this.#modules.majorityOf(this.count)) return [];
     const wasHeard = this.#wasHeard();
     const { self } = this.#modules;
     const [heard, unheard] = [new Set([self]), new Set<NodeId>()];
@@ -201,7 +201,7 @@ export class Roster {
   }
 
   #tidied(): readonly WriteEntry[] {
-    if (this.#isTidy || this.#knobs.operator !== null) return [];
+    if (this.#isTidy || this.#options.operator !== null) return [];
     this.#isTidy = true;
     return this.#register.superfluous();
   }
@@ -215,7 +215,7 @@ export class Roster {
       step.emit({ type: 'member', peer: id, ...change, members: this.count });
   }
 
-  /** @returns whether the input comes from an outsider, so that the other rooms must not get it */
+  /** @returns whether the input comes from an outsider, so that the other modules must not get it */
   turnsAway(input: Input): boolean {
     if (!('peer' in input) || input.type === 'twin' || !this.isOutsider(input.peer)) return false;
     this.#outsiders.turnAway(input);
@@ -228,7 +228,7 @@ export class Roster {
    * @returns the certificate, to be spread as a write, if one is due
    */
   meet(id: NodeId, lung: LungName): readonly SignedRecord[] {
-    if (this.#knobs.admission === 'open' || this.#list.has(id)) return NOTHING;
+    if (this.#options.admission === 'open' || this.#list.has(id)) return NOTHING;
     if (this.#register.hasLeft(id) || this.#register.isRevoked(id)) return NOTHING;
     const { self, replica, step, mayWrite, hasOurTime } = this.#modules;
     const refusal = this.#refusalOf(id);
@@ -245,7 +245,7 @@ export class Roster {
     if (taken.size === 0) return;
     const changed = [...taken].filter((key) => !suspicions.read(key));
     for (const key of changed) this.zones.read(key);
-    if (changed.length === 0 || this.#knobs.admission === 'open') return;
+    if (changed.length === 0 || this.#options.admission === 'open') return;
     const register = this.#register;
     for (const key of changed) register.read(key);
     this.#isTidy = false;
@@ -263,7 +263,7 @@ export class Roster {
     this.#list = list;
     // A member that left may come back; a revoked one may not.
     if (byOperator !== null) this.#outsiders.follow((id) => byOperator.has(id));
-    else if (this.#knobs.operator === null && (revoked.size > 0 || this.#outsiders.areNamed))
+    else if (this.#options.operator === null && (revoked.size > 0 || this.#outsiders.areNamed))
       this.#outsiders.follow((id) => !revoked.has(id));
   }
 
@@ -286,15 +286,15 @@ export class Roster {
   }
 
   #refusalOf(id: NodeId): string | null {
-    if (this.#knobs.operator !== null) return 'not_admitted';
-    if (this.#list.size >= this.#knobs.membersMax) return 'too_many_members';
+    if (this.#options.operator !== null) return 'not_admitted';
+    if (this.#list.size >= this.#options.membersMax) return 'too_many_members';
     return this.#modules.hasOurTime(id) === false ? 'wrong_clock' : null;
   }
 
   /** In a large cluster members with smaller ids go first; the others wait for the certificate to arrive. */
   get #turn(): number {
     const { self, isHeard } = this.#modules;
-    if (this.#list.size <= this.#knobs.admittersMax) return 0;
+    if (this.#list.size <= this.#options.admittersMax) return 0;
     return [...this.#list].filter((member) => member < self && isHeard(member)).length;
   }
 

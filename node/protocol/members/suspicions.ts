@@ -15,7 +15,7 @@ import type { NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import { CONFIRMATIONS, DOUBLINGS_MAX, type MembersKnobs } from './knobs.ts';
+import { CONFIRMATIONS, DOUBLINGS_MAX, type MembershipOptions } from './options.ts';
 import { SUSPECTS_MAX, suspectsEntry, suspectsIn, watcherAt, type Suspects } from './suspects.ts';
 
 export interface SuspicionsModules {
@@ -55,7 +55,7 @@ const SUSPICIONS_ENOUGH = CONFIRMATIONS + 1;
 
 export class Suspicions {
   readonly #modules: SuspicionsModules;
-  readonly #knobs: MembersKnobs;
+  readonly #options: MembershipOptions;
   /** each member's record; its sequence is the member's incarnation */
   readonly #records = new Map<NodeId, { readonly incarnation: number; readonly suspects: Suspects }>();
   /** the `members.version` from which the next three fields were built; null: a record has changed since */
@@ -74,9 +74,9 @@ export class Suspicions {
   #down: ReadonlySet<NodeId> = new Set();
   #signedAt = -Infinity;
 
-  constructor(modules: SuspicionsModules, knobs: MembersKnobs) {
+  constructor(modules: SuspicionsModules, options: MembershipOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
   }
 
   /** As of the last `look`. */
@@ -116,9 +116,10 @@ export class Suspicions {
     this.#judge();
     const quietMs = step.now - this.#signedAt;
     // A node that reaches nobody accuses nobody.
-    if (isAlone || quietMs < this.#knobs.rumourEveryMs) return [];
+    if (isAlone || quietMs < this.#options.rumourEveryMs) return [];
     const accusers = this.#accusers.get(self)?.length ?? 0;
-    const mustRefute = accusers >= CONFIRMATIONS || (accusers > 0 && quietMs >= this.#knobs.refuteOneEveryMs);
+    const mustRefute =
+      accusers >= CONFIRMATIONS || (accusers > 0 && quietMs >= this.#options.refuteOneEveryMs);
     const suspects = this.#suspects();
     if (!mustRefute && this.#isSigned(suspects)) return [];
     this.#signedAt = step.now;
@@ -166,7 +167,7 @@ export class Suspicions {
 
   #mark(watched: ReadonlySet<NodeId>, wasAlone: boolean): void {
     const { step, members, view, isHeard } = this.#modules;
-    const { suspectAfterMs, suspectUnfoundAfterMs } = this.#knobs;
+    const { suspectAfterMs, suspectUnfoundAfterMs } = this.#options;
     for (const id of this.#silentSince.keys()) if (!watched.has(id)) this.#silentSince.delete(id);
     for (const id of watched) {
       if (isHeard(id)) this.#times.delete(id);
@@ -189,7 +190,7 @@ export class Suspicions {
     const { self, step, view, isHeard } = this.#modules;
     const down = new Set(this.#marks.keys());
     const before = this.#confirmed;
-    const patienceMs = step.patienceMs(this.#knobs.refuteWithinMs);
+    const patienceMs = step.patienceMs(this.#options.refuteWithinMs);
     this.#confirmed = new Map();
     for (const [id, accusers] of this.#accusers) {
       if (id === self || accusers.length < CONFIRMATIONS) continue;

@@ -1,7 +1,7 @@
 /** The current mode, when it began, and the last switch. The table in mode.ts decides; this only remembers. */
 import type { ModeReport } from '../read-view.ts';
 import type { Step } from '../step.ts';
-import type { ModeOptions } from './knobs.ts';
+import type { ModeOptions } from './options.ts';
 import { INITIAL_MODE, isSteady, nextMode, type ModeEvidence, type ModeState } from './mode.ts';
 
 export type ModeSwitch = NonNullable<ModeReport['lastSwitch']>;

@@ -12,7 +12,7 @@
  * mode is NONE.
  */
 import type { SyncMode } from '../events.ts';
-import type { ModeOptions } from './knobs.ts';
+import type { ModeOptions } from './options.ts';
 
 export interface ModeEvidence {
   /** members that gossip reaches now */

@@ -1,7 +1,7 @@
 /** Makes the records that this node writes: dot and context. They are sealed at the end of the step (author-log.ts). */
 import type { NodeId } from '../ids.ts';
 import { compact, contextOf, type Replaced } from './context.ts';
-import { OWN_RANGES_MAX } from './knobs.ts';
+import { OWN_RANGES_MAX } from './options.ts';
 import { draftRecord, type DotRange, type DraftRecord, type LatticeRecord } from './record.ts';
 import type { VersionVector } from './version-vector.ts';
 

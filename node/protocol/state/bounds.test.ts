@@ -1,11 +1,11 @@
 /** What a member that lies can make grow: each limit, and that honest members go on behind it. */
 import { hash } from 'node:crypto';
 import { nodeIdOf } from '../ids.ts';
-import { toEnd } from '../pieces.ts';
+import { runToEnd } from '../cooperative-task.ts';
 import { keptForm } from './kept-record.ts';
 import type { Stamp } from './clock.ts';
 import { Graves } from './graves.ts';
-import { decodeKnowledge, encodeKnowledge } from './knowledge.ts';
+import { decodeMetadata, encodeMetadata } from './metadata.ts';
 import { SIBLINGS_FULL, SIBLINGS_MAX } from './merge.ts';
 import { trustStored, type Dot } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
@@ -47,7 +47,7 @@ describe('an author that signs many records under one dot', () => {
       bytes: keptForm(record),
     }));
     const loaded = replicaOf(ada);
-    toEnd(loaded.loading(null, stored, null, 0));
+    runToEnd(loaded.loading(null, stored, null, 0));
     expect(loaded.recordCount()).toBe(2);
     expect(loaded.takeIncidents()).toEqual([]);
   });
@@ -97,7 +97,7 @@ describe('a key that a liar crowds', () => {
       bytes: keptForm(testRecord({ author: bob, key, sequence: n + 1 })),
     }));
     const replica = replicaOf(ada);
-    toEnd(replica.loading(null, stored, null, 0));
+    runToEnd(replica.loading(null, stored, null, 0));
     expect(replica.live(key)).toHaveLength(SIBLINGS_MAX);
   });
 
@@ -251,7 +251,7 @@ describe('claims about a node’s own sequence', () => {
 
   it('cannot push it ahead of the clock after the first minute, in a vector or in a context', () => {
     const replica = replicaOf(ada);
-    toEnd(replica.loading(null, [], null, NOW - REPLICA_DEFAULTS.aheadMaxMs));
+    runToEnd(replica.loading(null, [], null, NOW - REPLICA_DEFAULTS.aheadMaxMs));
     replica.noteOwnSequence(NOW * 1_000, NOW);
     let sequence = 0;
     for (let n = 0; n < 10; n += 1) {
@@ -270,7 +270,7 @@ describe('claims about a node’s own sequence', () => {
 
   it('count after a restore, if the clock was half a minute ahead before', () => {
     const replica = replicaOf(ada);
-    toEnd(replica.loading(null, [], null, NOW));
+    runToEnd(replica.loading(null, [], null, NOW));
     expect(replica.noteOwnSequence((NOW + 30_000) * 1_000, NOW + 1_000)).toBe(true);
   });
 
@@ -296,14 +296,14 @@ describe('a node that saw thousands of invented authors', () => {
       testRecord({ author: eve, key: 'k3', sequence: 2, context: [{ author: eve.id, sequence: 1 }] }),
       1_000,
     );
-    const knowledge = encodeKnowledge({ ...replica.remembered(replica.vector), members: [] });
-    expect(knowledge.length).toBeLessThan(200);
+    const metadata = encodeMetadata({ ...replica.remembered(replica.vector), members: [] });
+    expect(metadata.length).toBeLessThan(200);
     const stored = (replica.takeChanges()?.put ?? []).map(({ slot, record }) => ({
       slot,
       bytes: keptForm(record),
     }));
     const loaded = replicaOf(ada);
-    toEnd(loaded.loading(null, stored, decodeKnowledge(knowledge), 0));
+    runToEnd(loaded.loading(null, stored, decodeMetadata(metadata), 0));
     expect(loaded.vector.equals(replica.vector)).toBe(true);
   });
 
@@ -319,8 +319,8 @@ describe('a node that saw thousands of invented authors', () => {
     const [late = ada.id] = honest.slice(49);
     replica.vector.add({ author: late, sequence: 1 });
     const members = [{ id: late, silentMs: 0, heardAtMs: 0 }];
-    const { vector } = decodeKnowledge(
-      encodeKnowledge({ head: new Uint8Array(32), forgottenMs: 0, vector: replica.vector, members }),
+    const { vector } = decodeMetadata(
+      encodeMetadata({ head: new Uint8Array(32), forgottenMs: 0, vector: replica.vector, members }),
     );
     expect(honest.filter((author) => !vector.has({ author, sequence: 1 }))).toEqual([]);
     expect(vector.isWithin(replica.vector)).toBe(true);

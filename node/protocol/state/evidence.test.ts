@@ -1,4 +1,4 @@
-import { toEnd } from '../pieces.ts';
+import { runToEnd } from '../cooperative-task.ts';
 import { keptForm } from './kept-record.ts';
 import type { StoredRecord } from './write.ts';
 import { trustStored } from './record.ts';
@@ -22,7 +22,7 @@ describe('what shows that a record was replaced', () => {
     const replica = collected(replicaOf());
     const root = replica.root();
     const loaded = replicaOf();
-    toEnd(loaded.loading(null, storedBy(replica), null, NOW));
+    runToEnd(loaded.loading(null, storedBy(replica), null, NOW));
     expect(loaded.root()).toBe(root);
     for (const one of [replica, loaded]) {
       expect(one.merge(value, NOW)).toBe('covered');
@@ -57,7 +57,7 @@ describe('what shows that a record was replaced', () => {
     const replica = replicaOf();
     const vector = replicaOf();
     vector.merge(value, NOW);
-    toEnd(
+    runToEnd(
       replica.loading(null, [], { vector: vector.vector, head: new Uint8Array(32), forgottenMs: 0 }, NOW),
     );
     expect(replica.vector.has(value.dot)).toBe(true);
@@ -68,7 +68,7 @@ describe('what shows that a record was replaced', () => {
     const replica = replicaOf();
     const vector = replicaOf();
     vector.merge(value, NOW);
-    toEnd(
+    runToEnd(
       replica.loading(null, [], { vector: vector.vector, head: new Uint8Array(32), forgottenMs: NOW }, NOW),
     );
     expect(replica.merge(value, NOW)).toBe('covered');

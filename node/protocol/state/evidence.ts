@@ -3,7 +3,7 @@
  * tombstone that is still kept (graves.ts). A member's claim is never enough to refuse or drop a value (ADR 36).
  */
 import type { RecordId } from '../ids.ts';
-import { KNOWN_CONTEXT_MAX } from './knobs.ts';
+import { KNOWN_CONTEXT_MAX } from './options.ts';
 import type { LiveRecords } from './live-records.ts';
 import { hidesValue, isCovered, knows } from './merge.ts';
 import type { SignedRecord } from './record.ts';

@@ -15,7 +15,7 @@ import {
   GRAVES_HOT_KEYS,
   GRAVES_MAX,
   KEY_GRAVES_MAX,
-} from './knobs.ts';
+} from './options.ts';
 import { Bodies } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
 import { RecordStore } from './memory/record-store.ts';

@@ -7,7 +7,7 @@
  * replaced. A deleted value could come back only if its tombstone was forgotten too (`Evidence`).
  */
 import type { NodeId } from '../ids.ts';
-import { DEAD_RANGES_MAX, FORGOTTEN_SHARE } from './knobs.ts';
+import { DEAD_RANGES_MAX, FORGOTTEN_SHARE } from './options.ts';
 import type { LiveDots } from './memory/live-dots.ts';
 import type { VersionVector } from './version-vector.ts';
 

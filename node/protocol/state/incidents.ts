@@ -2,10 +2,10 @@
  * Incidents that an operator should know about: a sequence that was signed twice, and keys with too many siblings.
  * Collected during a step.
  */
-import { evidenceOf } from './contradiction.ts';
-import { ACCUSED_DOTS_MAX, INCIDENTS_MAX } from './knobs.ts';
+import { evidenceOf } from './log/contradiction.ts';
+import { ACCUSED_DOTS_MAX, INCIDENTS_MAX } from './options.ts';
 import { isBlind, mergeKey, SIBLINGS_MAX } from './merge.ts';
-import { RecentCommits, type Overlap } from './recent-commits.ts';
+import { RecentCommits, type Overlap } from './log/recent-commits.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './record.ts';
 import { isReserved } from './reserved.ts';
 

@@ -69,7 +69,7 @@ export function buried(tombstone: SignedRecord): SignedRecord {
 }
 
 /** Whether these canonical bytes are those of a collected tombstone. */
-export function isBuried(canonical: Uint8Array): boolean {
+export function isCollected(canonical: Uint8Array): boolean {
   return canonical[FLAGS_AT] === BURIED;
 }
 

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { isExpiry } from './expiry.ts';
 import { recalled } from './former-record.ts';
-import { REPLACED_CHARS_MAX } from './knobs.ts';
+import { REPLACED_CHARS_MAX } from './options.ts';
 import type { SignedRecord } from './record.ts';
 import type { Standing } from './write.ts';
 

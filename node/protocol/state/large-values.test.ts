@@ -1,6 +1,6 @@
 /** A replica whose large values lie in the store: what it holds of them, and what it does when they are lost. */
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
-import { toEnd } from '../pieces.ts';
+import { runToEnd } from '../cooperative-task.ts';
 import { keptForm } from './kept-record.ts';
 import { Bodies } from './memory/bodies.ts';
 import { SIBLINGS_MAX } from './merge.ts';
@@ -60,7 +60,7 @@ describe('a replica with large values', () => {
         counter,
         keptForm(testRecord({ author: testIdentity(2), value: LARGE, stamp: { wallMs: NOW, counter } })),
       );
-    toEnd(
+    runToEnd(
       replica.loading(
         null,
         Array.from(disk, ([slot, bytes]) => ({ slot, bytes })),

@@ -3,7 +3,7 @@
  * the tombstones, the deadlines, and what the store must be told. The replica decides which records are live; this
  * class keeps all indexes consistent.
  */
-import type { Pieces } from '../pieces.ts';
+import type { CooperativeTask } from '../cooperative-task.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import { Deadlines } from './deadlines.ts';
 import { isExpiry } from './expiry.ts';
@@ -12,7 +12,7 @@ import { Graves } from './graves.ts';
 import { surplusOf } from './incidents.ts';
 import { buried, ID_AT, KeptRecord, PATH_AT } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
-import { LOADED_PIECE_RECORDS } from './knobs.ts';
+import { LOADED_PIECE_RECORDS } from './options.ts';
 import type { Bodies } from './memory/bodies.ts';
 import type { HotKeys } from './memory/hot-keys.ts';
 import { MerkleTrie } from './memory/merkle-trie.ts';
@@ -264,7 +264,7 @@ export class LiveRecords {
     records: Iterable<LoadedRecord>,
     loaded: (record: KeptRecord) => void,
     admit: (record: SignedRecord) => readonly SignedRecord[] | null,
-  ): Pieces<void> {
+  ): CooperativeTask<void> {
     const trie = new TrieLoad(this.#trie);
     let count = 0;
     for (const { slot, bytes } of records) {

@@ -9,7 +9,7 @@
  */
 import { ByteReader, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../ids.ts';
-import { LOSS_LOOKUPS_MAX } from './knobs.ts';
+import { LOSS_LOOKUPS_MAX } from './options.ts';
 import type { Dot, SignedRecord } from './record.ts';
 import type { Replica } from './replica.ts';
 import { VersionVector } from './version-vector.ts';

@@ -1,5 +1,5 @@
 /** What a replica answers: to a write, to another node's record, and to the store. */
-import type { LogEntry } from './log-page.ts';
+import type { LogEntry } from './log/log-page.ts';
 import type { RecordChanges } from './pending-changes.ts';
 import type { Full } from './quotas.ts';
 import type { SignedRecord } from './record.ts';

@@ -1,5 +1,5 @@
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
-import { DEADLINE_BYTES, REPLACING_SHARE, RESERVED_SHARE } from './knobs.ts';
+import { DEADLINE_BYTES, REPLACING_SHARE, RESERVED_SHARE } from './options.ts';
 import type { QuotaOptions } from './quotas.ts';
 import { trustStored } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';

@@ -1,22 +1,22 @@
-/** Checks whether records fit in memory and in the store. Each has a limit of its own (`room.ts`). */
+/** Checks whether records fit in memory and in the store. Each has a limit of its own (`quota.ts`). */
 import { unsealedBytes } from './former-record.ts';
-import { DEADLINE_BYTES } from './knobs.ts';
+import { DEADLINE_BYTES } from './options.ts';
 import type { LiveRecords } from './live-records.ts';
-import { Room, type LiveOf } from './room.ts';
+import { Quota, type LiveOf } from './quota.ts';
 import type { SignedRecord } from './record.ts';
 import type { Use } from './write.ts';
 
 /** The free space of the store's disk. The caller checks clients' writes against it, and the core members' records. */
-export interface DiskRoom {
+export interface DiskQuota {
   /** Sets space aside for a member's record that is no delete. @returns false: it does not fit */
   take(record: SignedRecord): boolean;
   /** Whether refused records may be requested again. After `true`, they are. */
-  isRoomy(): boolean;
+  hasHeadroom(): boolean;
 }
 
 export interface QuotaOptions {
   /** Default none: the disk has room for everything. */
-  readonly disk?: DiskRoom | null;
+  readonly disk?: DiskQuota | null;
   /** Bytes that the records may take in memory. Default no limit. */
   readonly bytesMax?: number;
   /** Bytes that they may take in the store. Default no limit. */
@@ -29,9 +29,9 @@ export interface Full extends Use {
 }
 
 export class Quotas {
-  readonly #memory: Room;
-  readonly #store: Room;
-  readonly #disk: DiskRoom | null;
+  readonly #memory: Quota;
+  readonly #store: Quota;
+  readonly #disk: DiskQuota | null;
   readonly #records: LiveRecords['records'];
   readonly #deadlines: LiveRecords['deadlines'];
 
@@ -44,8 +44,8 @@ export class Quotas {
     this.#deadlines = deadlines;
     const memoryCost = (record: SignedRecord): number =>
       records.costOf(record) + (record.expiresAt === undefined ? 0 : DEADLINE_BYTES);
-    this.#memory = new Room(bytesMax, memoryCost, () => records.reservedBytes);
-    this.#store = new Room(storeBytesMax, unsealedBytes, () => records.reservedBytes);
+    this.#memory = new Quota(bytesMax, memoryCost, () => records.reservedBytes);
+    this.#store = new Quota(storeBytesMax, unsealedBytes, () => records.reservedBytes);
   }
 
   get memory(): Use {
@@ -74,12 +74,12 @@ export class Quotas {
   }
 
   /** Whether records that were refused may be requested again. */
-  isRoomy(): boolean {
+  hasHeadroom(): boolean {
     const { memory, store } = this.#records.tombstoneBytes;
     return (
-      this.#memory.isRoomy(this.memory.bytes, memory) &&
-      this.#store.isRoomy(this.store.bytes, store) &&
-      (this.#disk?.isRoomy() ?? true)
+      this.#memory.hasHeadroom(this.memory.bytes, memory) &&
+      this.#store.hasHeadroom(this.store.bytes, store) &&
+      (this.#disk?.hasHeadroom() ?? true)
     );
   }
 }

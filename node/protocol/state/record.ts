@@ -19,7 +19,7 @@ import { hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId, type RecordId } from '../ids.ts';
 import type { Stamp } from './clock.ts';
-import { HASH_BYTES, rootFrom } from './commit-tree.ts';
+import { HASH_BYTES, rootFrom } from './log/commit-tree.ts';
 import {
   COMMIT_DOMAIN,
   Seal,
@@ -28,7 +28,7 @@ import {
   statementFrom,
   statementOf,
   writeSealHead,
-} from './commit.ts';
+} from './log/commit.ts';
 import { sha256, writeDigest } from './memory/hash-words.ts';
 import { verifySignature } from './signature.ts';
 

@@ -4,15 +4,15 @@
  * store rewrites it often.
  */
 import type { NodeId } from '../ids.ts';
-import { AUTHORS_MIN } from './knobs.ts';
-import type { CurrentKnowledge } from './knowledge.ts';
+import { AUTHORS_MIN } from './options.ts';
+import type { CurrentMetadata } from './metadata.ts';
 import type { VersionVector } from './version-vector.ts';
 
 /** @param livingOf dots of this author with a live record */
 export function rememberedOf(
   vector: VersionVector,
   livingOf: (author: NodeId) => number,
-): Pick<CurrentKnowledge, 'vector' | 'needed'> {
+): Pick<CurrentMetadata, 'vector' | 'needed'> {
   if (vector.authorCount < AUTHORS_MIN) return { vector, needed: vector };
   const needed = vector.ofAuthors((author) => vector.countOf(author) > livingOf(author));
   const isNeeded = (author: NodeId): boolean => needed.last(author) > 0;

@@ -1,6 +1,6 @@
 /** What a replica needs, and its limits. */
 import type { NodeId } from '../ids.ts';
-import { AHEAD_MAX_MS } from './knobs.ts';
+import { AHEAD_MAX_MS } from './options.ts';
 import type { Bodies } from './memory/bodies.ts';
 import type { AtHand } from './memory/packed-records.ts';
 import type { QuotaOptions } from './quotas.ts';

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { CODE_POINT } from '../../../test/support/code-point.ts';
-import { toEnd } from '../pieces.ts';
+import { runToEnd } from '../cooperative-task.ts';
 import { compareStamps } from './clock.ts';
 import { CodecError } from '../codec.ts';
 import { canonicalOf, keptForm } from './kept-record.ts';
-import { doContradict, evidenceOf, storyOfRecord } from './contradiction.ts';
+import { doContradict, evidenceOf, storyOfRecord } from './log/contradiction.ts';
 import type { WriteResult } from './outcomes.ts';
 import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
@@ -87,7 +87,7 @@ describe('replica', () => {
       bytes: keptForm(record),
     }));
     const replica = replicaOf(ada);
-    toEnd(replica.loading(null, records, null, 0));
+    runToEnd(replica.loading(null, records, null, 0));
     expect(replica.recordCount()).toBe(2);
     expectSketchOfLive(replica);
   });
@@ -286,7 +286,7 @@ describe('replica', () => {
   it('treats everything that was loaded as durable, conflicts included', () => {
     const records = [bob, eve].map((author, i) => testRecord({ author, key: 'conflict', sequence: i + 1 }));
     const replica = replicaOf(ada);
-    toEnd(
+    runToEnd(
       replica.loading(
         null,
         records.map((record, i) => ({ slot: i + 1, bytes: keptForm(record) })),
@@ -313,7 +313,7 @@ describe('replica', () => {
       { slot: 7, bytes: keptForm(old) },
       { slot: 9, bytes: keptForm(young) },
     ];
-    toEnd(replica.loading(null, records, null, 0));
+    runToEnd(replica.loading(null, records, null, 0));
     expect(replica.takeChanges()).toMatchObject({ put: [], remove: [7, 9] });
     replica.write([{ key: 'other', value: '1' }], null, 10);
     expect(replica.takeChanges()?.put.map(({ slot }) => slot)).toEqual([10]);
@@ -322,7 +322,7 @@ describe('replica', () => {
   it('loads once', () => {
     const replica = replicaOf(ada);
     replica.write([{ key: 'k', value: '1' }], null, 10);
-    expect(() => toEnd(replica.loading(null, [], null, 0))).toThrow('loads once');
+    expect(() => runToEnd(replica.loading(null, [], null, 0))).toThrow('loads once');
   });
 
   it('lists keys by their UTF-8 bytes, page by page', () => {
@@ -435,7 +435,7 @@ class Store {
   }
 
   load(replica: Replica): Replica {
-    toEnd(replica.loading(this.#meta, this.#kept(), null, 0));
+    runToEnd(replica.loading(this.#meta, this.#kept(), null, 0));
     return replica;
   }
 

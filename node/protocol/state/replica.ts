@@ -11,8 +11,8 @@
  * anew. `get` still shows it with the siblings that lost to the tombstone, so that no conflict is swallowed.
  */
 import type { Digest, NodeId, RecordId } from '../ids.ts';
-import type { Pieces } from '../pieces.ts';
-import { AuthorLog } from './author-log.ts';
+import type { CooperativeTask } from '../cooperative-task.ts';
+import { AuthorLog } from './log/author-log.ts';
 import { Author, type Fields } from './author.ts';
 import { isTooFarAhead, observe, STAMP_ZERO, tickAfter, type Stamp } from './clock.ts';
 import { contextOf } from './context.ts';
@@ -28,7 +28,7 @@ import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { Bodies, isWhole } from './memory/bodies.ts';
 import { HotKeys } from './memory/hot-keys.ts';
 import { isOneTooMany, knows, mergeKey, SIBLINGS_MAX } from './merge.ts';
-import type { CurrentKnowledge, Knowledge } from './knowledge.ts';
+import type { CurrentMetadata, ReplicaMetadata } from './metadata.ts';
 import type { TrieView } from './merkle.ts';
 import { OwnSequence } from './own-sequence.ts';
 import { mismatchOf } from './precondition.ts';
@@ -101,9 +101,9 @@ export class Replica {
   *loading(
     meta: LoadedClock | null,
     records: Iterable<LoadedRecord>,
-    seen: (Pick<Knowledge, 'head' | 'forgottenMs'> & { readonly vector: VersionVector }) | null,
+    seen: (Pick<ReplicaMetadata, 'head' | 'forgottenMs'> & { readonly vector: VersionVector }) | null,
     wallMs: number,
-  ): Pieces<void> {
+  ): CooperativeTask<void> {
     if (this.#live.lastSlot > 0 || this.#sequence.last > 0)
       throw new Error('a replica loads once, before anything else');
     if (meta !== null) {
@@ -307,8 +307,8 @@ export class Replica {
     return this.#vector;
   }
 
-  /** The knowledge to store besides the records. @param seen includes records that are lost for now */
-  remembered(seen: VersionVector): Omit<CurrentKnowledge, 'members' | 'membersEdition'> {
+  /** The metadata to store besides the records. @param seen includes records that are lost for now */
+  remembered(seen: VersionVector): Omit<CurrentMetadata, 'members' | 'membersEdition'> {
     const dots = rememberedOf(seen, (author) => this.#live.records.dots.countOf(author));
     return { head: this.#log.head, forgottenMs: this.#live.graves.forgottenMs, ...dots };
   }

@@ -1,7 +1,7 @@
 /** Keys of the cluster itself are in the root and on the disk, and clients neither see nor write them. */
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 import { CodecError } from '../codec.ts';
-import { toEnd } from '../pieces.ts';
+import { runToEnd } from '../cooperative-task.ts';
 import { keptForm } from './kept-record.ts';
 import { ALL_KEYS } from './key-range.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
@@ -29,7 +29,7 @@ describe('a reserved key', () => {
   it('is still one after a restart, and its change is told', () => {
     const record = testRecord({ author: ada, key });
     const replica = replicaOf();
-    toEnd(replica.loading(null, [{ slot: 1, bytes: keptForm(record) }], null, 0));
+    runToEnd(replica.loading(null, [{ slot: 1, bytes: keptForm(record) }], null, 0));
     expect(replica.size()).toBe(0);
     expect([...replica.reserved.takeChanged()]).toEqual([key]);
     expect(replica.reserved.takeChanged().size).toBe(0);

@@ -7,7 +7,7 @@ import type { NodeId } from '../ids.ts';
 import { firstIndex } from './binary-search.ts';
 import { observe, STAMP_ZERO, tick, type Stamp } from './clock.ts';
 import { expiryStampAfter, isExpiry } from './expiry.ts';
-import { RESTAMP_BYTES_MAX } from './knobs.ts';
+import { RESTAMP_BYTES_MAX } from './options.ts';
 import { isWhole } from './memory/bodies.ts';
 import type { RecordStore } from './memory/record-store.ts';
 import type { SignedRecord } from './record.ts';

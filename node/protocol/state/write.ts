@@ -1,5 +1,5 @@
 /**
- * What a write asks for, what the writer is told, and what a store keeps: types that the state shares with the border.
+ * The types of a write: its entries, its result, and its stored records. The inputs and effects use them too.
  */
 import type { NodeId } from '../ids.ts';
 import type { Dot, DraftRecord, SignedRecord } from './record.ts';

@@ -6,8 +6,8 @@ import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { answer } from './answer.ts';
 import { Delta, Settled, WHOLE_SHARE } from './delta.ts';
-import { ALL_FREIGHT } from './freight.ts';
-import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from './knobs.ts';
+import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
+import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from './options.ts';
 import { recordsOf } from './messages.ts';
 import { Session } from './session.ts';
 import { Stability } from './stability.ts';
@@ -27,7 +27,7 @@ it.each([
     const settled = new Settled();
     const stability = new Stability();
     const pull = (): void => {
-      const delta = new Delta(SESSION_DEFAULTS, settled, ALL_FREIGHT, WHOLE_SHARE);
+      const delta = new Delta(SESSION_DEFAULTS, settled, NO_TRANSFER_LIMITS, WHOLE_SHARE);
       const options = { ...ANSWER_DEFAULTS, recordsMax };
       for (let asked = delta.next(ours); asked !== null; asked = delta.next(ours)) {
         const reply = answer(asked, { refused: 0, covered: [] }, new VersionVector(), theirs, options);
@@ -59,7 +59,7 @@ it('still sends records to a peer that cannot read a value', () => {
   const roots = { local: ours.root(), remote: theirs.root() };
   const start = { peer: testIdentity(2).id, lung: 'http', at: 0, roots, isStuck: false } as const;
   const session = new Session(
-    { ...start, settled: new Settled(), freight: ALL_FREIGHT, share: WHOLE_SHARE },
+    { ...start, settled: new Settled(), limits: NO_TRANSFER_LIMITS, share: WHOLE_SHARE },
     SESSION_DEFAULTS,
   );
   for (let asked = session.next(ours); asked !== null; asked = session.next(ours)) {

@@ -9,7 +9,7 @@ import type { ShortId } from '../state/sketch/short-id.ts';
 import { Sketch } from '../state/sketch/sketch.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { pageOf } from './delta.ts';
-import type { AnswerOptions } from './knobs.ts';
+import type { AnswerOptions } from './options.ts';
 import { isPush, type Difference, type Offered, type SyncReply, type SyncRequest } from './messages.ts';
 
 /**

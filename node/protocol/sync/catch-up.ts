@@ -6,7 +6,7 @@
  */
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
-import { CATCH_UP } from './knobs.ts';
+import { CATCH_UP } from './options.ts';
 
 export class CatchUp {
   #lacked: VersionVector;

@@ -21,7 +21,7 @@
  */
 import { ByteCounter, ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type Digest, type RecordId } from '../ids.ts';
-import { toEnd, type Pieces } from '../pieces.ts';
+import { runToEnd, type CooperativeTask } from '../cooperative-task.ts';
 import { readingRecords, writeRecords, writingRecords, WRITTEN_MAX } from '../record-list.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { SIGNATURE_BYTES } from '../state/signature.ts';
@@ -101,11 +101,11 @@ function writeRequest(to: ByteWriter, request: SyncRequest): ByteWriter {
 
 /** @throws CodecError when the message is larger than a lung carries */
 export function encodeReply(reply: SyncReply): Uint8Array {
-  return toEnd(encodingReply(reply));
+  return runToEnd(encodingReply(reply));
 }
 
 /** As `encodeReply`. */
-export function* encodingReply(reply: SyncReply): Pieces<Uint8Array> {
+export function* encodingReply(reply: SyncReply): CooperativeTask<Uint8Array> {
   const writer = new ByteWriter(EXCHANGE_BYTES_MAX);
   yield* writingReply(writer, reply);
   return writer.finish();
@@ -114,11 +114,11 @@ export function* encodingReply(reply: SyncReply): Pieces<Uint8Array> {
 /** As `requestBytes`. */
 export function replyBytes(reply: SyncReply): number {
   const counter = new ByteCounter();
-  toEnd(writingReply(counter, reply));
+  runToEnd(writingReply(counter, reply));
   return counter.length;
 }
 
-function* writingReply(to: ByteWriter, reply: SyncReply): Pieces<void> {
+function* writingReply(to: ByteWriter, reply: SyncReply): CooperativeTask<void> {
   const writer = begin(to, KIND[reply.type], reply.type === 'refused' ? NO_ROOT : reply.root);
   switch (reply.type) {
     case 'missing':
@@ -154,11 +154,11 @@ export function versionRefusal(question: Uint8Array): Uint8Array | null {
 
 /** @throws CodecError on anything but one whole request */
 export function decodeRequest(bytes: Uint8Array): SyncRequest {
-  return toEnd(decodingRequest(bytes));
+  return runToEnd(decodingRequest(bytes));
 }
 
 /** As `decodeRequest`. */
-export function* decodingRequest(bytes: Uint8Array): Pieces<SyncRequest> {
+export function* decodingRequest(bytes: Uint8Array): CooperativeTask<SyncRequest> {
   const { reader, kind, root } = open(bytes);
   const request = yield* readingRequest(reader, kind, root);
   reader.end();
@@ -167,18 +167,18 @@ export function* decodingRequest(bytes: Uint8Array): Pieces<SyncRequest> {
 
 /** @throws CodecError on anything but one whole reply */
 export function decodeReply(bytes: Uint8Array): SyncReply {
-  return toEnd(decodingReply(bytes));
+  return runToEnd(decodingReply(bytes));
 }
 
 /** As `decodeReply`. */
-export function* decodingReply(bytes: Uint8Array): Pieces<SyncReply> {
+export function* decodingReply(bytes: Uint8Array): CooperativeTask<SyncReply> {
   const { reader, kind, root } = open(bytes);
   const reply = yield* readingReply(reader, kind, root);
   reader.end();
   return reply;
 }
 
-function* readingRequest(reader: ByteReader, kind: number, root: Digest): Pieces<SyncRequest> {
+function* readingRequest(reader: ByteReader, kind: number, root: Digest): CooperativeTask<SyncRequest> {
   switch (kind) {
     case KIND.delta: {
       const vector = VersionVector.read(reader);
@@ -220,11 +220,11 @@ function* readingRequest(reader: ByteReader, kind: number, root: Digest): Pieces
 }
 
 /** Reads the records that come with a request. */
-function readingOffered(reader: ByteReader): Pieces<readonly SignedRecord[]> {
+function readingOffered(reader: ByteReader): CooperativeTask<readonly SignedRecord[]> {
   return readingRecords(reader, EXCHANGE_BYTES_MAX, WRITTEN_MAX);
 }
 
-function* readingReply(reader: ByteReader, kind: number, root: Digest): Pieces<SyncReply> {
+function* readingReply(reader: ByteReader, kind: number, root: Digest): CooperativeTask<SyncReply> {
   switch (kind) {
     case KIND.missing: {
       const vector = VersionVector.read(reader);

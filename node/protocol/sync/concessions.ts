@@ -7,7 +7,7 @@
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Disputed } from './disputes.ts';
-import { CONCEDED_MAX } from './knobs.ts';
+import { CONCEDED_MAX } from './options.ts';
 
 export class Concessions {
   readonly #replica: Replica;

@@ -6,7 +6,7 @@ import { Settled } from './delta.ts';
 import { Disputes } from './disputes.ts';
 import { Flow } from './flow.ts';
 import { FullComparison } from './full-comparison.ts';
-import type { SyncKnobs } from './knobs.ts';
+import type { SyncOptions } from './options.ts';
 import { Shrinkage } from './shrinkage.ts';
 import { Stability } from './stability.ts';
 
@@ -50,7 +50,7 @@ export interface Counterpart {
   backoffMs: number;
 }
 
-export function newCounterpart(id: NodeId, step: Step, knobs: SyncKnobs): Counterpart {
+export function newCounterpart(id: NodeId, step: Step, options: SyncOptions): Counterpart {
   return {
     id,
     root: null,
@@ -60,7 +60,7 @@ export function newCounterpart(id: NodeId, step: Step, knobs: SyncKnobs): Counte
     stability: new Stability(),
     settled: new Settled(),
     flow: new Flow(),
-    full: new FullComparison(knobs),
+    full: new FullComparison(options),
     shrinkage: new Shrinkage(),
     disputes: new Disputes(step),
     unlikeSince: null,
@@ -72,6 +72,6 @@ export function newCounterpart(id: NodeId, step: Step, knobs: SyncKnobs): Counte
     isAhead: false,
     isUnfinished: false,
     notBefore: step.now,
-    backoffMs: knobs.sessionBackoffMinMs,
+    backoffMs: options.sessionBackoffMinMs,
   };
 }

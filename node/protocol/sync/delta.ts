@@ -1,7 +1,7 @@
 /**
- * The first rung: version vectors say exactly what is missing, whatever the size of the state. The asker says what it
+ * The first strategy: version vectors say exactly what is missing, whatever the size of the state. The asker says what it
  * has seen; the peer sends the live records beyond that and says what it has seen itself; the asker sends what is
- * beyond that. For a newcomer the same rung carries a whole snapshot, page by page, and resumes where it stopped after
+ * beyond that. For a newcomer the same strategy carries a whole snapshot, page by page, and resumes where it stopped after
  * an interruption.
  *
  * If a key was overwritten many times while both were apart, only its last record is sent, so the two vectors never
@@ -14,8 +14,8 @@ import { ListBytes } from '../record-list.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import type { Freight } from './freight.ts';
-import type { DeltaLimits } from './knobs.ts';
+import type { TransferLimits } from './transfer-limits.ts';
+import type { DeltaOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Rebuffs } from './rebuffs.ts';
 
@@ -120,7 +120,7 @@ export function pageOf(
   {
     mayPush = () => true,
     rebuffs,
-  }: { readonly mayPush?: Freight['mayPush']; readonly rebuffs?: Rebuffs } = {},
+  }: { readonly mayPush?: TransferLimits['mayPush']; readonly rebuffs?: Rebuffs } = {},
 ): Page {
   const records: SignedRecord[] = [];
   const list = new ListBytes();
@@ -176,9 +176,9 @@ export const WHOLE_SHARE: Share = {
 };
 
 export class Delta {
-  readonly #limits: DeltaLimits;
+  readonly #options: DeltaOptions;
   readonly #settled: Settled;
-  readonly #freight: Freight;
+  readonly #limits: TransferLimits;
   readonly #share: Share;
   readonly #rebuffs = new Rebuffs();
   #passes = 0;
@@ -211,10 +211,10 @@ export class Delta {
   pushed = 0;
   pulled = 0;
 
-  constructor(limits: DeltaLimits, settled: Settled, freight: Freight, share: Share) {
-    this.#limits = limits;
+  constructor(options: DeltaOptions, settled: Settled, limits: TransferLimits, share: Share) {
+    this.#options = options;
     this.#settled = settled;
-    this.#freight = freight;
+    this.#limits = limits;
     this.#share = share;
   }
 
@@ -247,7 +247,7 @@ export class Delta {
   isSettled(replica: Replica): boolean {
     const { pulled } = this.#settled;
     const seen = this.#seen;
-    if (seen === null || !seen.without(replica.vector).without(this.#freight.unwanted).isWithin(pulled))
+    if (seen === null || !seen.without(replica.vector).without(this.#limits.unwanted).isWithin(pulled))
       return false;
     return this.#settled.lackingThere(replica.vector).size === 0;
   }
@@ -255,7 +255,8 @@ export class Delta {
   /** Whether our vector is too long to send in a request. */
   isTooLong(replica: Replica): boolean {
     return (
-      replica.vector.size > this.#limits.rangesMax && this.#settledHere(replica).size > this.#limits.rangesMax
+      replica.vector.size > this.#options.rangesMax &&
+      this.#settledHere(replica).size > this.#options.rangesMax
     );
   }
 
@@ -276,7 +277,7 @@ export class Delta {
     if (this.#passes === 0) this.#beginPass(replica);
     else if (this.#isPassOver(replica)) {
       if (replica.root() !== this.#passRoot) this.#hasMoved = true;
-      if (!this.#hasMoved || this.#passes >= this.#limits.passesMax) return null;
+      if (!this.#hasMoved || this.#passes >= this.#options.passesMax) return null;
       // Beside a large fetch, another pass would only repeat what gossip is bringing.
       if (this.hasLeft(replica) && this.#share.isBesideFetch()) return null;
       this.#beginPass(replica);
@@ -338,7 +339,7 @@ export class Delta {
     const vector = this.#settledHere(replica);
     vector.join(elsewhere);
     this.#told = vector.clone();
-    const bytesMax = Math.min(this.#freight.pull, this.#share.pageBytes(this.#pagesAsked));
+    const bytesMax = Math.min(this.#limits.pull, this.#share.pageBytes(this.#pagesAsked));
     this.#pagesAsked += 1;
     return { type: 'delta', root: replica.root(), vector, after, bytesMax, records };
   }
@@ -380,15 +381,15 @@ export class Delta {
   #nextPage(replica: Replica): Page {
     if (this.#page !== null) return this.#page;
     if (this.#seen === null || this.#hasPushed) return NOTHING;
-    const { pushBytesMax, pushRecordsMax: recordsMax } = this.#limits;
-    const bytesMax = Math.min(pushBytesMax, this.#freight.push);
+    const { pushBytesMax, pushRecordsMax: recordsMax } = this.#options;
+    const bytesMax = Math.min(pushBytesMax, this.#limits.push);
     // With the current vector, a pass would last for as long as clients write.
     const lacking = this.#settled.lackingThere(this.#pushVector);
     if (lacking.count > this.#share.pushMax()) {
       this.isLeftToPeer = true;
       return NOTHING;
     }
-    const options = { mayPush: this.#freight.mayPush, rebuffs: this.#rebuffs };
+    const options = { mayPush: this.#limits.mayPush, rebuffs: this.#rebuffs };
     return pageOf(replica, lacking, this.#pushAfter, { bytesMax, recordsMax }, options);
   }
 
@@ -396,7 +397,7 @@ export class Delta {
   #settledHere(replica: Replica): VersionVector {
     const settled = replica.vector.clone();
     settled.join(this.#settled.pulled);
-    settled.join(this.#freight.unwanted);
+    settled.join(this.#limits.unwanted);
     return settled;
   }
 }

@@ -2,8 +2,8 @@ import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/recor
 import type { Digest, RecordId } from '../ids.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { Descent } from './descent.ts';
-import { ALL_FREIGHT } from './freight.ts';
-import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS, SESSION_DEFAULTS } from './knobs.ts';
+import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
+import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS, SESSION_DEFAULTS } from './options.ts';
 import type { Difference } from './messages.ts';
 import { Transfers } from './transfers.ts';
 
@@ -11,7 +11,7 @@ const IDS_A_REPLY = 30_000;
 
 it('ends although a liar keeps listing ids and subtrees, and knows that it is incomplete', () => {
   const replica = newReplica();
-  const transfers = new Transfers(SESSION_DEFAULTS, ALL_FREIGHT);
+  const transfers = new Transfers(SESSION_DEFAULTS, NO_TRANSFER_LIMITS);
   const descent = new Descent(transfers, 2);
   const root = 'f'.repeat(64) as Digest;
   let listed = 0;
@@ -36,7 +36,7 @@ it('does not fetch listed records that gossip has brought meanwhile', () => {
   const recordOf = (sequence: number) =>
     testRecord({ author: testIdentity(2), key: `k${sequence}`, sequence });
   const [byId, byShort, lacking] = [recordOf(1), recordOf(2), recordOf(3)];
-  const transfers = new Transfers(SESSION_DEFAULTS, ALL_FREIGHT);
+  const transfers = new Transfers(SESSION_DEFAULTS, NO_TRANSFER_LIMITS);
   for (const { id } of [byId, lacking]) transfers.listTheirs(id);
   transfers.listTheirsShort(replica.sketch.shortOf(byShort.id));
   for (const record of [byId, byShort]) replica.merge(record, record.stamp.wallMs);
@@ -47,7 +47,7 @@ it('lists all records for an empty peer, but not in one step', () => {
   const replica = newReplica();
   const entries = Array.from({ length: DESCENT_STEP_KEYS + 1 }, (_, n) => ({ key: `k${n}`, value: '1' }));
   replica.write(entries, null, 1_000);
-  const transfers = new Transfers(SESSION_DEFAULTS, ALL_FREIGHT);
+  const transfers = new Transfers(SESSION_DEFAULTS, NO_TRANSFER_LIMITS);
   const listed = new Set<RecordId>();
   transfers.listOurs = (id) => void listed.add(id);
   const descent = new Descent(transfers, 256);

@@ -1,11 +1,11 @@
 /**
- * The last rung, which always succeeds: walks both Merkle tries down to where they differ. Its cost is proportional to
+ * The last strategy, which always succeeds: walks both Merkle tries down to where they differ. Its cost is proportional to
  * the difference times the depth of the trie, whatever the version vectors say.
  *
  *     compare '' → children that differ → … → ids in buckets that differ
  */
 import type { Replica } from '../state/replica.ts';
-import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS } from './knobs.ts';
+import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS } from './options.ts';
 import type { Difference, Subtree, SyncReply, SyncRequest } from './messages.ts';
 import type { Transfers } from './transfers.ts';
 

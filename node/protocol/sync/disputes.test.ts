@@ -2,7 +2,7 @@ import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { RecordId } from '../ids.ts';
 import { Step } from '../step.ts';
 import { Disputes } from './disputes.ts';
-import { DISPUTED_MAX } from './knobs.ts';
+import { DISPUTED_MAX } from './options.ts';
 
 const author = testIdentity(1);
 

@@ -5,7 +5,7 @@
  */
 import type { NodeId, RecordId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import { DISPUTE_PATIENCE_MS, DISPUTED_MAX, KEYS_NAMED, REPORT_EVERY_MS } from './knobs.ts';
+import { DISPUTE_PATIENCE_MS, DISPUTED_MAX, KEYS_NAMED, REPORT_EVERY_MS } from './options.ts';
 
 export interface Disputed {
   readonly id: RecordId;

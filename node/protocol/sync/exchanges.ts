@@ -7,8 +7,8 @@ import { listBytes } from '../record-list.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { StateView } from '../read-view.ts';
 import type { Step } from '../step.ts';
-import type { Freight, Unwanted } from './freight.ts';
-import { Loads, type Load, type SizeDoubt } from './loads.ts';
+import type { TransferLimits, Unwanted } from './transfer-limits.ts';
+import { Loads, type Load, type SizeDoubt } from './page-size.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
 import type { Session } from './session.ts';
 
@@ -111,7 +111,7 @@ export class Exchanges {
   }
 
   /** What may go to this member in one exchange, evaluated on each access. */
-  freight(id: NodeId, lung: LungName): Freight {
+  limitsFor(id: NodeId, lung: LungName): TransferLimits {
     const load = this.#loads.get(id)?.[lung] ?? new Loads();
     const { unwanted, isTaken } = this.#modules;
     return {

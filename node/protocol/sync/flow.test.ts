@@ -5,7 +5,7 @@ import { Settled } from './delta.ts';
 import { Flow } from './flow.ts';
 
 const author = testIdentity(1).id;
-const KNOBS = { settleMs: 400 };
+const OPTIONS = { settleMs: 400 };
 
 /** So many writes of one author. */
 function seen(count: number): VersionVector {
@@ -21,7 +21,7 @@ function dueAt(own: (now: number) => number, theirs: (now: number) => number | n
   for (let now = 0; now <= 8_000; now += 100) {
     const told = theirs(now);
     settled.hear(told === null ? null : seen(told), hashLeaf([]));
-    if (!flow.carries({ ...KNOBS, now, unlikeSince: 0 }, seen(own(now)), settled)) return now;
+    if (!flow.carries({ ...OPTIONS, now, unlikeSince: 0 }, seen(own(now)), settled)) return now;
   }
   return null;
 }
@@ -81,7 +81,9 @@ describe('a node that is far behind', () => {
     const [flow, settled] = [new Flow(), new Settled()];
     const look = (now: number, own: number, theirs: number, coming = 0) => {
       settled.hear(seen(theirs), hashLeaf([]));
-      const carries = flow.carries({ ...KNOBS, now, unlikeSince: 0 }, seen(own), settled, () => seen(coming));
+      const carries = flow.carries({ ...OPTIONS, now, unlikeSince: 0 }, seen(own), settled, () =>
+        seen(coming),
+      );
       return carries ? (flow.mayBeBehind ? 'waits' : 'may compare') : 'fetches';
     };
     return look;

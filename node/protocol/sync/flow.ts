@@ -5,7 +5,7 @@
  */
 import { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
-import { STALE_SETTLES } from './knobs.ts';
+import { STALE_SETTLES } from './options.ts';
 
 /** Times in ms. */
 export interface FlowTimes {

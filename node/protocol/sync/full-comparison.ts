@@ -4,9 +4,9 @@
  * Version vectors miss some differences, such as a deleted value that a backup has brought back. A session looks for
  * these once its delta moves nothing. Under steady writes, that moment never comes.
  */
-import type { SyncKnobs } from './knobs.ts';
+import type { SyncOptions } from './options.ts';
 
-type Pauses = Pick<SyncKnobs, 'fullPauseMinMs' | 'fullPauseMaxMs'>;
+type Pauses = Pick<SyncOptions, 'fullPauseMinMs' | 'fullPauseMaxMs'>;
 
 /** Times are ms, monotonic. */
 export class FullComparison {

@@ -4,7 +4,7 @@
  */
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { HAUL_MS, LARGE_RECORD_BYTES } from './knobs.ts';
+import { HAUL_MS, LARGE_RECORD_BYTES } from './options.ts';
 
 export class Haul {
   readonly #had: VersionVector;

@@ -5,7 +5,7 @@
  * Usually the node fetches all records of one member that has caught up itself. When a whole cluster starts, there is
  * no such member. Then the node needs the records of all that it hears, and waits a while for the others.
  */
-import type { Beacon } from '../border.ts';
+import type { Beacon } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';

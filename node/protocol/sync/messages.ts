@@ -1,7 +1,7 @@
 /**
  * The one exchange of anti-entropy, carried alike by a libp2p stream and by HTTP. The asker keeps the session; the
  * answerer is stateless: every request is answered from the state of that moment. One request and one reply for each
- * rung of the ladder, and a transfer for what the last two found.
+ * strategy, and a transfer for what the last two found.
  *
  *     delta    → missing       what you have seen and I have not, and the other way round (version vectors)
  *     sketch   → cells         coded symbols of your set of records, as many as my estimate of the difference asks for

@@ -8,7 +8,7 @@
 import { unsealedBytes, type FormerRecord } from '../state/former-record.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { isReserved } from '../state/reserved.ts';
-import { REBUFFED_BYTES_MAX, SMALL_OVERWRITE_BYTES } from './knobs.ts';
+import { REBUFFED_BYTES_MAX, SMALL_OVERWRITE_BYTES } from './options.ts';
 
 export class Rebuffs {
   /** by kind */
@@ -20,13 +20,13 @@ export class Rebuffs {
 
   /** @param refused pushed records that the member did not take */
   note(refused: readonly SignedRecord[]): void {
-    for (const record of refused.filter(needsRoom))
+    for (const record of refused.filter(needsSpace))
       this.#bytes.set(kindOf(record), this.#bytesLike(record) + record.bytes.length);
   }
 
   /** Whether the rest of the session leaves this record out. A stub is enough. */
   excludes(record: SignedRecord): boolean {
-    return !this.isEmpty && needsRoom(record) && this.#bytesLike(record) >= REBUFFED_BYTES_MAX;
+    return !this.isEmpty && needsSpace(record) && this.#bytesLike(record) >= REBUFFED_BYTES_MAX;
   }
 
   #bytesLike(record: SignedRecord): number {
@@ -35,7 +35,7 @@ export class Rebuffs {
 }
 
 /** Deletes, reserved keys and small overwrites are always pushed: they may make room. */
-export function needsRoom(record: FormerRecord): boolean {
+export function needsSpace(record: FormerRecord): boolean {
   const { key, value, context } = record;
   const isSmallOverwrite = context.length > 0 && unsealedBytes(record) <= SMALL_OVERWRITE_BYTES;
   return value !== null && !isReserved(key) && !isSmallOverwrite;

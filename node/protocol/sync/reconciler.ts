@@ -6,7 +6,7 @@
  * When both members see that their roots differ, only one begins (`#yieldMs`). A session that did not help makes the
  * next one wait longer.
  */
-import type { Beacon } from '../border.ts';
+import type { Beacon } from '../inputs-effects.ts';
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import type { PeerReport } from '../read-view.ts';
@@ -27,8 +27,8 @@ import {
   SESSION_DEFAULTS,
   SESSION_JITTER,
   UNASKED_MS,
-  type SyncKnobs,
-} from './knobs.ts';
+  type SyncOptions,
+} from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Session, type SessionStart } from './session.ts';
 import { busyTimes, Shares, type Task } from './shares.ts';
@@ -69,18 +69,18 @@ const NO_DOTS = new VersionVector();
 
 export class Reconciler {
   readonly #modules: ReconcilerModules;
-  readonly #knobs: SyncKnobs;
+  readonly #options: SyncOptions;
   readonly #counterparts = new Map<NodeId, Counterpart>();
   readonly #sessions = new Map<NodeId, Session>();
   #loss: Loss | null = null;
   readonly #shares: Shares;
   readonly concessions: Concessions;
 
-  constructor(modules: ReconcilerModules, knobs: SyncKnobs) {
+  constructor(modules: ReconcilerModules, options: SyncOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
     this.concessions = new Concessions(modules.replica);
-    this.#shares = new Shares({ ...modules, sessions: () => this.#sessions.values() }, knobs);
+    this.#shares = new Shares({ ...modules, sessions: () => this.#sessions.values() }, options);
   }
 
   get counterparts(): Iterable<Counterpart> {
@@ -88,7 +88,7 @@ export class Reconciler {
   }
 
   meet(id: NodeId): void {
-    this.#counterparts.set(id, newCounterpart(id, this.#modules.step, this.#knobs));
+    this.#counterparts.set(id, newCounterpart(id, this.#modules.step, this.#options));
   }
 
   forget(id: NodeId): void {
@@ -198,7 +198,7 @@ export class Reconciler {
     peer.isUrgent = false;
     peer.unlikeSince = null;
     peer.catchUp = null;
-    peer.backoffMs = this.#knobs.sessionBackoffMinMs;
+    peer.backoffMs = this.#options.sessionBackoffMinMs;
   }
 
   #noteUnlikeRoot({ id, unlikeSince, stability, settled }: Counterpart): void {
@@ -241,7 +241,7 @@ export class Reconciler {
     peer.askedAt = this.#modules.step.now;
     if (question?.type !== 'delta') return;
     const lacking = question.vector.without(peer.settled.pulled).without(this.#modules.replica.vector);
-    peer.isAhead = lacking.count > this.#knobs.fetchMin;
+    peer.isAhead = lacking.count > this.#options.fetchMin;
     if (!peer.isAhead) return;
     peer.isUrgent = true;
     this.consider(id);
@@ -259,7 +259,7 @@ export class Reconciler {
     if (peer === undefined) return;
     const { now } = this.#modules.step;
     peer.full.request(now);
-    peer.backoffMs = this.#knobs.sessionBackoffMinMs;
+    peer.backoffMs = this.#options.sessionBackoffMinMs;
     peer.notBefore = Math.min(peer.notBefore, now + peer.backoffMs);
   }
 
@@ -270,7 +270,7 @@ export class Reconciler {
     peer.isUrgent = true;
     peer.dueSince = null;
     peer.catchUp = null;
-    peer.backoffMs = this.#knobs.sessionBackoffMinMs;
+    peer.backoffMs = this.#options.sessionBackoffMinMs;
     peer.notBefore = this.#modules.step.now;
     peer.full.startOver(peer.notBefore);
   }
@@ -316,13 +316,13 @@ export class Reconciler {
     const { settled, stuck, root: remote } = peer;
     const local = replica.root();
     const isStuck = stuck !== null && stuck.local === local && stuck.remote === remote;
-    const freight = exchanges.freight(id, lung);
+    const limits = exchanges.limitsFor(id, lung);
     const share = this.#shares.shareOf(peer, task, this.#counterparts.size === 1);
     const isShrinking = (): boolean => peer.shrinkage.isUnderWay(replica, step.now);
     const roots = { local, remote };
     const conditions = { isStuck, isShrinking, isHealing: this.isHealing, ...due };
     const session = new Session(
-      { peer: id, lung, at: step.now, roots, settled, freight, share, ...conditions },
+      { peer: id, lung, at: step.now, roots, settled, limits, share, ...conditions },
       SESSION_DEFAULTS,
     );
     this.#sessions.set(id, session);
@@ -371,12 +371,12 @@ export class Reconciler {
   /** @returns null if no session is due */
   #due(peer: Counterpart, unlikeSince: number): Pick<SessionStart, 'full'> | null {
     const { now } = this.#modules.step;
-    const { settleAssistedMs, sessionsMax } = this.#knobs;
+    const { settleAssistedMs, sessionsMax } = this.#options;
     const { reach, replica, beatDelayMs, pollDelayMs, stretch } = this.#modules;
     // Comparing a long vector in every tick would take milliseconds, and no session may begin yet.
     if (now < peer.notBefore && replica.vector.size > BEACON_RANGES_MAX) return null;
     const settleMs =
-      Math.max(stretch(), busyTimes(this.#modules.step)) * this.#knobs.settleMs + beatDelayMs();
+      Math.max(stretch(), busyTimes(this.#modules.step)) * this.#options.settleMs + beatDelayMs();
     const coming = (): VersionVector => this.#shares.elsewhere(peer);
     const isCarried = peer.flow.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled, coming);
     const isAssisted = reach.isAssisted(peer.id);
@@ -396,7 +396,8 @@ export class Reconciler {
   #taskWith(peer: Counterpart): Task | null {
     const known = this.#shares.taskWith(peer);
     const task = known === 'either' && peer.isAhead ? 'fetch' : known;
-    const isAsking = peer.askedAt !== null && this.#modules.step.now - peer.askedAt < this.#knobs.askedHoldMs;
+    const isAsking =
+      peer.askedAt !== null && this.#modules.step.now - peer.askedAt < this.#options.askedHoldMs;
     return task !== 'fetch' && isAsking ? null : task;
   }
 
@@ -421,7 +422,7 @@ export class Reconciler {
    * member with the smaller id needs to begin. A large difference is fetched by the member that lacks the records.
    */
   #yieldMs(id: NodeId, task: Task): number {
-    const { yieldMs, yieldFetchMs } = this.#knobs;
+    const { yieldMs, yieldFetchMs } = this.#options;
     switch (task) {
       case 'fetch':
         return 0;
@@ -437,7 +438,8 @@ export class Reconciler {
     const { step, replica, exchanges } = this.#modules;
     const message = session.isAsking ? null : session.next(replica);
     const { peer, lung } = session.start;
-    for (const { rung, reason } of session.takeSteps()) step.emit({ type: 'rung', peer, lung, rung, reason });
+    for (const { strategy, reason } of session.takeSteps())
+      step.emit({ type: 'strategy', peer, lung, strategy, reason });
     if (message !== null) return exchanges.ask(peer, lung, message, { kind: 'session', session });
     if (!session.isAsking) this.#end(session, null);
   }
@@ -455,7 +457,7 @@ export class Reconciler {
     this.#modules.announce(session.learnt, id);
     const peer = this.#counterparts.get(id);
     if (peer !== undefined) {
-      if (failure === null && ['sketch', 'descent'].includes(session.rung)) this.#compared(peer, session);
+      if (failure === null && ['sketch', 'descent'].includes(session.strategy)) this.#compared(peer, session);
       peer.isUnfinished = failure !== null;
       peer.stability.noteSession(step.now);
       // What this session has pushed is no sign of another donor.
@@ -469,7 +471,7 @@ export class Reconciler {
       type: 'reconciliation',
       peer: id,
       lung,
-      rung: isEqual && session.pulled + session.pushed === 0 ? 'equal' : session.rung,
+      strategy: isEqual && session.pulled + session.pushed === 0 ? 'equal' : session.strategy,
       pulled: session.pulled,
       pushed: session.pushed,
       roundTrips: session.roundTrips,
@@ -492,7 +494,7 @@ export class Reconciler {
 
   /** @param isSettled the session did what it could */
   #backOff(peer: Counterpart, isSettled: boolean): void {
-    const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#knobs;
+    const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#options;
     const { step, rng, stretch } = this.#modules;
     peer.notBefore = step.now + jitter(stretch() * peer.backoffMs, SESSION_JITTER, rng);
     peer.backoffMs = isSettled ? sessionBackoffMinMs : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);

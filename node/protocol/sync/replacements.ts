@@ -6,13 +6,13 @@
  */
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
-import type { Freight } from './freight.ts';
-import { SESSION_DEFAULTS } from './knobs.ts';
+import type { TransferLimits } from './transfer-limits.ts';
+import { SESSION_DEFAULTS } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 
 export class Replacements {
   readonly #had: VersionVector;
-  readonly #freight: Freight;
+  readonly #limits: TransferLimits;
   #wasAsked = false;
   isAsking = false;
   /** they did not fit into one page. A hot key could slip between two pages, so the next session tries again */
@@ -20,9 +20,9 @@ export class Replacements {
   pulled = 0;
 
   /** @param had what we had seen when the session began */
-  constructor(had: VersionVector, freight: Freight) {
+  constructor(had: VersionVector, limits: TransferLimits) {
     this.#had = had;
-    this.#freight = freight;
+    this.#limits = limits;
   }
 
   next(replica: Replica): SyncRequest | null {
@@ -37,7 +37,7 @@ export class Replacements {
       root: replica.root(),
       vector,
       after: null,
-      bytesMax: this.#freight.pull,
+      bytesMax: this.#limits.pull,
       records: [],
     };
   }

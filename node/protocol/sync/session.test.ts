@@ -7,8 +7,8 @@ import { VersionVector } from '../state/version-vector.ts';
 import { answer } from './answer.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest } from './codec.ts';
 import { Settled, WHOLE_SHARE } from './delta.ts';
-import { ALL_FREIGHT } from './freight.ts';
-import { ANSWER_DEFAULTS, SESSION_DEFAULTS, type AnswerOptions, type SessionOptions } from './knobs.ts';
+import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
+import { ANSWER_DEFAULTS, SESSION_DEFAULTS, type AnswerOptions, type SessionOptions } from './options.ts';
 import { recordsOf, type Offered, type SyncReply, type SyncRequest } from './messages.ts';
 import { Session, type SessionStart } from './session.ts';
 
@@ -37,8 +37,8 @@ describe('a session between two replicas', () => {
         const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs), isStuck } });
         expect(end.wrong).toBeNull();
         expect(ours.root()).toBe(theirs.root());
-        const rung = isStuck ? 'descent' : 'sketch';
-        if (onlyOurs.length + onlyTheirs.length > 0) expect(end.rungs).toContain(rung);
+        const strategy = isStuck ? 'descent' : 'sketch';
+        if (onlyOurs.length + onlyTheirs.length > 0) expect(end.strategies).toContain(strategy);
       }),
       { numRuns: 60 },
     );
@@ -63,7 +63,7 @@ describe('a session between two replicas', () => {
 
   it.each(['delta', 'sketch', 'descent'])(
     'pushes few values to a full member, but every delete and overwrite: %s',
-    (rung) => {
+    (strategy) => {
       const [ours] = twoReplicas([], [], []);
       const [, full] = twoReplicas([], [], [], { ...REPLICA_DEFAULTS, storeBytesMax: 30_000 });
       const small = range('small', 20);
@@ -76,11 +76,11 @@ describe('a session between two replicas', () => {
         NOW,
       );
       ours.seal();
-      const settled = rung === 'delta' ? new Settled() : unexplained(ours, full);
+      const settled = strategy === 'delta' ? new Settled() : unexplained(ours, full);
 
-      const end = reconcile(ours, full, { start: { settled, isStuck: rung === 'descent' } });
+      const end = reconcile(ours, full, { start: { settled, isStuck: strategy === 'descent' } });
 
-      expect([end.wrong, end.rungs[0]]).toEqual([null, rung]);
+      expect([end.wrong, end.strategies[0]]).toEqual([null, strategy]);
       expect(small.map((key) => full.versionOf(key))).toEqual(small.map((key) => ours.versionOf(key)));
       expect(end.bytes).toBeLessThan(30 * large.length);
     },
@@ -163,11 +163,16 @@ describe('a page asked ahead', () => {
   });
 });
 
-describe('the rung of version vectors', () => {
+describe('the strategy of version vectors', () => {
   it('pulls any number of records in one round trip', () => {
     const [ours, theirs] = twoReplicas([], range('b', 2_000), range('c', 100));
     const end = reconcile(ours, theirs);
-    expect(end).toMatchObject({ wrong: null, roundTrips: 1, pulled: 2_000, rungs: ['delta', 'snapshot'] });
+    expect(end).toMatchObject({
+      wrong: null,
+      roundTrips: 1,
+      pulled: 2_000,
+      strategies: ['delta', 'snapshot'],
+    });
     expect(ours.root()).toBe(theirs.root());
   });
 
@@ -176,7 +181,7 @@ describe('the rung of version vectors', () => {
     const settled = new Settled();
     settled.hear(theirs.vector.clone(), theirs.root());
     const end = reconcile(ours, theirs, { start: { settled } });
-    expect(end).toMatchObject({ wrong: null, roundTrips: 1, pulled: 30, pushed: 20, rungs: ['delta'] });
+    expect(end).toMatchObject({ wrong: null, roundTrips: 1, pulled: 30, pushed: 20, strategies: ['delta'] });
     expect(ours.root()).toBe(theirs.root());
   });
 
@@ -216,20 +221,20 @@ describe('the rung of version vectors', () => {
     const [ahead] = write(theirs, 'ahead', '1');
     if (ahead === undefined) throw new Error('it was written');
     const session = new Session(startOf({}), SESSION_DEFAULTS);
-    const rungs: string[] = [];
+    const strategies: string[] = [];
     for (let question = session.next(ours); question !== null; question = session.next(ours)) {
-      rungs.push(...session.takeSteps().map(({ rung }) => rung));
+      strategies.push(...session.takeSteps().map(({ strategy }) => strategy));
       const reply = answer(question, { refused: 0, covered: [] }, VECTOR, theirs, ANSWER_DEFAULTS);
       // Refused: a stamp beyond our clock.
       if (recordsOf(reply).length > 0) session.noteGap();
       expect(session.take(reply, ours)).toBeNull();
     }
-    expect(rungs).toContain('sketch');
+    expect(strategies).toContain('sketch');
   });
 
   it.each([false, true])('counts a refused record as pulled unless it is wanted again (%s)', (isWanted) => {
     const [ours, theirs] = twoReplicas([], ['refused'], []);
-    const start = startOf({ freight: { ...ALL_FREIGHT, unwanted: theirs.vector.clone() } });
+    const start = startOf({ limits: { ...NO_TRANSFER_LIMITS, unwanted: theirs.vector.clone() } });
     const session = new Session(start, SESSION_DEFAULTS);
     const question = session.next(ours);
     if (question === null) throw new Error('a session asks at least once');
@@ -250,24 +255,24 @@ describe('the rung of version vectors', () => {
     });
     expect(end.wrong).toBeNull();
     expect(end.roundTrips).toBeLessThan(10);
-    expect(end.rungs).toEqual(['delta']);
+    expect(end.strategies).toEqual(['delta']);
   });
 
   it('pushes nothing to a peer that does not say what it has seen', () => {
     const [ours, theirs] = twoReplicas(range('a', 5), [], ['c']);
     const mute: AnswerOptions = { ...ANSWER_DEFAULTS, rangesMax: -1 };
     const end = reconcile(ours, theirs, { answering: mute });
-    expect(end.rungs).toEqual(['delta', 'sketch']);
+    expect(end.strategies).toEqual(['delta', 'sketch']);
     expect(ours.root()).toBe(theirs.root());
   });
 });
 
-describe('the rung of coded symbols', () => {
+describe('the strategy of coded symbols', () => {
   it('finds a hundred differences among 5000 records in two round trips', () => {
     const [ours, theirs] = twoReplicas(range('a', 50), range('b', 50), range('c', 5_000));
     const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
     expect(ours.root()).toBe(theirs.root());
-    expect(end).toMatchObject({ pulled: 50, pushed: 50, rungs: ['sketch'] });
+    expect(end).toMatchObject({ pulled: 50, pushed: 50, strategies: ['sketch'] });
     expect(end.roundTrips).toBeLessThanOrEqual(3);
   });
 
@@ -276,7 +281,7 @@ describe('the rung of coded symbols', () => {
     const [ours, theirs] = twoReplicas(range('a', 80), range('b', 80), range('c', 100), few);
     const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
     expect(ours.root()).toBe(theirs.root());
-    expect(end.rungs).toEqual(['sketch', 'descent']);
+    expect(end.strategies).toEqual(['sketch', 'descent']);
   });
 
   it('finds the way as well when the symbols are another salt’s', () => {
@@ -287,7 +292,7 @@ describe('the rung of coded symbols', () => {
   });
 });
 
-describe('the rung of the Merkle tries', () => {
+describe('the strategy of the Merkle tries', () => {
   it('finds one difference in 5000 keys in a handful of round trips', () => {
     const [ours, theirs] = twoReplicas(['one'], [], range('c', 5_000));
     const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs), isStuck: true } });
@@ -435,14 +440,14 @@ function startOf(start: Partial<SessionStart>): SessionStart {
     at: 0,
     roots,
     settled: new Settled(),
-    freight: ALL_FREIGHT,
+    limits: NO_TRANSFER_LIMITS,
     share: WHOLE_SHARE,
     isStuck: false,
     ...start,
   };
 }
 
-/** Both have settled all that their vectors say: what differs is for the other rungs. */
+/** Both have settled all that their vectors say: what differs is for the other strategies. */
 function unexplained(ours: Replica, theirs: Replica): Settled {
   const settled = new Settled();
   settled.hear(theirs.vector.clone(), theirs.root());
@@ -454,12 +459,12 @@ function unexplained(ours: Replica, theirs: Replica): Settled {
 function reconcile(ours: Replica, theirs: Replica, scene: Scene = {}) {
   const { options = SESSION_DEFAULTS, answering = ANSWER_DEFAULTS, roundTripsMax = 1_000 } = scene;
   const session = new Session(startOf(scene.start ?? {}), options);
-  const rungs: string[] = [];
+  const strategies: string[] = [];
   let bytes = 0;
   let wrong: string | null = null;
   while (wrong === null && session.roundTrips < roundTripsMax) {
     const question = session.next(ours);
-    rungs.push(...session.takeSteps().map(({ rung }) => rung));
+    strategies.push(...session.takeSteps().map(({ strategy }) => strategy));
     if (question === null) break;
     const asked = encodeRequest(question);
     const request = decodeRequest(asked);
@@ -472,7 +477,7 @@ function reconcile(ours: Replica, theirs: Replica, scene: Scene = {}) {
     bytes += asked.length + answered.length;
   }
   const { roundTrips, pulled, pushed, transfers } = session;
-  return { wrong, roundTrips, pulled, pushed, bytes, rungs, absent: transfers.absent };
+  return { wrong, roundTrips, pulled, pushed, bytes, strategies, absent: transfers.absent };
 }
 
 function mergeAll(replica: Replica, message: SyncRequest | SyncReply): Offered {

@@ -1,6 +1,6 @@
 /**
- * The asker's half of anti-entropy: climbs the ladder from the cheapest rung until both roots are equal, or until it is
- * clear why not. One session with one peer over one lung; the state may change meanwhile.
+ * The asker's half of anti-entropy: tries the strategies, cheapest first, until both roots are equal or it is clear
+ * why not. One session with one peer over one lung; the state may change meanwhile.
  *
  *     delta ──▶ what the version vectors say, both ways, page by page (a snapshot, where that is most of the state)
  *       │ nothing moved, roots still differ: vectors do not explain it
@@ -8,20 +8,20 @@
  *       │ too many differences, or they do not decode
  *     descent ▶ the Merkle tries, then a transfer
  *
- * Under steady writes the delta always moves something, so a full comparison takes the next rung regardless.
+ * Under steady writes the delta always moves something, so a full comparison takes the next strategy regardless.
  *
  * A session may end with roots that differ: the caller compares them.
  */
-import type { LungName, Rung } from '../events.ts';
+import type { LungName, SyncStrategy } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { Delta, type Settled, type Share } from './delta.ts';
 import { Descent } from './descent.ts';
-import type { Freight } from './freight.ts';
+import type { TransferLimits } from './transfer-limits.ts';
 import { Haul } from './haul.ts';
-import { LEARNT_MAX, SUBTREE_BYTES, type SessionOptions } from './knobs.ts';
+import { LEARNT_MAX, SUBTREE_BYTES, type SessionOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Replacements } from './replacements.ts';
 import type { Comparison } from './stability.ts';
@@ -37,7 +37,7 @@ export interface SessionStart {
   /** both roots at that moment; the peer's as it last said */
   readonly roots: { readonly local: Digest; readonly remote: Digest };
   readonly settled: Settled;
-  readonly freight: Freight;
+  readonly limits: TransferLimits;
   readonly share: Share;
   /** the last session moved nothing between the same two roots: neither vectors nor symbols explain the difference */
   readonly isStuck: boolean;
@@ -51,9 +51,9 @@ export interface SessionStart {
 
 const NO_DOTS = new VersionVector();
 
-/** A rung taken, and why. */
+/** A strategy taken, and why. */
 interface Step {
-  readonly rung: Rung;
+  readonly strategy: SyncStrategy;
   readonly reason: string;
 }
 
@@ -68,7 +68,7 @@ export class Session {
   readonly #replacements: Replacements;
   #symbols: Symbols | null = null;
   #descent: Descent | null = null;
-  #step: Step = { rung: 'equal', reason: 'roots_equal' };
+  #step: Step = { strategy: 'equal', reason: 'roots_equal' };
   readonly #steps: Step[] = [];
   /** questions under way: one, and one asked ahead */
   #asked = 0;
@@ -90,15 +90,15 @@ export class Session {
   constructor(start: SessionStart, options: SessionOptions) {
     this.start = start;
     this.#options = options;
-    this.#delta = new Delta(options, start.settled, start.freight, start.share);
-    this.transfers = new Transfers(options, start.freight);
-    this.#replacements = new Replacements(start.share.vector, start.freight);
+    this.#delta = new Delta(options, start.settled, start.limits, start.share);
+    this.transfers = new Transfers(options, start.limits);
+    this.#replacements = new Replacements(start.share.vector, start.limits);
     this.haul = new Haul(start.share.vector);
   }
 
-  /** The last rung taken. */
-  get rung(): Rung {
-    return this.#step.rung;
+  /** The last strategy taken. */
+  get strategy(): SyncStrategy {
+    return this.#step.strategy;
   }
 
   get isAsking(): boolean {
@@ -171,7 +171,7 @@ export class Session {
     this.#delta.noteArrived(count);
   }
 
-  /** Rungs taken since the last call. */
+  /** Strategies taken since the last call. */
   takeSteps(): readonly Step[] {
     return this.#steps.splice(0);
   }
@@ -184,7 +184,7 @@ export class Session {
       this.mustTellRoot = false;
       this.#descend('telling_root');
     }
-    const request = this.#climb(replica);
+    const request = this.#nextRequest(replica);
     if (request !== null) this.#asked += 1;
     return request;
   }
@@ -222,7 +222,7 @@ export class Session {
     if (this.transfers.isAsking) return this.transfers.take(reply, replica);
     if (this.#descent !== null) return this.#descent.take(reply, replica);
     if (this.#symbols !== null) return this.#symbols.take(reply, replica);
-    if (reply.type === 'missing' && this.#step.rung === 'delta') {
+    if (reply.type === 'missing' && this.#step.strategy === 'delta') {
       const came = reply.records.length + this.#arrived;
       const lacking = came + reply.left;
       const own = replica.recordCount() - came;
@@ -231,8 +231,8 @@ export class Session {
     return this.#delta.take(reply);
   }
 
-  #climb(replica: Replica): SyncRequest | null {
-    if (this.#step.rung === 'equal') this.#begin(replica);
+  #nextRequest(replica: Replica): SyncRequest | null {
+    if (this.#step.strategy === 'equal') this.#begin(replica);
     if (this.#symbols === null && this.#descent === null) {
       const question = this.#delta.next(replica);
       if (question !== null) return question;
@@ -273,17 +273,17 @@ export class Session {
   #explain(reason: string): void {
     if (this.start.isStuck) return this.#descend('stuck_before');
     this.#take('sketch', reason);
-    this.#symbols = new Symbols(this.transfers, this.start.freight.pull);
+    this.#symbols = new Symbols(this.transfers, this.start.limits.pull);
   }
 
   #descend(reason: string): void {
     this.#take('descent', reason);
-    const fitting = Math.ceil(this.start.freight.pull / SUBTREE_BYTES);
+    const fitting = Math.ceil(this.start.limits.pull / SUBTREE_BYTES);
     this.#descent = new Descent(this.transfers, Math.min(this.#options.subtreesMax, fitting));
   }
 
-  #take(rung: Rung, reason: string): void {
-    this.#step = { rung, reason };
+  #take(strategy: SyncStrategy, reason: string): void {
+    this.#step = { strategy, reason };
     this.#steps.push(this.#step);
   }
 }

@@ -5,7 +5,7 @@ import { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { Settled } from './delta.ts';
 import { Haul } from './haul.ts';
-import { HAUL_MS, SYNC_DEFAULTS } from './knobs.ts';
+import { HAUL_MS, SYNC_DEFAULTS } from './options.ts';
 import { Shares, type Fetching, type Partner, type Task } from './shares.ts';
 
 const ROOT = 'root' as Digest;

@@ -13,7 +13,7 @@ import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
 import type { CatchUp } from './catch-up.ts';
 import type { Settled, Share } from './delta.ts';
-import { BUSY, FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncKnobs } from './knobs.ts';
+import { BUSY, FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncOptions } from './options.ts';
 import type { Session } from './session.ts';
 
 export interface SharesModules {
@@ -52,11 +52,11 @@ export type Task = 'fetch' | 'leave' | 'wait' | 'either';
 
 export class Shares {
   readonly #modules: SharesModules;
-  readonly #knobs: SyncKnobs;
+  readonly #options: SyncOptions;
 
-  constructor(modules: SharesModules, knobs: SyncKnobs) {
+  constructor(modules: SharesModules, options: SyncOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
   }
 
   taskWith(partner: Partner): Task {
@@ -66,7 +66,7 @@ export class Shares {
     const lacking = settled.lackingHere(vector);
     if (lacking === null) return 'either';
     const rest = lacking.without(this.elsewhere(partner));
-    const { fetchMin } = this.#knobs;
+    const { fetchMin } = this.#options;
     if (rest.count > fetchMin) return 'fetch';
     const lackingThere = settled.lackingThere(vector).count;
     if (lackingThere > fetchMin) return 'leave';
@@ -84,7 +84,7 @@ export class Shares {
       isCurrent: isCurrent && task !== 'leave',
       vector: this.#modules.replica.vector.clone(),
       elsewhere: () => this.elsewhere(partner),
-      isBesideFetch: () => this.elsewhere(partner).count > this.#knobs.fetchMin,
+      isBesideFetch: () => this.elsewhere(partner).count > this.#options.fetchMin,
       pageBytes: (asked) => {
         if (isAlone) return Number.POSITIVE_INFINITY;
         return isProbe && asked === 0 ? 0 : FIRST_PAGE_BYTES * PAGE_GROWTH ** asked;
@@ -92,7 +92,7 @@ export class Shares {
       // With `leave`, the member has had its time to fetch the records. Over HTTP, only its answer shows progress.
       pushMax: () => {
         pushesAll ??= task === 'leave' && partner.catchUp?.hasAdvanced(partner.settled) !== true;
-        return pushesAll ? Number.POSITIVE_INFINITY : this.#knobs.fetchMin;
+        return pushesAll ? Number.POSITIVE_INFINITY : this.#options.fetchMin;
       },
     };
   }
@@ -132,7 +132,7 @@ export class Shares {
   /** @param seen what another member has: a share of it must have arrived by now, or be arriving fast in bytes */
   #isLate(session: Fetching, seen: VersionVector | null): boolean {
     const { step, rttMs, replica } = this.#modules;
-    const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs, fetchBytesPerMs } = this.#knobs;
+    const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs, fetchBytesPerMs } = this.#options;
     const { start, heardAt, haul } = session;
     const { now, slownessMs } = step;
     const times = busyTimes(step);

@@ -1,4 +1,4 @@
-import { SHRINK_HOLD_MAX_MS, SHRINK_HOLD_MS, SHRINK_RECORDS_MIN } from './knobs.ts';
+import { SHRINK_HOLD_MAX_MS, SHRINK_HOLD_MS, SHRINK_RECORDS_MIN } from './options.ts';
 import { Shrinkage } from './shrinkage.ts';
 
 it.each([1_000, SHRINK_HOLD_MS])('ends the wait although a member shrinks every %i ms', (everyMs) => {

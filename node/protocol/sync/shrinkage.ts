@@ -4,7 +4,7 @@
  * sessions use only version vectors meanwhile.
  */
 import type { Replica } from '../state/replica.ts';
-import { SHRINK_HOLD_MAX_MS, SHRINK_HOLD_MS, SHRINK_RECORDS_MIN } from './knobs.ts';
+import { SHRINK_HOLD_MAX_MS, SHRINK_HOLD_MS, SHRINK_RECORDS_MIN } from './options.ts';
 
 type Counts = Pick<Replica, 'recordCount' | 'tombstoneCount'>;
 

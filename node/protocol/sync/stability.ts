@@ -14,7 +14,7 @@ import type { Replica } from '../state/replica.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
-import { STABILITY_OVERDUE_MS } from './knobs.ts';
+import { STABILITY_OVERDUE_MS } from './options.ts';
 
 interface Mark {
   readonly slot: number;

@@ -1,5 +1,5 @@
 /**
- * The second rung, for what version vectors cannot explain: a hole, a restored backup, a damaged disk, an equivocating
+ * The second strategy, for what version vectors cannot explain: a hole, a restored backup, a damaged disk, an equivocating
  * author. The peer sends coded symbols of its set of records, as many as the estimated difference needs. Subtracting
  * ours leaves the short ids of exactly the records that one side lacks.
  *
@@ -12,7 +12,7 @@ import type { Digest } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import { CELL_BYTES } from '../state/sketch/coded-symbols.ts';
 import { Decoder } from '../state/sketch/decoder.ts';
-import { FIRST_CELLS, MORE_MIN } from './knobs.ts';
+import { FIRST_CELLS, MORE_MIN } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import type { Transfers } from './transfers.ts';
 

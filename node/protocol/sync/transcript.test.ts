@@ -13,8 +13,8 @@ import { VersionVector } from '../state/version-vector.ts';
 import { answer } from './answer.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest } from './codec.ts';
 import { Settled, WHOLE_SHARE } from './delta.ts';
-import { ALL_FREIGHT } from './freight.ts';
-import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from './knobs.ts';
+import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
+import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from './options.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
 import { Session } from './session.ts';
 
@@ -96,7 +96,7 @@ function transcript(
       at: 0,
       roots,
       settled,
-      freight: ALL_FREIGHT,
+      limits: NO_TRANSFER_LIMITS,
       share: WHOLE_SHARE,
       isStuck,
     },

@@ -1,5 +1,5 @@
 /**
- * Moves the records that a rung found on one side only: asks for the peer's and pushes ours, as many at a time as the
+ * Moves the records that a strategy found on one side only: asks for the peer's and pushes ours, as many at a time as the
  * limits allow.
  *
  * The peer may answer that it had already replaced a record of ours (`covered`), by one that it lists or by a tombstone
@@ -12,16 +12,16 @@ import type { Replica } from '../state/replica.ts';
 import { RECORD_LIMITS, type SignedRecord } from '../state/record.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
 import { takeRecords } from './answer.ts';
-import { ALL_FREIGHT, type Freight } from './freight.ts';
-import { LINE_MIN, type TransferLimits } from './knobs.ts';
+import { NO_TRANSFER_LIMITS, type TransferLimits } from './transfer-limits.ts';
+import { LINE_MIN, type TransferOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
-import { needsRoom, Rebuffs } from './rebuffs.ts';
+import { needsSpace, Rebuffs } from './rebuffs.ts';
 
 export class Transfers {
+  readonly #options: TransferOptions;
   readonly #limits: TransferLimits;
-  readonly #freight: Freight;
   /** Sizes do not grow during a session: they would grow until a request fails, and the lists would be lost. */
-  readonly #first: Pick<Freight, 'pull' | 'push'>;
+  readonly #first: Pick<TransferLimits, 'pull' | 'push'>;
   #want: RecordId[] = [];
   #wantShort: ShortId[] = [];
   #push: RecordId[] = [];
@@ -47,10 +47,10 @@ export class Transfers {
   pulled = 0;
   pushed = 0;
 
-  constructor(limits: TransferLimits, freight: Freight) {
+  constructor(options: TransferOptions, limits: TransferLimits) {
+    this.#options = options;
     this.#limits = limits;
-    this.#freight = freight;
-    this.#first = { pull: freight.pull, push: freight.push };
+    this.#first = { pull: limits.pull, push: limits.push };
   }
 
   /** The peer lists a record that we do not have. */
@@ -82,10 +82,10 @@ export class Transfers {
     this.#dropArrived(replica);
     this.#dropUnwanted();
     if (this.#isEmpty) return null;
-    const wantMax = Math.min(this.#limits.wantMax, this.#fitting());
+    const wantMax = Math.min(this.#options.wantMax, this.#fitting());
     const want = this.#want.slice(0, wantMax);
     const wantShort = this.#wantShort.slice(0, wantMax - want.length);
-    const bytesMax = Math.min(this.#limits.pushBytesMax, this.#freight.push, this.#first.push);
+    const bytesMax = Math.min(this.#options.pushBytesMax, this.#limits.push, this.#first.push);
     const { taken: records, answered: push } = takeRecords(this.#toPush(replica), bytesMax);
     if (this.hasGaps && records.length === 0 && push === this.#push.length) this.#push = [];
     if (this.#isEmpty) return null;
@@ -113,7 +113,7 @@ export class Transfers {
     this.pushed += asking.records.length - covered.length;
     if (reply.refused > 0) this.hasGaps = true;
     // The reply does not say which records were refused.
-    const values = asking.records.filter(needsRoom);
+    const values = asking.records.filter(needsSpace);
     if (reply.refused >= values.length) this.#rebuffs.note(values);
     for (const position of covered) {
       const record = asking.records[position];
@@ -128,8 +128,8 @@ export class Transfers {
    * the maximum size. The count then doubles while the replies have room, unless long messages were cut off.
    */
   #fitting(): number {
-    const pull = Math.min(this.#freight.pull, this.#first.pull);
-    if (pull >= ALL_FREIGHT.pull) return Infinity;
+    const pull = Math.min(this.#limits.pull, this.#first.pull);
+    if (pull >= NO_TRANSFER_LIMITS.pull) return Infinity;
     const { answered, bytes } = this.#last;
     const likely = pull < LINE_MIN ? 0 : answered * Math.min(2, pull / bytes);
     return Math.floor(Math.max(1, pull / RECORD_LIMITS.valueBytesMax, likely));
@@ -137,7 +137,7 @@ export class Transfers {
 
   /** Gossip or another session may have brought records since they were listed. */
   #dropArrived(replica: Replica): void {
-    const { wantMax } = this.#limits;
+    const { wantMax } = this.#options;
     this.#want = this.#want.filter((id, i) => i >= wantMax || replica.record(id, 'stub') === null);
     this.#wantShort = this.#wantShort.filter(
       (short, i) => i >= wantMax || replica.ofShort(short, 'stub').length === 0,
@@ -146,7 +146,7 @@ export class Transfers {
 
   /** Leaves records that would be refused here to another session. */
   #dropUnwanted(): void {
-    const { isUnwanted, isUnwantedShort } = this.#freight;
+    const { isUnwanted, isUnwantedShort } = this.#limits;
     if (!this.#want.some(isUnwanted) && !this.#wantShort.some(isUnwantedShort)) return;
     this.#want = this.#want.filter((id) => !isUnwanted(id));
     this.#wantShort = this.#wantShort.filter((short) => !isUnwantedShort(short));
@@ -160,7 +160,7 @@ export class Transfers {
       const stub = replica.record(id, 'stub');
       const wanted = stub === null || this.#rebuffs.excludes(stub) ? null : stub;
       const record = wanted === null || isWhole(wanted) ? wanted : replica.record(id);
-      const isSent = record !== null && this.#freight.mayPush(record);
+      const isSent = record !== null && this.#limits.mayPush(record);
       if (stub !== null && !isSent) this.hasGaps = true;
       yield isSent ? record : null;
     }

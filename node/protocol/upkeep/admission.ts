@@ -7,7 +7,7 @@ import { isInPlace } from '../state/reserved.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
 import type { Crowds } from './crowds.ts';
-import { AUTHORS_MAX, REFUSED_RETRY_MS } from './knobs.ts';
+import { AUTHORS_MAX, REFUSED_RETRY_MS } from './options.ts';
 import type { Refusals } from './refusals.ts';
 
 export interface Admitted {
@@ -19,8 +19,8 @@ export interface Admitted {
   readonly covered: readonly number[];
 }
 
-/** What other rooms know, or must be told. */
-export interface OtherRooms {
+/** What other modules know, or must be told. */
+export interface AdmissionModules {
   /** this member was heard lately */
   readonly isMet: (id: NodeId) => boolean;
   /** this member sent a deleted value, so it needs a tombstone that was already collected here */
@@ -34,12 +34,12 @@ export class Admission {
   readonly #replica: Replica;
   readonly #refusals: Refusals;
   readonly crowds: Crowds;
-  readonly #rooms: OtherRooms;
+  readonly #modules: AdmissionModules;
   /** since when there have been both tombstones and refused records; ms, monotonic */
   #blockedSince: number | null = null;
 
-  constructor(step: Step, replica: Replica, refusals: Refusals, crowds: Crowds, rooms: OtherRooms) {
-    this.#rooms = rooms;
+  constructor(step: Step, replica: Replica, refusals: Refusals, crowds: Crowds, modules: AdmissionModules) {
+    this.#modules = modules;
     this.#step = step;
     this.crowds = crowds;
     this.#replica = replica;
@@ -60,7 +60,7 @@ export class Admission {
       }
       const outcome = this.#isOneTooMany(record.dot.author)
         ? 'full'
-        : this.#replica.merge(record, this.#step.wallMs, this.#rooms.isHealing());
+        : this.#replica.merge(record, this.#step.wallMs, this.#modules.isHealing());
       switch (outcome) {
         case 'fresh':
           fresh.push(record);
@@ -88,17 +88,17 @@ export class Admission {
       }
     }
     const dugUp = this.#replica.evidence.takeDugUp();
-    if (dugUp.length > 0) this.#rooms.lacksTombstone(from);
+    if (dugUp.length > 0) this.#modules.lacksTombstone(from);
     fresh.push(...dugUp);
     return { fresh, refused, covered };
   }
 
   /** @returns whether records that were refused may be taken now */
   mayTakeMore(): boolean {
-    const isRoomAgain = this.#refusals.hasCrowdedOut && this.#replica.quotas.isRoomy();
-    if (isRoomAgain) this.#refusals.forgetCrowdedOut();
+    const hasSpaceAgain = this.#refusals.hasCrowdedOut && this.#replica.quotas.hasHeadroom();
+    if (hasSpaceAgain) this.#refusals.forgetCrowdedOut();
     const untilMs = this.#takeRetry() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
-    return this.#refusals.expire(untilMs) || isRoomAgain;
+    return this.#refusals.expire(untilMs) || hasSpaceAgain;
   }
 
   /** A refusal holds back the collection of tombstones. Only a new request shows whether its record still exists. */
@@ -119,7 +119,7 @@ export class Admission {
   /** An author is remembered forever, so the number of authors that this node never met is limited. */
   #isOneTooMany(author: NodeId): boolean {
     const { vector } = this.#replica;
-    return vector.authorCount >= AUTHORS_MAX && vector.last(author) === 0 && !this.#rooms.isMet(author);
+    return vector.authorCount >= AUTHORS_MAX && vector.last(author) === 0 && !this.#modules.isMet(author);
   }
 
   /** A conflict is reported up to four records, and then each time their number doubles. */

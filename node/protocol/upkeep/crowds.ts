@@ -9,7 +9,7 @@ import { SIBLINGS_MAX } from '../state/merge.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import { CROWD_WAIT_MAX_MS, CROWDED_KEYS_MAX, SETTLED_MAX } from './knobs.ts';
+import { CROWD_WAIT_MAX_MS, CROWDED_KEYS_MAX, SETTLED_MAX } from './options.ts';
 
 export interface CrowdsModules {
   readonly step: Step;

@@ -10,7 +10,7 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import { EXPIRED_MAX, EXPIRY_TURN_MS, EXPIRY_TURNS_MAX } from './knobs.ts';
+import { EXPIRED_MAX, EXPIRY_TURN_MS, EXPIRY_TURNS_MAX } from './options.ts';
 
 export interface ExpiriesModules {
   readonly step: Step;

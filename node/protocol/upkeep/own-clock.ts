@@ -14,7 +14,7 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
 import { judgeClock, type ClockVerdict } from './clocks.ts';
-import type { UpkeepKnobs } from './knobs.ts';
+import type { UpkeepOptions } from './options.ts';
 
 export interface OwnClockModules {
   readonly step: Step;
@@ -29,7 +29,7 @@ export interface OwnClockModules {
 
 export class OwnClock {
   readonly #modules: OwnClockModules;
-  readonly #knobs: UpkeepKnobs;
+  readonly #options: UpkeepOptions;
   readonly #aheadMaxMs: number;
   /**
    * Each peer's wall clock minus our monotonic one, so that a jump of our own wall clock shows at once; and when it was
@@ -45,9 +45,9 @@ export class OwnClock {
   #restampAt: number | null = null;
 
   /** @param aheadMaxMs a stamp further ahead of a clock is refused */
-  constructor(modules: OwnClockModules, knobs: UpkeepKnobs, aheadMaxMs: number) {
+  constructor(modules: OwnClockModules, options: UpkeepOptions, aheadMaxMs: number) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
     this.#aheadMaxMs = aheadMaxMs;
   }
 
@@ -86,7 +86,7 @@ export class OwnClock {
     const { step, hasMembers, mayJudge } = this.#modules;
     const offsets: number[] = [];
     for (const [id, { leadMs, at }] of this.#peers) {
-      if (step.now - at >= this.#knobs.clockFreshMs) continue;
+      if (step.now - at >= this.#options.clockFreshMs) continue;
       // mutation point: clock-votes
       if (!mayJudge(id)) continue;
       offsets.push(leadMs + step.now - step.wallMs);
@@ -118,7 +118,7 @@ export class OwnClock {
   /** Brings stamps back in line with the clock, see above. @param isProven peers confirm the clock */
   #follow(isProven: boolean): readonly SignedRecord[] {
     const { step, replica, isRetired } = this.#modules;
-    const { unprovenMs, restampAfterMs, restampMax } = this.#knobs;
+    const { unprovenMs, restampAfterMs, restampMax } = this.#options;
     if (!this.#verdict.isSane || isRetired()) return [];
     const leadMs = this.#stampLeadMs();
     if (leadMs <= this.#aheadMaxMs) this.#leadSince = null;

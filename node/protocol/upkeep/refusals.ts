@@ -7,7 +7,7 @@ import type { NodeId, RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { ShortId } from '../state/sketch/short-id.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { REFUSED_AUTHORS_MAX, REFUSED_MAX } from './knobs.ts';
+import { REFUSED_AUTHORS_MAX, REFUSED_MAX } from './options.ts';
 
 interface Refused {
   readonly record: Pick<SignedRecord, 'dot'>;

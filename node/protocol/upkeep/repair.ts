@@ -6,7 +6,7 @@ import type { LungName } from '../events.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import type { Bodies } from '../state/memory/bodies.ts';
 import type { Step } from '../step.ts';
-import { REPAIR_PAUSE_MS, REPAIR_WANTED_MAX } from './knobs.ts';
+import { REPAIR_PAUSE_MS, REPAIR_WANTED_MAX } from './options.ts';
 
 export interface RepairModules {
   readonly step: Step;

@@ -5,7 +5,7 @@
 import type { Bodies } from '../state/memory/bodies.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import { SCRUB_KEY_BYTES, SCRUB_VALUE_BYTES_MIN, type UpkeepKnobs } from './knobs.ts';
+import { SCRUB_KEY_BYTES, SCRUB_VALUE_BYTES_MIN, type UpkeepOptions } from './options.ts';
 
 export interface ScrubModules {
   readonly step: Step;
@@ -13,11 +13,11 @@ export interface ScrubModules {
   readonly bodies: Pick<Bodies, 'check' | 'lostCount' | 'takeFound'>;
 }
 
-type ScrubKnobs = Pick<UpkeepKnobs, 'scrubBytesPerSecond' | 'scrubTickBytesMax' | 'scrubPauseMs'>;
+type ScrubOptions = Pick<UpkeepOptions, 'scrubBytesPerSecond' | 'scrubTickBytesMax' | 'scrubPauseMs'>;
 
 export class Scrub {
   readonly #modules: ScrubModules;
-  readonly #knobs: ScrubKnobs;
+  readonly #options: ScrubOptions;
   #pass = 0;
   /** where the pass goes on; see `largeFrom` */
   #from = 0;
@@ -26,9 +26,9 @@ export class Scrub {
   /** credit grows from this time on, which lies ahead during a pause; null: there was no tick with large values yet */
   #creditAt: number | null = null;
 
-  constructor(modules: ScrubModules, knobs: ScrubKnobs) {
+  constructor(modules: ScrubModules, options: ScrubOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
   }
 
   /** Call it in each tick. It also reports the damage that readers have found since the last one. */
@@ -41,7 +41,7 @@ export class Scrub {
 
   #read(): void {
     const { step, records, bodies } = this.#modules;
-    const { scrubBytesPerSecond, scrubTickBytesMax } = this.#knobs;
+    const { scrubBytesPerSecond, scrubTickBytesMax } = this.#options;
     const elapsedMs = step.now - (this.#creditAt ?? step.now);
     if (elapsedMs < 0) return;
     this.#creditAt = step.now;
@@ -62,6 +62,6 @@ export class Scrub {
     this.#pass += 1;
     this.#from = 0;
     this.#credit = 0;
-    this.#creditAt = this.#modules.step.now + this.#knobs.scrubPauseMs;
+    this.#creditAt = this.#modules.step.now + this.#options.scrubPauseMs;
   }
 }

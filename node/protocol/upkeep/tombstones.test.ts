@@ -1,5 +1,5 @@
 import { TEST_SALT, testIdentity } from '../../../test/support/records.ts';
-import type { Input, TimerName } from '../border.ts';
+import type { Input, TimerName } from '../inputs-effects.ts';
 import { Core } from '../core.ts';
 import { CORE_DEFAULTS } from '../defaults.ts';
 

@@ -12,7 +12,7 @@
 import type { NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import type { UpkeepKnobs } from './knobs.ts';
+import type { UpkeepOptions } from './options.ts';
 
 export interface TombstonesModules {
   readonly step: Step;
@@ -27,22 +27,22 @@ export interface TombstonesModules {
   readonly view: { readonly active: object | null; readonly wholeMs: number };
 }
 
-type TombstonesKnobs = UpkeepKnobs & { readonly graceMs: number };
+type TombstonesOptions = UpkeepOptions & { readonly graceMs: number };
 
 /** Advice names at most this many members. */
 const NAMED_MAX = 5;
 
 export class Tombstones {
   readonly #modules: TombstonesModules;
-  readonly #knobs: TombstonesKnobs;
+  readonly #options: TombstonesOptions;
   /** the number of the half round by the wall clock, as of the last call */
   #halves = 0;
   /** every member had what was stored at or before this slot in the middle of the round */
   #knownSlot = 0;
 
-  constructor(modules: TombstonesModules, knobs: TombstonesKnobs) {
+  constructor(modules: TombstonesModules, options: TombstonesOptions) {
     this.#modules = modules;
-    this.#knobs = knobs;
+    this.#options = options;
   }
 
   /** Called in every tick, and by its own timer while there is a backlog. */
@@ -50,13 +50,13 @@ export class Tombstones {
     const { step, replica, members, stableSlotOf, view, concessions } = this.#modules;
     // A collected tombstone takes about 4 KiB of memory until its step is durable.
     if (step.isStoreFailing) return;
-    if (concessions.resume()) step.setTimer('collect', this.#knobs.collectPauseMs);
+    if (concessions.resume()) step.setTimer('collect', this.#options.collectPauseMs);
     if (replica.tombstoneCount === 0) return;
     let stableSlot = replica.lastSlot;
     const awaited = view.active === null ? members.graced() : [];
     // mutation point: tombstones-wait-for-members
     for (const member of awaited) stableSlot = Math.min(stableSlot, stableSlotOf(member));
-    const { collectEveryMs, collectMax, collectPauseMs } = this.#knobs;
+    const { collectEveryMs, collectMax, collectPauseMs } = this.#options;
     const halves = Math.floor((2 * step.wallMs) / collectEveryMs);
     const isFirstHalf = halves % 2 === 0;
     if (!isFirstHalf && halves !== this.#halves) this.#knownSlot = stableSlot;
@@ -72,7 +72,7 @@ export class Tombstones {
   }
 
   /** Deletes alone may not help, so the advice names the members that tombstones wait for. */
-  howToMakeRoom(absent: readonly { readonly id: NodeId }[]): string {
+  howToFreeSpace(absent: readonly { readonly id: NodeId }[]): string {
     const { replica, members, stableSlotOf, view } = this.#modules;
     const graced = new Set(members.graced());
     const away = absent.map(({ id }) => id).filter((id) => graced.has(id));
@@ -84,7 +84,7 @@ export class Tombstones {
         `or run \`aethel member forget ${named(away)}\` if it is gone for good.`
       );
     if (replica.tombstoneCount === 0) return 'Delete keys to make room.';
-    if (view.active !== null) return `${advice} for ${this.#knobs.collectUnseenAfterMs / 60_000} minutes.`;
+    if (view.active !== null) return `${advice} for ${this.#options.collectUnseenAfterMs / 60_000} minutes.`;
     const behind = [...graced]
       .filter((id) => stableSlotOf(id) < replica.lastSlot)
       .sort((a, b) => stableSlotOf(a) - stableSlotOf(b));
@@ -99,7 +99,7 @@ export class Tombstones {
    */
   #beforeMs(halves: number): number {
     const { view } = this.#modules;
-    const { collectAfterMs, collectEveryMs, collectUnseenAfterMs, wholeMs, graceMs } = this.#knobs;
+    const { collectAfterMs, collectEveryMs, collectUnseenAfterMs, wholeMs, graceMs } = this.#options;
     const roundMs = (halves * collectEveryMs) / 2;
     if (view.active === null) return roundMs - collectAfterMs;
     return roundMs - (view.wholeMs >= wholeMs ? Math.min(collectUnseenAfterMs, graceMs) : graceMs);

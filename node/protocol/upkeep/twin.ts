@@ -2,7 +2,7 @@
  * Two live processes with one identity would use one sequence twice. The younger one stops writing until it is
  * restarted; what it wrote before stays and remains visible.
  */
-import type { Input } from '../border.ts';
+import type { Input } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 

@@ -3,9 +3,9 @@
  * types.
  */
 import { TOLD_MEMBERS_MAX } from '../../../ports.ts';
-import type { Beacon } from '../../../protocol/border.ts';
+import type { Beacon } from '../../../protocol/inputs-effects.ts';
 import { isNodeId, type Digest, type NodeId } from '../../../protocol/ids.ts';
-import type { SizeDoubt } from '../../../protocol/sync/loads.ts';
+import type { SizeDoubt } from '../../../protocol/sync/page-size.ts';
 import { parseJson, type Answer, type Call } from './member-client.ts';
 import { STATE_BYTES_MAX } from '../options.ts';
 import { isLoopbackHost } from './proxies.ts';

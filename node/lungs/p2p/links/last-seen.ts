@@ -1,6 +1,6 @@
 /** Records what was heard of each peer and when, and reports it as evidence at a limited rate. */
 import type { Clock, LungEvent } from '../../../ports.ts';
-import type { Beacon } from '../../../protocol/border.ts';
+import type { Beacon } from '../../../protocol/inputs-effects.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { HEARD_EVERY_MS } from '../options.ts';
 

@@ -4,7 +4,7 @@
  * opening, only the newest is kept, because a delayed heartbeat would mislead.
  */
 import type { Clock } from '../../../ports.ts';
-import type { Beacon } from '../../../protocol/border.ts';
+import type { Beacon } from '../../../protocol/inputs-effects.ts';
 import { ByteReader, ByteWriter, CodecError } from '../../../protocol/codec.ts';
 import type { Digest, NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';

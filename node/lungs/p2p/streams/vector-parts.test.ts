@@ -5,7 +5,7 @@ import { connectedPair, stopAll } from '../../../../test/support/p2p-stack.ts';
 import { FrameError } from '../../../errors.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, type Digest, type NodeId } from '../../../protocol/ids.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
-import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX } from '../../../protocol/sync/knobs.ts';
+import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX } from '../../../protocol/sync/options.ts';
 import { BEAT_PROTOCOL, Heartbeats, decodeBeat, encodeBeat } from './heartbeats.ts';
 import type { Connection, Stack } from '../libp2p/types.ts';
 import { VectorReceiver, VectorSender } from './vector-parts.ts';

@@ -6,7 +6,7 @@
  */
 import { FrameError } from '../../../errors.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
-import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX, BEACON_WRITERS_MAX } from '../../../protocol/sync/knobs.ts';
+import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX, BEACON_WRITERS_MAX } from '../../../protocol/sync/options.ts';
 
 /** A vector with up to this many ranges is sent whole. */
 const WHOLE_RANGES_MAX = 64;

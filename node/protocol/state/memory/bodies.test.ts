@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { toEnd } from '../../pieces.ts';
+import { runToEnd } from '../../cooperative-task.ts';
 import { keptForm, KeptRecord } from '../kept-record.ts';
 import { contextOf } from '../context.ts';
 import { mergeKey } from '../merge.ts';
@@ -117,7 +117,7 @@ describe('a record store with the bodies of large records elsewhere', () => {
     const bodies = new Bodies(disk, OPTIONS);
     const store = new RecordStore(SECRET, shortOf, null, bodies);
     store.load(7, new KeptRecord(keptForm(record)), shortOf(record.id));
-    toEnd(store.loaded());
+    runToEnd(store.loaded());
     disk.remove(7);
     disk.flush();
     expect([bodies.heal(7, record), bodies.lost()]).toEqual([false, []]);
@@ -177,7 +177,7 @@ function restarted(disk: LazyDisk): RecordStore {
     const kept = new KeptRecord(bytes);
     store.load(slot, kept, shortOf(kept.id));
   }
-  for (const { slot, record } of toEnd(store.loaded())) store.put(slot, record);
+  for (const { slot, record } of runToEnd(store.loaded())) store.put(slot, record);
   return store;
 }
 

@@ -2,7 +2,7 @@
  * Sorts the entries of a trie by path without moving them: a radix sort over the first 32 bits of the paths, then an
  * insertion sort of the few entries that are equal there.
  */
-import type { Pieces } from '../../pieces.ts';
+import type { CooperativeTask } from '../../cooperative-task.ts';
 import { bigEndian, comparePaths, PAIR_BYTES } from './hash-words.ts';
 import { shortLivedWords } from './short-lived.ts';
 import type { SortedEntries } from './trie-planting.ts';
@@ -26,8 +26,8 @@ export interface EntryChunk {
 }
 
 /** Sorts entries by path. Of several entries with the same path, only the last is kept. */
-export function* sorting(chunks: readonly EntryChunk[], count: number): Pieces<EntryOrder> {
-  const room = roomBehind(chunks, count);
+export function* sorting(chunks: readonly EntryChunk[], count: number): CooperativeTask<EntryOrder> {
+  const room = scratchBehind(chunks, count);
   let order = room.subarray(0, 2 * count);
   let spare = room.subarray(2 * count, 4 * count);
   for (let n = 0; n < count; n++) {
@@ -68,7 +68,12 @@ class EntryOrder implements SortedEntries {
 }
 
 /** One pass of the radix sort, from `from` to `to`; stable. */
-function* scattering(from: Uint32Array, to: Uint32Array, count: number, shift: number): Pieces<void> {
+function* scattering(
+  from: Uint32Array,
+  to: Uint32Array,
+  count: number,
+  shift: number,
+): CooperativeTask<void> {
   const starts = new Uint32Array(DIGITS + 1);
   for (let n = 0; n < count; n++) {
     const digit = ((from[2 * n + 1] ?? 0) >>> shift) & (DIGITS - 1);
@@ -91,7 +96,7 @@ function* scattering(from: Uint32Array, to: Uint32Array, count: number, shift: n
  * Sorts entries with equal first 32 bits by the whole path, and drops all but the last of one path. @returns how many
  * are left
  */
-function* untying(chunks: readonly EntryChunk[], order: Uint32Array, count: number): Pieces<number> {
+function* untying(chunks: readonly EntryChunk[], order: Uint32Array, count: number): CooperativeTask<number> {
   let kept = 0;
   let from = 0;
   while (from < count) {
@@ -153,7 +158,7 @@ export function newEntries(count: number): EntryChunk {
  * Memory for four words per entry, after the entries if it fits there. V8 runs a full garbage collection for every 64
  * MiB that are allocated.
  */
-function roomBehind(chunks: readonly EntryChunk[], count: number): Uint32Array<ArrayBuffer> {
+function scratchBehind(chunks: readonly EntryChunk[], count: number): Uint32Array<ArrayBuffer> {
   const [{ words } = newEntries(0)] = chunks;
   const behind = words.subarray((count * PAIR_BYTES) / 4);
   return behind.length >= 4 * count ? behind : shortLivedWords(4 * count);

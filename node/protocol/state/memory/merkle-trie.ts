@@ -1,6 +1,6 @@
 /** The Merkle trie of a replica, as merkle.ts specifies it, in less than 100 bytes an entry. */
 import type { Digest, RecordId } from '../../ids.ts';
-import type { Pieces } from '../../pieces.ts';
+import type { CooperativeTask } from '../../cooperative-task.ts';
 import { hashLeaf, WIDTH, type TrieEntry, type TrieView } from '../merkle.ts';
 import { PAIR_WORDS, writeHex } from './hash-words.ts';
 import { TrieDigests } from './trie-digests.ts';
@@ -61,7 +61,7 @@ export class MerkleTrie implements TrieView {
    * As `set` of every entry, in pieces. An empty trie is built from the bottom up, which is several times faster; it
    * stays empty until the last piece.
    */
-  *filling(entries: SortedEntries): Pieces<void> {
+  *filling(entries: SortedEntries): CooperativeTask<void> {
     if (this.size > 0) return yield* this.#adding(entries);
     const top = yield* planting(this.#nodes, this.#digests, entries);
     if (this.size > 0) throw new Error('a trie that is being filled was changed');
@@ -108,7 +108,7 @@ export class MerkleTrie implements TrieView {
     return isInner(tree) ? null : this.#nodes.read(tree, prefix);
   }
 
-  *#adding(entries: SortedEntries): Pieces<void> {
+  *#adding(entries: SortedEntries): CooperativeTask<void> {
     for (let rank = 0; rank < entries.count; rank++) {
       const from = entries.word(rank);
       this.#waiting.addPair(entries.words(rank).subarray(from, from + PAIR_WORDS));

@@ -3,7 +3,7 @@
  * the caller compares what it finds.
  */
 import type { RecordId } from '../../ids.ts';
-import type { Pieces } from '../../pieces.ts';
+import type { CooperativeTask } from '../../cooperative-task.ts';
 import { PATH_AT, type KeptRecord } from '../kept-record.ts';
 import type { Dot, SignedRecord } from '../record.ts';
 import type { ShortId } from '../sketch/short-id.ts';
@@ -92,7 +92,7 @@ export class RecordIndex {
    *
    * @returns cells with the same path fingerprint as an earlier cell: they may have the same key
    */
-  *loaded(): Pieces<readonly number[]> {
+  *loaded(): CooperativeTask<readonly number[]> {
     const { byPath, byId, byDot } = this.#loading;
     const sameKey = [...byPath.repeated()];
     yield;

@@ -1,4 +1,4 @@
-import { toEnd } from '../../pieces.ts';
+import { runToEnd } from '../../cooperative-task.ts';
 import fc from 'fast-check';
 import { countCalls } from '../../../../test/support/count-calls.ts';
 import type { RecordId } from '../../ids.ts';
@@ -149,7 +149,7 @@ describe('record store', () => {
         const store = new RecordStore(SECRET, shortOf);
         for (const { slot, record } of stored)
           store.load(slot, new KeptRecord(keptForm(record)), shortOf(record.id));
-        const left = [...toEnd(store.loaded())];
+        const left = [...runToEnd(store.loaded())];
         expect(left.map(({ slot }) => slot)).toEqual(
           stored.flatMap(({ slot }, at) => (isFirst[at] ? [] : [slot])),
         );

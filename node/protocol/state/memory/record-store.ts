@@ -6,12 +6,12 @@
  * (`record-index.ts`). Some records are also cached as objects (`live-cache.ts`).
  */
 import type { RecordId } from '../../ids.ts';
-import type { Pieces } from '../../pieces.ts';
+import type { CooperativeTask } from '../../cooperative-task.ts';
 import type { Form } from '../former-record.ts';
 import { DIGEST_BYTES, PATH_AT, type KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, type KeyRange } from '../key-range.ts';
 import { hasValue } from '../key-view.ts';
-import { LOADED_PIECE_RECORDS } from '../knobs.ts';
+import { LOADED_PIECE_RECORDS } from '../options.ts';
 import { greatestFirst } from '../merge.ts';
 import { pathOf } from '../merkle.ts';
 import type { ReceivedRecord } from '../received-record.ts';
@@ -208,7 +208,7 @@ export class RecordStore {
    * @returns records beyond the first of their key, oldest first. Each is read and removed only when the walk reaches
    *   it, because all of them may not fit in memory. The store is sound only after that walk
    */
-  *loaded(): Pieces<Iterable<StoredRecord>> {
+  *loaded(): CooperativeTask<Iterable<StoredRecord>> {
     const left: number[] = [];
     for (const cell of yield* this.#index.loaded()) {
       const { print } = this.#wayOf(this.#packed.nameOf(this.#cells.first(cell)).key);

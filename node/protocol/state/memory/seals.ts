@@ -12,8 +12,8 @@
  * A record shares these with records of the same commit that were added just before it. Usually they arrive together. A
  * record that arrives alone gets its own pairs and head.
  */
-import { HASH_BYTES, LEAVES_MAX } from '../commit-tree.ts';
-import { SEAL_BYTES_MAX, SEAL_HEAD_BYTES } from '../commit.ts';
+import { HASH_BYTES, LEAVES_MAX } from '../log/commit-tree.ts';
+import { SEAL_BYTES_MAX, SEAL_HEAD_BYTES } from '../log/commit.ts';
 import { areEqual, copyDigest } from './hash-words.ts';
 import { Slab } from './slab.ts';
 

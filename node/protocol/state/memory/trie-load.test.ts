@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
-import { toEnd } from '../../pieces.ts';
+import { runToEnd } from '../../cooperative-task.ts';
 import { pathOf } from '../merkle.ts';
 import { MerkleTrie } from './merkle-trie.ts';
 import { TrieLoad } from './trie-load.ts';
@@ -57,7 +57,7 @@ describe('trie load', () => {
     const trie = new MerkleTrie();
     const all = new TrieLoad(trie);
     for (let n = 0; n < 40; n++) all.addKey(`ключ-${n}`, idOf(n));
-    toEnd(all.finishing());
+    runToEnd(all.finishing());
     expectSame(trie, setOf(Array.from({ length: 40 }, (_, n) => [pathOf(`ключ-${n}`), idOf(n)] as const)));
   });
 
@@ -66,7 +66,7 @@ describe('trie load', () => {
     const all = new TrieLoad(trie);
     for (const bad of ['', 'ab', 'g'.repeat(64), `${idOf(1)}0`])
       expect(() => all.addKey('k', bad as RecordId)).toThrow(RangeError);
-    toEnd(all.finishing());
+    runToEnd(all.finishing());
     expect(trie.size).toBe(0);
   });
 
@@ -91,7 +91,7 @@ describe('trie load', () => {
     // The first few put the entries in order.
     for (let n = 0; n < 10; n++) pieces.next();
     trie.set(pathOf('between'), [idOf(0)]);
-    expect(() => toEnd(pieces)).toThrow(/was changed/);
+    expect(() => runToEnd(pieces)).toThrow(/was changed/);
   });
 
   it('takes no more memory than setting does', () => {
@@ -121,7 +121,7 @@ function loadOf(entries: readonly Entry[]): MerkleTrie {
 }
 
 function load(trie: MerkleTrie, entries: readonly Entry[]): void {
-  toEnd(loading(trie, entries).finishing());
+  runToEnd(loading(trie, entries).finishing());
 }
 
 function loading(trie: MerkleTrie, entries: readonly Entry[]): TrieLoad {

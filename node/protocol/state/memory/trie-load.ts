@@ -4,7 +4,7 @@
  * goes in.
  */
 import type { RecordId } from '../../ids.ts';
-import type { Pieces } from '../../pieces.ts';
+import type { CooperativeTask } from '../../cooperative-task.ts';
 import { writePath } from '../merkle.ts';
 import { CHUNK_ENTRIES, entryIn, newEntries, sorting, startOf, type EntryChunk } from './entry-sort.ts';
 import { HASH_BYTES, PAIR_BYTES, writeHex } from './hash-words.ts';
@@ -41,7 +41,7 @@ export class TrieLoad {
   }
 
   /** Puts everything that was added into the trie, in pieces. */
-  *finishing(): Pieces<void> {
+  *finishing(): CooperativeTask<void> {
     if (this.#count === 0) return;
     const entries = yield* sorting(this.#chunks, this.#count);
     yield* this.#trie.filling(entries);

@@ -2,7 +2,7 @@
  * Builds a trie from the bottom up. No place is searched, no bucket is split, the entries of a bucket are contiguous,
  * and every digest is computed once (ADR 9).
  */
-import type { Pieces } from '../../pieces.ts';
+import type { CooperativeTask } from '../../cooperative-task.ts';
 import { BUCKET_MAX, WIDTH } from '../merkle.ts';
 import { putInBucket } from './bucket-hash.ts';
 import { bigEndian, PAIR_WORDS } from './hash-words.ts';
@@ -24,7 +24,11 @@ export interface SortedEntries {
   head(rank: number): number;
 }
 
-export function* planting(nodes: TrieNodes, digests: TrieDigests, entries: SortedEntries): Pieces<Subtree> {
+export function* planting(
+  nodes: TrieNodes,
+  digests: TrieDigests,
+  entries: SortedEntries,
+): CooperativeTask<Subtree> {
   const { count } = entries;
   return count > BUCKET_MAX
     ? yield* plantInner(nodes, digests, entries, 0, count, 0)
@@ -39,7 +43,7 @@ function* plantInner(
   from: number,
   to: number,
   depth: number,
-): Pieces<Subtree> {
+): CooperativeTask<Subtree> {
   const tree = nodes.newInner(false);
   nodes.setCount(tree, to - from);
   let end = from;

@@ -1,0 +1,103 @@
+/** The log against RFC 6962 as written, and `test/vectors/log-v1.json`. `UPDATE_VECTORS=1` writes that anew. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import fc from 'fast-check';
+import { logOf, rfcPath, rfcProof, rfcRoot, testEntries } from '../../../../test/support/commit-log.ts';
+import { testCommits, testIdentity } from '../../../../test/support/records.ts';
+import { writeCheckpoint } from './checkpoint.ts';
+import { hashOfStatement } from './commit.ts';
+import { isConsistent, isIncluded } from './log-proofs.ts';
+import { signedOf, type VerifiedRecord } from '../record.ts';
+import { base64 } from '../proof/strict-json.ts';
+
+const FILE = new URL('../../../../test/vectors/log-v1.json', import.meta.url);
+const entries = testEntries(600);
+const hashes = entries.map(({ hash }) => hash);
+const size = fc.oneof(fc.integer({ min: 1, max: 600 }), fc.constantFrom(1, 64, 65, 128, 192, 256, 384, 512));
+const sizes = fc.tuple(size, size).map(([a, b]) => [Math.min(a, b), Math.max(a, b)] as const);
+const headAt = (at: number) => ({ size: at, root: rfcRoot(hashes.slice(0, at)) });
+
+it('has the root that Certificate Transparency gives for its test entries', () => {
+  const texts = [
+    '',
+    '00',
+    '10',
+    '2021',
+    '3031',
+    '40414243',
+    '5051525354555657',
+    '606162636465666768696a6b6c6d6e6f',
+  ];
+  const log = logOf(
+    texts.map((hex, i) => ({ first: i + 1, leaves: 1, hash: hashOfStatement(Buffer.from(hex, 'hex')) })),
+  );
+  expect(Buffer.from(log.root(8) ?? []).toString('hex')).toBe(
+    '5dc9da79a70659a9ad559cb701ded9a2ab9d823aad2f4960cfe370eff4604328',
+  );
+});
+
+it('gives the roots and proofs of the RFC without the pages before the older size', () => {
+  fc.assert(
+    fc.property(sizes, ([m, n]) => {
+      const log = logOf(entries, Math.floor((m - 1) / 64));
+      const leaves = hashes.slice(0, n);
+      expect(base64(log.root(n) as Uint8Array)).toBe(base64(rfcRoot(leaves)));
+      expect(log.inclusion(m - 1, n)?.map(base64)).toEqual(rfcPath(m - 1, leaves).map(base64));
+      expect(log.consistency(m, n)?.map(base64)).toEqual(rfcProof(m, leaves).map(base64));
+    }),
+  );
+});
+
+it('accepts a proof, and none with a hash changed, added or left out', () => {
+  const wrong = Buffer.alloc(32);
+  fc.assert(
+    fc.property(sizes, ([m, n]) => {
+      const [older, newer, leaves] = [headAt(m), headAt(n), hashes.slice(0, n)];
+      const leaf = hashes[m - 1] as Uint8Array;
+      for (const [proof, holds] of [
+        [rfcPath(m - 1, leaves), (one: readonly Buffer[]) => isIncluded(leaf, m - 1, one, newer)],
+        [rfcProof(m, leaves), (one: readonly Buffer[]) => isConsistent(older, newer, one)],
+      ] as const) {
+        expect(holds(proof)).toBe(true);
+        const forged = proof.flatMap((_, i) => [proof.with(i, wrong), proof.toSpliced(i, 1)]);
+        expect([...forged, [...proof, wrong]].some(holds)).toBe(false);
+      }
+      expect(isConsistent({ size: m, root: wrong }, newer, rfcProof(m, leaves))).toBe(false);
+    }),
+    { numRuns: 40 },
+  );
+});
+
+it('finds the commit of each sequence that it keeps, also beside damaged pages', () => {
+  const log = logOf(entries, 1, [4, 5]);
+  for (const [index, { first }] of entries.entries()) {
+    const expected = [0, 4, 5].includes(Math.floor(index / 64)) ? undefined : index;
+    const found = [first, first + 2, first + 3].map((sequence) => log.find(sequence)?.index);
+    expect(found).toEqual([expected, expected, undefined]);
+  }
+});
+
+it('has no proof that needs a dropped, damaged or future page', () => {
+  const log = logOf(entries, 1, [3]);
+  const proofs = [log.consistency(64, 600), log.consistency(70, 600), log.consistency(599, 601)];
+  expect([...proofs, log.root(200), log.inclusion(599, 599)]).toEqual([null, null, null, null, null]);
+});
+
+it('keeps to the vectors', () => {
+  const ada = testIdentity(1);
+  const commits = testCommits(ada, [1, 3, 16, 2, 1, 1, 5]).map((records) => {
+    const record = records[0] as VerifiedRecord;
+    const { message } = signedOf(record);
+    return { message, first: record.dot.sequence, leaves: records.length, hash: hashOfStatement(message) };
+  });
+  const log = logOf(commits);
+  const made = {
+    statements: commits.map(({ message }) => Buffer.from(message).toString('hex')),
+    checkpoints: commits.map((_, i) =>
+      writeCheckpoint({ name: log.name, size: i + 1, root: log.root(i + 1) as Uint8Array }, ada),
+    ),
+    inclusions: commits.map((_, i) => log.inclusion(i, log.size)?.map(base64)),
+    consistencies: commits.slice(1).map((_, i) => log.consistency(i + 1, log.size)?.map(base64)),
+  };
+  if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
+  expect(made).toEqual(JSON.parse(readFileSync(FILE, 'utf8')));
+});

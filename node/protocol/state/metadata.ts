@@ -1,0 +1,102 @@
+/**
+ * What a node knows besides its live records, as the store keeps it:
+ *
+ *     u8 version = 5, 32 hash of the own last commit, u48 stamp of the newest collected tombstone that is not kept
+ *     the version vector, see `VersionVector.write`
+ *     u16 members × (32 public key, u48 ms of silence, u48 when heard last, ms since the epoch)
+ *     addenda × (u48 number, 32 hash of the own last commit, a version vector of further dots); see metadata-log.ts
+ *
+ * Known members count for `w=` and delay the collection of tombstones, because an absent one may still have the old
+ * value.
+ */
+import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
+import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
+import { HASH_BYTES } from './log/commit-tree.ts';
+import { VersionVector } from './version-vector.ts';
+
+const VERSION = 5;
+const BYTES_MAX = 1_048_576;
+const MEMBERS_MAX = 4_096;
+/** of a u48 */
+const MS_MAX = 2 ** 48 - 1;
+
+/** The same fields as `KnownMember` in contact/, which state/ may not import. */
+interface Member {
+  readonly id: NodeId;
+  readonly silentMs: number;
+  readonly heardAtMs: number;
+}
+
+export interface ReplicaMetadata {
+  /** see `AuthorLog.head` */
+  readonly head: Uint8Array;
+  /** see `Graves` */
+  readonly forgottenMs: number;
+  readonly vector: Pick<VersionVector, 'write'>;
+  readonly members: readonly Member[];
+}
+
+/** The metadata of a running node, plus the fields needed to detect changes. */
+export interface CurrentMetadata extends ReplicaMetadata {
+  /** the dots of `vector` that startup might not recover from the records */
+  readonly needed: VersionVector;
+  /** see `Members.kept` */
+  readonly membersEdition: number;
+}
+
+export function encodeAddendum(number: number, head: Uint8Array, dots: VersionVector): Uint8Array {
+  return dots.write(new ByteWriter(BYTES_MAX).u48(number).bytes(head)).finish();
+}
+
+export function encodeMetadata({ head, forgottenMs, vector, members }: ReplicaMetadata): Uint8Array {
+  const writer = new ByteWriter(BYTES_MAX).u8(VERSION).bytes(head).u48(forgottenMs);
+  vector.write(
+    writer,
+    members.map(({ id }) => id),
+  );
+  // In order of acquaintance.
+  const told = members.slice(0, MEMBERS_MAX);
+  writer.u16(told.length);
+  for (const { id, silentMs, heardAtMs } of told)
+    writer.bytes(publicKeyOf(id)).u48(Math.min(silentMs, MS_MAX)).u48(Math.min(heardAtMs, MS_MAX));
+  return writer.finish();
+}
+
+export interface StoredMetadata extends ReplicaMetadata {
+  readonly vector: VersionVector;
+  /** A damaged journal lost an addendum, so the vector does not show all that the store had. */
+  readonly hasGap: boolean;
+}
+
+/** @throws CodecError */
+export function decodeMetadata(bytes: Uint8Array): StoredMetadata {
+  const reader = new ByteReader(bytes);
+  const version = reader.u8();
+  if (version !== VERSION) throw new CodecError(`metadata version ${version}`);
+  let head = Uint8Array.from(reader.bytes(HASH_BYTES));
+  const forgottenMs = reader.u48();
+  const vector = VersionVector.read(reader);
+  const members: Member[] = [];
+  for (let count = reader.u16(); count > 0; count -= 1) {
+    const id = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
+    members.push({ id, silentMs: reader.u48(), heardAtMs: reader.u48() });
+  }
+  let hasGap = false;
+  for (let last: number | null = null; reader.remaining > 0;) {
+    const number = reader.u48();
+    hasGap ||= last !== null && number > last + 1;
+    last = number;
+    head = Uint8Array.from(reader.bytes(HASH_BYTES));
+    vector.join(VersionVector.read(reader));
+  }
+  reader.end();
+  return { head, forgottenMs, vector, members, hasGap };
+}
+
+/**
+ * The same with an empty version vector, for a store that lost records: it still knows its members, but may not claim
+ * to lack nothing.
+ */
+export function membersOnly(bytes: Uint8Array): Uint8Array {
+  return encodeMetadata({ ...decodeMetadata(bytes), vector: new VersionVector() });
+}

@@ -1,0 +1,278 @@
+/** The composition root of the core: creates the modules and wires them together. */
+import { Contact, type Followers } from './contact/contact.ts';
+import type { CoreModules, CoreOptions } from './defaults.ts';
+import { needOf } from './gossip/acks.ts';
+import { Gossip } from './gossip/gossip.ts';
+import type { NodeId } from './ids.ts';
+import { Roster } from './members/roster.ts';
+import { Suspicions } from './members/suspicions.ts';
+import { Zones } from './members/zones.ts';
+import { CurrentMode } from './mode/current-mode.ts';
+import { acknowledgerOf } from './state/acknowledgement.ts';
+import { Bodies } from './state/memory/bodies.ts';
+import { HOT_KEYS_MAX } from './state/memory/hot-keys.ts';
+import { Replica } from './state/replica.ts';
+import type { VersionVector } from './state/version-vector.ts';
+import { Step } from './step.ts';
+import { answer } from './sync/answer.ts';
+import { Exchanges } from './sync/exchanges.ts';
+import { InitialSync } from './sync/initial-sync.ts';
+import { ANSWER_DEFAULTS } from './sync/options.ts';
+import type { Offered, SyncReply, SyncRequest } from './sync/messages.ts';
+import { Questions } from './sync/questions.ts';
+import { Reconciler } from './sync/reconciler.ts';
+import { Admission } from './upkeep/admission.ts';
+import { Crowds } from './upkeep/crowds.ts';
+import { Expiries } from './upkeep/expiries.ts';
+import { OwnClock } from './upkeep/own-clock.ts';
+import { Repair } from './upkeep/repair.ts';
+import { Refusals } from './upkeep/refusals.ts';
+import { Scrub } from './upkeep/scrub.ts';
+import { Tombstones } from './upkeep/tombstones.ts';
+import { Twin } from './upkeep/twin.ts';
+
+/** See `answer`, which it calls. */
+type AnswerTo = (
+  message: SyncRequest,
+  offered: Offered,
+  onTheirWay: VersionVector,
+  recordsMax?: number,
+) => SyncReply;
+
+/** The modules of one core, connected with each other. */
+export interface Modules {
+  readonly step: Step;
+  readonly replica: Replica;
+  readonly contact: Contact;
+  readonly roster: Roster;
+  readonly mode: CurrentMode;
+  readonly refusals: Refusals;
+  readonly admission: Admission;
+  readonly clock: OwnClock;
+  readonly twin: Twin;
+  readonly tombstones: Tombstones;
+  readonly expiries: Expiries;
+  readonly repair: Repair;
+  readonly exchanges: Exchanges;
+  readonly questions: Questions;
+  readonly reconciler: Reconciler;
+  readonly initialSync: InitialSync;
+  readonly gossip: Gossip;
+  readonly answerTo: AnswerTo;
+}
+
+/** Creates all modules. Each gets only the functions of the others that it declares. */
+export function wireModules(modules: CoreModules, options: CoreOptions): Modules {
+  const { self, rng } = modules;
+  const {
+    policy,
+    aheadMaxMs,
+    sketch,
+    stateBytesMax: bytesMax = Infinity,
+    storeBytesMax = Infinity,
+    hotKeysMax = HOT_KEYS_MAX,
+  } = options;
+  const step = new Step(policy.usualLagMs);
+  const bodies = new Bodies(modules.bodies ?? null);
+  const knowsOwnPast = (): boolean =>
+    members.size > 0 && members.every((id) => reconciler.stableSlotOf(id) > 0);
+  const replica: Replica = new Replica(
+    { ...modules, bodies, knowsOwnPast },
+    { aheadMaxMs, sketch, bytesMax, storeBytesMax, hotKeysMax, disk: modules.disk ?? null },
+  );
+  const refusals = new Refusals(aheadMaxMs);
+  const twin = new Twin(step, self);
+  const mayWrite = (): boolean => twin.retirement === null && clock.report().isSane;
+  const crowds = new Crowds({ step, replica, rng, mayWrite });
+  const admission: Admission = new Admission(step, replica, refusals, crowds, {
+    isMet: (id) => contact.knows(id) || members.counts(id),
+    lacksTombstone: (id) => reconciler.compareSoon(id),
+    isHealing: () => reconciler.isHealing,
+  });
+  const current = new CurrentMode(step, options.mode);
+  const mode = (): CurrentMode['state'] => current.state;
+
+  const zones: Zones = new Zones({ self, replica, changed: () => contact.zoneChanged() }, policy.zone);
+  const contact: Contact = new Contact(
+    {
+      step,
+      self,
+      rng,
+      mode,
+      root: () => replica.root(),
+      zoneOf: (id) => zones.of(id),
+      isOutsider: (id) => roster.isOutsider(id),
+      isSuspected: (id) => suspicions.isSuspected(id),
+      isFed: () => gossip.isFed,
+      tell: (id) => ({ ...reconciler.tell(id), ...initialSync.told }),
+      followers: followersIn(() => ({ contact, exchanges, questions, reconciler, gossip, clock })),
+    },
+    policy,
+    options.detector,
+  );
+  const { reach, members, view } = contact;
+  const isHeard = (id: NodeId): boolean => reach.isHeard(id);
+  const presumed = (): readonly NodeId[] =>
+    [...view.urls].filter((id) => members.counts(id) && contact.presumes(id));
+  const suspicions = new Suspicions({ self, step, replica, view, members, isHeard }, policy);
+  const stir = (): void => contact.cadence.stir();
+
+  const clock = new OwnClock(
+    {
+      step,
+      replica,
+      hasMembers: () => members.size > 0,
+      mayJudge: (id) => members.counting === 0 || members.counts(id),
+      isRetired: () => twin.retirement !== null,
+    },
+    policy,
+    aheadMaxMs,
+  );
+  const roster: Roster = new Roster(
+    {
+      step,
+      self,
+      replica,
+      presence: members,
+      zones,
+      suspicions,
+      view,
+      isPresumed: (id) => contact.presumes(id),
+      contact,
+      stir,
+      isHeard,
+      // A visited member has an HTTP link, even if the rumours say that it is down.
+      mayAnswer: (id) => reach.mayAnswer(id) && (view.active === null || !view.isDown(id) || isHeard(id)),
+      hasOurTime: (id) => clock.isSharedBy(id),
+      majorityOf: (count) => needOf('majority', count),
+      mayWrite: () => mayWrite() && !reconciler.isHealing,
+    },
+    policy,
+  );
+  const exchanges = new Exchanges({
+    step,
+    state: replica,
+    unwanted: refusals,
+    isTaken: (id, record) => clock.isTakenBy(id, record),
+  });
+  const questions = new Questions(step, policy.questionsMax);
+  const reconciler = new Reconciler(
+    {
+      step,
+      self,
+      rng,
+      replica,
+      exchanges,
+      reach,
+      noteUnlike: (unlikeMs) => contact.noteUnlike(unlikeMs),
+      beatDelayMs: () => contact.cadence.delayMs,
+      pollDelayMs: () => contact.pollDelayMs,
+      stretch: () => (view.active === null ? 1 : step.patienceMs(1)),
+      isNeighbour: (id) => contact.isNeighbour(id),
+      isFullMesh: () => view.active === null,
+      rttMs: (id, lung) => contact.health(id, lung).rttMs ?? 0,
+      refusals,
+      announce: (records, from) => gossip.announce(records, from),
+    },
+    policy,
+  );
+  const counterparts = (): Reconciler['counterparts'] => reconciler.counterparts;
+  const initialSync = new InitialSync({ step, replica, members, refusals, isHeard, counterparts });
+  const acknowledge = acknowledgerOf(self, modules.sign);
+  const gossip: Gossip = new Gossip(
+    {
+      step,
+      self,
+      rng,
+      ids: () => contact.ids(),
+      isMember: (id) => members.counts(id),
+      zonesOf: (ids) => zones.tally(ids).size,
+      passive: {
+        isThere: () => view.active !== null,
+        has: (id) => view.isPassive(id),
+        count: () => members.counting,
+        askable: presumed,
+        invite: (id) => contact.invite(id),
+      },
+      reach,
+      exchanges,
+      acknowledge,
+      isLacked: ({ dot }) => reconciler.isLacked(dot),
+      mode,
+      stir,
+    },
+    policy,
+  );
+  const tombstones = new Tombstones(
+    {
+      step,
+      replica,
+      members,
+      view,
+      concessions: reconciler.concessions,
+      stableSlotOf: (id) => reconciler.stableSlotOf(id),
+    },
+    policy,
+  );
+  const expiries = new Expiries({
+    step,
+    rng,
+    self,
+    replica,
+    agreedMs: () => clock.agreedMs() ?? (members.counting === 0 ? step.wallMs : null),
+    heard: () => [...new Set([...[...contact.ids()].filter(isHeard), ...presumed()])],
+    mayWrite: () => mayWrite() && !reconciler.isHealing && roster.isMember,
+  });
+  const scrub = new Scrub({ step, records: replica.large, bodies }, policy);
+  const repair = new Repair({ step, bodies, scrub, exchanges, reach, ids: () => contact.ids() });
+  return {
+    step,
+    replica,
+    contact,
+    roster,
+    mode: current,
+    refusals,
+    admission,
+    clock,
+    twin,
+    tombstones,
+    expiries,
+    repair,
+    exchanges,
+    questions,
+    reconciler,
+    initialSync,
+    gossip,
+    answerTo: (message, offered, onTheirWay, recordsMax = ANSWER_DEFAULTS.recordsMax) =>
+      answer(message, { ...offered, acknowledge }, onTheirWay, replica, { ...ANSWER_DEFAULTS, recordsMax }),
+  };
+}
+
+/** What the other modules do when contact changes. The modules exist by the time of the first call. */
+function followersIn(
+  wired: () => Pick<Modules, 'contact' | 'exchanges' | 'questions' | 'reconciler' | 'gossip' | 'clock'>,
+): Followers {
+  return {
+    met: (id: NodeId) => {
+      const { exchanges, questions, reconciler } = wired();
+      for (const part of [exchanges, questions, reconciler]) part.meet(id);
+    },
+    forgot: (id: NodeId) => {
+      const { exchanges, questions, reconciler, gossip, clock } = wired();
+      for (const part of [reconciler, exchanges, questions, gossip, clock]) part.forget(id);
+    },
+    changed: ({ peer: id, lung, from, to }) => {
+      const { contact, exchanges, reconciler, gossip } = wired();
+      gossip.doubtFeed();
+      if (from === 'dead') exchanges.renew(id, lung);
+      // A session over a suspect lung is given up if the other lung is usable; otherwise it may still finish.
+      const better = to === 'alive' ? null : contact.reach.lungFor(id);
+      const hasBetter = better !== null && better !== lung;
+      if (to === 'dead' || hasBetter) reconciler.giveUp(id, lung, 'lung_in_doubt');
+      if (hasBetter && exchanges.abandonAck(id, lung)) gossip.askAgain(id, 'abandoned');
+      reconciler.startOver(id);
+    },
+    unassisted: (id) => wired().gossip.stopPushing(id),
+    consider: (id) => wired().reconciler.consider(id),
+  };
+}
