@@ -3,7 +3,7 @@
  * poll. The failure detector's other timings are derived from them here.
  */
 import type { Config } from '../config/config.ts';
-import { hotKeysMaxOf, memoryLimitBytes, stateBytesMaxOf } from '../config/memory.ts';
+import { memoryLimitBytes, stateBytesMaxOf } from '../config/memory.ts';
 
 import { CORE_DEFAULTS, type CoreOptions } from '../protocol/defaults.ts';
 
@@ -32,7 +32,6 @@ export function coreOptionsOf(settings: Settings): CoreOptions {
   return {
     ...CORE_DEFAULTS,
     stateBytesMax: stateBytesMax ?? stateBytesMaxOf(memoryBytes),
-    hotKeysMax: hotKeysMaxOf(memoryBytes),
     ...(storeBytesMax === null ? {} : { storeBytesMax }),
     policy: {
       ...CORE_DEFAULTS.policy,

@@ -8,15 +8,11 @@
  * values, the worst case, takes up to 270 MB beside the records (measured, ADR 22).
  */
 import { totalmem } from 'node:os';
-import { HOT_KEYS_MAX } from '../protocol/state/memory/hot-keys.ts';
 
 const MIB = 1_048_576;
 const NODE_BYTES = 256 * MIB;
 const RECORDS_SHARE = 0.5;
 const BYTES_MIN = 16 * MIB;
-/** One key is cached for every this many bytes of memory. */
-const HOT_KEY_SHARE_BYTES = 65_536;
-const HOT_KEYS_MIN = 1_024;
 
 /** The default of `AETHEL_STATE_BYTES_MAX` for a process that may take `limitBytes`. */
 export function stateBytesMaxOf(limitBytes: number): number {
@@ -26,15 +22,6 @@ export function stateBytesMaxOf(limitBytes: number): number {
 /** The most that records can take beside the rest of a node. With a higher limit, memory runs out first. */
 export function stateBytesThatFit(limitBytes: number): number {
   return Math.max(BYTES_MIN, limitBytes - NODE_BYTES);
-}
-
-/**
- * How many keys have their records cached: 8,192, which take up to 45 MiB (ADR 31), with 512 MiB of memory or more;
- * fewer with less. A power of two.
- */
-export function hotKeysMaxOf(limitBytes: number): number {
-  const places = 2 ** Math.floor(Math.log2(Math.max(1, limitBytes / HOT_KEY_SHARE_BYTES)));
-  return Math.min(HOT_KEYS_MAX, Math.max(HOT_KEYS_MIN, places));
 }
 
 /**

@@ -33,8 +33,6 @@ export interface CoreOptions {
   readonly sketch: SketchOptions;
   /** What the records may take in memory, in bytes. Default: no limit. */
   readonly stateBytesMax?: number;
-  /** Keys whose records are cached, a power of two. Default: see `HotKeys`. */
-  readonly hotKeysMax?: number;
   /** What the records may take in the store, in bytes. Default: no limit. */
   readonly storeBytesMax?: number;
 }

@@ -10,7 +10,6 @@ import { Zones } from './members/zones.ts';
 import { CurrentMode } from './mode/current-mode.ts';
 import { acknowledgerOf } from './state/acknowledgement.ts';
 import { Bodies } from './state/memory/bodies.ts';
-import { HOT_KEYS_MAX } from './state/memory/hot-keys.ts';
 import { Replica } from './state/replica.ts';
 import type { VersionVector } from './state/version-vector.ts';
 import { Step } from './step.ts';
@@ -70,7 +69,6 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     sketch,
     stateBytesMax: bytesMax = Infinity,
     storeBytesMax = Infinity,
-    hotKeysMax = HOT_KEYS_MAX,
   } = options;
   const step = new Step(policy.usualLagMs);
   const bodies = new Bodies(modules.bodies ?? null);
@@ -78,7 +76,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     members.size > 0 && members.every((id) => reconciler.stableSlotOf(id) > 0);
   const replica: Replica = new Replica(
     { ...modules, bodies, knowsOwnPast },
-    { aheadMaxMs, sketch, bytesMax, storeBytesMax, hotKeysMax, disk: modules.disk ?? null },
+    { aheadMaxMs, sketch, bytesMax, storeBytesMax, disk: modules.disk ?? null },
   );
   const refusals = new Refusals(aheadMaxMs);
   const twin = new Twin(step, self);

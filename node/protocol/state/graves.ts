@@ -12,12 +12,9 @@ import {
   FORGOTTEN_SHARE,
   GRAVE_BYTES_MEAN_MAX,
   GRAVES_FORGOTTEN_PER_ADD,
-  GRAVES_HOT_KEYS,
   GRAVES_MAX,
   KEY_GRAVES_MAX,
 } from './options.ts';
-import { Bodies } from './memory/bodies.ts';
-import { HotKeys } from './memory/hot-keys.ts';
 import { RecordStore } from './memory/record-store.ts';
 import { TombstoneList } from './memory/tombstone-list.ts';
 import type { SignedRecord } from './record.ts';
@@ -59,7 +56,7 @@ export class Graves {
   /** @param slot its number in the store */
   add(slot: number, tombstone: SignedRecord): void {
     const { secret, shortOf } = this.#modules;
-    this.#store ??= new RecordStore(secret, shortOf, null, new Bodies(null), new HotKeys(GRAVES_HOT_KEYS));
+    this.#store ??= new RecordStore(secret, shortOf);
     if (this.#store.has(tombstone.id)) return;
     this.#store.put(slot, tombstone);
     this.#bySlot.add(slot, tombstone.stamp.wallMs, tombstone.id);

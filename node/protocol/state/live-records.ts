@@ -14,7 +14,6 @@ import { buried, ID_AT, KeptRecord, PATH_AT } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
 import { LOADED_PIECE_RECORDS } from './options.ts';
 import type { Bodies } from './memory/bodies.ts';
-import type { HotKeys } from './memory/hot-keys.ts';
 import { MerkleTrie } from './memory/merkle-trie.ts';
 import type { AtHand } from './memory/packed-records.ts';
 import { RecordStore } from './memory/record-store.ts';
@@ -44,7 +43,6 @@ export interface LiveRecordsModules {
   readonly sketchSalt: Uint8Array;
   readonly atHand: AtHand | null;
   readonly bodies: Bodies;
-  readonly hot: HotKeys;
   /** Collected tombstones that are kept at most. Default: see `Graves`. */
   readonly gravesMax?: number;
 }
@@ -95,11 +93,11 @@ export class LiveRecords {
   #lastSlot = 0;
 
   constructor(modules: LiveRecordsModules, sketch: SketchOptions) {
-    const { secret, sketchSalt, atHand, bodies, hot, gravesMax } = modules;
+    const { secret, sketchSalt, atHand, bodies, gravesMax } = modules;
     this.#self = modules.self;
     this.#bodies = bodies;
     this.#sketch = new Sketch(sketchSalt, sketch);
-    this.#store = new RecordStore(secret, (id) => this.#sketch.shortOf(id), atHand, bodies, hot);
+    this.#store = new RecordStore(secret, (id) => this.#sketch.shortOf(id), atHand, bodies);
     this.graves = new Graves({ secret, shortOf: (id) => this.#sketch.shortOf(id) }, gravesMax);
   }
 

@@ -28,8 +28,6 @@ export const GRAVE_BYTES_MEAN_MAX = 768;
  * that write grows with the square of this number: 4,000 took 2.4 s.
  */
 export const KEY_GRAVES_MAX = 256;
-/** Keys of collected tombstones that are cached. A guess: they are rarely read. */
-export const GRAVES_HOT_KEYS = 4;
 /** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in the store. */
 export const DEAD_RANGES_MAX = 8_192;
 /**

@@ -26,8 +26,6 @@ export interface ReplicaOptions extends QuotaOptions {
   /** See `AHEAD_MAX_MS`. */
   readonly aheadMaxMs: number;
   readonly sketch: SketchOptions;
-  /** Keys whose records are cached, see `HotKeys`. */
-  readonly hotKeysMax?: number;
 }
 
 export const REPLICA_DEFAULTS: ReplicaOptions = { aheadMaxMs: AHEAD_MAX_MS, sketch: SKETCH_DEFAULTS };

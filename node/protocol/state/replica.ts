@@ -26,7 +26,6 @@ import { ConflictReport, hasValue, versionOf, viewOf, type KeyView } from './key
 import { ALL_KEYS, inBoth, keysBehind, type KeyRange, type Walk } from './key-range.ts';
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { Bodies, isWhole } from './memory/bodies.ts';
-import { HotKeys } from './memory/hot-keys.ts';
 import { isOneTooMany, knows, mergeKey, SIBLINGS_MAX } from './merge.ts';
 import type { CurrentMetadata, ReplicaMetadata } from './metadata.ts';
 import type { TrieView } from './merkle.ts';
@@ -83,9 +82,8 @@ export class Replica {
     this.#sequence = new OwnSequence(self, options.aheadMaxMs);
     // A signature that never leaves the process is a secret.
     const secret = modules.sign(FINGERPRINT_DOMAIN);
-    const hot = new HotKeys(options.hotKeysMax);
     const kept = gravesMax === undefined ? {} : { gravesMax };
-    this.#live = new LiveRecords({ self, secret, sketchSalt, atHand, bodies, hot, ...kept }, options.sketch);
+    this.#live = new LiveRecords({ self, secret, sketchSalt, atHand, bodies, ...kept }, options.sketch);
     this.evidence = new Evidence(this.#live, this.#vector);
     this.quotas = new Quotas(this.#live, options);
   }

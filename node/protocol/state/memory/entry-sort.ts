@@ -4,10 +4,9 @@
  */
 import type { CooperativeTask } from '../../cooperative-task.ts';
 import { bigEndian, comparePaths, PAIR_BYTES } from './hash-words.ts';
-import { shortLivedWords } from './short-lived.ts';
 import type { SortedEntries } from './trie-planting.ts';
 
-/** 32 MiB, as `shortLivedWords`. */
+/** A chunk takes 32 MiB. */
 const CHUNK_SHIFT = 19;
 export const CHUNK_ENTRIES = 1 << CHUNK_SHIFT;
 
@@ -161,7 +160,7 @@ export function newEntries(count: number): EntryChunk {
 function scratchBehind(chunks: readonly EntryChunk[], count: number): Uint32Array<ArrayBuffer> {
   const [{ words } = newEntries(0)] = chunks;
   const behind = words.subarray((count * PAIR_BYTES) / 4);
-  return behind.length >= 4 * count ? behind : shortLivedWords(4 * count);
+  return behind.length >= 4 * count ? behind : new Uint32Array(4 * count);
 }
 
 /** The chunk that holds an entry. @param n its number */

@@ -6,7 +6,7 @@
  * Fingerprints must be spread evenly, even when an attacker chooses what is fingerprinted: see `Fingerprinter`. If they
  * are not, the table is slow but correct.
  */
-import { freeNow, shortLivedWords } from './short-lived.ts';
+import { freeNow } from './slab.ts';
 
 /**
  * A fuller table makes searches long: at 0.9 about 5 steps for an entry that is there, and 50 entries moved for a new
@@ -22,8 +22,6 @@ const HOMES_MIN = 16;
 const TAIL_MIN = 16;
 const SPAN = 2 ** 32;
 const NONE = -1;
-/** Lists up to this size take ordinary memory. */
-const FEW_WORDS = 16_384;
 
 export class FingerprintMap {
   /** pairs of number + 1, which is 0 where the place is empty, and fingerprint */
@@ -228,8 +226,7 @@ export class FingerprintList {
   }
 
   #grow(): void {
-    const length = 2 * this.#pairs.length;
-    const larger = length > FEW_WORDS ? shortLivedWords(length) : new Uint32Array(length);
+    const larger = new Uint32Array(2 * this.#pairs.length);
     larger.set(this.#pairs);
     freeNow(this.#pairs);
     this.#pairs = larger;

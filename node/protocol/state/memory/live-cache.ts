@@ -1,10 +1,9 @@
 /**
- * The live records that are kept as objects, because unpacking one takes as long as merging one. There are three
- * caches: the last key, keys that are read often, and keys in conflict. All lists are greatest first.
+ * The live records that are kept as objects, because unpacking one takes as long as merging one. These are the
+ * records of the last key, and of keys in conflict. All lists are greatest first.
  */
 import { isShared, unshared } from '../received-record.ts';
 import type { SignedRecord } from '../record.ts';
-import { HotKeys } from './hot-keys.ts';
 
 /** Keys in conflict that are cached: 20 MB if a liar makes as many as it can. */
 const CONFLICTS_KEPT = 512;
@@ -12,15 +11,10 @@ const CONFLICTS_KEPT = 512;
 const CACHED_BYTES_MAX = 2_048;
 
 export class LiveCache {
-  readonly #hot: HotKeys;
-  /** each merge looks at all siblings; null: no conflict yet */
-  #conflicts: HotKeys | null = null;
+  /** each merge looks at all siblings; oldest first */
+  readonly #conflicts = new Map<string, readonly SignedRecord[]>();
   /** a write asks for its key several times */
   #last: { readonly key: string; readonly live: readonly SignedRecord[] } | null = null;
-
-  constructor(hot: HotKeys) {
-    this.#hot = hot;
-  }
 
   /** The records of the last key, whichever that is. */
   get last(): readonly SignedRecord[] {
@@ -32,12 +26,8 @@ export class LiveCache {
     return this.#last?.key === key ? this.#last.live : null;
   }
 
-  get(key: string): readonly SignedRecord[] | null {
-    return this.ofLast(key) ?? this.#hot.get(key);
-  }
-
   ofConflict(key: string): readonly SignedRecord[] | null {
-    return this.#conflicts?.get(key) ?? null;
+    return this.#conflicts.get(key) ?? null;
   }
 
   /** Makes this the last key. @returns the cached list, which may hold copies */
@@ -47,21 +37,22 @@ export class LiveCache {
     const isCached = isConflict && live.every(isSmall);
     const kept = isCached && live.some(isShared) ? live.map(unshared) : live;
     this.#last = { key, live: kept };
-    if (isCached) (this.#conflicts ??= new HotKeys(CONFLICTS_KEPT)).set(key, kept);
+    if (isCached) this.#keepConflict(key, kept);
     return kept;
-  }
-
-  /** Keeps the records for further readers. */
-  keepHot(key: string, live: readonly SignedRecord[]): void {
-    if (live.length === 1 && live.every(isSmall) && !live.some(isShared)) this.#hot.set(key, live);
   }
 
   /** @param live the key's records after the change; null: unknown */
   changed(key: string, live: readonly SignedRecord[] | null): void {
     this.#last = null;
-    this.#hot.delete(key);
-    this.#conflicts?.delete(key);
+    this.#conflicts.delete(key);
     if (live !== null) this.keep(key, live);
+  }
+
+  #keepConflict(key: string, live: readonly SignedRecord[]): void {
+    this.#conflicts.set(key, live);
+    if (this.#conflicts.size <= CONFLICTS_KEPT) return;
+    const [oldest = key] = this.#conflicts.keys();
+    this.#conflicts.delete(oldest);
   }
 }
 

@@ -2,12 +2,12 @@
 import type { Digest, RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
 import { hashLeaf, WIDTH, type TrieEntry, type TrieView } from '../merkle.ts';
-import { PAIR_WORDS, writeHex } from './hash-words.ts';
+import { HASH_BYTES, PAIR_BYTES, PAIR_WORDS, writeHex } from './hash-words.ts';
+import { newChunk } from './slab.ts';
 import { TrieDigests } from './trie-digests.ts';
 import { isInner, TrieNodes, type Subtree } from './trie-nodes.ts';
 import { planting, type SortedEntries } from './trie-planting.ts';
 import { TrieTree } from './trie-tree.ts';
-import { WaitingEntries } from './waiting-entries.ts';
 
 /** the most ids in an entry, whose count has 16 bits */
 const IDS_MAX = 0xffff;
@@ -19,42 +19,33 @@ export class MerkleTrie implements TrieView {
   readonly #nodes = new TrieNodes();
   readonly #tree = new TrieTree(this.#nodes);
   readonly #digests = new TrieDigests(this.#nodes);
-  readonly #waiting = new WaitingEntries();
+  /** scratch memory for one path and one id */
+  readonly #pair = newChunk(PAIR_BYTES);
   #root: Digest | null = null;
 
   get size(): number {
-    this.#settle();
     return this.#tree.size;
   }
 
   /** Memory held, without the ids of conflicts. */
   get bytes(): number {
-    this.#settle();
     return this.#nodes.bytes;
   }
 
   /** Makes `ids` the entry of this path; an empty list removes the entry. @param ids in any order */
   set(path: string, ids: readonly RecordId[]): void {
     if (ids.length > IDS_MAX) throw new RangeError(`${ids.length} live records of one key`);
-    const [first] = ids;
-    if (ids.length === 1 && first !== undefined) {
-      this.#waiting.add(path, first);
-      if (this.#waiting.isFull) this.#settle();
-      return;
-    }
-    this.#settle();
-    const { pairs } = this.#waiting;
-    for (const id of ids) writeHex(id, pairs.bytes, 0);
-    writeHex(path, pairs.bytes, 0);
-    const isChanged =
-      first === undefined ? this.#tree.remove(pairs, 0) : this.#tree.put(pairs, 0, ids.toSorted());
-    if (isChanged) this.#root = null;
+    const pair = this.#pair;
+    writeHex(path, pair.bytes, 0);
+    for (const id of ids) writeHex(id, pair.bytes, HASH_BYTES);
+    if (ids.length > 0) this.#put(ids.length === 1 ? null : ids.toSorted());
+    else if (this.#tree.remove(pair, 0)) this.#root = null;
   }
 
   /** As `set` of one id. @param bytes with the path at `from`, and the id behind it */
   setIn(bytes: Buffer, from: number): void {
-    this.#waiting.addIn(bytes, from);
-    if (this.#waiting.isFull) this.#settle();
+    bytes.copy(this.#pair.bytes, 0, from, from + PAIR_BYTES);
+    this.#put(null);
   }
 
   /**
@@ -70,7 +61,6 @@ export class MerkleTrie implements TrieView {
   }
 
   root(): Digest {
-    this.#settle();
     this.#root ??= this.#digests.of(this.#tree.top);
     return this.#root;
   }
@@ -111,23 +101,18 @@ export class MerkleTrie implements TrieView {
   *#adding(entries: SortedEntries): CooperativeTask<void> {
     for (let rank = 0; rank < entries.count; rank++) {
       const from = entries.word(rank);
-      this.#waiting.addPair(entries.words(rank).subarray(from, from + PAIR_WORDS));
-      if (this.#waiting.isFull) this.#settle();
+      this.#pair.words.set(entries.words(rank).subarray(from, from + PAIR_WORDS));
+      this.#put(null);
       if (rank % PIECE_ENTRIES === 0) yield;
     }
   }
 
-  /** Inserts the waiting entries. Runs before every other change or query. */
-  #settle(): void {
-    const { count, pairs } = this.#waiting;
-    if (count === 0) return;
-    this.#waiting.approach(this.#nodes, this.#tree.top);
-    this.#waiting.clear();
-    for (let n = 0; n < count; n++) if (this.#tree.put(pairs, n * PAIR_WORDS, null)) this.#root = null;
+  /** Stores the entry in `#pair`. @param ids of a conflict, sorted; null: the pair's one id */
+  #put(ids: readonly RecordId[] | null): void {
+    if (this.#tree.put(this.#pair, 0, ids)) this.#root = null;
   }
 
   #find(prefix: string): Subtree {
-    this.#settle();
     if (!PREFIX.test(prefix)) throw new RangeError(`invalid path prefix: ${prefix.slice(0, 80)}`);
     return this.#tree.find(prefix);
   }

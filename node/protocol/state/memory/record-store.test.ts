@@ -9,7 +9,6 @@ import { mergeKey } from '../merge.ts';
 
 import { decodeRecord, signRecord, type SignedRecord, type VerifiedRecord } from '../record.ts';
 import { FingerprintMap } from './fingerprint-map.ts';
-import { HotKeys } from './hot-keys.ts';
 import { RecordStore } from './record-store.ts';
 import { ShortIds, type ShortId } from '../sketch/short-id.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
@@ -80,13 +79,6 @@ describe('record store', () => {
     store.hasKey('another');
     const askTwice = (): boolean => store.hasKey('a') && store.hasValue('a');
     expect(countCalls(FingerprintMap.prototype, 'first', askTwice)).toBe(1);
-  });
-
-  it('gives a key that is about to change no place among the hot keys', () => {
-    const store = new RecordStore(SECRET, shortOf);
-    for (const [at, key] of ['a', 'b', 'c'].entries()) store.put(at, nextRecord(0, key, [], at + 1, 1));
-    expect(countCalls(HotKeys.prototype, 'set', () => store.beforeChange('a'))).toBe(0);
-    expect(countCalls(HotKeys.prototype, 'set', () => store.live('b'))).toBe(1);
   });
 
   it('answers as a map of plain objects does, whatever comes and goes', () => {

@@ -20,7 +20,6 @@ import type { ShortId } from '../sketch/short-id.ts';
 import type { StoredDraft, StoredRecord } from '../write.ts';
 import type { Position } from './blocks.ts';
 import { Bodies, isWhole } from './bodies.ts';
-import { HotKeys } from './hot-keys.ts';
 import { KeyCells } from './key-cells.ts';
 import { KeyOrder } from './key-order.ts';
 import { LiveCache } from './live-cache.ts';
@@ -67,7 +66,7 @@ export class RecordStore {
   readonly #cells = new KeyCells();
   readonly #order: KeyOrder;
   readonly #unsealed = new UnsealedRecords();
-  readonly #cache: LiveCache;
+  readonly #cache = new LiveCache();
   /** the record that was put or unpacked last, which is often asked for again at once */
   #latest: (StoredRecord & { readonly position: Position }) | null = null;
   /** of the last key whose path was asked for */
@@ -83,9 +82,7 @@ export class RecordStore {
     shortOf: (id: RecordId) => ShortId,
     atHand: AtHand | null = null,
     bodies: Bodies = new Bodies(null),
-    hot: HotKeys = new HotKeys(),
   ) {
-    this.#cache = new LiveCache(hot);
     this.#packed = new PackedRecords((to, from, dot) => this.#moved(to, from, dot), atHand, bodies);
     this.#index = new RecordIndex(secret, shortOf);
     this.#shortOf = shortOf;
@@ -249,17 +246,13 @@ export class RecordStore {
 
   /** The records of a key, greatest first. */
   live(key: string): readonly SignedRecord[] {
-    const cached = this.#cache.get(key);
-    if (cached !== null) return cached;
-    const live = this.#unpackKey(key, 'whole');
-    if (live.every(isWhole)) this.#cache.keepHot(key, live);
-    return live;
+    return this.#cache.ofLast(key) ?? this.#unpackKey(key, 'whole');
   }
 
-  /** Like `live`, but may return stubs, and leaves the hot keys alone. @param kept a stored form with the key's path */
+  /** Like `live`, but may return stubs. @param kept a stored form with the key's path */
   beforeChange(key: string, kept?: Buffer): readonly SignedRecord[] {
     if (kept !== undefined) this.#wayOf(key, kept.toString('hex', PATH_AT, PATH_AT + DIGEST_BYTES));
-    return this.#cache.get(key) ?? this.#unpackKey(key, 'stub');
+    return this.#cache.ofLast(key) ?? this.#unpackKey(key, 'stub');
   }
 
   /** Like `pathOf`, but caches the last hash, because several callers in a row ask for the same key. */

@@ -92,3 +92,8 @@ export function newChunk(bytes: number): Chunk {
   const memory = new ArrayBuffer(bytes);
   return { bytes: Buffer.from(memory), words: new Uint32Array(memory) };
 }
+
+/** Frees the memory now, not at the next garbage collection. Views of the same memory may be freed twice. */
+export function freeNow({ buffer }: Uint32Array<ArrayBuffer> | Buffer): void {
+  if (buffer instanceof ArrayBuffer && !buffer.detached) buffer.transfer(0);
+}

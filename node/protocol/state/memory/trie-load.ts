@@ -9,7 +9,7 @@ import { writePath } from '../merkle.ts';
 import { CHUNK_ENTRIES, entryIn, newEntries, sorting, startOf, type EntryChunk } from './entry-sort.ts';
 import { HASH_BYTES, PAIR_BYTES, writeHex } from './hash-words.ts';
 import type { MerkleTrie } from './merkle-trie.ts';
-import { freeNow } from './short-lived.ts';
+import { freeNow } from './slab.ts';
 
 /** Most loads are small: the first chunk takes 512 KiB. */
 const FIRST_ENTRIES = 8_192;
