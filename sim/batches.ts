@@ -24,6 +24,7 @@ const FORGET_MS = 120_000;
 /** Number of new batches between two sweeps for expired ones. */
 const SWEEP_EVERY = 1_000;
 
+/** Interns gossip batches, so that each host receives a batch once. */
 export class Batches {
   readonly #world: World;
   readonly #hosts: number;

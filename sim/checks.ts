@@ -10,8 +10,8 @@ import type { NodeId, RecordId } from '../node/protocol/ids.ts';
 import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';
 import { Sketch } from '../node/protocol/state/sketch/sketch.ts';
 import { CausalHistory } from './causal-history.ts';
-import type { Platter } from './disk.ts';
-import { Honesty } from './honesty.ts';
+import type { DiskImage } from './disk.ts';
+import { ModeChecker } from './mode-checker.ts';
 import { EPOCH_MS, SKETCH_SALT, type Host, type HostWatch } from './host.ts';
 import { compareShown, covers, mustLive, RecordLog } from './record-log.ts';
 import type { Wait } from './schedule.ts';
@@ -51,11 +51,12 @@ const MARGIN_MS = 3_000;
 /** Correct clocks differ by at most this, in ms. */
 const SKEW_MS = 30_000;
 
+/** Watches all hosts, and records the first violation of a promise. */
 export class Checks implements HostWatch {
   readonly violations: Violation[] = [];
   readonly #world: World;
   readonly #hosts: () => readonly Host[];
-  readonly #honesty: Honesty;
+  readonly #modeChecker: ModeChecker;
   readonly #log = new RecordLog();
   readonly #history = new CausalHistory();
   /** acknowledged unique facts: key to value and record */
@@ -76,7 +77,7 @@ export class Checks implements HostWatch {
     this.#world = world;
     this.#options = options;
     this.#hosts = hosts;
-    this.#honesty = new Honesty(options.core);
+    this.#modeChecker = new ModeChecker(options.core);
   }
 
   get acknowledged(): number {
@@ -96,20 +97,20 @@ export class Checks implements HostWatch {
   // ── while it goes on ─────────────────────────────────────────────────────────────────────────────────────────────
 
   stepped(host: Host, input: Input): void {
-    const wrong = this.#honesty.stepped(host, input, this.#world.now);
+    const wrong = this.#modeChecker.stepped(host, input, this.#world.now);
     if (wrong !== null) this.fail('safety', 'P3', wrong);
   }
 
   emitted(host: Host, event: LatticeEvent): void {
     if (event.type === 'member' && event.counts) this.#met(host, event.peer);
-    const wrong = this.#honesty.accused(host, event, this.#world.now);
+    const wrong = this.#modeChecker.accused(host, event, this.#world.now);
     if (wrong !== null) this.fail('safety', 'P3', wrong);
   }
 
   /** The clock of a host was moved. */
   clockMoved(host: Host): void {
     this.#noteClock(host);
-    this.#honesty.clockMoved(host, this.#world.now);
+    this.#modeChecker.clockMoved(host, this.#world.now);
   }
 
   durable(host: Host, put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void {
@@ -172,7 +173,7 @@ export class Checks implements HostWatch {
   }
 
   /** Losing records that only this disk had breaks no promise. Call this before the disk is replaced. */
-  restoring(host: Host, backup: Platter): void {
+  restoring(host: Host, backup: DiskImage): void {
     this.#restores += 1;
     this.#restored.add(host.number);
     this.#membersOf.delete(host.number);
@@ -353,7 +354,7 @@ export class Checks implements HostWatch {
     const others = this.#hosts().filter((one) => one !== host);
     const areRight = others.every((one) => Math.abs(one.clockOffsetMs) < SKEW_MS);
     const isWrong = Math.abs(offsetMs) > this.#options.core.aheadMaxMs + 2 * SKEW_MS;
-    if (isWrong && areRight && this.#honesty.hasAskedTheTime(host, this.#world.now))
+    if (isWrong && areRight && this.#modeChecker.hasAskedTheTime(host, this.#world.now))
       this.fail(
         'safety',
         'P5',

@@ -1,8 +1,7 @@
 /** A cluster of simulated machines, and queries about the whole cluster. */
-import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
-import type { CoreOptions } from '../node/protocol/defaults.ts';
+import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import type { SyncMode } from '../node/protocol/events.ts';
-import { RecordsAtHand } from './at-hand.ts';
+import { SharedRecords } from './shared-records.ts';
 import { Batches } from './batches.ts';
 import { Host, type HostOptions, type HostWatch, type Sabotage } from './host.ts';
 import type { ScheduleOptions } from './schedule.ts';
@@ -39,7 +38,7 @@ export function makeHosts(world: World, plan: ClusterPlan): readonly Host[] {
     batches: new Batches(world, nodes),
     wire: new Wire(wire),
     // With real wire encoding, hosts do not share record objects either.
-    atHand: wire ? null : new RecordsAtHand(),
+    sharedRecords: wire ? null : new SharedRecords(),
     topology,
     watch,
   };

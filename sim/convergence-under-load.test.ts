@@ -7,7 +7,7 @@ import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { volume } from '../test/support/volume.ts';
 import { makeHosts } from './cluster.ts';
-import type { Platter } from './disk.ts';
+import type { DiskImage } from './disk.ts';
 import type { Host } from './host.ts';
 import { below, pick, rngOf, type Rng } from './rng.ts';
 import { topologyOf } from './topology.ts';
@@ -30,7 +30,7 @@ interface Run {
   readonly hosts: readonly Host[];
   readonly rng: Rng;
   /** by host, from before the first delete */
-  readonly backups: Map<Host, Platter>;
+  readonly backups: Map<Host, DiskImage>;
 }
 
 const FAULTS: Readonly<Record<string, (host: Host, run: Run) => void>> = {

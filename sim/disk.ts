@@ -12,7 +12,7 @@ import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 type Persist = Effect & { readonly type: 'persist' };
 
 /** The durable contents of a disk. Also used as a backup. */
-export interface Platter {
+export interface DiskImage {
   readonly records: ReadonlyMap<number, VerifiedRecord>;
   readonly meta: Kept | null;
 }
@@ -27,11 +27,11 @@ interface Group {
 export interface DiskModules {
   /** what the node knows beside its records, as of its last step */
   readonly metadata: () => ReplicaMetadata;
-  /** begins a sync; `done` is called when the platter has it */
+  /** begins a sync; `done` is called when the data is durable */
   readonly sync: (done: () => void) => void;
-  /** reports the records that a commit added and removed, once it is durable */
+  /** reports the records that a flush added and removed, once it is durable */
   readonly durable: (put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]) => void;
-  /** performs an effect that waited for a commit */
+  /** performs an effect that waited for a flush */
   readonly perform: (effect: Effect) => void;
 }
 
@@ -40,12 +40,13 @@ interface Applied {
   readonly removed: readonly VerifiedRecord[];
 }
 
+/** A simulated store with group commit, which loses unsynced writes in a crash. */
 export class Disk {
   readonly #modules: DiskModules;
   #records = new Map<number, VerifiedRecord>();
   #ids = new Map<RecordId, number>();
   /** collected tombstones, which are not live */
-  #graves = new Map<number, VerifiedRecord>();
+  #collected = new Map<number, VerifiedRecord>();
   /** encoded only when somebody reads it */
   #meta: (Omit<Kept, 'metadata'> & { readonly metadata: ReplicaMetadata | null }) | null = null;
   #gathering: Group | null = null;
@@ -55,8 +56,8 @@ export class Disk {
     this.#modules = modules;
   }
 
-  get platter(): Platter {
-    return { records: new Map([...this.#records, ...this.#graves]), meta: this.#kept() };
+  get image(): DiskImage {
+    return { records: new Map([...this.#records, ...this.#collected]), meta: this.#kept() };
   }
 
   /** Whether no write is waiting to become durable. */
@@ -118,14 +119,14 @@ export class Disk {
     return group !== null && keepsSyncing ? this.#apply(group) : { put: [], removed: [] };
   }
 
-  backup(): Platter {
-    return this.platter;
+  backup(): DiskImage {
+    return this.image;
   }
 
-  restore({ records, meta }: Platter): void {
+  restore({ records, meta }: DiskImage): void {
     const all = [...records];
     this.#records = new Map(all.filter(([, { bytes }]) => !isCollected(bytes)));
-    this.#graves = new Map(all.filter(([, { bytes }]) => isCollected(bytes)));
+    this.#collected = new Map(all.filter(([, { bytes }]) => isCollected(bytes)));
     this.#ids = new Map([...this.#records].map(([slot, { id }]) => [id, slot]));
     const metadata = meta?.metadata ?? null;
     this.#meta = meta && { ...meta, metadata: metadata && decodeMetadata(metadata) };
@@ -160,7 +161,7 @@ export class Disk {
         // The core persists only records that were verified on arrival.
         const own = record as VerifiedRecord;
         if (isCollected(own.bytes)) {
-          this.#graves.set(slot, own);
+          this.#collected.set(slot, own);
           continue;
         }
         this.#records.set(slot, own);
@@ -178,7 +179,7 @@ export class Disk {
 
   #remove(slot: number): VerifiedRecord | null {
     const record = this.#records.get(slot);
-    this.#graves.delete(slot);
+    this.#collected.delete(slot);
     if (record === undefined) return null;
     this.#records.delete(slot);
     if (this.#ids.get(record.id) === slot) this.#ids.delete(record.id);

@@ -56,6 +56,7 @@ const IMPOSTOR_MS = 4_000;
 /** A clock this far off is refused by the others. */
 const FAR_MS = 60_000;
 
+/** A random schedule. The same seed and wishes give the same schedule. */
 export function draw(seed: number, wishes: Wishes = NO_WISHES): Schedule {
   // The world uses the same seed. Use a separate random stream, so that the schedule and the jitter are independent.
   const rng = rngOf(seed * 4 + 3);

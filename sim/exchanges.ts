@@ -34,6 +34,7 @@ const VERIFY_MS = 0.07;
 /** Records of a page that the core gets at once, as in the node's intake. */
 const PART_RECORDS = 1_024;
 
+/** Carries one host's anti-entropy requests and answers, with timeouts. */
 export class Exchanges {
   readonly #modules: ExchangesModules;
   readonly #options: ExchangesOptions;

@@ -25,6 +25,7 @@ interface Delay {
   readonly fate: Fate;
 }
 
+/** The network faults in force, as a rule for the world's packets. */
 export class Faults {
   readonly #nodes: number;
   /** few at a time, and checked for every packet; kept compact, or a large world would be memory-bound */

@@ -24,6 +24,7 @@ export class Planned {
 const ARITY = 4;
 const ROOM_MIN = 1_024;
 
+/** A min-heap of events by virtual time. */
 export class EventHeap {
   readonly #entries: Planned[] = [];
   /** the entries' times, in the same order; contiguous in memory, so that comparisons are cache-friendly */

@@ -18,15 +18,15 @@ import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
-import type { Rest } from '../node/protocol/members/shutdown.ts';
+import type { ShutdownState } from '../node/protocol/members/shutdown.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
 import { keptForm } from '../node/protocol/state/kept-record.ts';
 import type { Loss } from '../node/protocol/state/loss.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 import { identityFromSeed, type SigningIdentity } from '../node/protocol/state/signature.ts';
-import type { RecordsAtHand } from './at-hand.ts';
+import type { SharedRecords } from './shared-records.ts';
 import type { Batches } from './batches.ts';
-import { Disk, type Platter } from './disk.ts';
+import { Disk, type DiskImage } from './disk.ts';
 import { Exchanges, type ExchangeMachine } from './exchanges.ts';
 import type { Planned } from './heap.ts';
 import { HttpLung, type HttpMachine } from './http.ts';
@@ -41,7 +41,7 @@ import type { World } from './world.ts';
 export interface HostWatch {
   /** after each step of a host's core */
   stepped(host: Host, input: Input): void;
-  /** `put` is on this host's disk now, or was replaced in the same commit; `removed` was deleted from it */
+  /** `put` is on this host's disk now, or was replaced in the same flush; `removed` was deleted from it */
   durable(host: Host, put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void;
   emitted(host: Host, event: LatticeEvent): void;
 }
@@ -54,7 +54,7 @@ export interface HostModules {
   readonly batches: Batches;
   readonly wire: Wire;
   /** null: hosts share no record objects */
-  readonly atHand: RecordsAtHand | null;
+  readonly sharedRecords: SharedRecords | null;
   readonly topology: Topology;
   readonly watch: HostWatch | null;
 }
@@ -119,6 +119,7 @@ const INPUT_CODES: Readonly<Record<Input['type'], number>> = {
   relayed: 19,
 };
 
+/** One simulated machine: a core with its disk, clock and both lungs. */
 export class Host implements ExchangeMachine, HttpMachine {
   readonly id: NodeId;
   readonly number: number;
@@ -208,7 +209,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     this.#life += 1;
     this.#isUp = true;
     this.#core = this.#newCore();
-    const { records, meta } = this.disk.platter;
+    const { records, meta } = this.disk.image;
     const kept = [...records].map(([slot, record]) => ({ slot, bytes: keptForm(record) }));
     this.#core.load(meta, kept, this.wallMs());
     this.step({ type: 'start', loss });
@@ -245,7 +246,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   /**
    * SIGTERM: the host signs a record that it is stopping. It exits once all reachable members have it, or after 1 s.
    */
-  stop(parting: Rest = 'rests'): void {
+  stop(parting: ShutdownState = 'rests'): void {
     const request = this.#next++;
     this.#writes.set(request, () => void this.later(0, () => this.kill()));
     const acks: AckDemand = { need: Math.max(2, this.#core.members().reachable), timeoutMs: 1_000 };
@@ -271,12 +272,12 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   /** Takes a backup of the disk, for a later `restore`. */
-  backup(): Platter {
+  backup(): DiskImage {
     return this.disk.backup();
   }
 
   /** Puts a backup in place of a stopped host's disk. */
-  restore(backup: Platter): void {
+  restore(backup: DiskImage): void {
     this.disk.restore(backup);
   }
 
@@ -343,8 +344,8 @@ export class Host implements ExchangeMachine, HttpMachine {
     const { seed, number, core } = this.#options;
     const rng = rngOf(seed * 100_000 + number);
     const sign = (bytes: Uint8Array): Uint8Array => this.#identity.sign(bytes);
-    const { atHand } = this.#modules;
-    const shared = atHand === null ? {} : { atHand: atHand.find };
+    const { sharedRecords } = this.#modules;
+    const shared = sharedRecords === null ? {} : { sharedRecords: sharedRecords.find };
     return new Core({ self: this.id, sign, rng, sketchSalt: SKETCH_SALT, ...shared }, core);
   }
 
@@ -407,8 +408,8 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   #durable(put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void {
-    const { atHand, watch } = this.#modules;
-    if (atHand !== null) for (const record of put) atHand.add(record);
+    const { sharedRecords, watch } = this.#modules;
+    if (sharedRecords !== null) for (const record of put) sharedRecords.add(record);
     watch?.durable(this, put, removed);
     this.http.wake(this.#core.state.root());
   }

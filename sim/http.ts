@@ -36,6 +36,7 @@ interface HeldPoll {
  */
 const POLL_BYTES = 700;
 
+/** One host's simulated polls and HTTP links. */
 export class HttpLung {
   readonly #modules: HttpModules;
   readonly #options: HttpOptions;

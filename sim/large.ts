@@ -3,8 +3,7 @@
  * members and all URLs. It chooses its links itself.
  */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
-import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
-import type { Policy } from '../node/protocol/policy.ts';
+import { CORE_DEFAULTS, type Policy } from '../node/protocol/defaults.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { topologyOf } from './topology.ts';

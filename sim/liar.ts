@@ -46,6 +46,7 @@ type Asked = Input & { readonly type: 'asked' };
 
 const QUESTIONS_KEPT = 1_000;
 
+/** Rewrites a member's outgoing messages with a set of lies. */
 export class Liar {
   readonly #lies: Lies;
   readonly #questions = new Map<number, Asked>();

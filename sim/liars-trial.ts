@@ -8,7 +8,7 @@ import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { verifyRecord } from '../node/protocol/state/record.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
-import type { Platter } from './disk.ts';
+import type { DiskImage } from './disk.ts';
 import type { Host, HostWatch } from './host.ts';
 import { Liar, type LiarModules } from './liar.ts';
 import { LIES, type LieName } from './lies/table.ts';
@@ -56,7 +56,7 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
   for (const host of hosts) host.start();
   world.runTo(START_MS);
   const clients = new Clients(honest, disks, world.rng);
-  const backups = new Map<Host, Platter>();
+  const backups = new Map<Host, DiskImage>();
   for (let round = 0; round < ROUNDS; round += 1) {
     clients.act(round);
     disturb(world, honest, backups);
@@ -165,7 +165,7 @@ class Clients {
   }
 }
 
-function disturb(world: World, honest: readonly Host[], backups: Map<Host, Platter>): void {
+function disturb(world: World, honest: readonly Host[], backups: Map<Host, DiskImage>): void {
   const host = pick(world.rng, honest);
   const { number } = host;
   const chance = world.rng();
@@ -183,7 +183,7 @@ function haveAllOnDisk(honest: readonly Host[]): boolean {
   return honest.every(({ isUp, disk }) => isUp && disk.isIdle) && haveEqualRoots(honest);
 }
 
-function restore(host: Host, backups: Map<Host, Platter>): void {
+function restore(host: Host, backups: Map<Host, DiskImage>): void {
   host.kill();
   host.restore(backups.get(host) ?? host.backup());
   backups.delete(host);

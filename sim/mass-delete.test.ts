@@ -1,9 +1,9 @@
-import { CONCEDED_MAX } from '../node/protocol/sync/options.ts';
+import { PRUNED_MAX } from '../node/protocol/sync/options.ts';
 import { itInFull } from '../test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
-const KEYS = 4 * CONCEDED_MAX;
+const KEYS = 4 * PRUNED_MAX;
 
 itInFull(
   'drops in several steps the tombstones that were collected while it was away',
@@ -14,7 +14,7 @@ itInFull(
     away.start();
     const counts = new Set<number>();
     world.runUntil(() => counts.add(away.core.state.tombstoneCount).has(0), world.now + 10_000);
-    expect([...counts]).toEqual([4, 3, 2, 1, 0].map((steps) => steps * CONCEDED_MAX));
+    expect([...counts]).toEqual([4, 3, 2, 1, 0].map((steps) => steps * PRUNED_MAX));
     expect(haveEqualRoots(hosts)).toBe(true);
   },
   120_000,

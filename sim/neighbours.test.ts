@@ -1,7 +1,7 @@
 /** A cluster in which all are linked, and each node watches a few: nothing that a small one promises is lost. */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { NEIGHBOURS_MAX } from '../node/protocol/contact/neighbours.ts';
-import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
+import { POLICY_DEFAULTS } from '../node/protocol/defaults.ts';
 import { allIn, freshWriteEverywhere, haveEqualRoots, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { World, WORLD_DEFAULTS, type Rule } from './world.ts';

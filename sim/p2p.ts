@@ -46,6 +46,7 @@ const FRAME_BYTES = 4;
 const LINGER_MS = 5_000;
 const LINKS_ENOUGH = 3;
 
+/** One host's simulated links, heartbeats and gossip. */
 export class P2pLung {
   readonly #modules: P2pModules;
   readonly #options: P2pOptions;

@@ -20,6 +20,7 @@ export interface Logged {
   excuse: 'signed-twice' | 'from-the-future' | null;
 }
 
+/** Every record that was written in a run, as an oracle for the checks. */
 export class RecordLog {
   readonly #byId = new Map<RecordId, Logged>();
   readonly #byKey = new Map<string, Logged[]>();

@@ -136,7 +136,7 @@ describe.each([
     expect(valuesOf(hosts, 'a')).toEqual(['"new"', '"new"', '"new"']);
     expect(valuesOf(hosts, 'b')).toEqual(['"old"', '"old"', '"old"']);
     for (const host of hosts) {
-      for (const { stamp } of host.disk.platter.records.values())
+      for (const { stamp } of host.disk.image.records.values())
         expect(stamp.wallMs).toBeLessThanOrEqual(host.wallMs());
     }
     expect(haveEqualRoots(hosts)).toBe(true);

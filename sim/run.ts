@@ -2,11 +2,10 @@
  * One run of a schedule: a safety phase with its faults; then only a core of hosts is healed, which must converge while
  * the others stay away; then all are healed and all must converge. The promises are checked all along (checks.ts).
  */
-import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
-import type { CoreOptions } from '../node/protocol/defaults.ts';
+import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import { Checks, type Violation } from './checks.ts';
 import { allIn, haveEqualRoots, makeHosts } from './cluster.ts';
-import { Conductor } from './conductor.ts';
+import { ScheduleRunner } from './schedule-runner.ts';
 import { Faults } from './faults.ts';
 import type { Host, Sabotage } from './host.ts';
 import type { Knobs, Schedule } from './schedule.ts';
@@ -40,6 +39,7 @@ export interface RunExtras {
   readonly onProgress?: (doneMs: number) => void;
 }
 
+/** Plays a schedule through all phases, and returns the verdict and the trace hash. */
 export function run(schedule: Schedule, extras: RunExtras = {}): RunReport {
   return new Run(schedule, extras).report();
 }
@@ -61,7 +61,7 @@ class Run {
   readonly #hosts: readonly Host[];
   readonly #checks: Checks;
   readonly #faults: Faults;
-  readonly #conductor: Conductor;
+  readonly #runner: ScheduleRunner;
   readonly #lookMs: number;
   readonly #onProgress: (doneMs: number) => void;
   #coreConvergedMs: number | null = null;
@@ -91,7 +91,7 @@ class Run {
     this.#world.isDeaf = this.#faults.isDeaf;
     this.#lookMs = nodes > LARGE ? LOOK_LARGE_MS : LOOK_MS;
     const [world, checks, faults] = [this.#world, this.#checks, this.#faults];
-    this.#conductor = new Conductor({ world, hosts: this.#hosts, faults, checks }, schedule);
+    this.#runner = new ScheduleRunner({ world, hosts: this.#hosts, faults, checks }, schedule);
   }
 
   report(): RunReport {
@@ -114,14 +114,14 @@ class Run {
       traceHash: world.traceHash,
       events: world.steps,
       tookMs: world.now,
-      stats: statsOf(world, hosts, this.#conductor.written, this.#healing.sessions, this.#healing.bytes),
+      stats: statsOf(world, hosts, this.#runner.written, this.#healing.sessions, this.#healing.bytes),
     };
   }
 
   #go(): void {
     const { faultsMs, core } = this.#schedule.options;
     for (const host of this.#hosts) host.start();
-    this.#conductor.begin();
+    this.#runner.begin();
     for (let at = PROGRESS_MS; at < faultsMs && !this.#world.isHalted; at += PROGRESS_MS) {
       this.#world.runTo(at);
       this.#onProgress(at);
@@ -129,7 +129,7 @@ class Run {
     this.#world.runTo(faultsMs);
     if (this.#world.isHalted) return;
 
-    this.#conductor.finish();
+    this.#runner.finish();
     const members = this.#hosts.filter(({ number }) => core.includes(number));
     const rest = this.#hosts.filter(({ number }) => !core.includes(number));
     const rejoin = this.#sendAway(rest);
@@ -194,7 +194,7 @@ class Run {
     if (first === undefined) return;
     const again = (): void => {
       if (first.core.state.get(key) !== null) return;
-      this.#conductor.write(first, key, '"fresh"', null);
+      this.#runner.write(first, key, '"fresh"', null);
       this.#world.after(RETRY_MS, again);
     };
     again();

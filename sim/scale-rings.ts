@@ -8,7 +8,7 @@ import { feedersOf } from '../node/protocol/contact/view.ts';
 import { nodeIdOf, type NodeId } from '../node/protocol/ids.ts';
 import { renderChart } from './scale-chart.ts';
 import { mean } from './scale-measure.ts';
-import { metadataBytes, vectorBytes } from './scale-paper.ts';
+import { metadataBytes, vectorBytes } from './scale-formulas.ts';
 import { one, table, whole, type Part, type Tell } from './scale-part.ts';
 
 const SIZES = [30, 100, 300, 1_000, 3_000, 10_000];

@@ -8,7 +8,7 @@ import {
   leastRounds,
   pollsPerSecond,
   vectorBytes,
-} from './scale-paper.ts';
+} from './scale-formulas.ts';
 
 const TRIAL = { nodes: 30, degree: 6, seed: 3, warmUpMs: 7_500, idleMs: 2_000, busyMs: 530, writes: 5 };
 

@@ -4,10 +4,10 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
+import { POLICY_DEFAULTS } from '../node/protocol/defaults.ts';
 import { renderChart, type Line } from './scale-chart.ts';
 import { measure, type Findings, type Trial } from './scale-measure.ts';
-import { beatsPerSecond, copiesOfBatch, leastRounds, pollsPerSecond } from './scale-paper.ts';
+import { beatsPerSecond, copiesOfBatch, leastRounds, pollsPerSecond } from './scale-formulas.ts';
 import { one, table, whole, type Part, type Tell } from './scale-part.ts';
 import { rings } from './scale-rings.ts';
 import { churn, partition, views } from './scale-views.ts';

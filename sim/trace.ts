@@ -12,6 +12,7 @@ import { hash } from 'node:crypto';
 const C1 = 0xcc9e_2d51;
 const C2 = 0x1b87_3593;
 
+/** A running hash of all that happens in a world. */
 export class Trace {
   #a = 0x9e37_79b9 | 0;
   #b = 0x243f_6a88;

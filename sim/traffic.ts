@@ -31,6 +31,7 @@ export interface Spread {
  */
 const SPREADS_MAX = 10_000;
 
+/** Counts a world's messages and bytes. */
 export class Traffic {
   readonly counts: Readonly<Record<MessageKind, Count>> = {
     beat: { messages: 0, bytes: 0 },

@@ -1,7 +1,7 @@
 /** A lattice with bounded views keeps the promises of a small one (ADR 67). */
 import { NEIGHBOURS_MAX } from '../node/protocol/contact/neighbours.ts';
 import { suspectsEntry } from '../node/protocol/members/suspects.ts';
-import type { Policy } from '../node/protocol/policy.ts';
+import type { Policy } from '../node/protocol/defaults.ts';
 import { signRecord } from '../node/protocol/state/record.ts';
 import { allIn, freshWriteEverywhere, haveEqualRoots } from './cluster.ts';
 import type { Host } from './host.ts';

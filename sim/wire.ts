@@ -25,6 +25,7 @@ export interface Parcel<T> {
 /** Signatures whose verification is remembered; a run of a minute makes some hundreds. */
 const KNOWN_MAX = 100_000;
 
+/** Passes messages between hosts, as objects or through the real codecs. */
 export class Wire {
   readonly #isReal: boolean;
   /** the bytes under which a record was once verified: Ed25519 takes 70 µs, and every host gets every record */

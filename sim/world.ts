@@ -42,6 +42,7 @@ export const WORLD_DEFAULTS: Omit<WorldOptions, 'seed'> = {
 
 const REORDER_FACTOR = 10;
 
+/** Virtual time and the network between the hosts. */
 export class World {
   readonly rng: Rng;
   readonly traffic = new Traffic();

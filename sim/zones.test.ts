@@ -2,7 +2,7 @@
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { zonedNeighboursOf } from '../node/protocol/contact/bridges.ts';
 import { placesOf } from '../node/protocol/contact/neighbours.ts';
-import { POLICY_DEFAULTS } from '../node/protocol/policy.ts';
+import { POLICY_DEFAULTS } from '../node/protocol/defaults.ts';
 import { haveEqualRoots } from './cluster.ts';
 import type { Host } from './host.ts';
 import { FAR, measureCrossing, startSites, type Sites } from './sites.ts';
@@ -115,7 +115,7 @@ function write(
   });
   world.runUntil(() => outcome !== null, startedAt + 3_000);
   const having = hosts.filter(({ disk }) =>
-    [...disk.platter.records.values()].some((one) => one.key === key),
+    [...disk.image.records.values()].some((one) => one.key === key),
   );
   return {
     outcome,

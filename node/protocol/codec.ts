@@ -6,6 +6,7 @@
  * to catch only one class.
  */
 
+/** Bytes or fields that are malformed, or beyond a limit. */
 export class CodecError extends Error {
   readonly code = 'codec';
   readonly reason: string;
@@ -22,6 +23,7 @@ const HEX_32 = /^[0-9a-f]{64}$/;
 /** `ignoreBOM` keeps a leading U+FEFF as it is; dropping it would let two encodings decode to the same text. */
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
+/** Appends big-endian numbers, texts and bytes. Throws `CodecError` beyond its size limit. */
 export class ByteWriter {
   #buffer: Buffer;
   #length = 0;
@@ -221,6 +223,7 @@ export class ByteCounter extends ByteWriter {
   }
 }
 
+/** Reads what `ByteWriter` wrote. Throws `CodecError` if the bytes end early or are malformed. */
 export class ByteReader {
   readonly #buffer: Buffer;
   #at = 0;

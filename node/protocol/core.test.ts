@@ -1,10 +1,9 @@
 /** One core and what its lungs tell it: how often it wakes, whom it watches, when it forgets, what it refuses. */
 import type { Beacon, Effect, Input, WriteOutcome } from './inputs-effects.ts';
 import { Core } from './core.ts';
-import { CORE_DEFAULTS } from './defaults.ts';
+import { CORE_DEFAULTS, type Policy } from './defaults.ts';
 import type { LungName } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
-import type { Policy } from './policy.ts';
 import { NEIGHBOURS_MAX } from './contact/neighbours.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
 
@@ -200,27 +199,27 @@ describe('a node that knows many', () => {
   it('answers who watches it, though it would not choose it', () => {
     const node = new Node(20);
     node.run(2_000);
-    const stray = node.stray();
+    const nonNeighbour = node.nonNeighbour();
     node.beats.clear();
     for (let i = 0; i < 8; i += 1) {
-      node.beatFrom(stray, true);
+      node.beatFrom(nonNeighbour, true);
       node.run(policy.beatMs);
     }
-    expect(node.beats.get(stray)).toBeGreaterThanOrEqual(7);
+    expect(node.beats.get(nonNeighbour)).toBeGreaterThanOrEqual(7);
     node.beats.clear();
     node.run(8 * policy.beatMs);
-    expect(node.beats.get(stray) ?? 0).toBeLessThanOrEqual(5);
+    expect(node.beats.get(nonNeighbour) ?? 0).toBeLessThanOrEqual(5);
   });
 
   it('watches a member that left a question without an answer, and gives it up when it is silent', () => {
     const node = new Node(20);
     node.run(2_000);
-    const stray = node.stray();
-    node.silent.add(stray);
+    const nonNeighbour = node.nonNeighbour();
+    node.silent.add(nonNeighbour);
     node.states = [];
-    node.step({ type: 'unanswered', peer: stray, lung: 'p2p', exchange: 99, reason: 'timeout' });
+    node.step({ type: 'unanswered', peer: nonNeighbour, lung: 'p2p', exchange: 99, reason: 'timeout' });
     node.run(1_500);
-    expect(node.states.filter(({ peer }) => peer === stray)).toMatchObject([
+    expect(node.states.filter(({ peer }) => peer === nonNeighbour)).toMatchObject([
       { to: 'suspect' },
       { to: 'dead' },
     ]);
@@ -394,7 +393,7 @@ class Node {
   }
 
   /** One that got few heartbeats so far. */
-  stray(): NodeId {
+  nonNeighbour(): NodeId {
     const peer = this.#peers.find((one) => (this.beats.get(one) ?? 0) < 5);
     if (peer === undefined) throw new Error('all are neighbours');
     return peer;

@@ -34,6 +34,7 @@ type Refusal = Extract<WriteOutcome, { readonly ok: false }>;
 
 type Of<T extends Input['type']> = Input & { readonly type: T };
 
+/** One node's protocol as a state machine. Call `load` once, then `step` for each input. */
 export class Core implements ReadView {
   readonly #self: NodeId;
   readonly #step: Modules['step'];
@@ -42,14 +43,14 @@ export class Core implements ReadView {
   readonly #roster: Modules['roster'];
   readonly #mode: Modules['mode'];
   readonly #refusals: Modules['refusals'];
-  readonly #admission: Modules['admission'];
+  readonly #filter: Modules['filter'];
   readonly #clock: Modules['clock'];
   readonly #twin: Modules['twin'];
   readonly #tombstones: Modules['tombstones'];
   readonly #expiries: Modules['expiries'];
   readonly #repair: Modules['repair'];
   readonly #exchanges: Modules['exchanges'];
-  readonly #questions: Modules['questions'];
+  readonly #rateLimiter: Modules['rateLimiter'];
   readonly #reconciler: Modules['reconciler'];
   readonly #initialSync: Modules['initialSync'];
   readonly #gossip: Modules['gossip'];
@@ -65,14 +66,14 @@ export class Core implements ReadView {
     this.#roster = wired.roster;
     this.#mode = wired.mode;
     this.#refusals = wired.refusals;
-    this.#admission = wired.admission;
+    this.#filter = wired.filter;
     this.#clock = wired.clock;
     this.#twin = wired.twin;
     this.#tombstones = wired.tombstones;
     this.#expiries = wired.expiries;
     this.#repair = wired.repair;
     this.#exchanges = wired.exchanges;
-    this.#questions = wired.questions;
+    this.#rateLimiter = wired.rateLimiter;
     this.#reconciler = wired.reconciler;
     this.#initialSync = wired.initialSync;
     this.#gossip = wired.gossip;
@@ -103,7 +104,7 @@ export class Core implements ReadView {
     this.#contact.advance();
     this.#route(input);
     this.#judgeMode();
-    this.#admission.tell();
+    this.#filter.tell();
     this.#roster.learn();
     const isDue = this.#contact.members.takeDue();
     const changes = this.#replica.takeChanges(isDue);
@@ -116,7 +117,7 @@ export class Core implements ReadView {
   }
 
   #route(input: Input): void {
-    if (this.#roster.turnsAway(input)) return;
+    if (this.#roster.rejects(input)) return;
     switch (input.type) {
       case 'start':
         return this.#start(input);
@@ -156,7 +157,7 @@ export class Core implements ReadView {
       case 'unanswered':
         return this.#unanswered(input);
       case 'certified':
-        return this.#spread(this.#admission.admit(input.records, this.#self, 'http').fresh, 'write', null);
+        return this.#spread(this.#filter.admit(input.records, this.#self, 'http').fresh, 'write', null);
       case 'twin':
         return this.#twin.meet(input);
       case 'healed':
@@ -176,7 +177,7 @@ export class Core implements ReadView {
     this.#contact.cadence.start();
   }
 
-  // ── time ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── time ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #alarm(timer: TimerName): void {
     switch (timer) {
@@ -210,9 +211,9 @@ export class Core implements ReadView {
       if (this.#contact.lookAt(id)) this.#reconciler.consider(id);
       this.#gossip.askForAcks(id);
     }
-    const own = [...this.#roster.sweep(), ...this.#clock.judge(), ...this.#admission.crowds.settle()];
+    const own = [...this.#roster.sweep(), ...this.#clock.judge(), ...this.#filter.siblingLimiter.settle()];
     this.#spread([...own, ...this.#expiries.end()], 'write', null);
-    if (this.#admission.mayTakeMore()) this.#reconciler.retryAll();
+    if (this.#filter.mayTakeMore()) this.#reconciler.retryAll();
     this.#tombstones.collect();
     this.#initialSync.update();
     this.#repair.tick();
@@ -229,7 +230,7 @@ export class Core implements ReadView {
     this.#step.emit({ type: 'root', root, size: this.#replica.size(), cause: this.#announced.cause });
   }
 
-  // ── members and their health ─────────────────────────────────────────────────────────────────────────────────────
+  // ── members and their health ───────────────────────────────────────────────────────────────────────────────────────
 
   #heard({ peer: id, lung, rttMs, beacon, wallMs }: Of<'heard'>): void {
     const { state } = this.#contact.health(id, lung);
@@ -258,13 +259,13 @@ export class Core implements ReadView {
     const change = this.#mode.judge(evidence);
     if (change === null) return;
     const { from, to, reason } = change;
-    this.#contact.cadence.stir();
+    this.#contact.cadence.requestTick();
     this.#step.emit({ type: 'mode', from, to, reason });
-    if (from === 'P2P' && evidence.p2pReached === 0) this.#contact.giveUpStrays(reason);
+    if (from === 'P2P' && evidence.p2pReached === 0) this.#contact.giveUpNonNeighbours(reason);
     this.#contact.serveAll();
   }
 
-  // ── records ──────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── records ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** All writes of one step form one commit and are sent together. */
   #write(writes: readonly WriteRequest[]): void {
@@ -308,14 +309,14 @@ export class Core implements ReadView {
   }
 
   #reply(request: number, outcome: WriteOutcome): void {
-    this.#step.say({ type: 'reply', request, outcome });
+    this.#step.output({ type: 'reply', request, outcome });
   }
 
   /** Merges records from one of our sessions. They are announced to others when the session ends. */
   #learn(session: Session, records: readonly VerifiedRecord[]): void {
     const { peer, lung } = session.start;
     // mutation point: merge-answer
-    const { fresh, refused } = this.#admission.admit(records, peer, lung);
+    const { fresh, refused } = this.#filter.admit(records, peer, lung);
     if (fresh.length > 0) this.#announced.cause = 'sync';
     this.#initialSync.learn(fresh);
     session.learn(fresh, this.#step.now);
@@ -323,7 +324,7 @@ export class Core implements ReadView {
   }
 
   #merge(records: readonly VerifiedRecord[], cause: Cause, from: NodeId, lung: LungName): Offered {
-    const { fresh, ...offered } = this.#admission.admit(records, from, lung);
+    const { fresh, ...offered } = this.#filter.admit(records, from, lung);
     this.#initialSync.learn(fresh);
     this.#spread(fresh, cause, from);
     return offered;
@@ -336,14 +337,14 @@ export class Core implements ReadView {
     this.#gossip.spread(records, cause, from);
   }
 
-  // ── questions and answers ────────────────────────────────────────────────────────────────────────────────────────
+  // ── requests and answers ───────────────────────────────────────────────────────────────────────────────────────────
 
   #asked({ peer: id, lung, exchange, message, recordsMax }: Of<'asked'>): void {
     this.#contact.heard(id, lung);
-    if (!this.#questions.take(id)) {
+    if (!this.#rateLimiter.take(id)) {
       const reason = 'too_many_questions';
       this.#step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
-      return this.#step.say({ type: 'answer', exchange, message: { type: 'refused', reason } });
+      return this.#step.output({ type: 'answer', exchange, message: { type: 'refused', reason } });
     }
     if (message.type === 'delta') this.#reconciler.noteOwn(id, message.vector);
     // mutation point: merge-request
@@ -351,7 +352,7 @@ export class Core implements ReadView {
     this.#reconciler.noteRoot(id, message.root);
     const onTheirWay = this.#reconciler.onTheirWayTo(id);
     const answer = this.#answerTo(message, offered, onTheirWay, recordsMax);
-    this.#step.say({ type: 'answer', exchange, message: answer });
+    this.#step.output({ type: 'answer', exchange, message: answer });
     if (!isPush(message)) this.#reconciler.noteQuestion(id, message);
   }
 
@@ -412,7 +413,7 @@ export class Core implements ReadView {
     }
   }
 
-  // ── what this node says of itself ────────────────────────────────────────────────────────────────────────────────
+  // ── what this node says of itself ──────────────────────────────────────────────────────────────────────────────────
 
   get state(): StateView {
     return this.#replica;
@@ -446,7 +447,7 @@ export class Core implements ReadView {
 
   usage(): ReturnType<ReadView['usage']> {
     const { memory, store } = this.#replica.quotas;
-    return { memory, store, isShort: this.#refusals.hasCrowdedOut };
+    return { memory, store, isShort: this.#refusals.lacksSpace };
   }
 
   howToFreeSpace(): string {

@@ -1,13 +1,28 @@
 /** The modules that a core needs, and the defaults of its options. Each option is documented in its module. */
-import { DETECTOR_DEFAULTS, type DetectorOptions } from './contact/options.ts';
+import { DETECTOR_DEFAULTS, CONTACT_DEFAULTS, type DetectorOptions, type ContactOptions } from './contact/options.ts';
 import type { NodeId } from './ids.ts';
 import { MODE_DEFAULTS, type ModeOptions } from './mode/options.ts';
-import { POLICY_DEFAULTS, type Policy } from './policy.ts';
 import { AHEAD_MAX_MS } from './state/options.ts';
 import type { BodyReader } from './state/memory/bodies.ts';
-import type { AtHand } from './state/memory/packed-records.ts';
+import type { FindShared } from './state/memory/packed-records.ts';
 import type { DiskQuota } from './state/quotas.ts';
 import { SKETCH_DEFAULTS, type SketchOptions } from './state/sketch/sketch.ts';
+import { GOSSIP_DEFAULTS, type GossipOptions } from './gossip/options.ts';
+import { MEMBERS_DEFAULTS, type MembershipOptions } from './members/options.ts';
+import { SYNC_DEFAULTS, type SyncOptions } from './sync/options.ts';
+import { UPKEEP_DEFAULTS, type UpkeepOptions } from './upkeep/options.ts';
+
+/** The options of all modules, each documented in its own module. No two share a name. */
+export interface Policy
+  extends ContactOptions, GossipOptions, MembershipOptions, SyncOptions, UpkeepOptions {}
+
+export const POLICY_DEFAULTS: Policy = {
+  ...CONTACT_DEFAULTS,
+  ...GOSSIP_DEFAULTS,
+  ...MEMBERS_DEFAULTS,
+  ...SYNC_DEFAULTS,
+  ...UPKEEP_DEFAULTS,
+};
 
 export interface CoreModules {
   readonly self: NodeId;
@@ -17,7 +32,7 @@ export interface CoreModules {
   /** specific to the cluster, at least 16 bytes; see `Sketch` */
   readonly sketchSalt: Uint8Array;
   /** Records that exist as objects already, where many cores share a process; see `RecordStore`. Default none. */
-  readonly atHand?: AtHand;
+  readonly sharedRecords?: FindShared;
   /** Reads the bytes of large records from the store. Default none: all records are held in memory. */
   readonly bodies?: BodyReader;
   /** Says whether members' records fit on the disk. Default none: they all do. */

@@ -68,6 +68,7 @@ export function publicKeyOf(id: NodeId): Uint8Array {
   return key;
 }
 
+/** Whether the text is the name of an Ed25519 public key. */
 export function isNodeId(text: string): text is NodeId {
   return keysByName.has(text as NodeId) || parseNodeId(text) !== null;
 }

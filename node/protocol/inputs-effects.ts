@@ -2,8 +2,8 @@
  * The complete interface of the pure core: what goes in (`Input`) and what comes out (`Effect`).
  *
  * The caller's duties, in order, for the effects of each step: make every `persist` durable, then perform the rest in
- * the order given. A commit also stores what the node knows besides its records (`ReadView.metadata`), as of the
- * commit's last step. Records in an input must have been verified (the brand says so); the core checks everything else.
+ * the order given. A flush also stores what the node knows besides its records (`ReadView.metadata`), as of the
+ * flush's last step. Records in an input must have been verified (the brand says so); the core checks everything else.
  */
 import type { LatticeEvent, LungName } from './events.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
@@ -34,7 +34,7 @@ export interface Now {
   readonly monotonicMs: number;
   /** recent timer lag of this process, ms; absent: no lag */
   readonly lagMs?: number;
-  /** the store refuses commits, so all changes stay in memory; absent: it accepts them */
+  /** the store refuses writes, so all changes stay in memory; absent: it accepts them */
   readonly isStoreFailing?: boolean;
   /** how many other nodes the settings and DNS point to; matters only until the node has caught up. Absent: 0 */
   readonly seeds?: number;
@@ -143,7 +143,7 @@ export interface WriteRequest {
   readonly deadlineMs?: number | undefined;
   /** instead of the entries: this node signs that it stops, see members/shutdown.ts */
   readonly parting?: ShutdownNotice;
-  /** instead of the entries: an admission or removal of other nodes to sign, see members/register.ts */
+  /** instead of the entries: an admission or removal of other nodes to sign, see members/certificate-index.ts */
   readonly verdict?: MemberVerdict;
   /** instead of the entries: where this node's audit log ends, see members/audit-end.ts */
   readonly auditEnd?: string;

@@ -39,7 +39,7 @@ export interface ReadView {
   /** The store lost records that have not come back. */
   readonly isHealing: boolean;
   readonly initialSync: InitialSyncState;
-  /** What the store keeps beside the records: to be read when a commit begins, before the next step. */
+  /** What the store keeps beside the records: to be read when a flush begins, before the next step. */
   metadata(): CurrentMetadata;
 }
 

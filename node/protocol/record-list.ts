@@ -39,10 +39,12 @@ interface Member {
   readonly seal: Seal;
 }
 
+/** Appends a list of records. @throws CodecError beyond the writer's limit */
 export function writeRecords(writer: ByteWriter, records: readonly SignedRecord[]): void {
   runToEnd(writingRecords(writer, records));
 }
 
+/** `writeRecords` as a cooperative task. */
 export function* writingRecords(writer: ByteWriter, records: readonly SignedRecord[]): CooperativeTask<void> {
   writer.varint(records.length);
   let group: Member[] = [];
@@ -72,6 +74,7 @@ export function readRecords(
   return runToEnd(readingRecords(reader, bytesMax, countMax));
 }
 
+/** `readRecords` as a cooperative task. */
 export function* readingRecords(
   reader: ByteReader,
   bytesMax: number,

@@ -11,6 +11,7 @@ const PATIENCE_TIMES_MAX = 16;
 /** On a saturated machine the lag of one process falls to nothing for a moment. A guess. */
 const HALF_LIFE_MS = 5_000;
 
+/** The time of the current step, and its effects so far. */
 export class Step {
   readonly #usualLagMs: number;
   #now: Now = { wallMs: 0, monotonicMs: 0 };
@@ -74,7 +75,8 @@ export class Step {
     return ms * Math.min(PATIENCE_TIMES_MAX, 1 + this.#recentSlownessMs / DOUBLING_SLOWNESS_MS);
   }
 
-  say(effect: Effect): void {
+  /** Adds an effect to the result of this step. */
+  output(effect: Effect): void {
     this.#effects.push(effect);
   }
 

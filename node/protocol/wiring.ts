@@ -18,19 +18,19 @@ import { Exchanges } from './sync/exchanges.ts';
 import { InitialSync } from './sync/initial-sync.ts';
 import { ANSWER_DEFAULTS } from './sync/options.ts';
 import type { Offered, SyncReply, SyncRequest } from './sync/messages.ts';
-import { Questions } from './sync/questions.ts';
+import { RateLimiter } from './sync/rate-limiter.ts';
 import { Reconciler } from './sync/reconciler.ts';
-import { Admission } from './upkeep/admission.ts';
-import { Crowds } from './upkeep/crowds.ts';
+import { RecordFilter } from './upkeep/record-filter.ts';
+import { SiblingLimiter } from './upkeep/sibling-limiter.ts';
 import { Expiries } from './upkeep/expiries.ts';
 import { OwnClock } from './upkeep/own-clock.ts';
 import { Repair } from './upkeep/repair.ts';
 import { Refusals } from './upkeep/refusals.ts';
 import { Scrub } from './upkeep/scrub.ts';
-import { Tombstones } from './upkeep/tombstones.ts';
-import { Twin } from './upkeep/twin.ts';
+import { TombstoneCollector } from './upkeep/tombstones.ts';
+import { DuplicateIdGuard } from './upkeep/duplicate-id.ts';
 
-/** See `answer`, which it calls. */
+/** Answers a member's request from the current state; the parameters are those of `answer`. */
 type AnswerTo = (
   message: SyncRequest,
   offered: Offered,
@@ -46,14 +46,14 @@ export interface Modules {
   readonly roster: Roster;
   readonly mode: CurrentMode;
   readonly refusals: Refusals;
-  readonly admission: Admission;
+  readonly filter: RecordFilter;
   readonly clock: OwnClock;
-  readonly twin: Twin;
-  readonly tombstones: Tombstones;
+  readonly twin: DuplicateIdGuard;
+  readonly tombstones: TombstoneCollector;
   readonly expiries: Expiries;
   readonly repair: Repair;
   readonly exchanges: Exchanges;
-  readonly questions: Questions;
+  readonly rateLimiter: RateLimiter;
   readonly reconciler: Reconciler;
   readonly initialSync: InitialSync;
   readonly gossip: Gossip;
@@ -79,10 +79,10 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     { aheadMaxMs, sketch, bytesMax, storeBytesMax, disk: modules.disk ?? null },
   );
   const refusals = new Refusals(aheadMaxMs);
-  const twin = new Twin(step, self);
+  const twin = new DuplicateIdGuard(step, self);
   const mayWrite = (): boolean => twin.retirement === null && clock.report().isSane;
-  const crowds = new Crowds({ step, replica, rng, mayWrite });
-  const admission: Admission = new Admission(step, replica, refusals, crowds, {
+  const siblingLimiter = new SiblingLimiter({ step, replica, rng, mayWrite });
+  const filter: RecordFilter = new RecordFilter(step, replica, refusals, siblingLimiter, {
     isMet: (id) => contact.knows(id) || members.counts(id),
     lacksTombstone: (id) => reconciler.compareSoon(id),
     isHealing: () => reconciler.isHealing,
@@ -103,7 +103,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       isSuspected: (id) => suspicions.isSuspected(id),
       isFed: () => gossip.isFed,
       tell: (id) => ({ ...reconciler.tell(id), ...initialSync.told }),
-      followers: followersIn(() => ({ contact, exchanges, questions, reconciler, gossip, clock })),
+      followers: followersIn(() => ({ contact, exchanges, rateLimiter, reconciler, gossip, clock })),
     },
     policy,
     options.detector,
@@ -113,7 +113,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
   const presumed = (): readonly NodeId[] =>
     [...view.urls].filter((id) => members.counts(id) && contact.presumes(id));
   const suspicions = new Suspicions({ self, step, replica, view, members, isHeard }, policy);
-  const stir = (): void => contact.cadence.stir();
+  const requestTick = (): void => contact.cadence.requestTick();
 
   const clock = new OwnClock(
     {
@@ -137,7 +137,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       view,
       isPresumed: (id) => contact.presumes(id),
       contact,
-      stir,
+      requestTick,
       isHeard,
       // A visited member has an HTTP link, even if the rumours say that it is down.
       mayAnswer: (id) => reach.mayAnswer(id) && (view.active === null || !view.isDown(id) || isHeard(id)),
@@ -153,7 +153,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     unwanted: refusals,
     isTaken: (id, record) => clock.isTakenBy(id, record),
   });
-  const questions = new Questions(step, policy.questionsMax);
+  const rateLimiter = new RateLimiter(step, policy.questionsMax);
   const reconciler = new Reconciler(
     {
       step,
@@ -174,8 +174,8 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     },
     policy,
   );
-  const counterparts = (): Reconciler['counterparts'] => reconciler.counterparts;
-  const initialSync = new InitialSync({ step, replica, members, refusals, isHeard, counterparts });
+  const peers = (): Reconciler['peers'] => reconciler.peers;
+  const initialSync = new InitialSync({ step, replica, members, refusals, isHeard, peers });
   const acknowledge = acknowledgerOf(self, modules.sign);
   const gossip: Gossip = new Gossip(
     {
@@ -197,17 +197,17 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       acknowledge,
       isLacked: ({ dot }) => reconciler.isLacked(dot),
       mode,
-      stir,
+      requestTick,
     },
     policy,
   );
-  const tombstones = new Tombstones(
+  const tombstones = new TombstoneCollector(
     {
       step,
       replica,
       members,
       view,
-      concessions: reconciler.concessions,
+      pruner: reconciler.pruner,
       stableSlotOf: (id) => reconciler.stableSlotOf(id),
     },
     policy,
@@ -230,14 +230,14 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     roster,
     mode: current,
     refusals,
-    admission,
+    filter,
     clock,
     twin,
     tombstones,
     expiries,
     repair,
     exchanges,
-    questions,
+    rateLimiter,
     reconciler,
     initialSync,
     gossip,
@@ -248,16 +248,16 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
 
 /** What the other modules do when contact changes. The modules exist by the time of the first call. */
 function followersIn(
-  wired: () => Pick<Modules, 'contact' | 'exchanges' | 'questions' | 'reconciler' | 'gossip' | 'clock'>,
+  wired: () => Pick<Modules, 'contact' | 'exchanges' | 'rateLimiter' | 'reconciler' | 'gossip' | 'clock'>,
 ): Followers {
   return {
     met: (id: NodeId) => {
-      const { exchanges, questions, reconciler } = wired();
-      for (const part of [exchanges, questions, reconciler]) part.meet(id);
+      const { exchanges, rateLimiter, reconciler } = wired();
+      for (const part of [exchanges, rateLimiter, reconciler]) part.meet(id);
     },
     forgot: (id: NodeId) => {
-      const { exchanges, questions, reconciler, gossip, clock } = wired();
-      for (const part of [reconciler, exchanges, questions, gossip, clock]) part.forget(id);
+      const { exchanges, rateLimiter, reconciler, gossip, clock } = wired();
+      for (const part of [reconciler, exchanges, rateLimiter, gossip, clock]) part.forget(id);
     },
     changed: ({ peer: id, lung, from, to }) => {
       const { contact, exchanges, reconciler, gossip } = wired();

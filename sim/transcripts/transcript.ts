@@ -7,12 +7,12 @@ import { CORE_DEFAULTS } from '../../node/protocol/defaults.ts';
 import type { LungName } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { haveEqualRoots, makeHosts } from '../cluster.ts';
-import type { Platter } from '../disk.ts';
+import type { DiskImage } from '../disk.ts';
 import { Faults } from '../faults.ts';
 import type { Host } from '../host.ts';
 import { topologyOf } from '../topology.ts';
 import { World, WORLD_DEFAULTS } from '../world.ts';
-import { count, tellEvent, tellInput, tellOutcome } from './teller.ts';
+import { count, describeEvent, describeInput, describeOutcome } from './describe.ts';
 
 const SEED = 1;
 const RULE = '----';
@@ -41,7 +41,7 @@ class Cluster {
   readonly #world = new World({ ...WORLD_DEFAULTS, seed: SEED });
   #hosts: readonly Host[] = [];
   #faults = new Faults(0);
-  readonly #backups = new Map<Host, Platter>();
+  readonly #backups = new Map<Host, DiskImage>();
   #healings: (() => void)[] = [];
   #said: string[] = [];
   /** when the block under way began */
@@ -119,9 +119,9 @@ class Cluster {
       watch: {
         // A host reports a step after its events, and readers want the cause first.
         stepped: (host, input) => {
-          for (const what of [tellInput(input, nameOf), ...events.splice(0)]) this.#say(host, what);
+          for (const what of [describeInput(input, nameOf), ...events.splice(0)]) this.#say(host, what);
         },
-        emitted: (_host, event) => void events.push(tellEvent(event, nameOf)),
+        emitted: (_host, event) => void events.push(describeEvent(event, nameOf)),
         durable: () => undefined,
       },
       keepsEvents: false,
@@ -134,7 +134,7 @@ class Cluster {
   #write(host: Host, keys: readonly string[], value: string | null, w: string | undefined): void {
     const what = keys.length === 1 ? (keys[0] ?? '') : `${keys.length} keys`;
     const entries = keys.map((key) => ({ key, value }));
-    host.write(entries, (outcome) => this.#say(host, tellOutcome(what, outcome)), demandOf(w));
+    host.write(entries, (outcome) => this.#say(host, describeOutcome(what, outcome)), demandOf(w));
   }
 
   /** `A|BC`: packets between the sides vanish, and nobody is told. */

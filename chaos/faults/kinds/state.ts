@@ -4,7 +4,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
-import type { Platter } from '../../../sim/disk.ts';
+import type { DiskImage } from '../../../sim/disk.ts';
 import type { Host } from '../../../sim/host.ts';
 import type { Check } from '../../kernel/fault.ts';
 import { say } from '../../kernel/messages/message.ts';
@@ -39,7 +39,7 @@ sum() { sums=$(files -type f -exec cksum {} + | sort); [ -z "$sums" ] || echo "$
 /** A later power loss must not undo the change. */
 const FLUSH = 'find . \\( -type f -o -type d \\) -exec sync {} +';
 
-const BACKUPS = new WeakMap<Host, Platter>();
+const BACKUPS = new WeakMap<Host, DiskImage>();
 
 export const wipe = changing('wipe', {
   base: 'kill',
@@ -114,7 +114,7 @@ function simulated(host: Host, { simulate }: Change): Sums {
   return { before, after: sumOf(host.backup()), backup: sumOf(BACKUPS.get(host)) };
 }
 
-function sumOf(platter: Platter | undefined): string {
+function sumOf(platter: DiskImage | undefined): string {
   const ids = Array.from(platter?.records.values() ?? [], ({ id }) => id).toSorted();
   return ids.length === 0 ? '' : String(crc32(ids.join()));
 }

@@ -10,6 +10,7 @@ import { signedOf, verifySigned, type Signed, type SignedRecord } from '../state
 import type { StateNote } from '../state/proof/state-note.ts';
 import type { BackupPart } from './format.ts';
 
+/** Replays the parts of a backup, and checks their signatures and the root. */
 export class BackupContent {
   readonly #trie = new MerkleTrie();
   /** the last signature checked; the records of a commit share one */

@@ -22,8 +22,8 @@ export class Cadence {
   readonly #modules: CadenceModules;
   readonly #options: ContactOptions;
   /** something happened that a tick must look at soon */
-  #isStirred = false;
-  #stirredAt = 0;
+  #isTickRequested = false;
+  #activeAt = 0;
   /** interval until the next heartbeat */
   #beatMs: number;
   #beatAt = 0;
@@ -39,7 +39,7 @@ export class Cadence {
   }
 
   start(): void {
-    this.#stirredAt = this.#modules.step.now;
+    this.#activeAt = this.#modules.step.now;
     this.#setTick(this.#options.tickMs);
     this.#setBeat(this.#options.beatMs);
   }
@@ -67,17 +67,17 @@ export class Cadence {
   get isResting(): boolean {
     return (
       this.#modules.mode().mode === 'P2P' &&
-      this.#modules.step.now - this.#stirredAt >= this.#options.restAfterMs
+      this.#modules.step.now - this.#activeAt >= this.#options.restAfterMs
     );
   }
 
   /** Requests a tick soon. */
-  stir(): void {
-    this.#isStirred = true;
+  requestTick(): void {
+    this.#isTickRequested = true;
   }
 
-  get isStirred(): boolean {
-    return this.#isStirred;
+  get isTickRequested(): boolean {
+    return this.#isTickRequested;
   }
 
   /**
@@ -87,7 +87,7 @@ export class Cadence {
    */
   wake(): boolean {
     const { step } = this.#modules;
-    this.#stirredAt = step.now;
+    this.#activeAt = step.now;
     this.lookSoon();
     if (this.#beatMs === this.#options.beatMs || this.#staysSlow) return false;
     this.#setBeat(this.#options.beatMs);
@@ -124,12 +124,12 @@ export class Cadence {
   }
 
   beginTick(): void {
-    this.#isStirred = false;
+    this.#isTickRequested = false;
   }
 
   /** @param isBusy something is under way that a tick must look after */
   endTick(isBusy: boolean): void {
-    if (!isBusy && !this.#isStirred) return this.#setTickForDoubt();
+    if (!isBusy && !this.#isTickRequested) return this.#setTickForDoubt();
     this.#setTick(Math.min(this.#options.tickMs, Math.max(1, Math.ceil(this.#modules.nextDoubtMs()))));
   }
 

@@ -14,14 +14,14 @@ import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import { Cadence } from './cadence.ts';
-import { Detector, type LinkHealth, type Transition } from './detector.ts';
+import { FailureDetector, type LinkHealth, type Transition } from './detector.ts';
 import { GUEST_SLOWNESS, type ContactOptions, type DetectorOptions } from './options.ts';
 import { Links } from './links.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { Polls } from './polls.ts';
-import { Reach, type ReachModules } from './reach.ts';
-import { View, type ViewModules } from './view.ts';
-import { Watch } from './watch.ts';
+import { Reachability, type ReachModules } from './reach.ts';
+import { PartialView, type ViewModules } from './view.ts';
+import { NeighbourSelector } from './neighbour-selector.ts';
 
 /** What the other modules do when something changes here. */
 export interface Followers {
@@ -53,26 +53,27 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
 
 type Of<T extends Input['type']> = Input & { readonly type: T };
 
+/** Takes the lungs' inputs, and drives the failure detector, the heartbeats and the polls. */
 export class Contact {
   readonly members: Members;
-  readonly reach: Reach;
+  readonly reach: Reachability;
   readonly cadence: Cadence;
-  readonly view: View;
+  readonly view: PartialView;
   readonly #modules: ContactModules;
   readonly #options: ContactOptions;
   readonly #links = new Links();
-  readonly #detector: Detector;
-  readonly #watch: Watch;
+  readonly #detector: FailureDetector;
+  readonly #watch: NeighbourSelector;
   readonly #polls: Polls;
 
   constructor(modules: ContactModules, options: ContactOptions & MembersOptions, detection: DetectorOptions) {
     const { step, self, rng, mode, root, zoneOf } = modules;
     const links = this.#links;
-    const detector = new Detector(detection);
+    const detector = new FailureDetector(detection);
     const members = new Members(options);
-    const reach = new Reach({ step, links, detector, mode }, options);
-    const view = new View({ ...modules, members, reach, hasP2pLink: (id) => links.isUp(id, 'p2p') }, options);
-    const watch = new Watch({ self, step, links, detector, view, zoneOf, root }, options);
+    const reach = new Reachability({ step, links, detector, mode }, options);
+    const view = new PartialView({ ...modules, members, reach, hasP2pLink: (id) => links.isUp(id, 'p2p') }, options);
+    const watch = new NeighbourSelector({ self, step, links, detector, view, zoneOf, root }, options);
     this.#modules = modules;
     this.#options = options;
     this.#detector = detector;
@@ -177,7 +178,7 @@ export class Contact {
     // mutation point: link-opened
     this.#links.up(id, lung, this.#modules.step.now);
     this.#watch.noteChange();
-    this.cadence.stir();
+    this.cadence.requestTick();
     if (lung === 'p2p') return this.#beat(id);
     this.#detector.setEager(id, this.reach.isAssisted(id));
     this.#polls.poll(id);
@@ -236,8 +237,8 @@ export class Contact {
   /** Neighbours hear from us with every heartbeat, all others in turn. */
   beatAll(): void {
     for (const id of this.#links.ids()) if (this.#detector.isWatched(id)) this.#beat(id);
-    const stray = this.#watch.nextStray();
-    if (stray !== null) this.#beat(stray);
+    const nonNeighbour = this.#watch.nextNonNeighbour();
+    if (nonNeighbour !== null) this.#beat(nonNeighbour);
   }
 
   /**
@@ -247,8 +248,8 @@ export class Contact {
    * @param isNews records were added or removed
    */
   respond(isNews: boolean): void {
-    if (!this.cadence.isStirred && isNews && this.#isCrowd) return this.cadence.lookSoon();
-    if ((isNews || this.cadence.isStirred) && this.cadence.wake()) this.beatAll();
+    if (!this.cadence.isTickRequested && isNews && this.#hasNonNeighbours) return this.cadence.lookSoon();
+    if ((isNews || this.cadence.isTickRequested) && this.cadence.wake()) this.beatAll();
   }
 
   /**
@@ -258,7 +259,7 @@ export class Contact {
    * @param unlikeMs for how long
    */
   noteUnlike(unlikeMs: number): void {
-    if (!this.#isCrowd || unlikeMs > 2 * this.#options.restBeatMs) this.cadence.stir();
+    if (!this.#hasNonNeighbours || unlikeMs > 2 * this.#options.restBeatMs) this.cadence.requestTick();
   }
 
   /**
@@ -266,13 +267,13 @@ export class Contact {
    * nobody sends it records, or when some member's records have to be relayed.
    */
   get pollDelayMs(): number {
-    if (this.#isCrowd || !this.#modules.isFed()) return 0;
+    if (this.#hasNonNeighbours || !this.#modules.isFed()) return 0;
     for (const id of this.#links.ids()) if (!this.reach.mayAnswer(id)) return 0;
     return this.#options.pushedDelayMs;
   }
 
-  get #isCrowd(): boolean {
-    return this.#watch.strayCount > 0 || this.view.active !== null;
+  get #hasNonNeighbours(): boolean {
+    return this.#watch.nonNeighbourCount > 0 || this.view.active !== null;
   }
 
   /** Warm polls that are due soon go with this heartbeat, if the node rests. */
@@ -287,10 +288,10 @@ export class Contact {
       if (this.#detector.isWatched(id)) this.#beat(id);
       this.#serve(id);
     }
-    const { strayTurns, restBeatMs } = this.#options;
+    const { nonNeighbourTurns, restBeatMs } = this.#options;
     this.#detector.setPatience({
-      p2p: strayTurns * this.#watch.strayCount * restBeatMs,
-      http: strayTurns * this.#polls.strayPollMs,
+      p2p: nonNeighbourTurns * this.#watch.nonNeighbourCount * restBeatMs,
+      http: nonNeighbourTurns * this.#polls.nonNeighbourPollMs,
     });
     for (const transition of this.#detector.sweep()) this.#changed(transition);
   }
@@ -313,10 +314,9 @@ export class Contact {
   }
 
   /**
-   * @param reason why no neighbour is heard over P2P: our own lung is cut, so the links to the others carry nothing
-   * either
+   * Declares the P2P links of all non-neighbours dead. No neighbour is heard over P2P, so our own lung is probably cut.
    */
-  giveUpStrays(reason: string): void {
+  giveUpNonNeighbours(reason: string): void {
     for (const id of this.#links.ids())
       if (!this.#detector.isWatched(id) && this.#links.isUp(id, 'p2p'))
         this.#changed(this.#detector.lost(id, 'p2p', reason));
@@ -335,7 +335,7 @@ export class Contact {
     this.view.setUrl(id, false);
     for (const lung of ['p2p', 'http'] as const) this.#changed(this.#detector.lost(id, lung, 'not_admitted'));
     if (this.#links.isUp(id, 'p2p')) this.#reset(id);
-    if (isHttpUp) step.say({ type: 'reset', peer: id, lung: 'http' });
+    if (isHttpUp) step.output({ type: 'reset', peer: id, lung: 'http' });
     this.#forget(id);
     return isHttpUp;
   }
@@ -345,7 +345,7 @@ export class Contact {
     const { view } = this;
     const hasChanged = view.look();
     if (hasChanged) {
-      this.#modules.step.say({ type: 'view', peers: view.active && [...view.active] });
+      this.#modules.step.output({ type: 'view', peers: view.active && [...view.active] });
       this.#watch.noteChange();
     }
     for (const id of view.active ?? (hasChanged ? view.urls : [])) if (!this.#links.has(id)) this.#greet(id);
@@ -372,7 +372,7 @@ export class Contact {
     if (!isGuest) {
       step.emit({ type: 'peer', ...transition });
       this.#watch.noteChange();
-      this.cadence.stir();
+      this.cadence.requestTick();
     }
     if (lung === 'p2p' && to === 'dead' && this.#links.isUp(id, 'p2p')) this.#reset(id);
     // Its HTTP was last polled minutes ago, and `w=zones` must know whether its zone can still be reached.
@@ -402,7 +402,7 @@ export class Contact {
     const isResting = this.cadence.isSlow;
     const isWatching = this.#watch.isWatching(id);
     const beacon = { ...tell(id), wallMs: step.wallMs, isResting, isWatching };
-    step.say({
+    step.output({
       type: 'beat',
       peer: id,
       beacon: this.view.isLazyWith(id) ? { ...beacon, isLazy: true } : beacon,
@@ -412,7 +412,7 @@ export class Contact {
   #reset(id: NodeId): void {
     this.#links.down(id, 'p2p');
     this.view.noteChange();
-    this.#modules.step.say({ type: 'reset', peer: id, lung: 'p2p' });
+    this.#modules.step.output({ type: 'reset', peer: id, lung: 'p2p' });
   }
 
   /** Whether this neighbour's P2P link has been up for longer than the silence limit without any message. */

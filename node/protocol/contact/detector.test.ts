@@ -1,5 +1,5 @@
 import type { NodeId } from '../ids.ts';
-import { Detector } from './detector.ts';
+import { FailureDetector } from './detector.ts';
 
 const PEER = 'peer' as NodeId;
 const OPTIONS = {
@@ -13,7 +13,7 @@ const OPTIONS = {
 
 describe('the detector over P2P', () => {
   it('knows nothing of a peer that was never heard', () => {
-    const detector = new Detector(OPTIONS);
+    const detector = new FailureDetector(OPTIONS);
     expect(detector.health(PEER, 'p2p').state).toBe('unknown');
     expect(detector.reached('p2p')).toBe(0);
     expect(detector.sweep()).toEqual([]);
@@ -90,7 +90,7 @@ describe('the detector over P2P', () => {
 
 describe('the detector over HTTP', () => {
   it('keeps warm evidence for 25 s, and asks for fresh evidence where gossip does not reach', () => {
-    const detector = new Detector(OPTIONS);
+    const detector = new FailureDetector(OPTIONS);
     detector.advance(0);
     detector.heard(PEER, 'http', 0, null);
     expect(silence(detector, 0, 10_000, 100)).toEqual([]);
@@ -101,7 +101,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('doubts a member that gossip does not reach as soon as a question has stayed without a word', () => {
-    const detector = new Detector(OPTIONS);
+    const detector = new FailureDetector(OPTIONS);
     detector.advance(0);
     detector.heard(PEER, 'http', 0, 10);
     detector.setEager(PEER, true);
@@ -115,7 +115,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('counts from the oldest question without a word, and gives a far member three round trips', () => {
-    const detector = new Detector(OPTIONS);
+    const detector = new FailureDetector(OPTIONS);
     detector.advance(0);
     detector.heard(PEER, 'http', 0, 300);
     detector.setEager(PEER, true);
@@ -126,7 +126,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('gives a near member no more time because one answer took long', () => {
-    const detector = new Detector(OPTIONS);
+    const detector = new FailureDetector(OPTIONS);
     detector.advance(0);
     detector.heard(PEER, 'http', 0, 4);
     detector.heard(PEER, 'http', 0, 700);
@@ -137,7 +137,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('asks no more of one that is only kept warm', () => {
-    const detector = new Detector(OPTIONS);
+    const detector = new FailureDetector(OPTIONS);
     detector.advance(0);
     detector.heard(PEER, 'http', 0, null);
     detector.asked(PEER, 0);
@@ -145,7 +145,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('counts a new neighbour that gossip has not reached only if it was heard of late', () => {
-    const detector = new Detector(OPTIONS);
+    const detector = new FailureDetector(OPTIONS);
     detector.advance(0);
     detector.setWatched(PEER, false);
     detector.setPatience({ p2p: 60_000, http: 60_000 });
@@ -164,7 +164,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('forgives one failed poll, not two', () => {
-    const detector = new Detector(OPTIONS);
+    const detector = new FailureDetector(OPTIONS);
     detector.heard(PEER, 'http', 0, null);
     expect(detector.failed(PEER, 'http', 'timeout')).toBeNull();
     expect(detector.reached('http')).toBe(1);
@@ -174,15 +174,15 @@ describe('the detector over HTTP', () => {
   });
 });
 
-function heardAt(now: number): Detector {
-  const detector = new Detector(OPTIONS);
+function heardAt(now: number): FailureDetector {
+  const detector = new FailureDetector(OPTIONS);
   detector.advance(now);
   detector.heard(PEER, 'p2p', now, null);
   return detector;
 }
 
 /** Sweeps every `step` ms and hears nothing. */
-function silence(detector: Detector, from: number, to: number, step: number) {
+function silence(detector: FailureDetector, from: number, to: number, step: number) {
   const seen: { at: number; to: string }[] = [];
   for (let now = from + step; now <= to; now += step) {
     detector.advance(now);

@@ -52,14 +52,15 @@ interface Link {
 }
 
 /** How much longer than a neighbour another member may be silent, in ms of attentive time. */
-export interface StrayPatience {
+export interface NonNeighbourPatience {
   readonly p2p: number;
   readonly http: number;
 }
 
 const NEVER: LinkHealth = { state: 'unknown', heardAt: null, rttMs: null };
 
-export class Detector {
+/** Judges each (peer, lung) as alive, suspect or dead. Methods return the transitions; times are ms. */
+export class FailureDetector {
   readonly #options: DetectorOptions;
   readonly #links: Readonly<Record<LungName, Map<NodeId, Link>>> = { p2p: new Map(), http: new Map() };
   readonly #reached: Record<LungName, number> = { p2p: 0, http: 0 };
@@ -70,8 +71,8 @@ export class Detector {
   readonly #unwatched = new Set<NodeId>();
   readonly #resting = new Set<NodeId>();
   /** some member is or was not a neighbour, so `reached` must look at the age of evidence as well */
-  #hasStrays = false;
-  #patience: StrayPatience = { p2p: 0, http: 0 };
+  #hasNonNeighbours = false;
+  #patience: NonNeighbourPatience = { p2p: 0, http: 0 };
   /** all windows are longer than configured by this, ms */
   #grantMs = 0;
 
@@ -197,7 +198,7 @@ export class Detector {
   setWatched(peer: NodeId, isWatched: boolean): void {
     if (!isWatched) {
       this.#unwatched.add(peer);
-      this.#hasStrays = true;
+      this.#hasNonNeighbours = true;
       return;
     }
     if (!this.#unwatched.delete(peer)) return;
@@ -222,7 +223,7 @@ export class Detector {
     else this.#resting.delete(peer);
   }
 
-  setPatience(patience: StrayPatience): void {
+  setPatience(patience: NonNeighbourPatience): void {
     this.#patience = patience;
   }
 
@@ -250,7 +251,7 @@ export class Detector {
    * case, in which all members are neighbours, only reads a counter.
    */
   reached(lung: LungName): number {
-    if (!this.#hasStrays) return this.#reached[lung];
+    if (!this.#hasNonNeighbours) return this.#reached[lung];
     let count = 0;
     for (const [peer, link] of this.#links[lung])
       if (isReaching(lung, link.state) && this.#isFresh(peer, lung, link) && (count += 1) === 2) break;

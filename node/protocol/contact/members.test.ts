@@ -8,7 +8,7 @@ const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 const options: MembersOptions = {
   absenceMs: 10 * MINUTE_MS,
-  restMs: 30_000,
+  stoppedMs: 30_000,
   graceMs: 7 * DAY_MS,
   admission: 'open',
 };
@@ -60,7 +60,7 @@ describe('members', () => {
   it('stop counting half a minute after they signed that they stop, at a node that has reached a majority', () => {
     const node = awake(options);
     for (const id of [ada, ben]) node.members.heard(id, 5);
-    node.members.rest(new Map([[ada, 'rests']]));
+    node.members.setStopped(new Map([[ada, 'rests']]));
     node.isSettled = false;
     node.pass(5 * MINUTE_MS, () => node.members.heard(ben, 6));
     expect(node.members.counting).toBe(2);
@@ -72,7 +72,7 @@ describe('members', () => {
     expect(node.members.takeChanges().at(-1)).toEqual({ id: ada, counts: false, reason: 'resting' });
     // A restart changes nothing, whether a majority is there or not.
     const again = restarted(node.stored(), options);
-    again.members.rest(new Map([[ada, 'rests']]));
+    again.members.setStopped(new Map([[ada, 'rests']]));
     again.isSettled = false;
     again.pass(2_000, () => again.members.heard(ben, 6));
     expect(again.members.counting).toBe(1);

@@ -24,7 +24,7 @@ export interface MembersOptions {
   /** A member silent for longer does not count for `w=`, ms. */
   readonly absenceMs: number;
   /** The same for a member that announced its shutdown, ms. */
-  readonly restMs: number;
+  readonly stoppedMs: number;
   /** A member silent for longer does not delay the collection of tombstones, ms. */
   readonly graceMs: number;
   /** `open`: every node met becomes a member; `key`: only admitted nodes do */
@@ -40,6 +40,7 @@ interface Entry {
   notedMs: number;
 }
 
+/** The durable list of members, with the silence that decides whether each still counts. */
 export class Members {
   readonly #options: MembersOptions;
   readonly #entries = new Map<NodeId, Entry>();
@@ -50,7 +51,7 @@ export class Members {
   #notedAt = 0;
   #isDue = false;
   #changes: Counting[] = [];
-  #resting: ReadonlyMap<NodeId, unknown> = new Map();
+  #stopped: ReadonlyMap<NodeId, unknown> = new Map();
   #isSettled = false;
   #version = 0;
   /** how often stored silences had to be updated */
@@ -110,16 +111,16 @@ export class Members {
   }
 
   /** Sets the members that have announced their shutdown. */
-  rest(resting: ReadonlyMap<NodeId, unknown>): void {
-    this.#resting = resting;
+  setStopped(stopped: ReadonlyMap<NodeId, unknown>): void {
+    this.#stopped = stopped;
     this.#version += 1;
   }
 
-  rests(id: NodeId): boolean {
-    return this.#resting.has(id);
+  hasStopped(id: NodeId): boolean {
+    return this.#stopped.has(id);
   }
 
-  /** Increases whenever the counting or resting members change, or a member is heard for the first time. */
+  /** Increases whenever the counting or stopped members change, or a member is heard for the first time. */
   get version(): number {
     return this.#version;
   }
@@ -145,7 +146,7 @@ export class Members {
       }
       if (!entry.counts) continue;
       if (isAbsent) this.#setCounts(id, entry, 'silent');
-      else if (this.#restsForMs(id, entry) > this.#options.restMs) this.#setCounts(id, entry, 'resting');
+      else if (this.#stoppedForMs(id, entry) > this.#options.stoppedMs) this.#setCounts(id, entry, 'resting');
     }
     this.#noteSilence();
   }
@@ -201,7 +202,7 @@ export class Members {
     for (const { id, silentMs, heardAtMs, counts } of this.known()) {
       if (isHeard(id)) continue;
       const limitMs =
-        this.#isSettled && this.#resting.has(id) ? this.#options.restMs : this.#options.absenceMs;
+        this.#isSettled && this.#stopped.has(id) ? this.#options.stoppedMs : this.#options.absenceMs;
       const countsUntilMs = counts ? wallMs + Math.max(0, limitMs - silentMs) : null;
       absent.push({ id, silentMs, heardAtMs: heardAtMs === 0 ? null : heardAtMs, countsUntilMs });
     }
@@ -242,7 +243,7 @@ export class Members {
   }
 
   /**
-   * The next commit stores that a long silence has ended. Otherwise a restarted node would consider the member absent
+   * The next flush stores that a long silence has ended. Otherwise a restarted node would consider the member absent
    * too soon.
    */
   #endSilence(entry: Entry): void {
@@ -270,9 +271,9 @@ export class Members {
     for (const entry of this.#entries.values()) entry.notedMs = Math.min(this.#silentMs(entry), endMs);
   }
 
-  /** How long this node has known that the member rests. Time before the start counts too. */
-  #restsForMs(id: NodeId, { heardAt }: Entry): number {
-    if (!this.#resting.has(id)) return 0;
+  /** How long this node has known that the member has stopped. Time before the start counts too. */
+  #stoppedForMs(id: NodeId, { heardAt }: Entry): number {
+    if (!this.#stopped.has(id)) return 0;
     return Math.max(-heardAt, this.#isSettled ? this.#awakeMs - Math.max(0, heardAt) : 0);
   }
 

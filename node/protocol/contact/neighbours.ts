@@ -24,6 +24,7 @@ export interface Placed<Id extends string = NodeId> {
   readonly places: Places;
 }
 
+/** The ring positions of a member or zone, derived from its name. */
 export function placesOf(id: string): Places {
   return Array.from({ length: RINGS }, (_, ring) => hashOf(id, ring));
 }

@@ -49,7 +49,7 @@ export interface ContactOptions {
    * and back, and nothing that carries data asks how a non-neighbour's HTTP is. Raising it makes the status of such
    * members older.
    */
-  readonly strayPollShare: number;
+  readonly nonNeighbourPollShare: number;
   /**
    * How long a member that gossip does not reach may hold a poll until its root changes. Default 1000 ms: evidence
    * every second.
@@ -84,7 +84,7 @@ export interface ContactOptions {
    */
   readonly muteBeats: number;
   /** A member that is not a neighbour may miss this many turns before it is suspected. Default 2.5, a guess. */
-  readonly strayTurns: number;
+  readonly nonNeighbourTurns: number;
   /**
    * A member that says it watches us is a neighbour for this many slow heartbeats. Default 3: longer than it may be
    * silent.
@@ -131,7 +131,7 @@ export interface ContactOptions {
    * The same for a member that signed that it stops. Default 30000 ms: most restarts take less, and a cluster that was
    * made smaller must have its majority back within a minute.
    */
-  readonly restMs: number;
+  readonly stoppedMs: number;
 }
 
 export const CONTACT_DEFAULTS: ContactOptions = {
@@ -144,7 +144,7 @@ export const CONTACT_DEFAULTS: ContactOptions = {
   joinShare: 0.6,
   joinRoundTripMs: 20,
   warmPollMs: 10_000,
-  strayPollShare: 4,
+  nonNeighbourPollShare: 4,
   eagerWaitMs: 1_000,
   eagerGapMs: 50,
   pushedDelayMs: 250,
@@ -153,7 +153,7 @@ export const CONTACT_DEFAULTS: ContactOptions = {
   pollLostMs: 10_000,
   overdueBeats: 1.5,
   muteBeats: 8,
-  strayTurns: 2.5,
+  nonNeighbourTurns: 2.5,
   watchingBeats: 3,
   doubtBeats: 12,
   visitEveryMs: 30_000,
@@ -163,7 +163,7 @@ export const CONTACT_DEFAULTS: ContactOptions = {
   forgetMs: 600_000,
   graceMs: 7 * 86_400_000,
   absenceMs: 7 * 86_400_000,
-  restMs: 30_000,
+  stoppedMs: 30_000,
 };
 
 // ── detector.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -281,5 +281,5 @@ export const OTHERS_TURN = 1.25;
 export const DOUBLINGS_MAX = 16;
 /** By this share of its interval a poll comes earlier or later: a warm one, that of a member in turn, and a retry. */
 export const WARM_JITTER = 0.1;
-export const STRAY_JITTER = 0.1;
+export const NON_NEIGHBOUR_JITTER = 0.1;
 export const RETRY_JITTER = 0.2;

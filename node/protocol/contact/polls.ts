@@ -5,20 +5,20 @@
 import type { TimerName } from '../inputs-effects.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import { jitter, type Step } from '../step.ts';
-import type { Detector } from './detector.ts';
+import type { FailureDetector } from './detector.ts';
 import {
   DOUBLINGS_MAX,
   GAP_SLOWNESS,
   OTHERS_TURN,
   RETRY_JITTER,
-  STRAY_JITTER,
+  NON_NEIGHBOUR_JITTER,
   WARM_JITTER,
   type ContactOptions,
 } from './options.ts';
 import type { Links } from './links.ts';
 import { NEIGHBOURS_MAX } from './neighbours.ts';
-import type { Reach } from './reach.ts';
-import type { Watch } from './watch.ts';
+import type { Reachability } from './reach.ts';
+import type { NeighbourSelector } from './neighbour-selector.ts';
 
 interface Polled {
   readonly timer: TimerName;
@@ -32,14 +32,15 @@ export interface PollsModules {
   readonly step: Step;
   readonly rng: () => number;
   readonly links: Links;
-  readonly detector: Detector;
-  readonly watch: Watch;
-  readonly reach: Reach;
+  readonly detector: FailureDetector;
+  readonly watch: NeighbourSelector;
+  readonly reach: Reachability;
   readonly root: () => Digest;
   /** added to the gap between two polls of a member that gossip does not reach, in ms */
   readonly delayMs: () => number;
 }
 
+/** Schedules the HTTP polls, one at a time per member. */
 export class Polls {
   readonly #modules: PollsModules;
   readonly #options: ContactOptions;
@@ -79,7 +80,7 @@ export class Polls {
     const waitMs = isHeld ? eagerWaitMs - this.#modules.delayMs() : 0;
     step.setTimer(polled.timer, null);
     detector.asked(id, waitMs);
-    step.say({ type: 'poll', peer: id, root: root(), waitMs });
+    step.output({ type: 'poll', peer: id, root: root(), waitMs });
   }
 
   /** The poll under way was answered, or failed: the next one is planned. */
@@ -108,7 +109,7 @@ export class Polls {
     let delayMs: number;
     polled.warmAt = null;
     if (watch.isGuest(id)) return step.setTimer(polled.timer, null);
-    if (!detector.isWatched(id)) delayMs = jitter(turns * this.strayPollMs, STRAY_JITTER, rng);
+    if (!detector.isWatched(id)) delayMs = jitter(turns * this.nonNeighbourPollMs, NON_NEIGHBOUR_JITTER, rng);
     else if (!reach.isAssisted(id)) {
       delayMs = jitter(turns * warmPollMs, WARM_JITTER, rng);
       polled.warmAt = step.now + delayMs;
@@ -153,8 +154,8 @@ export class Polls {
   }
 
   /** Non-neighbours are polled rarely enough that all of them together cost a quarter of what the neighbours cost. */
-  get strayPollMs(): number {
-    const { warmPollMs, strayPollShare } = this.#options;
-    return warmPollMs * Math.max(1, (strayPollShare * this.#modules.watch.strayCount) / NEIGHBOURS_MAX);
+  get nonNeighbourPollMs(): number {
+    const { warmPollMs, nonNeighbourPollShare } = this.#options;
+    return warmPollMs * Math.max(1, (nonNeighbourPollShare * this.#modules.watch.nonNeighbourCount) / NEIGHBOURS_MAX);
   }
 }

@@ -2,18 +2,19 @@
 import type { LinkState, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import type { Detector } from './detector.ts';
+import type { FailureDetector } from './detector.ts';
 import type { ContactOptions } from './options.ts';
 import type { Links } from './links.ts';
 
 export interface ReachModules {
   readonly step: Step;
   readonly links: Links;
-  readonly detector: Detector;
+  readonly detector: FailureDetector;
   readonly mode: () => { readonly mode: SyncMode; readonly forced: 'P2P' | 'HTTP' | null };
 }
 
-export class Reach {
+/** Answers which lung to use for a member, from the failure detector's verdicts and the mode. */
+export class Reachability {
   readonly #modules: ReachModules;
   readonly #options: ContactOptions;
   readonly #isLungUp: Record<LungName, boolean> = { p2p: false, http: false };

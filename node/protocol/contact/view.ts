@@ -20,14 +20,14 @@ import { zonedNeighboursOf, type Zoned } from './bridges.ts';
 import type { ContactOptions } from './options.ts';
 import type { Members } from './members.ts';
 import { behind, placesOf, type Places } from './neighbours.ts';
-import type { Reach } from './reach.ts';
+import type { Reachability } from './reach.ts';
 
 export interface ViewModules {
   readonly self: NodeId;
   readonly step: Step;
   readonly rng: () => number;
   readonly members: Members;
-  readonly reach: Pick<Reach, 'isLinked'>;
+  readonly reach: Pick<Reachability, 'isLinked'>;
   readonly zoneOf: (id: NodeId) => string | null;
   readonly isOutsider: (id: NodeId) => boolean;
   /** this node or the rumours say that it is dead */
@@ -36,7 +36,7 @@ export interface ViewModules {
 }
 
 /** All times are ms, monotonic. */
-export class View {
+export class PartialView {
   readonly #modules: ViewModules;
   readonly #options: ContactOptions;
   /** members whose URL the HTTP lung knows; it reports each of them once */
@@ -49,7 +49,7 @@ export class View {
   #membersVersion = -1;
   /** since when a living neighbour has had no address; null: all have one */
   #lackingSince: number | null = null;
-  #isMakingDo = false;
+  #isFallingBack = false;
   /** since when no member has been down; null: one is down now */
   #wholeSince: number | null = null;
   #visitedAt = 0;
@@ -90,7 +90,7 @@ export class View {
 
   /** Whether the member is suspected or has announced its shutdown. */
   isDown(id: NodeId): boolean {
-    return this.#modules.isSuspected(id) || this.#modules.members.rests(id);
+    return this.#modules.isSuspected(id) || this.#modules.members.hasStopped(id);
   }
 
   hasAddress(id: NodeId): boolean {
@@ -115,12 +115,12 @@ export class View {
   look(): boolean {
     const { step, members } = this.#modules;
     const lackingMs = step.now - (this.#lackingSince ?? step.now);
-    const mustMakeDo = lackingMs > step.patienceMs(this.#options.addressWaitMs);
-    const isOld = members.version === this.#membersVersion && mustMakeDo === this.#isMakingDo;
+    const mustFallBack = lackingMs > step.patienceMs(this.#options.addressWaitMs);
+    const isOld = members.version === this.#membersVersion && mustFallBack === this.#isFallingBack;
     if (isOld && !this.#isStale) return false;
     this.#isStale = false;
     this.#membersVersion = members.version;
-    this.#isMakingDo = mustMakeDo;
+    this.#isFallingBack = mustFallBack;
     const before = this.#active;
     const active = this.#choose();
     this.#active = active;
@@ -154,7 +154,7 @@ export class View {
     this.#lackingSince = isLacking ? (this.#lackingSince ?? step.now) : null;
     const isWhole = living.length === all.length && [...members.graced()].every((one) => members.counts(one));
     this.#wholeSince = isWhole ? (this.#wholeSince ?? step.now) : null;
-    const usable = this.#isMakingDo ? living.filter((other) => this.hasAddress(other.id)) : living;
+    const usable = this.#isFallingBack ? living.filter((other) => this.hasAddress(other.id)) : living;
     this.#feeders = feedersOf(self, usable);
     return new Set([...zonedNeighboursOf(self, all), ...nearest, ...zonedNeighboursOf(self, usable)]);
   }
@@ -168,7 +168,7 @@ export class View {
   #candidates(): readonly Zoned[] | null {
     const { members, zoneOf, isOutsider } = this.#modules;
     const known = [...members.known()].filter(({ counts }) => counts);
-    const urls = [...this.#urls].filter((id) => !isOutsider(id) && !members.rests(id));
+    const urls = [...this.#urls].filter((id) => !isOutsider(id) && !members.hasStopped(id));
     const heard = new Set([...urls, ...known.flatMap(({ id, heardAtMs }) => (heardAtMs > 0 ? id : []))]);
     if (heard.size < this.#options.fullMeshMax) return null;
     const ids = [...new Set([...known.map(({ id }) => id), ...urls])];

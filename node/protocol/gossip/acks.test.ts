@@ -1,7 +1,7 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { AckQuestions } from './ack-questions.ts';
+import { AckRequests } from './ack-requests.ts';
 import { Acks } from './acks.ts';
-import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './options.ts';
+import { ACK_PATIENCE_MS, ACK_REQUESTS_DEFAULTS } from './options.ts';
 
 const [author, near, far] = [1, 2, 3].map(testIdentity) as [Identity, Identity, Identity];
 const SELF = author.id;
@@ -34,10 +34,10 @@ describe('writes that gossip brings to the members', () => {
     const number = acks.publish(records) ?? 0;
     expect(acks.acknowledged(near.id, number, false)).toEqual([]);
     acks.askLate(near.id, ACK_PATIENCE_MS - 1);
-    expect(acks.questions.next(near.id, 0, ROOMY)).toBeNull();
+    expect(acks.requests.next(near.id, 0, ROOMY)).toBeNull();
     acks.askLate(near.id, ACK_PATIENCE_MS);
     acks.askLate(near.id, ACK_PATIENCE_MS + 1);
-    expect(acks.questions.next(near.id, 0, ROOMY)).toEqual(records);
+    expect(acks.requests.next(near.id, 0, ROOMY)).toEqual(records);
     expect(acks.answered(near.id)).toHaveLength(1);
   });
 
@@ -68,8 +68,8 @@ it('wants a signature for every question of a write that needs several', () => {
   const records = write(1, 2, 2);
   acks.ask(near.id, 1);
   for (const record of records) {
-    expect(acks.questions.next(near.id, 0, { ...ROOMY, push: 1 })).toEqual([record]);
-    expect(acks.questions.awaited(near.id)).toEqual([record]);
+    expect(acks.requests.next(near.id, 0, { ...ROOMY, push: 1 })).toEqual([record]);
+    expect(acks.requests.awaited(near.id)).toEqual([record]);
     acks.answered(near.id);
   }
   expect(acks.isIdle).toBe(true);
@@ -77,12 +77,12 @@ it('wants a signature for every question of a write that needs several', () => {
 
 it('drops the records of ended writes while a member does not answer', () => {
   const { write } = make();
-  const options = { ...ACK_QUESTIONS_DEFAULTS, sweepBytes: 1 };
-  const questions = new AckQuestions((request) => request % 2 === 1, options);
+  const options = { ...ACK_REQUESTS_DEFAULTS, sweepBytes: 1 };
+  const requests = new AckRequests((request) => request % 2 === 1, options);
   const writes = [0, 1, 2, 3].map((request) => write(request, 2, 3));
-  writes.forEach((records, request) => questions.offer(far.id, request, records));
-  expect(questions.next(far.id, 0, ROOMY)).toEqual([writes[1], writes[3]].flat());
-  expect(questions.answered(far.id)).toEqual([1, 3]);
+  writes.forEach((records, request) => requests.offer(far.id, request, records));
+  expect(requests.next(far.id, 0, ROOMY)).toEqual([writes[1], writes[3]].flat());
+  expect(requests.answered(far.id)).toEqual([1, 3]);
 });
 
 it('keeps only the ids of a batch, which may hold large values of other writes', () => {

@@ -6,8 +6,8 @@
 import type { NodeId, RecordId } from '../ids.ts';
 import type { WriteOutcome } from '../inputs-effects.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { AckQuestions } from './ack-questions.ts';
-import { ACK_PATIENCE_MS, ACK_QUESTIONS_DEFAULTS } from './options.ts';
+import { AckRequests } from './ack-requests.ts';
+import { ACK_PATIENCE_MS, ACK_REQUESTS_DEFAULTS } from './options.ts';
 import type { Signatures } from './signatures.ts';
 
 export interface Waiting {
@@ -50,12 +50,13 @@ interface Batch {
   /** members that answered, and whether their signature was genuine */
   readonly answers: Map<NodeId, boolean>;
   /** members that relayed a false signature; nothing more that they relay is verified */
-  readonly spoilers: Set<NodeId>;
+  readonly badRelays: Set<NodeId>;
 }
 
 /** How many zones these members span. */
 export type ZonesOf = (members: Iterable<NodeId>) => number;
 
+/** Counts the acknowledgements of waiting writes, by the number of their request. */
 export class Acks {
   /** oldest first */
   readonly #waiting = new Map<number, Waiting>();
@@ -66,7 +67,7 @@ export class Acks {
   readonly #toSign = new Map<RecordId, Signatures>();
   #lastNumber: number;
   readonly #zonesOf: ZonesOf;
-  readonly questions = new AckQuestions((request) => this.#waiting.has(request), ACK_QUESTIONS_DEFAULTS);
+  readonly requests = new AckRequests((request) => this.#waiting.has(request), ACK_REQUESTS_DEFAULTS);
 
   /**
    * @param lastNumber the last batch number. Random, so that answers to an earlier process of this node match no batch
@@ -143,7 +144,7 @@ export class Acks {
       records: records.map(({ id }) => ({ id })),
       requests,
       answers: new Map(),
-      spoilers: new Set(),
+      badRelays: new Set(),
     });
     return number;
   }
@@ -156,12 +157,12 @@ export class Acks {
 
   /** Whether what this member relays for this batch is worth verifying. */
   mayRelay(relay: NodeId, number: number): boolean {
-    return this.#batches.get(number)?.spoilers.has(relay) === false;
+    return this.#batches.get(number)?.badRelays.has(relay) === false;
   }
 
   /** Notes that this relay passed on a false signature. That says nothing about the supposed signer. */
-  spoiled(relay: NodeId, number: number): void {
-    this.#batches.get(number)?.spoilers.add(relay);
+  noteBadRelay(relay: NodeId, number: number): void {
+    this.#batches.get(number)?.badRelays.add(relay);
   }
 
   /** The member answered a batch that `published` knows. @returns writes that now have all they need */
@@ -180,7 +181,7 @@ export class Acks {
     const waiting = this.#waiting.get(request);
     if (waiting === undefined) return;
     waiting.asked.add(member);
-    this.questions.offer(member, request, waiting.records);
+    this.requests.offer(member, request, waiting.records);
   }
 
   /** Queues requests for the writes that this member should have acknowledged by now. */
@@ -200,12 +201,12 @@ export class Acks {
 
   /** The member answered the question under way. @returns writes that now have all they need */
   answered(member: NodeId): readonly Done[] {
-    return this.questions.answered(member).flatMap((request) => this.#count(request, member));
+    return this.requests.answered(member).flatMap((request) => this.#count(request, member));
   }
 
   /** Drops the member's requests, so it may be asked again. */
   forget(member: NodeId): void {
-    this.questions.forget(member);
+    this.requests.forget(member);
     for (const { asked } of this.#waiting.values()) asked.delete(member);
   }
 

@@ -6,6 +6,7 @@ import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { AnnouncementsOptions } from './options.ts';
 
+/** A bounded set of records that gossip sends after a random delay. */
 export class Announcements {
   readonly #options: AnnouncementsOptions;
   readonly #rng: () => number;

@@ -92,6 +92,7 @@ export function* decodingBatch(bytes: Uint8Array): CooperativeTask<Batch> {
 /** Size of the longest acknowledgement. */
 export const ACKNOWLEDGEMENT_BYTES_MAX = 8 + SIGNATURE_BYTES;
 
+/** At most `ACKNOWLEDGEMENT_BYTES_MAX` bytes. */
 export function encodeAcknowledgement({ number, signature }: BatchAcknowledgement): Uint8Array {
   return new ByteWriter(ACKNOWLEDGEMENT_BYTES_MAX).varint(number).bytes(signature).finish();
 }
@@ -108,6 +109,7 @@ export function decodeAcknowledgement(bytes: Uint8Array): BatchAcknowledgement {
 export const RELAYED_MAX = 64;
 export const RELAYED_BYTES_MAX = PUBLIC_KEY_BYTES + 9 + RELAYED_MAX * (PUBLIC_KEY_BYTES + SIGNATURE_BYTES);
 
+/** At most `RELAYED_BYTES_MAX` bytes, for up to `RELAYED_MAX` signatures. */
 export function encodeRelayed({ by, number, signatures }: Relayed): Uint8Array {
   const writer = new ByteWriter(RELAYED_BYTES_MAX)
     .bytes(publicKeyOf(by))

@@ -9,7 +9,7 @@ import { isAcknowledgement, type Acknowledge } from '../state/acknowledgement.ts
 import type { SignedRecord } from '../state/record.ts';
 import type { Written } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import type { AckFailure } from './ack-questions.ts';
+import type { AckFailure } from './ack-requests.ts';
 import { Announcements } from './announcements.ts';
 import { Acks, type Done, type Named, type ZonesOf } from './acks.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
@@ -66,7 +66,7 @@ export interface GossipModules {
   readonly isLacked: (record: SignedRecord) => boolean;
   readonly mode: () => { readonly mode: SyncMode };
   /** requests a tick soon */
-  readonly stir: () => void;
+  readonly requestTick: () => void;
 }
 
 /** A write that was applied here, and what it waits for. */
@@ -87,6 +87,7 @@ interface Batch {
   readonly awaited?: Awaited | null;
 }
 
+/** Sends fresh records to the members, and answers writes once enough members have acknowledged them. */
 export class Gossip {
   readonly #modules: GossipModules;
   readonly #options: GossipOptions;
@@ -187,11 +188,11 @@ export class Gossip {
     const { batch, againMs } = this.#rumors.due(step.now, step.lagMs);
     if (batch !== null) {
       const number = this.#acks.publish(batch);
-      step.say({ type: 'publish', records: batch, awaited: number === null ? null : { by: self, number } });
+      step.output({ type: 'publish', records: batch, awaited: number === null ? null : { by: self, number } });
     }
     if (this.#relays.dueInMs(step.now) === 0)
       for (const { back, ...relayed } of this.#relays.take())
-        step.say({ type: 'relay', peer: reach.isLinked(relayed.by) ? relayed.by : back, ...relayed });
+        step.output({ type: 'relay', peer: reach.isLinked(relayed.by) ? relayed.by : back, ...relayed });
     const dueInMs = Math.min(this.#announcements.dueInMs(step.now), this.#relays.dueInMs(step.now));
     const nextMs = Math.min(againMs ?? Infinity, dueInMs);
     if (nextMs < Infinity) step.setTimer('gossip', nextMs);
@@ -235,7 +236,7 @@ export class Gossip {
     const { written } = write.result;
     const acknowledgements = this.#ownSignature(write)?.of(new Set([self]));
     const outcome = { ok: true, written, acks: 1, ...(acknowledgements && { acknowledgements }) } as const;
-    step.say({ type: 'reply', request: write.request, outcome });
+    step.output({ type: 'reply', request: write.request, outcome });
   }
 
   /** This node signs like every other member: the answer leaves only when the records are durable here. */
@@ -270,7 +271,7 @@ export class Gossip {
     const signature = acknowledge(records, 0);
     if (passive.isThere() && !reach.isLinked(by))
       this.relayed({ peer: self, by, number, signatures: [{ member: self, signature }] });
-    else step.say({ type: 'acknowledge', peer: by, number, signature });
+    else step.output({ type: 'acknowledge', peer: by, number, signature });
   }
 
   /** Acknowledgements that travel along the mesh: they are counted here, or passed on. */
@@ -284,7 +285,7 @@ export class Gossip {
       if (records === null) continue;
       if (this.#verify(member, records, signature))
         this.#finish(this.#acks.acknowledged(member, number, true));
-      else this.#acks.spoiled(peer, number);
+      else this.#acks.noteBadRelay(peer, number);
     }
     this.pump();
   }
@@ -334,7 +335,7 @@ export class Gossip {
     this.#acks.askLate(id, step.now);
     const lung = reach.lungFor(id);
     const records =
-      lung === null ? null : this.#acks.questions.next(id, step.now, exchanges.limitsFor(id, lung));
+      lung === null ? null : this.#acks.requests.next(id, step.now, exchanges.limitsFor(id, lung));
     if (lung !== null && records !== null) exchanges.offer(id, lung, records, 'ack');
     return records;
   }
@@ -350,7 +351,7 @@ export class Gossip {
     answer: { readonly refused: number; readonly acknowledgement: Uint8Array } | null,
   ): void {
     if (answer === null) return this.failedToAcknowledge(id);
-    const awaited = this.#acks.questions.awaited(id);
+    const awaited = this.#acks.requests.awaited(id);
     const isGiven =
       awaited === null ? answer.refused === 0 : this.#verify(id, awaited, answer.acknowledgement);
     // mutation point: check-acknowledgement
@@ -367,12 +368,12 @@ export class Gossip {
 
   /** The next tick asks again, over whichever lung is right then, until the write's time limit. */
   failedToAcknowledge(id: NodeId): void {
-    this.#acks.questions.failed(id, this.#modules.step.now, 'unanswered');
+    this.#acks.requests.failed(id, this.#modules.step.now, 'unanswered');
   }
 
   /** The question under way has failed, but the next one need not wait for a tick. */
   askAgain(id: NodeId, failure: AckFailure): void {
-    this.#acks.questions.failed(id, this.#modules.step.now, failure);
+    this.#acks.requests.failed(id, this.#modules.step.now, failure);
     this.askForAcks(id);
   }
 
@@ -383,7 +384,7 @@ export class Gossip {
     const { need, have } = late;
     const zones = late.zones > 0 && { zones: { have: this.#modules.zonesOf(have), need: late.zones } };
     const outcome = { ok: false, reason: 'acks', acks: have.size, need, ...zones } as const;
-    this.#modules.step.say({ type: 'reply', request, outcome });
+    this.#modules.step.output({ type: 'reply', request, outcome });
   }
 
   tellHedged(): void {
@@ -399,15 +400,15 @@ export class Gossip {
       step.setTimer(`acks:${request}`, null);
       const { written, have, signatures } = waiting;
       const signed = signatures && { acknowledgements: signatures.of(have) };
-      step.say({ type: 'reply', request, outcome: { ok: true, written, acks: have.size, ...signed } });
+      step.output({ type: 'reply', request, outcome: { ok: true, written, acks: have.size, ...signed } });
     }
   }
 
   #push(id: NodeId, records: readonly SignedRecord[] | null): void {
     if (records === null) return;
-    const { mode, stir, exchanges } = this.#modules;
+    const { mode, requestTick, exchanges } = this.#modules;
     if (mode().mode === 'P2P') {
-      stir();
+      requestTick();
       this.#hedged.records += records.length;
       this.#hedged.members.add(id);
     }

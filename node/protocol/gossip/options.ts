@@ -119,9 +119,9 @@ export const ANNOUNCEMENTS_DEFAULTS: AnnouncementsOptions = {
   spreadMs: 60,
 };
 
-// ── ack-questions.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
+// ── ack-requests.ts ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-export interface AckQuestionsOptions {
+export interface AckRequestsOptions {
   /** Bytes of records in one question; default 512 KiB, half of what a lung carries in one message. */
   readonly batchBytesMax: number;
   /** Records waiting per member. Default 20000. Beyond that the member is not asked, and the write may time out. */
@@ -131,17 +131,17 @@ export interface AckQuestionsOptions {
    * for pushes. A member that does not answer costs this much memory.
    */
   readonly sweepBytes: number;
-  /** Pause after a failed question, in ms. Default 100, doubling to `restMaxMs`, default 2000. */
-  readonly restMs: number;
-  readonly restMaxMs: number;
+  /** Pause after a failed question, in ms. Default 100, doubling to `pauseMaxMs`, default 2000. */
+  readonly pauseMs: number;
+  readonly pauseMaxMs: number;
 }
 
-export const ACK_QUESTIONS_DEFAULTS: AckQuestionsOptions = {
+export const ACK_REQUESTS_DEFAULTS: AckRequestsOptions = {
   batchBytesMax: 524_288,
   waitingMax: 20_000,
   sweepBytes: 4_194_304,
-  restMs: 100,
-  restMaxMs: 2_000,
+  pauseMs: 100,
+  pauseMaxMs: 2_000,
 };
 
 // ── acks.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -155,4 +155,4 @@ export const ACK_PATIENCE_MS = 400;
 // ── relays.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Batches whose return path is remembered. A guess: an author has one or two under way. */
-export const WAYS_MAX = 1_024;
+export const RETURN_PATHS_MAX = 1_024;

@@ -13,6 +13,7 @@ interface Lane {
   underWay: boolean;
 }
 
+/** Per member, a bounded queue of records to push over HTTP. */
 export class Pushes {
   readonly #options: PushesOptions;
   readonly #lanes = new Map<NodeId, Lane>();

@@ -7,9 +7,9 @@
  */
 import type { NodeId } from '../ids.ts';
 import { RELAYED_MAX, type Awaited, type Relayed, type SignedBy } from './batch.ts';
-import { WAYS_MAX } from './options.ts';
+import { RETURN_PATHS_MAX } from './options.ts';
 
-interface Way extends Awaited {
+interface ReturnPath extends Awaited {
   /** who sent us the batch; null: it is still being verified here */
   back: NodeId | null;
   waiting: SignedBy[];
@@ -20,10 +20,11 @@ interface Way extends Awaited {
 /** Acknowledgements that may wait for a batch that has not arrived here. */
 const EARLY_MAX = RELAYED_MAX;
 
+/** Gathers acknowledgements, and sends them back along the path of their batch. */
 export class Relays {
   /** oldest first */
-  readonly #ways = new Map<string, Way>();
-  readonly #ready = new Set<Way>();
+  readonly #paths = new Map<string, ReturnPath>();
+  readonly #ready = new Set<ReturnPath>();
   /** ms, monotonic */
   #dueAt = Infinity;
   readonly #gatherMs: number;
@@ -35,20 +36,20 @@ export class Relays {
 
   /** The batch came from this member. @param now ms, monotonic */
   cameFrom(awaited: Awaited, member: NodeId, now: number): void {
-    const way = this.#wayOf(awaited);
-    way.back ??= member;
-    this.#plan(way, now);
+    const path = this.#pathOf(awaited);
+    path.back ??= member;
+    this.#plan(path, now);
   }
 
   /** @param max per batch and sender: the number of members. Stops a liar from looping acknowledgements */
   offer(from: NodeId, { signatures, ...awaited }: Relayed, max: number, now: number): void {
-    const way = this.#wayOf(awaited);
-    const count = way.counts.get(from) ?? 0;
-    const room = Math.min(max - count, way.back === null ? EARLY_MAX - way.waiting.length : Infinity);
-    const taken = signatures.slice(0, Math.max(0, room));
-    way.counts.set(from, count + taken.length);
-    way.waiting.push(...taken);
-    this.#plan(way, now);
+    const path = this.#pathOf(awaited);
+    const count = path.counts.get(from) ?? 0;
+    const allowed = Math.min(max - count, path.back === null ? EARLY_MAX - path.waiting.length : Infinity);
+    const taken = signatures.slice(0, Math.max(0, allowed));
+    path.counts.set(from, count + taken.length);
+    path.waiting.push(...taken);
+    this.#plan(path, now);
   }
 
   dueInMs(now: number): number {
@@ -67,20 +68,20 @@ export class Relays {
     return messages;
   }
 
-  #plan(way: Way, now: number): void {
-    if (way.back === null || way.waiting.length === 0) return;
-    this.#ready.add(way);
+  #plan(path: ReturnPath, now: number): void {
+    if (path.back === null || path.waiting.length === 0) return;
+    this.#ready.add(path);
     this.#dueAt = Math.min(this.#dueAt, now + this.#gatherMs);
   }
 
-  #wayOf({ by, number }: Awaited): Way {
+  #pathOf({ by, number }: Awaited): ReturnPath {
     const key = `${by} ${number}`;
-    const known = this.#ways.get(key);
+    const known = this.#paths.get(key);
     if (known !== undefined) return known;
-    const [oldest] = this.#ways.keys();
-    if (oldest !== undefined && this.#ways.size >= WAYS_MAX) this.#ways.delete(oldest);
-    const way: Way = { by, number, back: null, waiting: [], counts: new Map() };
-    this.#ways.set(key, way);
-    return way;
+    const [oldest] = this.#paths.keys();
+    if (oldest !== undefined && this.#paths.size >= RETURN_PATHS_MAX) this.#paths.delete(oldest);
+    const path: ReturnPath = { by, number, back: null, waiting: [], counts: new Map() };
+    this.#paths.set(key, path);
+    return path;
   }
 }

@@ -8,6 +8,7 @@ import { RECENT_MS, type RumorsOptions } from './options.ts';
 import { RecentCount } from './recent-count.ts';
 import { WaitingRecords } from './waiting.ts';
 
+/** Batches fresh records for gossip, with a gap that grows with the load. */
 export class Rumors {
   readonly #options: RumorsOptions;
   readonly #waiting: WaitingRecords;

@@ -2,6 +2,7 @@
 import type { Acknowledgement } from '../inputs-effects.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 
+/** The members' signatures for one write, grouped by the records that they cover. */
 export class Signatures {
   /** by the joined ids: most members sign for the same batch */
   readonly #kept = new Map<string, { records: readonly RecordId[]; by: Map<NodeId, Uint8Array> }>();

@@ -10,6 +10,7 @@ export interface WaitingLimits {
   readonly waitingBytesMax: number;
 }
 
+/** A bounded queue of records that drops the oldest. */
 export class WaitingRecords {
   readonly #limits: WaitingLimits;
   #records: SignedRecord[] = [];

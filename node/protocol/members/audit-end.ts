@@ -13,6 +13,7 @@ export function auditEndEntry(self: NodeId, last: string): WriteEntry {
   return { key: auditEndKey(self), value: JSON.stringify({ version: 1, last }) };
 }
 
+/** The reserved key under which a node signs the end of its audit log. */
 export function auditEndKey(self: NodeId): string {
   return `${partOf(self)}audit`;
 }

@@ -9,7 +9,7 @@
  *     none     withdrawn
  *
  * An operator is not a node, but signs records of the same form. Without one, members sign them for themselves, see
- * register.ts.
+ * certificate-index.ts.
  */
 import { CodecError } from '../codec.ts';
 import { isNodeId, type NodeId } from '../ids.ts';
@@ -42,6 +42,7 @@ const VALUES: Readonly<Record<Word, string>> = {
   forget: '{"version":1,"roles":[],"until":"heard"}',
 };
 
+/** The reserved key of one admitter's decision about one member. */
 export function certificateKey(admitter: NodeId, member: NodeId): string {
   return `${partOf(admitter)}member/${member}`;
 }

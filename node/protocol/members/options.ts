@@ -64,7 +64,7 @@ export const MEMBERS_DEFAULTS: MembershipOptions = {
   refuteWithinMs: 5_000,
 };
 
-// ── admissions.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── admission-limiter.ts ─────────────────────────────────────────────────────────────────────────────────────────────
 
 /** The most newcomers that wait for admission. */
 export const WAITING_MAX = 64;
@@ -81,7 +81,7 @@ export const SUSPICIOUS_MIN = 3;
 /** Least time between two events about refused newcomers, ms. */
 export const TELL_EVERY_MS = 60_000;
 
-// ── circle.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── trust-closure.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** At most this many times `membersMax` nodes are visited, including members that have left. A guess. */
 export const LEFT_TIMES = 4;
@@ -92,7 +92,7 @@ export const LEFT_TIMES = 4;
  * Delay before an outsider's connections are closed, ms. Gossip takes a few; the budget for a lost connection is 1.5 s.
  * A guess.
  */
-export const FAREWELL_MS = 300;
+export const OUTSIDER_GRACE_MS = 300;
 
 // ── suspicions.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
 

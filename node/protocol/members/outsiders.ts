@@ -8,7 +8,7 @@
 import type { Input } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import { FAREWELL_MS } from './options.ts';
+import { OUTSIDER_GRACE_MS } from './options.ts';
 
 type Link = Extract<Input, { readonly type: 'link' }>;
 
@@ -21,11 +21,12 @@ export interface OutsidersModules {
     linkUp(link: Link): void;
   };
   /** requests a tick soon */
-  readonly stir: () => void;
+  readonly requestTick: () => void;
 }
 
 type Spoken = Extract<Input, { readonly peer: NodeId }>;
 
+/** Disconnects and ignores the nodes that were revoked or never admitted. */
 export class Outsiders {
   readonly #modules: OutsidersModules;
   /** null: everybody may take part */
@@ -34,7 +35,7 @@ export class Outsiders {
   /** when the connections end, ms monotonic; null: there is nothing to end */
   #endAt: number | null = null;
   /** outsiders with a known URL: the HTTP lung reports each node only once, and they may be admitted later */
-  readonly #doors = new Set<NodeId>();
+  readonly #withUrl = new Set<NodeId>();
 
   constructor(modules: OutsidersModules) {
     this.#modules = modules;
@@ -51,37 +52,37 @@ export class Outsiders {
 
   /** The list may have changed. */
   follow(mayTakePart: (id: NodeId) => boolean): void {
-    const { step, contact, stir } = this.#modules;
+    const { step, contact, requestTick } = this.#modules;
     const wereLeaving = this.#leaving.size;
     if (this.#mayTakePart !== null)
       for (const id of contact.ids()) if (!this.has(id) && !mayTakePart(id)) this.#leaving.add(id);
     this.#mayTakePart = mayTakePart;
     // Other changes must not extend the grace period, because a revoked member can cause them.
-    if (this.#endAt === null || this.#leaving.size > wereLeaving) this.#endAt = step.now + FAREWELL_MS;
-    for (const peer of this.#doors) {
+    if (this.#endAt === null || this.#leaving.size > wereLeaving) this.#endAt = step.now + OUTSIDER_GRACE_MS;
+    for (const peer of this.#withUrl) {
       if (!mayTakePart(peer)) continue;
-      this.#doors.delete(peer);
+      this.#withUrl.delete(peer);
       contact.linkUp({ type: 'link', peer, lung: 'http', state: 'up', reason: 'admitted' });
     }
-    stir();
+    requestTick();
   }
 
   /** Once in every step. */
   settle(): void {
-    const { step, contact, stir } = this.#modules;
+    const { step, contact, requestTick } = this.#modules;
     if (this.#endAt === null) return;
-    if (step.now < this.#endAt) return stir();
+    if (step.now < this.#endAt) return requestTick();
     this.#endAt = null;
     this.#leaving.clear();
-    for (const id of contact.ids()) if (this.has(id) && contact.expel(id)) this.#doors.add(id);
+    for (const id of contact.ids()) if (this.has(id) && contact.expel(id)) this.#withUrl.add(id);
   }
 
   /** Handles an outsider's input, which no other module gets. */
-  turnAway(input: Spoken): void {
+  reject(input: Spoken): void {
     const { step } = this.#modules;
-    if (input.type === 'link') return this.#turnAwayLink(input);
+    if (input.type === 'link') return this.#rejectLink(input);
     if (input.type !== 'asked') return;
-    step.say({
+    step.output({
       type: 'answer',
       exchange: input.exchange,
       message: { type: 'refused', reason: 'not_admitted' },
@@ -89,10 +90,10 @@ export class Outsiders {
   }
 
   /** A P2P connection that opened before this node heard of the list can become a link after it. */
-  #turnAwayLink({ peer, lung, state }: Link): void {
-    if (lung === 'p2p' && state === 'up') this.#modules.step.say({ type: 'reset', peer, lung });
+  #rejectLink({ peer, lung, state }: Link): void {
+    if (lung === 'p2p' && state === 'up') this.#modules.step.output({ type: 'reset', peer, lung });
     if (lung !== 'http') return;
-    if (state === 'up') this.#doors.add(peer);
-    else this.#doors.delete(peer);
+    if (state === 'up') this.#withUrl.add(peer);
+    else this.#withUrl.delete(peer);
   }
 }

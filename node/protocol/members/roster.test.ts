@@ -3,7 +3,7 @@ import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/recor
 import type { Effect, Input } from '../inputs-effects.ts';
 import { Members } from '../contact/members.ts';
 import type { NodeId } from '../ids.ts';
-import { POLICY_DEFAULTS } from '../policy.ts';
+import { POLICY_DEFAULTS } from '../defaults.ts';
 import { verifyRecord, type SignedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { partOf } from '../state/reserved.ts';
@@ -283,7 +283,7 @@ class Node {
           options,
         ),
         isPresumed: () => false,
-        stir: () => undefined,
+        requestTick: () => undefined,
         isHeard: () => true,
         mayAnswer: () => true,
         hasOurTime: () => this.hasOurTime,
@@ -326,11 +326,11 @@ class Node {
 
   /** @returns what follows; null: it is not turned away */
   turnedAway(input: Input): readonly Effect[] | null {
-    return this.roster.turnsAway(input) ? this.#step.end() : null;
+    return this.roster.rejects(input) ? this.#step.end() : null;
   }
 
   hears(peer: NodeId): boolean {
-    return !this.roster.turnsAway({ type: 'heard', peer, lung: 'p2p', rttMs: null, beacon: null });
+    return !this.roster.rejects({ type: 'heard', peer, lung: 'p2p', rttMs: null, beacon: null });
   }
 
   learns(records: readonly SignedRecord[]): void {

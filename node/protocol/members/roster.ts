@@ -1,6 +1,6 @@
 /**
  * Decides which nodes belong to the cluster and which of them count. It is the only source of the cluster's size
- * (ADR 35). The list follows from the certificates in the replicated state, see `circle.ts`. The roster also admits
+ * (ADR 35). The list follows from the certificates in the replicated state, see `trust-closure.ts`. The roster also admits
  * nodes that are not on the list and have proved their identity.
  */
 import type { Input, WriteOutcome, WriteRequest } from '../inputs-effects.ts';
@@ -11,14 +11,14 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { fromClient } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
-import { Admissions } from './admissions.ts';
+import { AdmissionLimiter } from './admission-limiter.ts';
 import { auditEndEntry } from './audit-end.ts';
 import { verdictEntry } from './certificate.ts';
-import { admittersOf, type Admitter } from './inventions.ts';
+import { admittersOf, type Admitter } from './sybil-detection.ts';
 import { SUSPICIOUS_MIN, TELL_EVERY_MS, type MembershipOptions } from './options.ts';
 import { Outsiders, type OutsidersModules } from './outsiders.ts';
-import { Register } from './register.ts';
-import { restEntry } from './shutdown.ts';
+import { CertificateIndex } from './certificate-index.ts';
+import { shutdownEntry } from './shutdown.ts';
 import type { Suspicions } from './suspicions.ts';
 import type { Zones } from './zones.ts';
 
@@ -33,7 +33,7 @@ interface Presence {
   /** @param hasLeft the member itself signed that it left */
   dismiss(id: NodeId, hasLeft: boolean): void;
   /** sets the members that have announced their shutdown */
-  rest(resting: ReadonlyMap<NodeId, unknown>): void;
+  setStopped(stopped: ReadonlyMap<NodeId, unknown>): void;
   /** @param isSettled this node has reached a majority since it started */
   sweep(isSettled: boolean, isPresumed: (id: NodeId) => boolean): void;
   takeChanges(): readonly Counting[];
@@ -64,18 +64,19 @@ export interface RosterModules extends OutsidersModules {
 
 const NOTHING: readonly SignedRecord[] = [];
 
+/** The membership: who is on the list, who counts for `w=`, and whom this node admits. */
 export class Roster {
   readonly zones: Zones;
   readonly #modules: RosterModules;
   readonly #options: MembershipOptions;
   #list: ReadonlySet<NodeId>;
   readonly #outsiders: Outsiders;
-  readonly #admissions: Admissions;
-  readonly #register: Register;
+  readonly #admissions: AdmissionLimiter;
+  readonly #register: CertificateIndex;
   /** our certificates were checked for superfluous ones since the last change */
   #isTidy = true;
   /** this process has signed that this node stops */
-  #isParting = false;
+  #isShuttingDown = false;
   /** it has reached a majority since it started */
   #isSettled = false;
   #toldAt = -Infinity;
@@ -85,8 +86,8 @@ export class Roster {
     this.#options = options;
     this.#list = new Set(options.operator === null ? [modules.self] : []);
     this.#outsiders = new Outsiders(modules);
-    this.#admissions = new Admissions(options);
-    this.#register = new Register(modules, options);
+    this.#admissions = new AdmissionLimiter(options);
+    this.#register = new CertificateIndex(modules, options);
     this.zones = modules.zones;
   }
 
@@ -177,8 +178,8 @@ export class Roster {
     if (auditEnd !== undefined) return [auditEndEntry(this.#modules.self, auditEnd)];
     if (verdict !== undefined) return this.#register.entriesOf(verdict, this.#wasHeard());
     if (parting === undefined) return fromClient(entries);
-    this.#isParting ||= parting !== 'leaving';
-    return [restEntry(this.#modules.self, parting)];
+    this.#isShuttingDown ||= parting !== 'leaving';
+    return [shutdownEntry(this.#modules.self, parting)];
   }
 
   /**
@@ -192,9 +193,9 @@ export class Roster {
     presence.sweep(this.#isSettled, isPresumed);
     const rumours = suspicions.look();
     if (!mayWrite()) return NOTHING;
-    const isAwake = this.#isParting || !this.#register.rests.has(self);
+    const isAwake = this.#isShuttingDown || !this.#register.shutdowns.has(self);
     const news = this.isMember ? [...this.zones.due, ...rumours] : [];
-    const entries = [...(isAwake ? [] : [restEntry(self, null)]), ...news, ...this.#tidied()];
+    const entries = [...(isAwake ? [] : [shutdownEntry(self, null)]), ...news, ...this.#tidied()];
     if (entries.length === 0) return NOTHING;
     const result = replica.write(entries, null, step.wallMs);
     return result.ok ? result.records : NOTHING;
@@ -216,9 +217,9 @@ export class Roster {
   }
 
   /** @returns whether the input comes from an outsider, so that the other modules must not get it */
-  turnsAway(input: Input): boolean {
+  rejects(input: Input): boolean {
     if (!('peer' in input) || input.type === 'twin' || !this.isOutsider(input.peer)) return false;
-    this.#outsiders.turnAway(input);
+    this.#outsiders.reject(input);
     return true;
   }
 
@@ -259,7 +260,7 @@ export class Roster {
     // mutation point: dismiss-members
     for (const id of [...known, ...register.out])
       if (!list.has(id)) presence.dismiss(id, register.hasLeft(id));
-    presence.rest(register.rests);
+    presence.setStopped(register.shutdowns);
     this.#list = list;
     // A member that left may come back; a revoked one may not.
     if (byOperator !== null) this.#outsiders.follow((id) => byOperator.has(id));

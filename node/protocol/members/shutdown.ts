@@ -1,9 +1,9 @@
 /**
- * A member that stops on purpose signs that it rests, or that it has left for good. Only then does a cluster get
+ * Graceful shutdown: a member signs that it stops, or that it has left for good. Only then does a cluster get
  * smaller: silence alone must not turn a minority into a majority (ADR 45).
  *
  *     key      \0aethel/<member>/rest
- *     value    {"version":1,"returns":true}      it rests
+ *     value    {"version":1,"returns":true}      it has stopped, and will return
  *              {"version":1,"returns":false}     it has left
  *              {"version":1}                     it wants to leave, and still runs (runtime/leaving.ts)
  *     none     it runs, or stopped without notice
@@ -13,8 +13,8 @@ import type { SignedRecord } from '../state/record.ts';
 import { partOf } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
-export type Rest = 'rests' | 'left';
-export type ShutdownNotice = Rest | 'leaving';
+export type ShutdownState = 'rests' | 'left';
+export type ShutdownNotice = ShutdownState | 'leaving';
 
 const VALUES: Readonly<Record<ShutdownNotice, string>> = {
   leaving: '{"version":1}',
@@ -23,18 +23,18 @@ const VALUES: Readonly<Record<ShutdownNotice, string>> = {
 };
 
 /** @param rest null: it runs again */
-export function restEntry(self: NodeId, rest: ShutdownNotice | null): WriteEntry {
+export function shutdownEntry(self: NodeId, rest: ShutdownNotice | null): WriteEntry {
   return { key: `${partOf(self)}rest`, value: rest === null ? null : VALUES[rest] };
 }
 
 /** The member whose `rest` key this is; null for any other key. */
-export function restingAt(key: string): NodeId | null {
+export function shutdownOwnerOf(key: string): NodeId | null {
   const [, member = '', kind, ...more] = key.split('/');
   return kind === 'rest' && more.length === 0 && isNodeId(member) ? member : null;
 }
 
 /** What the live records of a member's `rest` key say; null: nothing. */
-export function restOf(live: readonly Pick<SignedRecord, 'value'>[]): Rest | null {
+export function shutdownStateOf(live: readonly Pick<SignedRecord, 'value'>[]): ShutdownState | null {
   const [newest] = live;
   return (['rests', 'left'] as const).find((rest) => VALUES[rest] === newest?.value) ?? null;
 }

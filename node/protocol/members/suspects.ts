@@ -19,6 +19,7 @@ export const SUSPECTS_MAX = 64;
 const CHARS_MAX = 32 + 72 * SUSPECTS_MAX;
 const START = '{"version":1,"suspects":';
 
+/** The write with which this node signs its suspicions. */
 export function suspectsEntry(self: NodeId, suspects: Suspects): WriteEntry {
   return { key: `${partOf(self)}suspects`, value: valueOf(suspects) };
 }

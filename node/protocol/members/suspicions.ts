@@ -33,7 +33,7 @@ export interface SuspicionsModules {
     /** grows whenever the answers below change */
     readonly version: number;
     known(): Iterable<{ readonly id: NodeId; readonly counts: boolean }>;
-    rests(id: NodeId): boolean;
+    hasStopped(id: NodeId): boolean;
     /** a new record signed by it has arrived */
     revive(id: NodeId): void;
   };
@@ -53,6 +53,7 @@ interface Mark {
 /** A watcher signs nothing if this many others have. One more than needed, because one of them may withdraw. */
 const SUSPICIONS_ENOUGH = CONFIRMATIONS + 1;
 
+/** Signs suspicions and refutations, and derives from the members' records who is down. */
 export class Suspicions {
   readonly #modules: SuspicionsModules;
   readonly #options: MembershipOptions;
@@ -140,7 +141,7 @@ export class Suspicions {
     this.#indexed = members.version;
     const known = [...members.known()];
     this.#listed = new Set([self, ...known.map(({ id }) => id)]);
-    const absent = known.flatMap(({ id, counts }) => (counts || members.rests(id) ? [] : id)).sort();
+    const absent = known.flatMap(({ id, counts }) => (counts || members.hasStopped(id) ? [] : id)).sort();
     // Each node starts after its own id, so that together they name more than one record holds.
     this.#absent = [...absent.filter((id) => id > self), ...absent.filter((id) => id < self)];
     this.#accusers = new Map();
@@ -171,7 +172,7 @@ export class Suspicions {
     for (const id of this.#silentSince.keys()) if (!watched.has(id)) this.#silentSince.delete(id);
     for (const id of watched) {
       if (isHeard(id)) this.#times.delete(id);
-      if (isHeard(id) || members.rests(id) || this.#marks.has(id)) {
+      if (isHeard(id) || members.hasStopped(id) || this.#marks.has(id)) {
         this.#silentSince.delete(id);
         continue;
       }

@@ -21,6 +21,7 @@ export interface ZonesModules {
   readonly changed: () => void;
 }
 
+/** An index of the zones that members have signed. */
 export class Zones {
   readonly #modules: ZonesModules;
   readonly #own: string | null;

@@ -6,6 +6,7 @@ import { INITIAL_MODE, isSteady, nextMode, type ModeEvidence, type ModeState } f
 
 export type ModeSwitch = NonNullable<ModeReport['lastSwitch']>;
 
+/** Holds the mode, and applies `nextMode` after each step. */
 export class CurrentMode {
   readonly #step: Step;
   readonly #options: ModeOptions;

@@ -7,6 +7,7 @@ import type { VersionVector } from './version-vector.ts';
 
 export type Fields = Omit<LatticeRecord, 'dot' | 'context'>;
 
+/** Gives this node's writes their dots and contexts. */
 export class Author {
   readonly #self: NodeId;
   readonly #seen: Pick<VersionVector, 'hasAll'>;

@@ -4,7 +4,7 @@ import { nodeIdOf } from '../ids.ts';
 import { runToEnd } from '../cooperative-task.ts';
 import { keptForm } from './kept-record.ts';
 import type { Stamp } from './clock.ts';
-import { Graves } from './graves.ts';
+import { CollectedTombstones } from './collected-tombstones.ts';
 import { decodeMetadata, encodeMetadata } from './metadata.ts';
 import { SIBLINGS_FULL, SIBLINGS_MAX } from './merge.ts';
 import { trustStored, type Dot } from './record.ts';
@@ -141,26 +141,26 @@ describe('a key that a liar crowds', () => {
 describe('tombstones', () => {
   it('are forgotten by their bytes too, once they are collected', () => {
     const shortOf = (id: string): number => Number.parseInt(id.slice(0, 12), 16);
-    const graves = new Graves({ secret: TEST_SALT, shortOf }, 11);
+    const collected = new CollectedTombstones({ secret: TEST_SALT, shortOf }, 11);
     for (let n = 1; n <= 8; n += 1)
-      graves.add(
+      collected.add(
         n,
         testRecord({ author: bob, key: `k${n}`, value: null, sequence: n, context: inventedContext() }),
       );
-    expect(graves.forget()).toEqual([1]);
+    expect(collected.forget()).toEqual([1]);
   });
 
   it('are forgotten a few at a time, oldest first, except one that was collected again meanwhile', () => {
-    const graves = new Graves(
+    const collected = new CollectedTombstones(
       { secret: TEST_SALT, shortOf: (id) => Number.parseInt(id.slice(0, 12), 16) },
       80,
     );
     const tombstone = (n: number) => testRecord({ author: bob, key: `k${n}`, value: null, sequence: n });
-    for (let n = 1; n <= 81; n += 1) graves.add(n, tombstone(n));
-    expect(graves.forget()).toEqual([1, 2, 3, 4]);
-    for (const n of [5, 6]) graves.remove(tombstone(n).id);
-    graves.add(82, tombstone(5));
-    expect([graves.forget(), graves.forget(), graves.forget()]).toEqual([[7, 8, 9, 10], [11], []]);
+    for (let n = 1; n <= 81; n += 1) collected.add(n, tombstone(n));
+    expect(collected.forget()).toEqual([1, 2, 3, 4]);
+    for (const n of [5, 6]) collected.remove(tombstone(n).id);
+    collected.add(82, tombstone(5));
+    expect([collected.forget(), collected.forget(), collected.forget()]).toEqual([[7, 8, 9, 10], [11], []]);
   });
 
   it('of one key are forgotten beyond a limit, on disk too, and what they deleted stays away', () => {
@@ -241,7 +241,7 @@ describe('tombstones', () => {
 it('lets a write win against a stamp that was too far ahead a moment ago', () => {
   const replica = replicaOf(ada);
   replica.merge(testRecord({ author: bob, key: 'k', value: '"old"', stamp: at(100_000) }), 100_000);
-  replica.comeBack(38_000);
+  replica.resetClock(38_000);
   replica.write([{ key: 'k', value: '"new"' }], null, 43_000);
   expect(replica.live('k')).toMatchObject([{ value: '"new"' }]);
 });
@@ -281,7 +281,7 @@ describe('claims about a node’s own sequence', () => {
     replica.seal();
     const context = [{ author: ada.id, sequence: Number.MAX_SAFE_INTEGER }];
     replica.merge(testRecord({ author: eve, key: 'k', context, stamp: { wallMs: NOW, counter: 0 } }), ahead);
-    replica.comeBack(NOW);
+    replica.resetClock(NOW);
     expect(replica.restamp(NOW, 10)).toMatchObject([{ key: 'k', value: '1' }]);
   });
 });

@@ -18,6 +18,7 @@ export interface Stamp {
 export const COUNTER_MAX = 0xfffe;
 export const STAMP_ZERO: Stamp = { wallMs: 0, counter: 0 };
 
+/** Orders by wall time, then by counter. Negative if `a` is earlier. */
 export function compareStamps(a: Stamp, b: Stamp): number {
   return a.wallMs - b.wallMs || a.counter - b.counter;
 }

@@ -11,6 +11,7 @@ export interface Deadline {
   readonly atMs: number;
 }
 
+/** A min-heap of expiry times, with removal by record id. */
 export class Deadlines {
   readonly #heap: Deadline[] = [];
   readonly #places = new Map<RecordId, number>();

@@ -26,7 +26,7 @@ describe('what shows that a record was replaced', () => {
     expect(loaded.root()).toBe(root);
     for (const one of [replica, loaded]) {
       expect(one.merge(value, NOW)).toBe('covered');
-      expect(one.evidence.takeDugUp().map(({ id }) => id)).toEqual([deletion.id]);
+      expect(one.evidence.takeRevived().map(({ id }) => id)).toEqual([deletion.id]);
       expect(one.get(value.key)?.winner.id).toBe(deletion.id);
       expect(one.root()).not.toBe(root);
     }
@@ -109,7 +109,7 @@ describe('what shows that a record was replaced', () => {
     }
     for (const one of values) expect(replica.merge(one, NOW)).toBe('covered');
     // Of the two that were forgotten, only the vector tells.
-    expect(replica.evidence.takeDugUp()).toHaveLength(7);
+    expect(replica.evidence.takeRevived()).toHaveLength(7);
   });
 
   it('is in the context of a later write, which takes the place of the tombstone', () => {
@@ -120,7 +120,7 @@ describe('what shows that a record was replaced', () => {
     expect(again?.context).toEqual([deletion.dot]);
     expect(replica.takeChanges()?.remove).toHaveLength(1);
     expect(replica.merge(value, NOW)).toBe('covered');
-    expect(replica.evidence.takeDugUp()).toEqual([]);
+    expect(replica.evidence.takeRevived()).toEqual([]);
   });
 });
 
@@ -134,7 +134,7 @@ describe('a value that others say was deleted, without a proof', () => {
     const backup = replicaOf(undefined, testIdentity(3));
     backup.merge(value, NOW);
     expect(others.merge(value, NOW)).toBe('covered');
-    expect(others.evidence.takeDugUp()).toEqual([]);
+    expect(others.evidence.takeRevived()).toEqual([]);
     const written = backup.write([{ key: value.key, value: decision }], null, NOW);
     backup.seal();
     const [record] = written.ok ? written.records : [];
@@ -144,10 +144,10 @@ describe('a value that others say was deleted, without a proof', () => {
   });
 });
 
-function replicaOf(gravesMax?: number, author = bob): Replica {
+function replicaOf(collectedMax?: number, author = bob): Replica {
   const sign = (bytes: Uint8Array): Uint8Array => author.sign(bytes);
   const modules = { self: author.id, sign, sketchSalt: TEST_SALT };
-  return new Replica(gravesMax === undefined ? modules : { ...modules, gravesMax }, REPLICA_DEFAULTS);
+  return new Replica(collectedMax === undefined ? modules : { ...modules, collectedMax }, REPLICA_DEFAULTS);
 }
 
 function collected(replica: Replica): Replica {

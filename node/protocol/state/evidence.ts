@@ -1,6 +1,6 @@
 /**
  * Decides whether there is proof that a record was replaced. Only a signed record is proof: a live one, or a collected
- * tombstone that is still kept (graves.ts). A member's claim is never enough to refuse or drop a value (ADR 36).
+ * tombstone that is still kept (collected-tombstones.ts). A member's claim is never enough to refuse or drop a value (ADR 36).
  */
 import type { RecordId } from '../ids.ts';
 import { KNOWN_CONTEXT_MAX } from './options.ts';
@@ -9,10 +9,11 @@ import { hidesValue, isCovered, knows } from './merge.ts';
 import type { SignedRecord } from './record.ts';
 import type { VersionVector } from './version-vector.ts';
 
+/** Checks claims that a record was replaced, and revives collected tombstones that a member needs. */
 export class Evidence {
   readonly #live: LiveRecords;
   readonly #vector: Pick<VersionVector, 'add' | 'has'>;
-  #dugUp: SignedRecord[] = [];
+  #revived: SignedRecord[] = [];
 
   /** @param vector every dot ever seen here */
   constructor(live: LiveRecords, vector: Pick<VersionVector, 'add' | 'has'>) {
@@ -28,29 +29,29 @@ export class Evidence {
    * @param isTwin another record with the same dot is live, so the version vector says nothing about this one
    */
   isReplaced(record: SignedRecord, isTwin: boolean): boolean {
-    const { graves, records } = this.#live;
+    const { collected, records } = this.#live;
     const wasHere = !isTwin && this.#vector.has(record.dot);
-    if (!wasHere && graves.count === 0) return false;
+    if (!wasHere && collected.count === 0) return false;
     // Stamps are not compared for a record seen before: it may date from a time when clocks were wrong.
     if (wasHere && isOutdated(record, records.beforeChange(record.key))) return true;
-    const grave = graves
+    const tombstone = collected
       .of(record.key)
       .find((one) => one.id === record.id || isCovered(record, one) || (wasHere && knows(one, record)));
-    if (grave === undefined) {
-      const isForgotten = wasHere && graves.forgottenMs > 0 && record.stamp.wallMs <= graves.forgottenMs;
+    if (tombstone === undefined) {
+      const isForgotten = wasHere && collected.forgottenMs > 0 && record.stamp.wallMs <= collected.forgottenMs;
       return isForgotten && !this.#hidesValue(record);
     }
-    if (grave.id === record.id && !this.#hidesValue(record)) return true;
-    this.#digUp(grave);
-    this.#dugUp.push(grave);
+    if (tombstone.id === record.id && !this.#hidesValue(record)) return true;
+    this.#restore(tombstone);
+    this.#revived.push(tombstone);
     return true;
   }
 
   /** Makes this record live again if it is a collected tombstone that nothing replaces. @returns whether it did */
   revive({ id, key }: SignedRecord): boolean {
-    const grave = this.#live.graves.of(key).find((one) => one.id === id);
-    if (grave === undefined || this.#isCovered(grave)) return false;
-    this.#digUp(grave);
+    const tombstone = this.#live.collected.of(key).find((one) => one.id === id);
+    if (tombstone === undefined || this.#isCovered(tombstone)) return false;
+    this.#restore(tombstone);
     return true;
   }
 
@@ -63,8 +64,8 @@ export class Evidence {
   }
 
   /** Tombstones that `isReplaced` has revived since the last call. */
-  takeDugUp(): readonly SignedRecord[] {
-    return this.#dugUp.length === 0 ? this.#dugUp : this.#dugUp.splice(0);
+  takeRevived(): readonly SignedRecord[] {
+    return this.#revived.length === 0 ? this.#revived : this.#revived.splice(0);
   }
 
   /**
@@ -86,19 +87,19 @@ export class Evidence {
 
   /** What a write replaces: the live records, and the collected tombstones except those with an overlong context. */
   withKnown(key: string, live: readonly SignedRecord[]): readonly SignedRecord[] {
-    const graves = this.#live.graves.of(key);
-    if (graves.length === 0) return live;
-    return [...live, ...graves.filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX)];
+    const collected = this.#live.collected.of(key);
+    if (collected.length === 0) return live;
+    return [...live, ...collected.filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX)];
   }
 
   #isCovered(record: SignedRecord): boolean {
     return this.#live.records.beforeChange(record.key).some((by) => isCovered(record, by));
   }
 
-  #digUp(grave: SignedRecord): void {
-    this.#live.digUp(grave);
+  #restore(tombstone: SignedRecord): void {
+    this.#live.restore(tombstone);
     // The vector may have forgotten its dot meanwhile (holes.ts).
-    this.#vector.add(grave.dot);
+    this.#vector.add(tombstone.dot);
   }
 
   #hidesValue(record: SignedRecord): boolean {

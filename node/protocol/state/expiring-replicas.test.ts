@@ -35,7 +35,7 @@ it.each([
     [b, a],
     [a, b],
   ] as const) {
-    from.comeBack(right);
+    from.resetClock(right);
     const again = from.restamp(right, 10);
     from.seal();
     for (const record of again) send(record, [to], right);

@@ -1,6 +1,6 @@
 /**
  * A record as it was before a change, for readers of what is durable. One small request can replace thousands of large
- * values, so a large record is remembered without its body. The store has that body until the change is committed.
+ * values, so a large record is remembered without its body. The store has that body until the change is durable.
  *
  * Such a record is a stub. Stubs also serve all code that needs no values, because reading a body may take the disk.
  */
@@ -23,7 +23,7 @@ export function withoutBody(record: SignedRecord, slot: number, bodies: Bodies):
   return { ...withBody(record, null), body: bodies.readerOf(slot, record.id) };
 }
 
-/** Reads the body if it was left out. The result is not whole if the store has just committed the change. */
+/** Reads the body if it was left out. The result is not whole if the store has just flushed the change. */
 export function recalled(record: FormerRecord): SignedRecord {
   return record.body === undefined ? record : withBody(record, record.body());
 }

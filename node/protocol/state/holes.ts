@@ -11,6 +11,7 @@ import { DEAD_RANGES_MAX, FORGOTTEN_SHARE } from './options.ts';
 import type { LiveDots } from './memory/live-dots.ts';
 import type { VersionVector } from './version-vector.ts';
 
+/** Removes the oldest ranges without a live record from `vector`, once there are more than `deadMax`. */
 export function forgetHoles(
   vector: VersionVector,
   live: { readonly count: number; readonly dots: Pick<LiveDots, 'countOf' | 'first'> },

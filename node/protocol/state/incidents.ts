@@ -15,6 +15,7 @@ export type Incident =
   /** this many records of the key were replaced by one whose author may not have seen them */
   | { readonly type: 'crowded'; readonly key: string; readonly siblings: number };
 
+/** Finds equivocations among merged records, and holds the incidents until the step ends. */
 export class Incidents {
   /** Evaluated in `take`, because a local record gets its seal only at the end of its step. */
   readonly #found: (() => Incident)[] = [];

@@ -4,7 +4,7 @@
  *
  *     path (32), id (32), canonical bytes
  *
- * A collected tombstone (graves.ts) has 3 in place of the flags.
+ * A collected tombstone (collected-tombstones.ts) has 3 in place of the flags.
  *
  * Nothing is checked when it is read: this node verified the record before storing it, and the store's checksum
  * protects the bytes. Startup reads fields in place and creates few objects, because V8 never releases the memory that
@@ -39,6 +39,7 @@ export const ID_AT = PATH_AT + DIGEST_BYTES;
 /** Where the canonical bytes begin. */
 export const RECORD_AT = ID_AT + DIGEST_BYTES;
 
+/** The bytes that the store keeps for a record: path, id, canonical bytes. */
 export function keptForm(record: Pick<SignedRecord, 'key' | 'id' | 'bytes' | 'kept'>): Uint8Array {
   if (record.kept !== undefined) return record.kept;
   const { key, id, bytes } = record;
@@ -61,7 +62,7 @@ export function canonicalOf(kept: Uint8Array): Uint8Array {
 }
 
 /** A collected tombstone as it is stored. */
-export function buried(tombstone: SignedRecord): SignedRecord {
+export function collectedForm(tombstone: SignedRecord): SignedRecord {
   const bytes = new Uint8Array(tombstone.bytes);
   bytes[FLAGS_AT] = BURIED;
   const { key, value, dot, context, stamp, id } = tombstone;
@@ -92,7 +93,7 @@ export class KeptRecord {
   }
 
   /** The tombstone, if it was collected; null for a live record. */
-  get buried(): SignedRecord | null {
+  get collectedForm(): SignedRecord | null {
     if (this.bytes[RECORD_AT + FLAGS_AT] !== BURIED) return null;
     const bytes = new Uint8Array(this.bytes.subarray(RECORD_AT));
     bytes[FLAGS_AT] = TOMBSTONE;

@@ -26,6 +26,7 @@ export function keysBehind(key: string): KeyRange {
   return { from: Buffer.from(`${key}\0`), to: null };
 }
 
+/** The range of all keys that begin with this text. */
 export function keysWithPrefix(prefix: string): KeyRange {
   if (prefix === '') return ALL_KEYS;
   const from = Buffer.from(prefix);
@@ -40,6 +41,7 @@ export function inBoth(one: KeyRange, other: KeyRange): KeyRange {
   return { from: greater(one.from, other.from), to: lesser(one.to, other.to) };
 }
 
+/** Whether the key lies in the range, by its UTF-8 bytes. */
 export function isWithin(key: string, { from, to }: KeyRange): boolean {
   const bytes = Buffer.from(key);
   return (

@@ -48,6 +48,7 @@ export function hasValue([winner]: readonly SignedRecord[]): boolean {
   return winner !== undefined && winner.value !== null;
 }
 
+/** The summary of a record that a writer gets. */
 export function standingOf({ id, dot, stamp, value }: SignedRecord): Standing {
   return { version: id, author: dot.author, timestamp: stamp.wallMs, value };
 }

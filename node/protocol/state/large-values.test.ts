@@ -103,7 +103,7 @@ describe('a replica with large values', () => {
     // The next large value makes the replica let go of those that the store has.
     write(['other'], LARGE, AHEAD);
     commit();
-    replica.comeBack(NOW);
+    replica.resetClock(NOW);
     read.clear();
     const first = replica.restamp(NOW, 1_000);
     expect(first).toHaveLength(Math.ceil((2 * MIB) / LARGE.length));
@@ -118,7 +118,7 @@ describe('a replica with large values', () => {
       commit();
     }
     disk.delete(1);
-    replica.comeBack(NOW);
+    replica.resetClock(NOW);
     expect(replica.restamp(NOW, 1).map(({ key }) => key)).toEqual(['whole']);
     expect(replica.restamp(NOW, 1)).toEqual([]);
   });

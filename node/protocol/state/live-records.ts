@@ -8,14 +8,14 @@ import type { NodeId, RecordId } from '../ids.ts';
 import { Deadlines } from './deadlines.ts';
 import { isExpiry } from './expiry.ts';
 import { withoutBody } from './former-record.ts';
-import { Graves } from './graves.ts';
+import { CollectedTombstones } from './collected-tombstones.ts';
 import { surplusOf } from './incidents.ts';
-import { buried, ID_AT, KeptRecord, PATH_AT } from './kept-record.ts';
+import { collectedForm, ID_AT, KeptRecord, PATH_AT } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
 import { LOADED_PIECE_RECORDS } from './options.ts';
 import type { Bodies } from './memory/bodies.ts';
 import { MerkleTrie } from './memory/merkle-trie.ts';
-import type { AtHand } from './memory/packed-records.ts';
+import type { FindShared } from './memory/packed-records.ts';
 import { RecordStore } from './memory/record-store.ts';
 import { TrieLoad } from './memory/trie-load.ts';
 import { covers, hidesValue, isCovered, SIBLINGS_MAX } from './merge.ts';
@@ -41,10 +41,10 @@ export interface LiveRecordsModules {
   readonly secret: Uint8Array;
   /** specific to the cluster, at least 16 bytes; see `Sketch` */
   readonly sketchSalt: Uint8Array;
-  readonly atHand: AtHand | null;
+  readonly sharedRecords: FindShared | null;
   readonly bodies: Bodies;
-  /** Collected tombstones that are kept at most. Default: see `Graves`. */
-  readonly gravesMax?: number;
+  /** Collected tombstones that are kept at most. Default: see `CollectedTombstones`. */
+  readonly collectedMax?: number;
 }
 
 const NO_RECORDS: readonly SignedRecord[] = [];
@@ -76,6 +76,7 @@ type Records = Pick<
   | 'tombstoneBytes'
 >;
 
+/** Adds and removes live records, and updates the trie and all other indexes with them. */
 export class LiveRecords {
   readonly #self: NodeId;
   readonly #bodies: Bodies;
@@ -85,7 +86,7 @@ export class LiveRecords {
   readonly #tombstones = new Tombstones();
   readonly #changes = new PendingChanges();
   readonly #isLarge = ({ bytes }: SignedRecord): boolean => this.#bodies.takes(bytes, 0);
-  readonly graves: Graves;
+  readonly collected: CollectedTombstones;
   readonly reserved = new ReservedKeys();
   /** of the records that this node wrote, and of all others */
   readonly deadlines = { own: new Deadlines(), others: new Deadlines() } as const;
@@ -93,12 +94,12 @@ export class LiveRecords {
   #lastSlot = 0;
 
   constructor(modules: LiveRecordsModules, sketch: SketchOptions) {
-    const { secret, sketchSalt, atHand, bodies, gravesMax } = modules;
+    const { secret, sketchSalt, sharedRecords, bodies, collectedMax } = modules;
     this.#self = modules.self;
     this.#bodies = bodies;
     this.#sketch = new Sketch(sketchSalt, sketch);
-    this.#store = new RecordStore(secret, (id) => this.#sketch.shortOf(id), atHand, bodies);
-    this.graves = new Graves({ secret, shortOf: (id) => this.#sketch.shortOf(id) }, gravesMax);
+    this.#store = new RecordStore(secret, (id) => this.#sketch.shortOf(id), sharedRecords, bodies);
+    this.collected = new CollectedTombstones({ secret, shortOf: (id) => this.#sketch.shortOf(id) }, collectedMax);
   }
 
   get records(): Records {
@@ -152,7 +153,7 @@ export class LiveRecords {
     const slot = this.#lastSlot;
     const short = this.#sketch.shortIn(kept, ID_AT);
     this.#changes.noteBefore(key, NO_RECORDS);
-    this.#dropGraves(record);
+    this.#dropCollectedOf(record);
     this.#sketch.addShort(short);
     this.#store.putFirst(slot, record, short);
     this.#trie.setIn(kept, PATH_AT);
@@ -188,25 +189,25 @@ export class LiveRecords {
     return 'covered';
   }
 
-  /** Collects a tombstone: it is no longer live, but still kept; see `Graves`. */
-  bury(tombstone: SignedRecord): void {
+  /** Collects a tombstone: it is no longer live, but still kept; see `CollectedTombstones`. */
+  markCollected(tombstone: SignedRecord): void {
     this.remove(tombstone);
     this.#lastSlot += 1;
-    this.graves.add(this.#lastSlot, tombstone);
-    this.#changes.put({ slot: this.#lastSlot, record: buried(tombstone) });
-    for (const slot of this.graves.forgetOf(tombstone.key)) this.#changes.remove(slot);
-    for (const slot of this.graves.forget()) this.#changes.remove(slot);
+    this.collected.add(this.#lastSlot, tombstone);
+    this.#changes.put({ slot: this.#lastSlot, record: collectedForm(tombstone) });
+    for (const slot of this.collected.forgetOf(tombstone.key)) this.#changes.remove(slot);
+    for (const slot of this.collected.forget()) this.#changes.remove(slot);
   }
 
   /** Drops a record that was replaced on another node. */
   letGo(record: SignedRecord): void {
-    if (record.value === null) this.bury(record);
+    if (record.value === null) this.markCollected(record);
     else this.remove(record);
   }
 
   /** Makes a collected tombstone live again, because a member still has the value that it replaced. */
-  digUp(tombstone: SignedRecord): void {
-    this.#dropGrave(tombstone);
+  restore(tombstone: SignedRecord): void {
+    this.#dropCollected(tombstone);
     const twins = surplusOf(tombstone, this.#store.ofDot(tombstone.dot), NO_RECORDS);
     this.add(tombstone, []);
     for (const twin of twins) if (twin !== tombstone) this.remove(twin);
@@ -220,12 +221,12 @@ export class LiveRecords {
   }
 
   /** Drops the key's collected tombstones that this record covers, together with all they replaced. */
-  #dropGraves(record: SignedRecord): void {
-    for (const grave of this.graves.of(record.key)) if (covers(record, grave)) this.#dropGrave(grave);
+  #dropCollectedOf(record: SignedRecord): void {
+    for (const tombstone of this.collected.of(record.key)) if (covers(record, tombstone)) this.#dropCollected(tombstone);
   }
 
-  #dropGrave({ id }: SignedRecord): void {
-    const slot = this.graves.remove(id);
+  #dropCollected({ id }: SignedRecord): void {
+    const slot = this.collected.remove(id);
     if (slot !== null) this.#changes.remove(slot);
   }
 
@@ -240,7 +241,7 @@ export class LiveRecords {
       // The tombstone of an expiry need not stay beside siblings. But if it names one, `Evidence` would revive it.
       const mayGoAlone = (one: SignedRecord): boolean => isExpiry(one) && !hidesValue(one, live);
       const gone = isOver ? live : live.filter((one) => mayGoAlone(one) && isStable(one));
-      for (const one of gone) this.bury(one);
+      for (const one of gone) this.markCollected(one);
       if (record !== null && !mayGoAlone(record) && live.some(({ value }) => value !== null))
         this.#tombstones.hold(this.#store.slotOf(id) ?? 0);
       return gone.length;
@@ -267,9 +268,9 @@ export class LiveRecords {
     let count = 0;
     for (const { slot, bytes } of records) {
       const kept = new KeptRecord(bytes);
-      const tombstone = kept.buried;
+      const tombstone = kept.collectedForm;
       if (tombstone === null) this.#load(slot, kept, trie);
-      else this.#loadGrave(slot, tombstone);
+      else this.#loadCollected(slot, tombstone);
       loaded(kept);
       count += 1;
       if (count % LOADED_PIECE_RECORDS === 0) yield;
@@ -297,9 +298,9 @@ export class LiveRecords {
     this.#trim(record.key);
   }
 
-  #loadGrave(slot: number, tombstone: SignedRecord): void {
+  #loadCollected(slot: number, tombstone: SignedRecord): void {
     this.#lastSlot = Math.max(this.#lastSlot, slot);
-    this.graves.add(slot, tombstone);
+    this.collected.add(slot, tombstone);
   }
 
   #load(slot: number, kept: KeptRecord, trie: TrieLoad): void {
@@ -335,7 +336,7 @@ export class LiveRecords {
     else this.#noteDeadline(record);
     // mutation point: remove-replaced
     if (only === undefined) for (const gone of removed) this.#forget(gone.id);
-    this.#dropGraves(record);
+    this.#dropCollectedOf(record);
     this.#reindex(record.key, before);
   }
 

@@ -27,6 +27,7 @@ export interface LossFacts {
 
 type State = Pick<Replica, 'live' | 'recordsOf' | 'vector'>;
 
+/** What a damaged store lost, and the test for whether it has come back. */
 export class Loss {
   readonly #facts: LossFacts;
   readonly #hints = new VersionVector();

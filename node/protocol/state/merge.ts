@@ -14,7 +14,7 @@ import { isExpiry } from './expiry.ts';
 import type { SignedRecord } from './record.ts';
 
 /**
- * Live records of one key beyond which a node settles the conflict (`upkeep/crowds.ts`): each merge compares a record
+ * Live records of one key beyond which a node settles the conflict (`upkeep/sibling-limiter.ts`): each merge compares a record
  * with all live records of its key. Honest nodes create one per side of a partition.
  */
 export const SIBLINGS_MAX = 16;

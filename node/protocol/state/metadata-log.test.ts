@@ -2,8 +2,7 @@
 import { testIdentity } from '../../../test/support/records.ts';
 import { nodeIdOf, type NodeId } from '../ids.ts';
 import { MetadataLog } from './metadata-log.ts';
-import { decodeMetadata, type CurrentMetadata } from './metadata.ts';
-import { rememberedOf } from './remembered-authors.ts';
+import { decodeMetadata, rememberedOf, type CurrentMetadata } from './metadata.ts';
 import { VersionVector } from './version-vector.ts';
 
 describe('the pieces of the metadata', () => {

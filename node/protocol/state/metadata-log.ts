@@ -1,7 +1,7 @@
 /**
- * Decides what a commit stores of the metadata. The full metadata takes 86 bytes per member, and about three per
- * hole in the version vector. When it is large, most commits only append an addendum: this node's log head, and the new
- * dots. The full metadata is rewritten once the addenda have grown to its size. So a commit stores twice its addendum
+ * Decides what a flush stores of the replica metadata. The full metadata takes 86 bytes per member, and about three per
+ * hole in the version vector. When it is large, most flushes only append an addendum: this node's log head, and the new
+ * dots. The full metadata is rewritten once the addenda have grown to its size. So a flush stores twice its addendum
  * on average, whatever the number of members and holes.
  *
  * An addendum says nothing about members. Their silence is stored once a minute, as on an idle node (members.ts).
@@ -16,6 +16,7 @@ export interface MetadataUpdate {
   readonly follows?: number;
 }
 
+/** Turns the replica metadata of each flush into a full copy or an addendum. */
 export class MetadataLog {
   /** null: the next piece is the full metadata */
   #last: CurrentMetadata | null = null;

@@ -13,6 +13,7 @@ import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
 import { HASH_BYTES } from './log/commit-tree.ts';
 import { VersionVector } from './version-vector.ts';
+import { AUTHORS_MIN } from './options.ts';
 
 const VERSION = 5;
 const BYTES_MAX = 1_048_576;
@@ -28,9 +29,9 @@ interface Member {
 }
 
 export interface ReplicaMetadata {
-  /** see `AuthorLog.head` */
+  /** hash of this node's last commit */
   readonly head: Uint8Array;
-  /** see `Graves` */
+  /** stamp of the newest collected tombstone that was forgotten, ms since the epoch; 0: none was */
   readonly forgottenMs: number;
   readonly vector: Pick<VersionVector, 'write'>;
   readonly members: readonly Member[];
@@ -40,14 +41,16 @@ export interface ReplicaMetadata {
 export interface CurrentMetadata extends ReplicaMetadata {
   /** the dots of `vector` that startup might not recover from the records */
   readonly needed: VersionVector;
-  /** see `Members.kept` */
+  /** grows whenever `members` must be stored again */
   readonly membersEdition: number;
 }
 
+/** Bytes to append to the stored metadata: a new log head, and further dots. */
 export function encodeAddendum(number: number, head: Uint8Array, dots: VersionVector): Uint8Array {
   return dots.write(new ByteWriter(BYTES_MAX).u48(number).bytes(head)).finish();
 }
 
+/** The full stored form, as described at the top of this file. */
 export function encodeMetadata({ head, forgottenMs, vector, members }: ReplicaMetadata): Uint8Array {
   const writer = new ByteWriter(BYTES_MAX).u8(VERSION).bytes(head).u48(forgottenMs);
   vector.write(
@@ -99,4 +102,21 @@ export function decodeMetadata(bytes: Uint8Array): StoredMetadata {
  */
 export function membersOnly(bytes: Uint8Array): Uint8Array {
   return encodeMetadata({ ...decodeMetadata(bytes), vector: new VersionVector() });
+}
+
+/**
+ * Which authors a store has to remember besides the records. For most authors that a liar invents, all records are
+ * live, so startup recovers their dots from the records. Including them would make the version vector 150 KB, and the
+ * store rewrites it often.
+ *
+ * @param livingOf dots of this author with a live record
+ */
+export function rememberedOf(
+  vector: VersionVector,
+  livingOf: (author: NodeId) => number,
+): Pick<CurrentMetadata, 'vector' | 'needed'> {
+  if (vector.authorCount < AUTHORS_MIN) return { vector, needed: vector };
+  const needed = vector.ofAuthors((author) => vector.countOf(author) > livingOf(author));
+  const isNeeded = (author: NodeId): boolean => needed.last(author) > 0;
+  return { vector: { write: (writer, members) => vector.write(writer, members, isNeeded) }, needed };
 }

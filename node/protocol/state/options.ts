@@ -11,35 +11,35 @@
  */
 export const AHEAD_MAX_MS = 60_000;
 
-// ── graves.ts, holes.ts ──────────────────────────────────────────────────────────────────────────────────────────────
+// ── collected-tombstones.ts, holes.ts ────────────────────────────────────────────────────────────────────────────────
 
 /**
  * Collected tombstones that a node keeps. A guess at what is deleted between two backups. They take about 19 MB of
  * memory and 20 MB of disk.
  */
-export const GRAVES_MAX = 65_536;
+export const COLLECTED_MAX = 65_536;
 /**
  * Fewer are kept if they take more memory than this on average, because no quota counts them: 48 MiB in all. One with
  * the longest key takes 750 bytes, but a liar's may take 11,000.
  */
-export const GRAVE_BYTES_MEAN_MAX = 768;
+export const COLLECTED_BYTES_MEAN_MAX = 768;
 /**
  * Collected tombstones of one key. A write replaces them, so honest members leave about one each. A guess. The time of
  * that write grows with the square of this number: 4,000 took 2.4 s.
  */
-export const KEY_GRAVES_MAX = 256;
+export const KEY_COLLECTED_MAX = 256;
 /** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in the store. */
 export const DEAD_RANGES_MAX = 8_192;
 /**
- * At either limit, this share is forgotten, because a commit that forgets anything stores the full metadata.
- * Raising it makes such commits rarer, and forgets entries earlier.
+ * At either limit, this share is forgotten, because a flush that forgets anything stores the full metadata.
+ * Raising it makes such flushes rarer, and forgets entries earlier.
  */
 export const FORGOTTEN_SHARE = 1 / 8;
 /**
  * Tombstones of that share that are forgotten for each newly collected one. The whole share at once took 160 ms.
- * Lowering it makes more commits store the full metadata (metadata-log.ts).
+ * Lowering it makes more flushes store the full metadata (metadata-log.ts).
  */
-export const GRAVES_FORGOTTEN_PER_ADD = 4;
+export const FORGOTTEN_PER_ADD = 4;
 
 // ── author.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -59,7 +59,7 @@ export const OWN_RANGES_MAX = { confirmed: 3, unconfirmed: 32 } as const;
  */
 export const KNOWN_CONTEXT_MAX = 64;
 
-// ── quota.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── quota.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
  * Records that replace others may exceed a quota by this share, so that a full node accepts new values of known keys a
@@ -103,11 +103,11 @@ export const RECENT_AUTHORS_MAX = 64;
  */
 export const LOSS_LOOKUPS_MAX = 10_000;
 
-// ── metadata-log.ts, remembered-authors.ts ──────────────────────────────────────────────────────────────────────────
+// ── metadata-log.ts, metadata.ts ─────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Up to this many members, every commit writes the whole metadata, because it shares one disk page with a small
- * commit. Raising it makes the commits of larger clusters larger.
+ * Up to this many members, every flush writes the whole metadata, because it shares one disk page with a small
+ * batch. Raising it makes the flushes of larger clusters larger.
  */
 export const WHOLE_MEMBERS_MAX = 16;
 /** The same limit in bytes, for a version vector with many holes. Without holes, 16 members take about 1,400. */

@@ -20,6 +20,7 @@ export function firstSequence(last: number, wallMs: number): number {
   return micros >= last ? micros : last + SKIPPED_MIN + (micros % SKIPPED_MIN);
 }
 
+/** Hands out this node's sequence numbers. */
 export class OwnSequence {
   readonly #self: NodeId;
   readonly #aheadMaxMs: number;

@@ -8,10 +8,11 @@ export type Before = readonly [key: string, live: readonly FormerRecord[]];
 export interface RecordChanges {
   readonly put: readonly StoredRecord[];
   readonly remove: readonly number[];
-  /** one entry for each change of a key, oldest first. Not a map, because few commits are ever asked for a key */
+  /** one entry for each change of a key, oldest first. Not a map, because few batches are ever asked for a key */
   readonly before: readonly Before[];
 }
 
+/** The puts and removals of the current step. */
 export class PendingChanges {
   #put = new Map<number, StoredRecord>();
   #removed = new Set<number>();

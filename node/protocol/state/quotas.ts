@@ -28,6 +28,7 @@ export interface Full extends Use {
   readonly of: 'memory' | 'store';
 }
 
+/** The limits of memory, store and disk, applied to writes and merges. */
 export class Quotas {
   readonly #memory: Quota;
   readonly #store: Quota;

@@ -246,6 +246,7 @@ function u16(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0) * 256 + (bytes[at + 1] ?? 0);
 }
 
+/** The part of a record that proves its place in a signed commit. */
 export function sealOf({ bytes, dot }: Pick<SignedRecord, 'bytes' | 'dot'>): Seal {
   return new Seal(bytes, bodyBytesOf(bytes), dot.sequence);
 }

@@ -5,9 +5,8 @@ import { compareStamps } from './clock.ts';
 import { CodecError } from '../codec.ts';
 import { canonicalOf, keptForm } from './kept-record.ts';
 import { doContradict, evidenceOf, storyOfRecord } from './log/contradiction.ts';
-import type { WriteResult } from './outcomes.ts';
+import { Replica, REPLICA_DEFAULTS, type WriteResult } from './replica.ts';
 import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './record.ts';
-import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { Sketch } from './sketch/sketch.ts';
 import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
 import { volume } from '../../../test/support/volume.ts';
@@ -610,7 +609,7 @@ describe('a collected tombstone', () => {
     expect(replica.collect(replica.lastSlot, Infinity, 10)).toBe(1);
     expect(replica.merge(value, value.stamp.wallMs)).toBe('covered');
     expect(replica.get(value.key)?.winner).toEqual(tombstone);
-    expect(replica.evidence.takeDugUp()).toEqual([tombstone]);
+    expect(replica.evidence.takeRevived()).toEqual([tombstone]);
   });
 });
 

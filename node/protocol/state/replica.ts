@@ -1,11 +1,11 @@
 /**
  * The state of one node: its live records, its clock and its sequence.
  *
- * Everything happens in memory and at once. `takeChanges` returns what must become durable; the caller commits that
+ * Everything happens in memory and at once. `takeChanges` returns what must become durable; the caller flushes that
  * before it tells anybody (DESIGN P1).
  *
  * A record counts as replaced only if a signed record proves it: a live one, or a collected tombstone that is kept
- * (graves.ts). So a deleted value does not come back, and no member's claim can keep a value out.
+ * (collected-tombstones.ts). So a deleted value does not come back, and no member's claim can keep a value out.
  *
  * A key whose winner is a tombstone has no value: no listing shows it, it has no version, and the next write creates it
  * anew. `get` still shows it with the siblings that lost to the tombstone, so that no conflict is swallowed.
@@ -27,24 +27,70 @@ import { ALL_KEYS, inBoth, keysBehind, type KeyRange, type Walk } from './key-ra
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
 import { Bodies, isWhole } from './memory/bodies.ts';
 import { isOneTooMany, knows, mergeKey, SIBLINGS_MAX } from './merge.ts';
-import type { CurrentMetadata, ReplicaMetadata } from './metadata.ts';
+import { rememberedOf, type CurrentMetadata, type ReplicaMetadata } from './metadata.ts';
 import type { TrieView } from './merkle.ts';
 import { OwnSequence } from './own-sequence.ts';
 import { mismatchOf } from './precondition.ts';
 import type { ReceivedRecord } from './received-record.ts';
 import type { Dot, DotRange, DraftRecord, SignedRecord, VerifiedRecord } from './record.ts';
 import { toRestamp } from './restamp.ts';
-import type { Changes, MergeOutcome, WriteResult } from './outcomes.ts';
-import { Quotas } from './quotas.ts';
-import { rememberedOf } from './remembered-authors.ts';
-import type { ReplicaModules, ReplicaOptions } from './replica-options.ts';
+import { Quotas, type QuotaOptions, type Full } from './quotas.ts';
 import { isReserved, RESERVED, type ReservedKeys } from './reserved.ts';
 import type { ShortId } from './sketch/short-id.ts';
-import type { SketchView } from './sketch/sketch.ts';
+import { SKETCH_DEFAULTS, type SketchView, type SketchOptions } from './sketch/sketch.ts';
 import { VersionVector } from './version-vector.ts';
-import { lastOfEach, type Precondition, type WriteEntry, type Written } from './write.ts';
+import { lastOfEach, type Precondition, type WriteEntry, type Written, type Mismatch } from './write.ts';
+import { AHEAD_MAX_MS } from './options.ts';
+import type { FindShared } from './memory/packed-records.ts';
+import type { LogEntry } from './log/log-page.ts';
+import type { RecordChanges } from './pending-changes.ts';
 
-export { REPLICA_DEFAULTS, type ReplicaOptions } from './replica-options.ts';
+export type WriteResult =
+  | { readonly ok: true; readonly records: readonly SignedRecord[]; readonly written: readonly Written[] }
+  | Mismatch
+  | ({ readonly ok: false; readonly reason: 'full' } & Full);
+
+/**
+ * `fresh`: it is live now; `known`: it was live already; `covered`: it was replaced long ago, or by a live record;
+ * `ahead`: refused, its stamp is too far in the future; `full`: refused, there is no room for it; `crowded`: refused,
+ * because its key has too many siblings now
+ */
+export type MergeOutcome = 'fresh' | 'known' | 'covered' | 'ahead' | 'full' | 'crowded';
+
+/** What must become durable together. */
+export interface Changes extends RecordChanges {
+  /** what this node signed */
+  readonly commits: readonly LogEntry[];
+  /** last sequence used by this node */
+  readonly sequence: number;
+  /** the clock: greatest stamp seen */
+  readonly wallMs: number;
+  readonly counter: number;
+}
+
+export interface ReplicaModules {
+  readonly self: NodeId;
+  /** Whether no member has a write of ours that we have forgotten. Default: unknown, so false. */
+  readonly knowsOwnPast?: () => boolean;
+  /** Ed25519 of `self` */
+  readonly sign: (bytes: Uint8Array) => Uint8Array;
+  /** specific to the cluster, at least 16 bytes; see `Sketch` */
+  readonly sketchSalt: Uint8Array;
+  /** Records that already exist as objects, where many replicas share a process. Default none. */
+  readonly sharedRecords?: FindShared;
+  /** The bodies of large records. By default all records are held in memory. */
+  readonly bodies?: Bodies;
+  /** See `CollectedTombstones`. */
+  readonly collectedMax?: number;
+}
+
+export interface ReplicaOptions extends QuotaOptions {
+  /** See `AHEAD_MAX_MS`. */
+  readonly aheadMaxMs: number;
+  readonly sketch: SketchOptions;
+}
+
+export const REPLICA_DEFAULTS: ReplicaOptions = { aheadMaxMs: AHEAD_MAX_MS, sketch: SKETCH_DEFAULTS };
 
 /** What a store kept beside the records. */
 interface LoadedClock {
@@ -55,6 +101,7 @@ interface LoadedClock {
 
 const FINGERPRINT_DOMAIN = Buffer.from('aethel/fingerprints/v1\0', 'latin1');
 
+/** One node's records. `write` and `merge` change them; `takeChanges` returns what to persist. */
 export class Replica {
   readonly #self: NodeId;
   readonly #options: ReplicaOptions;
@@ -74,7 +121,7 @@ export class Replica {
   #sequenceTaken = 0;
 
   constructor(modules: ReplicaModules, options: ReplicaOptions) {
-    const { self, sketchSalt, atHand = null, bodies = new Bodies(null), gravesMax } = modules;
+    const { self, sketchSalt, sharedRecords = null, bodies = new Bodies(null), collectedMax } = modules;
     this.#self = self;
     this.#options = options;
     this.#author = new Author(self, this.#vector, modules.knowsOwnPast);
@@ -82,8 +129,8 @@ export class Replica {
     this.#sequence = new OwnSequence(self, options.aheadMaxMs);
     // A signature that never leaves the process is a secret.
     const secret = modules.sign(FINGERPRINT_DOMAIN);
-    const kept = gravesMax === undefined ? {} : { gravesMax };
-    this.#live = new LiveRecords({ self, secret, sketchSalt, atHand, bodies, ...kept }, options.sketch);
+    const kept = collectedMax === undefined ? {} : { collectedMax };
+    this.#live = new LiveRecords({ self, secret, sketchSalt, sharedRecords, bodies, ...kept }, options.sketch);
     this.evidence = new Evidence(this.#live, this.#vector);
     this.quotas = new Quotas(this.#live, options);
   }
@@ -120,7 +167,7 @@ export class Replica {
       return outcome === 'fresh' ? removed : null;
     });
     if (seen !== null) this.#log.load(seen.head);
-    this.#live.graves.forgottenMs = seen?.forgottenMs ?? 0;
+    this.#live.collected.forgottenMs = seen?.forgottenMs ?? 0;
     this.#sequence.start(wallMs);
     this.#sequenceTaken = this.#sequence.last;
   }
@@ -263,7 +310,7 @@ export class Replica {
    *
    * @returns how many own live records have stamps that no peer accepts now
    */
-  comeBack(wallMs: number): number {
+  resetClock(wallMs: number): number {
     let own = 0;
     let clock = STAMP_ZERO;
     for (const { dot, stamp } of this.#live.records.heads()) {
@@ -308,7 +355,7 @@ export class Replica {
   /** The metadata to store besides the records. @param seen includes records that are lost for now */
   remembered(seen: VersionVector): Omit<CurrentMetadata, 'members' | 'membersEdition'> {
     const dots = rememberedOf(seen, (author) => this.#live.records.dots.countOf(author));
-    return { head: this.#log.head, forgottenMs: this.#live.graves.forgottenMs, ...dots };
+    return { head: this.#log.head, forgottenMs: this.#live.collected.forgottenMs, ...dots };
   }
 
   /** The log of the commits before this step. */
@@ -371,7 +418,7 @@ export class Replica {
     return form === 'stub' ? this.#liveOf(key) : this.#live.records.live(key);
   }
 
-  /** See the function of this name. */
+  /** The version of a key, as clients get it in the ETag; null: the key has no value. */
   versionOf(key: string): string | null {
     return versionOf(this.live(key));
   }

@@ -12,6 +12,7 @@ import type { SignedRecord } from './record.ts';
 const PREFIX = '\0aethel/';
 export const RESERVED = keysWithPrefix(PREFIX);
 
+/** Whether the key belongs to the cluster and not to clients. */
 export function isReserved(key: string): boolean {
   // Called for every key that changes: the first character rules out most of them.
   return key.charCodeAt(0) === 0 && key.startsWith(PREFIX);

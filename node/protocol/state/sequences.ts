@@ -1,6 +1,6 @@
 /**
  * One author's part of a version vector. A node that joins an overwritten store keeps up to one range for each record.
- * Every commit clones the vector, and compares it with the clone before. So a long list is split: its copies share the
+ * Every flush clones the vector, and compares it with the clone before. So a long list is split: its copies share the
  * old ranges, and only the recent ones are copied and compared.
  */
 import { cutOut, firstTouching, holds, NONE, type Ranges } from './ranges.ts';

@@ -13,6 +13,7 @@ export interface CollectLimits {
   readonly max: number;
 }
 
+/** An index of the live tombstones. */
 export class Tombstones {
   readonly #list = new TombstoneList();
   /** slots of those that conflict with a value. Looking at thousands of them in every tick would stall the node */

@@ -2,12 +2,13 @@
  * Tells whether a member that lacks many of our records is getting them from somebody else. Then we need not push them.
  *
  * Only the records that it lacked at the beginning count, because gossip may bring it newer ones. This is only for
- * members that can ask: they notice a slow donor themselves (shares.ts).
+ * members that can ask: they notice a slow donor themselves (donor-selector.ts).
  */
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
 import { CATCH_UP } from './options.ts';
 
+/** Watches whether a member's backlog of our records shrinks. */
 export class CatchUp {
   #lacked: VersionVector;
   readonly #recordsPerLook: number;

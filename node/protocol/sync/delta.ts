@@ -17,7 +17,7 @@ import { VersionVector } from '../state/version-vector.ts';
 import type { TransferLimits } from './transfer-limits.ts';
 import type { DeltaOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
-import { Rebuffs } from './rebuffs.ts';
+import { PushRejections } from './push-rejections.ts';
 
 /**
  * What was settled with one peer since it was met; forgotten when one of the two restarts.
@@ -29,7 +29,10 @@ export class Settled {
   #root: Digest | null = null;
   /** dots that the peer has seen and whose live records it has sent us */
   pulled = new VersionVector();
-  /** the part of `pulled` that is wrong if an equal root was older than `seen`: messages can arrive out of order */
+  /**
+   * Dots that count as pulled only because the roots were equal. Messages can arrive out of order, so that root may be
+   * older than `seen`, and we may still lack these records.
+   */
   #assumed = new VersionVector();
   /** dots that we have seen and whose live records the peer has accepted */
   pushed = new VersionVector();
@@ -119,8 +122,8 @@ export function pageOf(
   { bytesMax, recordsMax }: PageLimits,
   {
     mayPush = () => true,
-    rebuffs,
-  }: { readonly mayPush?: TransferLimits['mayPush']; readonly rebuffs?: Rebuffs } = {},
+    rejections,
+  }: { readonly mayPush?: TransferLimits['mayPush']; readonly rejections?: PushRejections } = {},
 ): Page {
   const records: SignedRecord[] = [];
   const list = new ListBytes();
@@ -129,7 +132,7 @@ export function pageOf(
   let isWithheld = false;
   for (const dot of replica.liveDots(lacking, after)) {
     const isExcluded =
-      rebuffs?.isEmpty === false && replica.recordsOf(dot, 'stub').every((one) => rebuffs.excludes(one));
+      rejections?.isEmpty === false && replica.recordsOf(dot, 'stub').every((one) => rejections.excludes(one));
     const all = isExcluded ? [] : replica.recordsOf(dot);
     const live = all.filter((record) => isWhole(record) && mayPush(record));
     for (const record of live) bytes += list.add(record);
@@ -175,12 +178,13 @@ export const WHOLE_SHARE: Share = {
   pushMax: () => Number.POSITIVE_INFINITY,
 };
 
+/** One session's exchange by version vectors. Call `next` and `take` in turn. */
 export class Delta {
   readonly #options: DeltaOptions;
   readonly #settled: Settled;
   readonly #limits: TransferLimits;
   readonly #share: Share;
-  readonly #rebuffs = new Rebuffs();
+  readonly #rejections = new PushRejections();
   #passes = 0;
   /** where the peer's next page in this pass starts */
   #pullAfter: Dot | null = null;
@@ -312,14 +316,14 @@ export class Delta {
     if (reply.type !== 'missing') return 'wrong_reply_type';
     const { vector, records, after, root } = reply;
     if (after !== null && !isBehind(after, this.#pullAfter)) return 'no_progress';
-    // A peer states no vector if its store takes no commits, it cannot read a record, or the vector is too long.
+    // A peer states no vector if its store takes no writes, it cannot read a record, or the vector is too long.
     const seen = vector.size === 0 && root !== EMPTY_ROOT ? null : vector;
     this.#settled.hear(seen, root);
     this.#isAnswered = true;
     const refused = this.#pushing.filter(({ dot }) => seen?.has(dot) !== true);
     const taken = this.#pushing.length - refused.length;
     if (refused.length > 0) this.hasGaps = true;
-    if (seen !== null) this.#rebuffs.note(refused);
+    if (seen !== null) this.#rejections.note(refused);
     this.#pushing = [];
     this.noteArrived(records.length);
     this.pushed += taken;
@@ -389,7 +393,7 @@ export class Delta {
       this.isLeftToPeer = true;
       return NOTHING;
     }
-    const options = { mayPush: this.#limits.mayPush, rebuffs: this.#rebuffs };
+    const options = { mayPush: this.#limits.mayPush, rejections: this.#rejections };
     return pageOf(replica, lacking, this.#pushAfter, { bytesMax, recordsMax }, options);
   }
 

@@ -13,6 +13,7 @@ import type { Transfers } from './transfers.ts';
 const PREFIX_NIBBLES_MAX = 64;
 const NIBBLES = '0123456789abcdef';
 
+/** One session's walk of the tries. It lists the differences in `Transfers`. */
 export class Descent {
   readonly #transfers: Transfers;
   readonly #subtreesMax: number;

@@ -12,6 +12,7 @@ export interface Disputed {
   readonly key: string;
 }
 
+/** Emits `disputed` when a member keeps claiming without proof that a value was replaced. */
 export class Disputes {
   readonly #step: Step;
   /** when each record was first disputed. Under steady overwrites, every session disputes some, but never the same */

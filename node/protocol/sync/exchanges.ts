@@ -8,7 +8,7 @@ import type { SignedRecord } from '../state/record.ts';
 import type { StateView } from '../read-view.ts';
 import type { Step } from '../step.ts';
 import type { TransferLimits, Unwanted } from './transfer-limits.ts';
-import { Loads, type Load, type SizeDoubt } from './page-size.ts';
+import { AdaptivePageSize, type Load, type SizeDoubt } from './page-size.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
 import type { Session } from './session.ts';
 
@@ -32,9 +32,10 @@ export interface ExchangesModules {
   readonly isTaken: (id: NodeId, record: SignedRecord) => boolean;
 }
 
+/** Numbers the outgoing requests, and matches answers and failures to them. */
 export class Exchanges {
   readonly #modules: ExchangesModules;
-  readonly #loads = new Map<NodeId, Readonly<Record<LungName, Loads>>>();
+  readonly #pageSizes = new Map<NodeId, Readonly<Record<LungName, AdaptivePageSize>>>();
   readonly #underWay = new Map<number, UnderWay>();
   #next = 1;
 
@@ -43,18 +44,18 @@ export class Exchanges {
   }
 
   meet(id: NodeId): void {
-    this.#loads.set(id, { p2p: new Loads(), http: new Loads() });
+    this.#pageSizes.set(id, { p2p: new AdaptivePageSize(), http: new AdaptivePageSize() });
   }
 
   forget(id: NodeId): void {
-    this.#loads.delete(id);
+    this.#pageSizes.delete(id);
   }
 
   ask(peer: NodeId, lung: LungName, message: SyncRequest, purpose: Purpose): void {
     const exchange = this.#next++;
     this.#underWay.set(exchange, { ...purpose, peer, lung, sent: loadOf(message) });
     // mutation point: ask-peer
-    this.#modules.step.say({ type: 'ask', peer, lung, exchange, message });
+    this.#modules.step.output({ type: 'ask', peer, lung, exchange, message });
   }
 
   /** Sends records in a transfer that requests none. */
@@ -77,7 +78,7 @@ export class Exchanges {
   answered(exchange: number, peer: NodeId, lung: LungName, reply: SyncReply): UnderWay | null {
     const underWay = this.#take(exchange);
     if (underWay !== null)
-      this.#loads.get(peer)?.[lung].passed(underWay.sent, loadOf(reply).bytes, this.#modules.step.now);
+      this.#pageSizes.get(peer)?.[lung].passed(underWay.sent, loadOf(reply).bytes, this.#modules.step.now);
     return underWay;
   }
 
@@ -86,7 +87,7 @@ export class Exchanges {
     const underWay = this.#take(exchange);
     if (underWay === null) return null;
     const { step } = this.#modules;
-    const limited = this.#loads.get(peer)?.[lung].failed(underWay.sent, doubt, step.now) ?? null;
+    const limited = this.#pageSizes.get(peer)?.[lung].failed(underWay.sent, doubt, step.now) ?? null;
     if (limited !== null) step.emit({ type: 'limited', peer, lung, ...limited });
     return underWay;
   }
@@ -107,12 +108,12 @@ export class Exchanges {
 
   /** The lung was dead and is back: earlier failures say nothing about sizes. */
   renew(id: NodeId, lung: LungName): void {
-    this.#loads.get(id)?.[lung].renew();
+    this.#pageSizes.get(id)?.[lung].renew();
   }
 
   /** What may go to this member in one exchange, evaluated on each access. */
   limitsFor(id: NodeId, lung: LungName): TransferLimits {
-    const load = this.#loads.get(id)?.[lung] ?? new Loads();
+    const load = this.#pageSizes.get(id)?.[lung] ?? new AdaptivePageSize();
     const { unwanted, isTaken } = this.#modules;
     return {
       get pull() {

@@ -12,7 +12,7 @@ import type { Replica } from '../state/replica.ts';
 import { isReserved } from '../state/reserved.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
-import type { Counterpart } from './counterpart.ts';
+import type { PeerSyncState } from './peer-state.ts';
 
 /** `alone`: the node was a member before, and hears nobody. It has not caught up, but nothing better is coming. */
 export type InitialSyncState = 'running' | 'alone' | 'done';
@@ -21,9 +21,9 @@ export interface InitialSyncModules {
   readonly step: Step;
   readonly replica: Replica;
   readonly members: { readonly counting: number; readonly size: number; counts(id: NodeId): boolean };
-  readonly refusals: { readonly hasCrowdedOut: boolean };
+  readonly refusals: { readonly lacksSpace: boolean };
   readonly isHeard: (id: NodeId) => boolean;
-  readonly counterparts: () => Iterable<Counterpart>;
+  readonly peers: () => Iterable<PeerSyncState>;
 }
 
 /** How long no missing record must have arrived, in ms, if no member has caught up. All are guesses. */
@@ -53,6 +53,7 @@ interface Source {
   isWaiting: boolean;
 }
 
+/** Tracks whether this node has caught up since its start. */
 export class InitialSync {
   readonly #modules: InitialSyncModules;
   readonly #sources = new Map<NodeId, Source>();
@@ -75,7 +76,7 @@ export class InitialSync {
   /** What the members are told. A full node that has refused records vouches for nobody's state. */
   get told(): Pick<Beacon, 'isCatchingUp' | 'isWaiting'> {
     if (this.#state !== 'done') return { isCatchingUp: true, isWaiting: this.#isWaiting };
-    return { isCatchingUp: this.#modules.refusals.hasCrowdedOut, isWaiting: false };
+    return { isCatchingUp: this.#modules.refusals.lacksSpace, isWaiting: false };
   }
 
   start(): void {
@@ -117,8 +118,8 @@ export class InitialSync {
 
   update(): void {
     if (this.#state === 'done') return;
-    const { step, counterparts, isHeard, members } = this.#modules;
-    const heard = [...counterparts()].filter(({ id }) => isHeard(id));
+    const { step, peers, isHeard, members } = this.#modules;
+    const heard = [...peers()].filter(({ id }) => isHeard(id));
     for (const id of this.#sources.keys()) if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
     this.#isWaiting = heard.length < Math.max(step.seeds, members.counting);
     this.#state = heard.length === 0 ? this.#withoutMembers() : this.#hasCaughtUp(heard) ? 'done' : 'running';
@@ -135,7 +136,7 @@ export class InitialSync {
     return members.counting === 0 ? 'done' : 'alone';
   }
 
-  #hasCaughtUp(heard: readonly Counterpart[]): boolean {
+  #hasCaughtUp(heard: readonly PeerSyncState[]): boolean {
     const { step } = this.#modules;
     const fetched = heard.filter((peer) => this.#isFetched(peer));
     if (fetched.some(({ id }) => this.#sources.get(id)?.hasCaughtUp)) return true;
@@ -150,7 +151,7 @@ export class InitialSync {
   }
 
   /** Whether we have, or once had, all that this member had at some moment since our start. */
-  #isFetched({ id, root, settled }: Counterpart): boolean {
+  #isFetched({ id, root, settled }: PeerSyncState): boolean {
     const { replica } = this.#modules;
     const source = this.#sources.get(id);
     if (source === undefined) return root === replica.root();

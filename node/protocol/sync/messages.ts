@@ -78,7 +78,7 @@ export type SyncReply<R extends SignedRecord = SignedRecord> =
       readonly root: Digest;
       /**
        * What the answerer has seen, the offered records included. It is left empty if the answerer's store accepts no
-       * commits, or if the vector is too long.
+       * writes, or if the vector is too long.
        */
       readonly vector: VersionVector;
       /** continue after this dot; null on the last page */

@@ -46,7 +46,7 @@ export interface SyncOptions {
   readonly fetchPatienceMs: number;
   readonly fetchRecordMs: number;
   /**
-   * A fetch may take longer while large records arrive at this rate (haul.ts). Default 2500 bytes a ms, 20 Mbit/s: a
+   * A fetch may take longer while large records arrive at this rate (throughput-window.ts). Default 2500 bytes a ms, 20 Mbit/s: a
    * guess. Lowering it lets a slow member delay a heal; raising it sends records twice on slow links.
    */
   readonly fetchBytesPerMs: number;
@@ -118,10 +118,10 @@ export const STABILITY_OVERDUE_MS = 30_000;
  * `sessionBackoffMaxMs` with its jitter. Raising it keeps the roots apart for longer after a collection.
  */
 export const UNASKED_MS = 10_000;
-/** Tombstones that go in one step because a member has collected them (concessions.ts). About 20 ms. */
-export const CONCEDED_MAX = 500;
+/** Tombstones that go in one step because a member has collected them (superseded-pruner.ts). About 20 ms. */
+export const PRUNED_MAX = 500;
 
-// ── shrinkage.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── mass-collection.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A state that loses this many records between two heartbeats is being collected. A guess. */
 export const SHRINK_RECORDS_MIN = 250;
@@ -209,7 +209,7 @@ export const SESSION_DEFAULTS: SessionOptions = {
 /** Larger sets of learnt records are not announced (`announceMax`), so they need not be remembered. */
 export const LEARNT_MAX = 100;
 
-// ── shares.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── donor-selector.ts ────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
  * Bytes of the first page if other members have the same records: about 60 records, so that a silent member is noticed
@@ -232,17 +232,17 @@ export const BUSY = { lagMs: 20, timesMax: 4 } as const;
  */
 export const CATCH_UP = { share: 1 / 100, recordsMin: 25, recordsMax: 500, looksMax: 3 } as const;
 
-// ── flow.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── gossip-progress.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /** After this many times `settleMs`, an arrival says nothing about the present. A guess: ticks are 0.5 s apart. */
 export const STALE_SETTLES = 4;
 
-// ── haul.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── throughput-window.ts ─────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Smaller records are judged by their number alone: at `fetchRecordMs` each, they need at most 4 MB/s. */
 export const LARGE_RECORD_BYTES = 1_024;
 /** The rate is measured over this time. It must exceed `fetchSilenceMs`, so that it always includes a page. */
-export const HAUL_MS = 400;
+export const THROUGHPUT_WINDOW_MS = 400;
 
 // ── descent.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -260,7 +260,7 @@ export const MORE_MIN = 16;
 /** Cells of the first request while replies must be short. They fit `LOAD_MIN`, and decode about 250 differences. */
 export const FIRST_CELLS = 400;
 
-// ── page-size.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── page-size.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Any network link carries 64 KiB before an exchange times out. */
 export const LINE_MIN = 65_536;
@@ -287,12 +287,12 @@ export const DISPUTED_MAX = 1_024;
 /** Keys that one report names. */
 export const KEYS_NAMED = 10;
 
-// ── rebuffs.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── push-rejections.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
  * Refused bytes of one kind of values after which a strategy pushes no more of that kind. A guess: half a page. A full
  * member is sent at least this much in vain in each session.
  */
-export const REBUFFED_BYTES_MAX = 262_144;
+export const REJECTED_BYTES_MAX = 262_144;
 /** Overwrites up to this size are pushed even then. A guess: they are cheap to send. */
 export const SMALL_OVERWRITE_BYTES = 1_024;

@@ -1,4 +1,4 @@
-import { Loads, type Load, type SizeDoubt } from './page-size.ts';
+import { AdaptivePageSize, type Load, type SizeDoubt } from './page-size.ts';
 import { PUSH_BYTES_MAX } from './messages.ts';
 
 const LIMIT = 65_536;
@@ -38,7 +38,7 @@ describe('the load of a message', () => {
   });
 
   it('leaves out a record that alone is refused, and tries it again a minute later', () => {
-    const loads = new Loads();
+    const loads = new AdaptivePageSize();
     const sent = { bytes: 60_000, records: 1 };
     expect(loads.failed(sent, 'refused', 0)).toEqual({ bytes: 60_000, isRecord: true });
     expect([loads.mayCarry(60_000), loads.mayCarry(59_999)]).toEqual([false, true]);
@@ -49,7 +49,7 @@ describe('the load of a message', () => {
   });
 
   it('takes no single record for too large because a lung was cut, nor after it came back', () => {
-    const loads = new Loads();
+    const loads = new AdaptivePageSize();
     const sent = { bytes: 60_000, records: 1 };
     for (const now of [0, 100, 200, 300]) expect(loads.failed(sent, 'cut', now)).toBeNull();
     expect(loads.mayCarry(60_000)).toBe(true);
@@ -59,7 +59,7 @@ describe('the load of a message', () => {
   });
 
   it('does not blame the size of an ordinary record for cuts', () => {
-    const loads = new Loads();
+    const loads = new AdaptivePageSize();
     const sent = { bytes: RECORD, records: 1 };
     loads.passed(sent, 0, 0);
     const told = [1_000, 2_000, 3_000, 4_000].map((now) => loads.failed(sent, 'cut', now));
@@ -70,7 +70,7 @@ describe('the load of a message', () => {
   });
 
   it('asks for less on a slow line, never for less than any line carries, and for more with each page', () => {
-    const loads = new Loads();
+    const loads = new AdaptivePageSize();
     for (let n = 0; n < 10; n += 1) loads.failed({ bytes: 0, records: 0 }, null, n);
     expect(loads.pull).toBe(65_536);
     loads.passed({ bytes: 0, records: 0 }, 1_000, 100);
@@ -82,7 +82,7 @@ describe('the load of a message', () => {
 
 /** One member and endless records for it, a message every 100 ms. */
 class Way {
-  readonly loads = new Loads();
+  readonly loads = new AdaptivePageSize();
   readonly told: object[] = [];
   failures = 0;
   readonly #fate: (load: Load) => 'passed' | Exclude<SizeDoubt, null>;

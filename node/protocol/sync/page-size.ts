@@ -31,7 +31,8 @@ export interface Limited {
   readonly isRecord: boolean;
 }
 
-export class Loads {
+/** The page sizes for one member and lung, in bytes of records. */
+export class AdaptivePageSize {
   #pull = PULL_BYTES_MAX;
   #push = PUSH_BYTES_MAX;
   #recordMax = Infinity;

@@ -16,8 +16,8 @@ import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { jitter, type Step } from '../step.ts';
 import { CatchUp } from './catch-up.ts';
-import { Concessions } from './concessions.ts';
-import { newCounterpart, type Counterpart } from './counterpart.ts';
+import { SupersededPruner } from './superseded-pruner.ts';
+import { newPeerSyncState, type PeerSyncState } from './peer-state.ts';
 import type { Exchanges } from './exchanges.ts';
 import {
   BEACON_AUTHORS_MAX,
@@ -31,7 +31,7 @@ import {
 } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Session, type SessionStart } from './session.ts';
-import { busyTimes, Shares, type Task } from './shares.ts';
+import { busyTimes, DonorSelector, type Task } from './donor-selector.ts';
 
 export interface ReconcilerModules {
   readonly step: Step;
@@ -48,8 +48,8 @@ export interface ReconcilerModules {
   /** records that were refused, for example for lack of room */
   readonly refusals: {
     readonly dots: VersionVector;
-    readonly hasCrowdedOut: boolean;
-    forgetCrowdedOut(): void;
+    readonly lacksSpace: boolean;
+    forgetNoSpace(): void;
     noteCleared(id: NodeId): void;
     isCleared(id: NodeId): boolean;
   };
@@ -67,32 +67,33 @@ export interface ReconcilerModules {
 
 const NO_DOTS = new VersionVector();
 
+/** Starts, continues and ends this node's sessions of anti-entropy. */
 export class Reconciler {
   readonly #modules: ReconcilerModules;
   readonly #options: SyncOptions;
-  readonly #counterparts = new Map<NodeId, Counterpart>();
+  readonly #peers = new Map<NodeId, PeerSyncState>();
   readonly #sessions = new Map<NodeId, Session>();
   #loss: Loss | null = null;
-  readonly #shares: Shares;
-  readonly concessions: Concessions;
+  readonly #donors: DonorSelector;
+  readonly pruner: SupersededPruner;
 
   constructor(modules: ReconcilerModules, options: SyncOptions) {
     this.#modules = modules;
     this.#options = options;
-    this.concessions = new Concessions(modules.replica);
-    this.#shares = new Shares({ ...modules, sessions: () => this.#sessions.values() }, options);
+    this.pruner = new SupersededPruner(modules.replica);
+    this.#donors = new DonorSelector({ ...modules, sessions: () => this.#sessions.values() }, options);
   }
 
-  get counterparts(): Iterable<Counterpart> {
-    return this.#counterparts.values();
+  get peers(): Iterable<PeerSyncState> {
+    return this.#peers.values();
   }
 
   meet(id: NodeId): void {
-    this.#counterparts.set(id, newCounterpart(id, this.#modules.step, this.#options));
+    this.#peers.set(id, newPeerSyncState(id, this.#modules.step, this.#options));
   }
 
   forget(id: NodeId): void {
-    this.#counterparts.delete(id);
+    this.#peers.delete(id);
     for (const lung of ['p2p', 'http'] as const) this.giveUp(id, lung, 'forgotten');
   }
 
@@ -115,10 +116,10 @@ export class Reconciler {
     const { replica } = this.#modules;
     const { vector } = replica;
     const root = replica.root();
-    const isSmall = this.#modules.isFullMesh() && this.#counterparts.size < BEACON_WRITERS_MAX;
+    const isSmall = this.#modules.isFullMesh() && this.#peers.size < BEACON_WRITERS_MAX;
     const authorsMax = isSmall ? BEACON_AUTHORS_MAX : BEACON_WRITERS_MAX;
     const fits = vector.authorCount <= authorsMax && vector.size <= BEACON_RANGES_MAX;
-    const isTold = fits && this.#counterparts.get(id)?.root !== root;
+    const isTold = fits && this.#peers.get(id)?.root !== root;
     return {
       root,
       records: replica.recordCount(),
@@ -134,7 +135,7 @@ export class Reconciler {
 
   /** What a member last said of its state. */
   toldBy(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'seen' | 'stableSlot'> {
-    const told = this.#counterparts.get(id);
+    const told = this.#peers.get(id);
     return {
       root: told?.root ?? null,
       isHealing: told?.isHealing ?? null,
@@ -146,7 +147,7 @@ export class Reconciler {
   /** See `ReadView.hasWrites`. Only the author may say that a record was replaced before it was sent. */
   hasWrites(author: NodeId, from: number, to: number): boolean {
     const { replica, refusals } = this.#modules;
-    const peer = this.#counterparts.get(author);
+    const peer = this.#peers.get(author);
     const first = Math.max(from, (peer?.equalSequence ?? 0) + 1);
     const unseen = VersionVector.ofRange(author, first, to).without(replica.vector);
     if (unseen.size === 0) return true;
@@ -156,13 +157,13 @@ export class Reconciler {
 
   /** The slot up to which this member has everything stored here. */
   stableSlotOf(id: NodeId): number {
-    return this.#counterparts.get(id)?.stability.slot ?? 0;
+    return this.#peers.get(id)?.stability.slot ?? 0;
   }
 
   /** Whether a member may lack this record, by its root and by what it last said it has seen. */
   isLacked(dot: Dot): boolean {
     const root = this.#modules.replica.root();
-    for (const peer of this.#counterparts.values())
+    for (const peer of this.#peers.values())
       if (peer.root !== root && peer.settled.seen?.has(dot) !== true) return true;
     return false;
   }
@@ -173,10 +174,10 @@ export class Reconciler {
   }
 
   hear(id: NodeId, { root, records, vector, isHealing }: Beacon): void {
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.isHealing = isHealing ?? false;
-    peer.shrinkage.hear(records, this.#modules.replica, this.#modules.step.now);
+    peer.massCollection.hear(records, this.#modules.replica, this.#modules.step.now);
     if (vector !== null) {
       peer.settled.hear(vector, root);
       this.noteOwn(id, vector);
@@ -185,7 +186,7 @@ export class Reconciler {
   }
 
   noteRoot(id: NodeId, root: Digest): void {
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.root = root;
     const { replica } = this.#modules;
@@ -201,7 +202,7 @@ export class Reconciler {
     peer.backoffMs = this.#options.sessionBackoffMinMs;
   }
 
-  #noteUnlikeRoot({ id, unlikeSince, stability, settled }: Counterpart): void {
+  #noteUnlikeRoot({ id, unlikeSince, stability, settled }: PeerSyncState): void {
     const { step, replica, refusals, isNeighbour, isFullMesh } = this.#modules;
     const hasWaited = unlikeSince !== null && step.now - unlikeSince >= EQUAL_ROOTS_WAIT_MS;
     if (isNeighbour(id) ? !hasWaited : !isFullMesh()) return;
@@ -211,15 +212,15 @@ export class Reconciler {
     stability.hearUnlike(replica, settled, step.now);
   }
 
-  /** Forgets what had no room, once no reachable neighbour has it. One is not enough: it may be just as full. */
+  /** Forgets the records refused for lack of space once no reachable neighbour has them. Any one may be full too. */
   #endShortage(): void {
     const { reach, replica, refusals, isNeighbour } = this.#modules;
-    if (!refusals.hasCrowdedOut) return;
-    for (const { id, root } of this.#counterparts.values()) {
+    if (!refusals.lacksSpace) return;
+    for (const { id, root } of this.#peers.values()) {
       const mayHaveMore = root !== replica.root() && !refusals.isCleared(id);
       if (mayHaveMore && isNeighbour(id) && reach.lungFor(id) !== null) return;
     }
-    refusals.forgetCrowdedOut();
+    refusals.forgetNoSpace();
     this.retryAll();
   }
 
@@ -231,12 +232,12 @@ export class Reconciler {
   }
 
   /**
-   * Notes that the member is reconciling with us: we need not begin, unless it has more than it sends.
+   * Notes that the member is reconciling with us. We begin a session only if it has more records than it pushes.
    *
    * @param question null while its records are being verified
    */
   noteQuestion(id: NodeId, question: SyncRequest | null = null): void {
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.askedAt = this.#modules.step.now;
     if (question?.type !== 'delta') return;
@@ -249,13 +250,13 @@ export class Reconciler {
 
   /** The next difference between our roots is settled at once. */
   hurry(id: NodeId): void {
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     if (peer !== undefined) peer.isUrgent = true;
   }
 
   /** The member lacks a tombstone that version vectors do not show. It must arrive before it is collected again. */
   compareSoon(id: NodeId): void {
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     if (peer === undefined) return;
     const { now } = this.#modules.step;
     peer.full.request(now);
@@ -265,7 +266,7 @@ export class Reconciler {
 
   /** The health of this member changed: earlier failures no longer count, so the backoff is reset. */
   startOver(id: NodeId): void {
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.isUrgent = true;
     peer.dueSince = null;
@@ -278,7 +279,7 @@ export class Reconciler {
   /** Records that were refused may be accepted now, so all members are asked again. */
   retryAll(): void {
     for (const session of this.#sessions.values()) session.noteWantedAgain();
-    for (const peer of this.#counterparts.values()) {
+    for (const peer of this.#peers.values()) {
       peer.stuck = null;
       peer.settled.pulled = new VersionVector();
       peer.isUrgent = true;
@@ -287,7 +288,7 @@ export class Reconciler {
 
   /** Begins a session with this member where one is due. */
   consider(id: NodeId): void {
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     if (peer === undefined) return;
     const { step, replica, reach, exchanges, isNeighbour, isFullMesh, noteUnlike } = this.#modules;
     // While healing we must know what a sound member has seen, even if its root is ours.
@@ -317,10 +318,10 @@ export class Reconciler {
     const local = replica.root();
     const isStuck = stuck !== null && stuck.local === local && stuck.remote === remote;
     const limits = exchanges.limitsFor(id, lung);
-    const share = this.#shares.shareOf(peer, task, this.#counterparts.size === 1);
-    const isShrinking = (): boolean => peer.shrinkage.isUnderWay(replica, step.now);
+    const share = this.#donors.shareOf(peer, task, this.#peers.size === 1);
+    const isMassCollecting = (): boolean => peer.massCollection.isUnderWay(replica, step.now);
     const roots = { local, remote };
-    const conditions = { isStuck, isShrinking, isHealing: this.isHealing, ...due };
+    const conditions = { isStuck, isMassCollecting, isHealing: this.isHealing, ...due };
     const session = new Session(
       { peer: id, lung, at: step.now, roots, settled, limits, share, ...conditions },
       SESSION_DEFAULTS,
@@ -345,7 +346,7 @@ export class Reconciler {
   fail(session: Session, reason: string, isTooLarge: boolean): void {
     if (session.isAhead) return session.forgetAhead();
     this.#end(session, reason);
-    const peer = this.#counterparts.get(session.start.peer);
+    const peer = this.#peers.get(session.start.peer);
     if (!isTooLarge || peer === undefined) return;
     peer.isUrgent = true;
     peer.notBefore = this.#modules.step.now;
@@ -363,13 +364,13 @@ export class Reconciler {
    * equal roots then let both sides collect.
    */
   #needsEqualRoots({ peer: id, at, isStuck }: SessionStart): boolean {
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     const unaskedSince = Math.max(peer?.unlikeSince ?? at, peer?.askedAt ?? -Infinity);
     return isStuck && at - unaskedSince >= UNASKED_MS;
   }
 
   /** @returns null if no session is due */
-  #due(peer: Counterpart, unlikeSince: number): Pick<SessionStart, 'full'> | null {
+  #due(peer: PeerSyncState, unlikeSince: number): Pick<SessionStart, 'full'> | null {
     const { now } = this.#modules.step;
     const { settleAssistedMs, sessionsMax } = this.#options;
     const { reach, replica, beatDelayMs, pollDelayMs, stretch } = this.#modules;
@@ -377,15 +378,15 @@ export class Reconciler {
     if (now < peer.notBefore && replica.vector.size > BEACON_RANGES_MAX) return null;
     const settleMs =
       Math.max(stretch(), busyTimes(this.#modules.step)) * this.#options.settleMs + beatDelayMs();
-    const coming = (): VersionVector => this.#shares.elsewhere(peer);
-    const isCarried = peer.flow.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled, coming);
+    const coming = (): VersionVector => this.#donors.elsewhere(peer);
+    const isCarried = peer.progress.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled, coming);
     const isAssisted = reach.isAssisted(peer.id);
     // A member that is no neighbour gets a single session, when it holds back tombstones.
     const isSingle = !this.#modules.isNeighbour(peer.id);
     const needsDelta = !isCarried || peer.isUrgent || isAssisted || isSingle || this.isHealing;
     const isFull =
-      (isSingle || peer.full.isDue(now, unlikeSince, stretch())) && !peer.shrinkage.isUnderWay(replica, now);
-    if (!needsDelta && (!isFull || peer.flow.mayBeBehind)) return null;
+      (isSingle || peer.full.isDue(now, unlikeSince, stretch())) && !peer.massCollection.isUnderWay(replica, now);
+    if (!needsDelta && (!isFull || peer.progress.mayBeBehind)) return null;
     const patienceMs = peer.isUrgent ? 0 : isAssisted ? settleAssistedMs + pollDelayMs() : settleMs;
     if (now - unlikeSince < patienceMs || now < peer.notBefore) return null;
     if (this.#sessions.has(peer.id) || this.#sessions.size >= sessionsMax) return null;
@@ -393,8 +394,8 @@ export class Reconciler {
   }
 
   /** @returns null while the member reconciles with us, unless we lack more than it would send */
-  #taskWith(peer: Counterpart): Task | null {
-    const known = this.#shares.taskWith(peer);
+  #taskWith(peer: PeerSyncState): Task | null {
+    const known = this.#donors.taskWith(peer);
     const task = known === 'either' && peer.isAhead ? 'fetch' : known;
     const isAsking =
       peer.askedAt !== null && this.#modules.step.now - peer.askedAt < this.#options.askedHoldMs;
@@ -402,7 +403,7 @@ export class Reconciler {
   }
 
   /** Whether to go on waiting for the member, which may begin the session, or fetch our records elsewhere. */
-  #yields(peer: Counterpart, task: Task, lung: LungName): boolean {
+  #yields(peer: PeerSyncState, task: Task, lung: LungName): boolean {
     const { step, replica } = this.#modules;
     // The member does not know of the difference for which we have requested a comparison.
     const isOurs = peer.full.isRequested(peer.unlikeSince ?? step.now);
@@ -455,7 +456,7 @@ export class Reconciler {
     // Records that were carried may have been known: only a changed root says that the session helped.
     const hasMoved = local !== roots.local || remote !== roots.remote || session.hasLeft(replica);
     this.#modules.announce(session.learnt, id);
-    const peer = this.#counterparts.get(id);
+    const peer = this.#peers.get(id);
     if (peer !== undefined) {
       if (failure === null && ['sketch', 'descent'].includes(session.strategy)) this.#compared(peer, session);
       peer.isUnfinished = failure !== null;
@@ -464,7 +465,7 @@ export class Reconciler {
       if (!session.isLeftToPeer) peer.catchUp = null;
       // If the session left records to other sessions, check again soon: those may fail.
       this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
-      const isWaiting = session.start.isShrinking?.() === true;
+      const isWaiting = session.start.isMassCollecting?.() === true;
       peer.stuck = hasMoved || isWaiting || isEqual || remote === null ? null : { local, remote };
     }
     step.emit({
@@ -483,7 +484,7 @@ export class Reconciler {
 
   /** The session has ended with a sketch or a descent. */
   #compared(
-    { id, full, stability }: Counterpart,
+    { id, full, stability }: PeerSyncState,
     { start, transfers, comparison, isCutShort }: Session,
   ): void {
     full.note(start.at);
@@ -493,7 +494,7 @@ export class Reconciler {
   }
 
   /** @param isSettled the session did what it could */
-  #backOff(peer: Counterpart, isSettled: boolean): void {
+  #backOff(peer: PeerSyncState, isSettled: boolean): void {
     const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#options;
     const { step, rng, stretch } = this.#modules;
     peer.notBefore = step.now + jitter(stretch() * peer.backoffMs, SESSION_JITTER, rng);
@@ -502,9 +503,9 @@ export class Reconciler {
 
   /** Drops the records that the peer has replaced, if there is signed proof. */
   #letGo({ start, transfers }: Session): void {
-    const disputed = this.concessions.concede(transfers.absent);
+    const disputed = this.pruner.concede(transfers.absent);
     // The proof may be among the records that did not arrive.
     if (!transfers.hasGaps && transfers.missed.size === 0)
-      this.#counterparts.get(start.peer)?.disputes.hear(start.peer, disputed);
+      this.#peers.get(start.peer)?.disputes.hear(start.peer, disputed);
   }
 }

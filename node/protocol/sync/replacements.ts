@@ -10,6 +10,7 @@ import type { TransferLimits } from './transfer-limits.ts';
 import { SESSION_DEFAULTS } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 
+/** The extra delta that ends a healing node's full comparison. */
 export class Replacements {
   readonly #had: VersionVector;
   readonly #limits: TransferLimits;

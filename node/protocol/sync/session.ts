@@ -20,7 +20,7 @@ import { VersionVector } from '../state/version-vector.ts';
 import { Delta, type Settled, type Share } from './delta.ts';
 import { Descent } from './descent.ts';
 import type { TransferLimits } from './transfer-limits.ts';
-import { Haul } from './haul.ts';
+import { ThroughputWindow } from './throughput-window.ts';
 import { LEARNT_MAX, SUBTREE_BYTES, type SessionOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Replacements } from './replacements.ts';
@@ -45,8 +45,8 @@ export interface SessionStart {
   readonly full?: 'at_once' | 'after_delta';
   /** Our store has lost records (replacements.ts). */
   readonly isHealing?: boolean;
-  /** Whether either side is collecting many tombstones now (shrinkage.ts). Default: never. */
-  readonly isShrinking?: () => boolean;
+  /** Whether either side is collecting many tombstones now (mass-collection.ts). Default: never. */
+  readonly isMassCollecting?: () => boolean;
 }
 
 const NO_DOTS = new VersionVector();
@@ -57,10 +57,11 @@ interface Step {
   readonly reason: string;
 }
 
+/** One run of anti-entropy. Send what `next` returns, and pass the reply to `take`. */
 export class Session {
   readonly start: SessionStart;
   readonly transfers: Transfers;
-  readonly haul: Haul;
+  readonly throughput: ThroughputWindow;
   /** the records that were new here, if they are few */
   readonly learnt: SignedRecord[] = [];
   readonly #options: SessionOptions;
@@ -93,7 +94,7 @@ export class Session {
     this.#delta = new Delta(options, start.settled, start.limits, start.share);
     this.transfers = new Transfers(options, start.limits);
     this.#replacements = new Replacements(start.share.vector, start.limits);
-    this.haul = new Haul(start.share.vector);
+    this.throughput = new ThroughputWindow(start.share.vector);
   }
 
   /** The last strategy taken. */
@@ -159,7 +160,7 @@ export class Session {
 
   /** Notes records that were new here. @param now ms, monotonic */
   learn(records: readonly SignedRecord[], now: number): void {
-    this.haul.add(records, now);
+    this.throughput.add(records, now);
     this.#learnt += records.length;
     if (this.#learnt <= LEARNT_MAX) this.learnt.push(...records);
     else this.learnt.length = 0;
@@ -236,7 +237,7 @@ export class Session {
     if (this.#symbols === null && this.#descent === null) {
       const question = this.#delta.next(replica);
       if (question !== null) return question;
-      if (this.start.isShrinking?.() === true) return null;
+      if (this.start.isMassCollecting?.() === true) return null;
       // If the peer states no vector, a delta pushes nothing, and does not show what the peer has (stability.ts).
       const isFull = this.start.full !== undefined || this.start.settled.seen === null;
       if (this.#delta.isExhausted(replica)) this.#explain('vectors_do_not_explain');
@@ -262,7 +263,7 @@ export class Session {
 
   #begin(replica: Replica): void {
     this.#slot = replica.lastSlot;
-    if (this.#delta.isSettled(replica) && this.start.isShrinking?.() !== true)
+    if (this.#delta.isSettled(replica) && this.start.isMassCollecting?.() !== true)
       this.#explain('vectors_settled');
     else if (this.#delta.isTooLong(replica)) this.#explain('vector_too_long');
     else if (this.start.full === 'at_once') this.#explain('full_comparison');

@@ -34,6 +34,7 @@ export interface Comparison {
   readonly missed: ReadonlySet<ShortId>;
 }
 
+/** Tracks how much of our store one member certainly has. */
 export class Stability {
   #slot = 0;
   #mark: Mark | null = null;

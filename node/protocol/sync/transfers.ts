@@ -15,8 +15,9 @@ import { takeRecords } from './answer.ts';
 import { NO_TRANSFER_LIMITS, type TransferLimits } from './transfer-limits.ts';
 import { LINE_MIN, type TransferOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
-import { needsSpace, Rebuffs } from './rebuffs.ts';
+import { needsSpace, PushRejections } from './push-rejections.ts';
 
+/** The records that a session still has to fetch and to push. */
 export class Transfers {
   readonly #options: TransferOptions;
   readonly #limits: TransferLimits;
@@ -25,7 +26,7 @@ export class Transfers {
   #want: RecordId[] = [];
   #wantShort: ShortId[] = [];
   #push: RecordId[] = [];
-  readonly #rebuffs = new Rebuffs();
+  readonly #rejections = new PushRejections();
   readonly #listed = new Set<RecordId>();
   /** what the transfer under way asks for; its reply removes that from the lists */
   #asking: {
@@ -114,7 +115,7 @@ export class Transfers {
     if (reply.refused > 0) this.hasGaps = true;
     // The reply does not say which records were refused.
     const values = asking.records.filter(needsSpace);
-    if (reply.refused >= values.length) this.#rebuffs.note(values);
+    if (reply.refused >= values.length) this.#rejections.note(values);
     for (const position of covered) {
       const record = asking.records[position];
       if (record === undefined) return 'wrong_covered_position';
@@ -158,7 +159,7 @@ export class Transfers {
   *#toPush(replica: Replica): Generator<SignedRecord | null, void, undefined> {
     for (const id of this.#push) {
       const stub = replica.record(id, 'stub');
-      const wanted = stub === null || this.#rebuffs.excludes(stub) ? null : stub;
+      const wanted = stub === null || this.#rejections.excludes(stub) ? null : stub;
       const record = wanted === null || isWhole(wanted) ? wanted : replica.record(id);
       const isSent = record !== null && this.#limits.mayPush(record);
       if (stub !== null && !isSent) this.hasGaps = true;

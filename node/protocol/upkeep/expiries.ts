@@ -25,6 +25,7 @@ export interface ExpiriesModules {
   readonly mayWrite: () => boolean;
 }
 
+/** Turns TTLs into deadlines, and writes the tombstones when they pass. */
 export class Expiries {
   readonly #modules: ExpiriesModules;
   /** since when this node can expire records, ms monotonic; null: it cannot, or none have a deadline */

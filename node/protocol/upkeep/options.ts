@@ -50,7 +50,7 @@ export interface UpkeepOptions {
    */
   readonly scrubTickBytesMax: number;
   /**
-   * Pause between two passes of the scrub. Default 60000 ms, a guess. It must be far longer than a commit takes, or a
+   * Pause between two passes of the scrub. Default 60000 ms, a guess. It must be far longer than a flush takes, or a
    * new value counts as damaged.
    */
   readonly scrubPauseMs: number;
@@ -72,7 +72,7 @@ export const UPKEEP_DEFAULTS: UpkeepOptions = {
   scrubPauseMs: 60_000,
 };
 
-// ── admission.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── record-filter.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
  * The most authors that a node tracks. Default 16,384: four times the members that it remembers. An author takes some
@@ -92,10 +92,10 @@ export const REFUSED_AUTHORS_MAX = 4_096;
  */
 export const REFUSED_RETRY_MS = 60_000;
 
-// ── crowds.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── sibling-limiter.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Longest wait, ms. Default 500: gossip takes some 20. Raising it makes a crowded key refuse siblings for longer. */
-export const CROWD_WAIT_MAX_MS = 500;
+export const SETTLE_WAIT_MAX_MS = 500;
 /** The most crowded keys tracked at once. Others are noted when their next sibling comes. */
 export const CROWDED_KEYS_MAX = 10_000;
 /** Settled in one tick: about 10 ms. */

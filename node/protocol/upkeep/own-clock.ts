@@ -1,5 +1,5 @@
 /**
- * May this node stamp writes? Its clock must agree with its peers' (clocks.ts), and its stamps must not be far ahead of
+ * May this node stamp writes? Its clock must agree with its peers' (`judgeClock`), and its stamps must not be far ahead of
  * its clock.
  *
  * Stamps are ahead if clocks once ran ahead and were then corrected. The node does not refuse writes until the clock
@@ -13,7 +13,6 @@ import { isTooFarAhead } from '../state/clock.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import { judgeClock, type ClockVerdict } from './clocks.ts';
 import type { UpkeepOptions } from './options.ts';
 
 export interface OwnClockModules {
@@ -27,6 +26,7 @@ export interface OwnClockModules {
   readonly isRetired: () => boolean;
 }
 
+/** Compares this node's clock with those of its peers, and repairs stamps from the future. */
 export class OwnClock {
   readonly #modules: OwnClockModules;
   readonly #options: UpkeepOptions;
@@ -123,7 +123,7 @@ export class OwnClock {
     const leadMs = this.#stampLeadMs();
     if (leadMs <= this.#aheadMaxMs) this.#leadSince = null;
     else if (isProven || step.now - (this.#leadSince ??= step.now) >= unprovenMs) {
-      const own = replica.comeBack(step.wallMs);
+      const own = replica.resetClock(step.wallMs);
       step.emit({ type: 'stamps', leadMs, own });
       this.#leadSince = null;
       if (own > 0) this.#restampAt = step.now + restampAfterMs;
@@ -147,4 +147,27 @@ export function describeClock({ offsetMs, against }: ClockReport): string {
   return against === 'peers'
     ? `this node's clock is ${seconds} s ${direction} its peers'`
     : `this node's clock is ${seconds} s behind the stamps of its records, and no member has told the time yet`;
+}
+
+/**
+ * Judges our clock against the peers that reported theirs lately. The median of all clocks, ours included, counts as
+ * the true time. Of two middle values the lower one counts, so that the node that is ahead is at fault: a fast clock
+ * can win every write of a key, a slow one cannot.
+ *
+ * @see Lamport, Melliar-Smith 1985: with fewer than half of the clocks bad the median is between good ones
+ */
+export interface ClockVerdict {
+  readonly isSane: boolean;
+  /** ours minus the median, ms */
+  readonly offsetMs: number;
+}
+
+/**
+ * @param peerOffsetsMs each peer's clock minus ours
+ * @param limitMs a clock further from the median than this is bad
+ */
+export function judgeClock(peerOffsetsMs: readonly number[], limitMs: number): ClockVerdict {
+  const clocks = [0, ...peerOffsetsMs].toSorted((a, b) => a - b);
+  const median = clocks[Math.floor((clocks.length - 1) / 2)] ?? 0;
+  return { isSane: Math.abs(median) <= limitMs, offsetMs: median === 0 ? 0 : -median };
 }

@@ -9,11 +9,11 @@ const AUTHOR = testIdentity(9).id;
 describe('forgetting a refused record', () => {
   it.each<[string, (refusals: Refusals) => unknown]>([
     ['its time has come', (refusals) => refusals.expire(1)],
-    ['there is room again', (refusals) => refusals.forgetCrowdedOut()],
+    ['there is room again', (refusals) => refusals.forgetNoSpace()],
   ])('does not add the dots of all others anew when %s', (_, forget) => {
     const refusals = new Refusals(0);
     for (let n = 1; n <= 1_000; n += 1) refusals.note(recordOf(2 * n, n), shortOf(n));
-    refusals.noteCrowdedOut(recordOf(5_000, 0), shortOf(0));
+    refusals.noteNoSpace(recordOf(5_000, 0), shortOf(0));
     expect(dotsAddedBy(() => forget(refusals))).toBeLessThan(10);
     expect(refusals.dots.count).toBe(1_000);
   });
@@ -32,10 +32,10 @@ describe('forgetting a refused record', () => {
   it('keeps a dot until there is room if its record was also crowded out', () => {
     const refusals = new Refusals(0);
     refusals.note(recordOf(1, 10), shortOf(1));
-    refusals.noteCrowdedOut(recordOf(1, 10), shortOf(1));
+    refusals.noteNoSpace(recordOf(1, 10), shortOf(1));
     refusals.expire(10);
     expect(refusals.dots.count).toBe(1);
-    refusals.forgetCrowdedOut();
+    refusals.forgetNoSpace();
     expect(refusals.dots.count).toBe(0);
   });
 });

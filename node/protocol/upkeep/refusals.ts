@@ -16,13 +16,14 @@ interface Refused {
   readonly from: number;
 }
 
+/** A bounded set of refused records, each with the condition on which it is requested again. */
 export class Refusals {
   readonly #aheadMaxMs: number;
   readonly #refused = new Map<RecordId, Refused>();
   readonly #shorts = new Set<ShortId>();
   #dots = new VersionVector();
   /** dots for which there was no room, including records that are not remembered */
-  #crowdedOut = new VersionVector();
+  #noSpace = new VersionVector();
   /** members that have none of those records any more */
   readonly #cleared = new Set<NodeId>();
   /** when the first refused record becomes acceptable */
@@ -57,13 +58,13 @@ export class Refusals {
   }
 
   /** Notes a record that there is no room for. @returns whether it is new */
-  noteCrowdedOut(record: SignedRecord, short: ShortId): boolean {
+  noteNoSpace(record: SignedRecord, short: ShortId): boolean {
     this.#cleared.clear();
-    const isNew = !this.#crowdedOut.has(record.dot);
-    const { authorCount, size } = this.#crowdedOut;
-    const isAuthorKept = authorCount < REFUSED_AUTHORS_MAX || this.#crowdedOut.last(record.dot.author) > 0;
+    const isNew = !this.#noSpace.has(record.dot);
+    const { authorCount, size } = this.#noSpace;
+    const isAuthorKept = authorCount < REFUSED_AUTHORS_MAX || this.#noSpace.last(record.dot.author) > 0;
     if (isAuthorKept && size < REFUSED_MAX) {
-      this.#crowdedOut.add(record.dot);
+      this.#noSpace.add(record.dot);
       this.#dots.add(record.dot);
     }
     this.#note(record, short, Infinity);
@@ -71,13 +72,13 @@ export class Refusals {
   }
 
   /** Something is missing here because there was no room. */
-  get hasCrowdedOut(): boolean {
-    return this.#crowdedOut.count > 0;
+  get lacksSpace(): boolean {
+    return this.#noSpace.count > 0;
   }
 
-  /** A full comparison found no refused record at this member. That holds until the next one is crowded out. */
+  /** A full comparison found no refused record at this member. That holds until the next one is refused. */
   noteCleared(id: NodeId): void {
-    if (this.hasCrowdedOut) this.#cleared.add(id);
+    if (this.lacksSpace) this.#cleared.add(id);
   }
 
   isCleared(id: NodeId): boolean {
@@ -85,10 +86,10 @@ export class Refusals {
   }
 
   /** There is room again, or nothing is missing any more. */
-  forgetCrowdedOut(): void {
-    if (!this.hasCrowdedOut) return;
-    const freed = this.#crowdedOut;
-    this.#crowdedOut = new VersionVector();
+  forgetNoSpace(): void {
+    if (!this.lacksSpace) return;
+    const freed = this.#noSpace;
+    this.#noSpace = new VersionVector();
     this.#forget((from) => from === Infinity, freed);
   }
 
@@ -123,7 +124,7 @@ export class Refusals {
     for (const { record } of over.sort((a, b) => a.record.dot.sequence - b.record.dot.sequence))
       freed.add(record.dot);
     const freedShorts = new Set(over.map(({ short }) => short));
-    this.#dots = this.#dots.without(freed.without(this.#crowdedOut));
+    this.#dots = this.#dots.without(freed.without(this.#noSpace));
     this.#nextFrom = Infinity;
     for (const { record, short, from } of this.#refused.values()) {
       // Two records may share a dot or a short id.

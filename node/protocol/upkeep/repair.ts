@@ -18,6 +18,7 @@ export interface RepairModules {
   readonly ids: () => Iterable<NodeId>;
 }
 
+/** Fetches damaged values from one member after another. */
 export class Repair {
   readonly #modules: RepairModules;
   /** members that were asked without success */

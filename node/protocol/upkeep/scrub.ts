@@ -15,6 +15,7 @@ export interface ScrubModules {
 
 type ScrubOptions = Pick<UpkeepOptions, 'scrubBytesPerSecond' | 'scrubTickBytesMax' | 'scrubPauseMs'>;
 
+/** A rate-limited background check of the large values in the store. */
 export class Scrub {
   readonly #modules: ScrubModules;
   readonly #options: ScrubOptions;

@@ -22,7 +22,7 @@ export interface TombstonesModules {
   /** the member has what was stored here at or before this slot */
   readonly stableSlotOf: (id: NodeId) => number;
   /** tombstones that a member has collected already; `resume` says whether more are waiting */
-  readonly concessions: { resume(): boolean };
+  readonly pruner: { resume(): boolean };
   /** `active` null: the cluster is small. `wholeMs`: for how long no member has been down */
   readonly view: { readonly active: object | null; readonly wholeMs: number };
 }
@@ -32,7 +32,8 @@ type TombstonesOptions = UpkeepOptions & { readonly graceMs: number };
 /** Advice names at most this many members. */
 const NAMED_MAX = 5;
 
-export class Tombstones {
+/** The garbage collector of tombstones. It works in rounds that all members share. */
+export class TombstoneCollector {
   readonly #modules: TombstonesModules;
   readonly #options: TombstonesOptions;
   /** the number of the half round by the wall clock, as of the last call */
@@ -47,10 +48,10 @@ export class Tombstones {
 
   /** Called in every tick, and by its own timer while there is a backlog. */
   collect(): void {
-    const { step, replica, members, stableSlotOf, view, concessions } = this.#modules;
+    const { step, replica, members, stableSlotOf, view, pruner } = this.#modules;
     // A collected tombstone takes about 4 KiB of memory until its step is durable.
     if (step.isStoreFailing) return;
-    if (concessions.resume()) step.setTimer('collect', this.#options.collectPauseMs);
+    if (pruner.resume()) step.setTimer('collect', this.#options.collectPauseMs);
     if (replica.tombstoneCount === 0) return;
     let stableSlot = replica.lastSlot;
     const awaited = view.active === null ? members.graced() : [];

@@ -11,6 +11,7 @@ export interface LogEnd {
   readonly head: Uint8Array;
 }
 
+/** Signs this node's commits, and keeps the head of their chain. */
 export class AuthorLog {
   readonly #author: Uint8Array;
   readonly #sign: (bytes: Uint8Array) => Uint8Array;

@@ -28,6 +28,7 @@ export function originOf(peerId: NodeId, name: number): string {
   return `aethel/log/v1/${peerId}/${name}`;
 }
 
+/** The signed text of a checkpoint; `readCheckpoint` verifies it. */
 export function writeCheckpoint({ name, size, root }: Omit<Checkpoint, 'peerId'>, signer: Signer): string {
   const origin = originOf(signer.id, name);
   return signNote(`${origin}\n${size}\n${base64(root)}\n`, origin, signer);

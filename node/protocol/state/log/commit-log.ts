@@ -15,6 +15,7 @@ export interface LogPages {
   readonly at: (number: number) => LogPage | null;
 }
 
+/** Roots, entries and proofs of the stored log of commits. */
 export class CommitLog {
   readonly #pages: LogPages;
 

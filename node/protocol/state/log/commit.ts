@@ -123,6 +123,7 @@ export function statementFrom(author: NodeId, sequence: number, id: RecordId, se
   return statementOf(publicKeyOf(author), sequence - index, leaves, previous, root);
 }
 
+/** The bytes that an author signs for a commit. */
 export function statementOf(
   author: Uint8Array,
   first: number,
@@ -163,6 +164,7 @@ export function sharedBy({ message }: { readonly message: Uint8Array }): number 
   return (message[LEAVES_AT] ?? 0) * 256 + (message[LEAVES_AT + 1] ?? 0);
 }
 
+/** Whether these bytes have the form of a commit's statement. */
 export function isStatement(message: Uint8Array): boolean {
   return message.length === STATEMENT_BYTES && COMMIT_DOMAIN.every((byte, at) => message[at] === byte);
 }

@@ -27,6 +27,7 @@ export function storyOfNote({ peerId, log }: StateNote): Story | null {
     : { author: peerId, first: log.sequence, last: log.sequence, commit: log.head, previous: null };
 }
 
+/** What a record's commit claims about its author's log. */
 export function storyOfRecord(record: VerifiedRecord): Story {
   const { author, sequence } = record.dot;
   const { index, leaves, previous } = sealOf(record);

@@ -87,6 +87,7 @@ function following({ name, number, before, entries }: LogPage): LogPage {
   return { name, number: number + 1, before: [...kept, root], entries: [] };
 }
 
+/** The stored form of a page, as described at the top of this file. */
 export function encodePage({ name, number, before, entries }: LogPage): Uint8Array {
   const writer = new ByteWriter(PAGE_BYTES_MAX).u64(name).u64(number);
   for (const root of before) writer.bytes(root);

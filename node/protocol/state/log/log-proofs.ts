@@ -21,6 +21,7 @@ export interface TreeHead {
 
 const NODE = Uint8Array.of(1);
 
+/** The RFC 6962 hash of an inner node. */
 export function joined(left: Uint8Array, right: Uint8Array): Uint8Array {
   return hash('sha256', Buffer.concat([NODE, left, right]), 'buffer');
 }

@@ -32,6 +32,7 @@ interface History {
   sequenceMax: number;
 }
 
+/** A bounded memory of each author's last commits, to detect equivocation. */
 export class RecentCommits {
   /** oldest first */
   readonly #byAuthor = new Map<NodeId, History>();

@@ -47,6 +47,7 @@ interface Slab {
   live: number;
 }
 
+/** A compacting allocator outside the heap. It tells its owner when a block moves. */
 export class Blocks {
   readonly #moved: (to: Position, from: Position) => void;
   readonly #slabBytes: number;

@@ -54,6 +54,7 @@ interface Young {
   missedIn?: number;
 }
 
+/** Reads large records from the store, caches the newest, and tracks the lost ones. */
 export class Bodies {
   readonly #reader: BodyReader | null;
   readonly #options: BodiesOptions;
@@ -136,7 +137,7 @@ export class Bodies {
     try {
       if (this.#stored(slot, id) !== null) return void this.#lost.delete(slot);
     } catch {
-      // The store cannot write this slot either, so a repair would make all later commits fail. Only a start mends it.
+      // The store cannot write this slot either, so a repair would make all later flushes fail. Only a start mends it.
       this.#found += 1;
       return;
     }

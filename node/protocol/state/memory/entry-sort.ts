@@ -4,7 +4,7 @@
  */
 import type { CooperativeTask } from '../../cooperative-task.ts';
 import { bigEndian, comparePaths, PAIR_BYTES } from './hash-words.ts';
-import type { SortedEntries } from './trie-planting.ts';
+import type { SortedEntries } from './trie-bulk-build.ts';
 
 /** A chunk takes 32 MiB. */
 const CHUNK_SHIFT = 19;
@@ -26,9 +26,9 @@ export interface EntryChunk {
 
 /** Sorts entries by path. Of several entries with the same path, only the last is kept. */
 export function* sorting(chunks: readonly EntryChunk[], count: number): CooperativeTask<EntryOrder> {
-  const room = scratchBehind(chunks, count);
-  let order = room.subarray(0, 2 * count);
-  let spare = room.subarray(2 * count, 4 * count);
+  const scratch = scratchBehind(chunks, count);
+  let order = scratch.subarray(0, 2 * count);
+  let spare = scratch.subarray(2 * count, 4 * count);
   for (let n = 0; n < count; n++) {
     order[2 * n] = n;
     order[2 * n + 1] = bigEndian(entryIn(chunks, n).words[startOf(n) / 4] ?? 0);

@@ -23,6 +23,7 @@ const TAIL_MIN = 16;
 const SPAN = 2 ** 32;
 const NONE = -1;
 
+/** A hash table from 32-bit fingerprints to numbers; one fingerprint may have several. */
 export class FingerprintMap {
   /** pairs of number + 1, which is 0 where the place is empty, and fingerprint */
   #table = new Uint32Array(2 * (HOMES_MIN + TAIL_MIN));
@@ -77,8 +78,8 @@ export class FingerprintMap {
     table[end - 1] = 0;
     this.#size -= 1;
     // A table that has just grown is far from shrinking, and the other way round.
-    const roomy = grown(homesFor(this.#size));
-    if (this.#homes > roomy * SHRINK_AT) this.#rebuild(roomy, TAIL_MIN);
+    const needed = grown(homesFor(this.#size));
+    if (this.#homes > needed * SHRINK_AT) this.#rebuild(needed, TAIL_MIN);
     return true;
   }
 

@@ -23,6 +23,7 @@ const WORDS = 16 * (DIGITS + SEQUENCE_DIGITS);
 /** Twice the most members. Refused records are looked up too, and a liar can invent their authors. */
 const AUTHORS_CACHED_MAX = 8_192;
 
+/** A keyed 32-bit hash of digests and dots. */
 export class Fingerprinter {
   readonly #words: Uint32Array;
   readonly #authors = new Map<NodeId, number>();

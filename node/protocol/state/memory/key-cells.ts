@@ -8,6 +8,7 @@ import { Slab } from './slab.ts';
 /** A chunk of cells takes 64 KiB. */
 const CELL_SHIFT = 14;
 
+/** Maps each key's cell number to the positions of its records. */
 export class KeyCells {
   readonly #cells = new Slab(4, CELL_SHIFT);
   readonly #others = new Map<number, readonly Position[]>();

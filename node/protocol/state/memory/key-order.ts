@@ -23,6 +23,7 @@ const CHANGES_MIN = 1_024;
 /** Shorter runs are sorted by whole keys. */
 const RUN_MIN = 16;
 
+/** A lazily sorted index of the keys. */
 export class KeyOrder {
   readonly #keys: OrderedKeys;
   #sorted: Uint32Array | null = null;

@@ -10,6 +10,7 @@ const CONFLICTS_KEPT = 512;
 /** Larger records are cached only for the last key. */
 const CACHED_BYTES_MAX = 2_048;
 
+/** Unpacked records of the last key, and of up to 512 keys in conflict. */
 export class LiveCache {
   /** each merge looks at all siblings; oldest first */
   readonly #conflicts = new Map<string, readonly SignedRecord[]>();

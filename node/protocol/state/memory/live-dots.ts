@@ -26,6 +26,7 @@ interface Pages {
   count: number;
 }
 
+/** A sparse bitmap of the dots that have a live record. */
 export class LiveDots {
   readonly #authors = new Map<NodeId, Pages>();
   /** pages, back to back */

@@ -6,7 +6,7 @@ import { HASH_BYTES, PAIR_BYTES, PAIR_WORDS, writeHex } from './hash-words.ts';
 import { newChunk } from './slab.ts';
 import { TrieDigests } from './trie-digests.ts';
 import { isInner, TrieNodes, type Subtree } from './trie-nodes.ts';
-import { planting, type SortedEntries } from './trie-planting.ts';
+import { bulkBuilding, type SortedEntries } from './trie-bulk-build.ts';
 import { TrieTree } from './trie-tree.ts';
 
 /** the most ids in an entry, whose count has 16 bits */
@@ -15,6 +15,7 @@ const PREFIX = /^[0-9a-f]{0,64}$/;
 /** This many entries take a millisecond or a few. */
 const PIECE_ENTRIES = 256;
 
+/** The record ids under each key's path. Digests are computed when they are asked for. */
 export class MerkleTrie implements TrieView {
   readonly #nodes = new TrieNodes();
   readonly #tree = new TrieTree(this.#nodes);
@@ -54,9 +55,9 @@ export class MerkleTrie implements TrieView {
    */
   *filling(entries: SortedEntries): CooperativeTask<void> {
     if (this.size > 0) return yield* this.#adding(entries);
-    const top = yield* planting(this.#nodes, this.#digests, entries);
+    const top = yield* bulkBuilding(this.#nodes, this.#digests, entries);
     if (this.size > 0) throw new Error('a trie that is being filled was changed');
-    this.#tree.plant(top, entries.count);
+    this.#tree.install(top, entries.count);
     this.#root = null;
   }
 

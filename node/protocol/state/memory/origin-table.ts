@@ -21,6 +21,7 @@ const CONTEXT_ORIGINS_MAX = 4_096;
 /** Places of the cache, a power of two. A guess: with five members that restarted a few times, few share a place. */
 const RECENT_PLACES = 256;
 
+/** Interns authors and base sequences as small numbers. */
 export class OriginTable {
   readonly #numbers = new Map<string, number>();
   readonly #origins: Dot[] = [];

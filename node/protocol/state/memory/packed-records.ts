@@ -29,7 +29,7 @@ import { Seals } from './seals.ts';
 import type { StoredRecord } from '../write.ts';
 
 /** @returns the record with that dot if it already exists as an object, or null */
-export type AtHand = (dot: Dot) => SignedRecord | null;
+export type FindShared = (dot: Dot) => SignedRecord | null;
 
 /** The location of a key's UTF-8 bytes. */
 export interface KeyBytes {
@@ -64,6 +64,7 @@ const SEAL_SHARE_BYTES = 64;
 /** The longest seal and the indexes of one record, rounded up. */
 const OVERHEAD_BYTES_MAX = 600;
 
+/** Packs records into blocks, and unpacks them by position. */
 export class PackedRecords {
   readonly #blocks: Blocks;
   readonly #origins = new OriginTable();
@@ -74,7 +75,7 @@ export class PackedRecords {
     bodyOf: (slot, id) => this.#bodies.read(slot, id),
   };
   readonly #sharedByStubs: Shared = { ...this.#shared, bodyOf: () => null };
-  readonly #atHand: AtHand | null;
+  readonly #sharedRecords: FindShared | null;
   readonly #bodies: Bodies;
   /** of the records whose bodies are in the store, without the keys: their heads count those */
   #elsewhereBytes = 0;
@@ -84,17 +85,17 @@ export class PackedRecords {
 
   /**
    * @param moved a record is now at `to`; called by `release`
-   * @param atHand records that exist as objects anyway: one that equals the packed bytes is returned instead of a new
+   * @param sharedRecords records that exist as objects anyway: one that equals the packed bytes is returned instead of a new
    *   object
    */
   constructor(
     moved: (to: Position, from: Position, dot: Dot) => void,
-    atHand: AtHand | null,
+    sharedRecords: FindShared | null,
     bodies: Bodies,
   ) {
     this.#bodies = bodies;
     this.#blocks = new Blocks((to, from) => moved(to, from, this.dotAt(to)));
-    this.#atHand = atHand;
+    this.#sharedRecords = sharedRecords;
   }
 
   /** Memory held, waste included. */
@@ -185,9 +186,9 @@ export class PackedRecords {
     const start = this.#blocks.startOf(position);
     const end = start + this.#blocks.lengthOf(position);
     const memory = this.#blocks.bytesOf(position);
-    if (this.#atHand !== null) {
+    if (this.#sharedRecords !== null) {
       const { slot, dot } = unpackHead(memory, start, this.#origins);
-      const record = this.#atHand(dot);
+      const record = this.#sharedRecords(dot);
       if (record !== null && isPacked(record, memory, start, end, this.#shared)) return { slot, record };
     }
     return unpack(memory, start, end, this.#shared);

@@ -11,6 +11,7 @@ import { FingerprintList, FingerprintMap } from './fingerprint-map.ts';
 import { Fingerprinter } from './fingerprinter.ts';
 import { LiveDots } from './live-dots.ts';
 
+/** The three hash tables of a `RecordStore`, and its live dots. */
 export class RecordIndex {
   readonly #fingerprinter: Fingerprinter;
   readonly #shortOf: (id: RecordId) => ShortId;

@@ -250,15 +250,15 @@ describe('record store', () => {
       flipped(held),
     ];
     const twin = structuredClone(held) as SignedRecord;
-    for (const atHand of [twin, ...impostors]) {
-      const store = new RecordStore(SECRET, shortOf, () => atHand);
+    for (const sharedRecords of [twin, ...impostors]) {
+      const store = new RecordStore(SECRET, shortOf, () => sharedRecords);
       store.put(1, held);
       // What was put last is shown as it is; this is put after it.
       const next = testRecord({ author: testIdentity(4), key: 'next' });
       store.put(2, next);
       const shown = store.record(held.id);
       expect(shown).toEqual(held);
-      expect(shown === atHand).toBe(atHand === twin);
+      expect(shown === sharedRecords).toBe(sharedRecords === twin);
     }
   });
 

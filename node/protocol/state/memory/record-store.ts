@@ -27,7 +27,7 @@ import type { LiveDots } from './live-dots.ts';
 import type { PackedHead } from './packed-record.ts';
 import {
   PackedRecords,
-  type AtHand,
+  type FindShared,
   type KeyBytes,
   type LargeStep,
   type MemoryUse,
@@ -51,7 +51,7 @@ interface Found {
 }
 
 /** How a key is found. */
-interface Way {
+interface KeyLookup {
   readonly key: string;
   readonly path: string;
   readonly print: number;
@@ -59,6 +59,7 @@ interface Way {
   cell: number;
 }
 
+/** Holds records outside the heap, and finds them by key, id or dot. It applies no merge rules. */
 export class RecordStore {
   readonly #packed: PackedRecords;
   readonly #index: RecordIndex;
@@ -70,20 +71,20 @@ export class RecordStore {
   /** the record that was put or unpacked last, which is often asked for again at once */
   #latest: (StoredRecord & { readonly position: Position }) | null = null;
   /** of the last key whose path was asked for */
-  #way: Way | null = null;
+  #lookup: KeyLookup | null = null;
 
   /**
    * @param secret known only to this node; see `Fingerprinter`
-   * @param atHand see `PackedRecords`
+   * @param sharedRecords see `PackedRecords`
    * @param bodies of large records; by default all are packed
    */
   constructor(
     secret: Uint8Array,
     shortOf: (id: RecordId) => ShortId,
-    atHand: AtHand | null = null,
+    sharedRecords: FindShared | null = null,
     bodies: Bodies = new Bodies(null),
   ) {
-    this.#packed = new PackedRecords((to, from, dot) => this.#moved(to, from, dot), atHand, bodies);
+    this.#packed = new PackedRecords((to, from, dot) => this.#moved(to, from, dot), sharedRecords, bodies);
     this.#index = new RecordIndex(secret, shortOf);
     this.#shortOf = shortOf;
     this.#order = new KeyOrder({
@@ -141,15 +142,15 @@ export class RecordStore {
   put(slot: number, record: SignedRecord): void {
     const { key } = record;
     const before = this.#cache.ofLast(key);
-    const way = this.#wayOf(key);
+    const lookup = this.#lookupOf(key);
     const isFirst = before?.length === 0 || this.#cellOfKey(key) === NONE;
     const position = this.#packed.add(slot, record);
     if (isFirst) {
-      way.cell = this.#cells.add(position);
-      this.#index.byPath.add(way.print, way.cell);
-      this.#order.add(way.cell);
-    } else this.#cells.set(way.cell, [...this.#cells.all(way.cell), position]);
-    this.#index.add(record, way.cell);
+      lookup.cell = this.#cells.add(position);
+      this.#index.byPath.add(lookup.print, lookup.cell);
+      this.#order.add(lookup.cell);
+    } else this.#cells.set(lookup.cell, [...this.#cells.all(lookup.cell), position]);
+    this.#index.add(record, lookup.cell);
     this.#latest = { position, slot, record };
     this.#cache.changed(key, isFirst ? [record] : before && [record, ...before].sort(greatestFirst));
   }
@@ -208,7 +209,7 @@ export class RecordStore {
   *loaded(): CooperativeTask<Iterable<StoredRecord>> {
     const left: number[] = [];
     for (const cell of yield* this.#index.loaded()) {
-      const { print } = this.#wayOf(this.#packed.nameOf(this.#cells.first(cell)).key);
+      const { print } = this.#lookupOf(this.#packed.nameOf(this.#cells.first(cell)).key);
       // Equal fingerprints are in the order of their cells, so the first cell of a key is found first.
       if (this.#cellOf(this.#index.byPath.first(print), this.#keyOf(cell)) === cell) continue;
       if (left.push(cell) % LOADED_PIECE_RECORDS === 0) yield;
@@ -251,13 +252,13 @@ export class RecordStore {
 
   /** Like `live`, but may return stubs. @param kept a stored form with the key's path */
   beforeChange(key: string, kept?: Buffer): readonly SignedRecord[] {
-    if (kept !== undefined) this.#wayOf(key, kept.toString('hex', PATH_AT, PATH_AT + DIGEST_BYTES));
+    if (kept !== undefined) this.#lookupOf(key, kept.toString('hex', PATH_AT, PATH_AT + DIGEST_BYTES));
     return this.#cache.ofLast(key) ?? this.#unpackKey(key, 'stub');
   }
 
   /** Like `pathOf`, but caches the last hash, because several callers in a row ask for the same key. */
   path(key: string): string {
-    return this.#wayOf(key).path;
+    return this.#lookupOf(key).path;
   }
 
   hasKey(key: string): boolean {
@@ -397,9 +398,9 @@ export class RecordStore {
     if (this.#latest?.position === position) this.#latest = null;
     this.#packed.release(position);
     if (left.length === 0) {
-      const way = this.#wayOf(record.key);
-      way.cell = NONE;
-      this.#index.byPath.remove(way.print, cell);
+      const lookup = this.#lookupOf(record.key);
+      lookup.cell = NONE;
+      this.#index.byPath.remove(lookup.print, cell);
       this.#order.remove(cell);
     }
     const before = this.#cache.ofLast(record.key);
@@ -437,22 +438,22 @@ export class RecordStore {
     return stored;
   }
 
-  #wayOf(key: string, knownPath?: string): Way {
-    if (this.#way?.key === key) return this.#way;
+  #lookupOf(key: string, knownPath?: string): KeyLookup {
+    if (this.#lookup?.key === key) return this.#lookup;
     const path = knownPath ?? pathOf(key);
-    this.#way = { key, path, print: this.#index.ofPath(path), cell: NONE };
-    return this.#way;
+    this.#lookup = { key, path, print: this.#index.ofPath(path), cell: NONE };
+    return this.#lookup;
   }
 
   #cellOfKey(key: string): number {
-    const way = this.#wayOf(key);
+    const lookup = this.#lookupOf(key);
     // A lone surrogate would be encoded as another character, and find that one's key.
-    if (way.cell !== NONE || !key.isWellFormed()) return way.cell;
-    const first = this.#index.byPath.first(way.print);
+    if (lookup.cell !== NONE || !key.isWellFormed()) return lookup.cell;
+    const first = this.#index.byPath.first(lookup.print);
     if (first < 0) return NONE;
     const memory = this.#packed.scratch(key.length * 3);
-    way.cell = this.#cellOf(first, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
-    return way.cell;
+    lookup.cell = this.#cellOf(first, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
+    return lookup.cell;
   }
 
   /** @param first the first entry of `byPath` with the key's fingerprint */

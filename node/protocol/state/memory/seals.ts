@@ -29,6 +29,7 @@ const LINK_MASK = 2 ** SIDES_SHIFT - 1;
 /** Half a MiB, and a little more. */
 const CHUNK_SHIFT = 13;
 
+/** Stores the seals of records, and shares the parts that one commit has in common. */
 export class Seals {
   readonly #heads = new Slab(HEAD_BYTES + 4, CHUNK_SHIFT);
   readonly #pairs = new Slab(PAIR_BYTES + 4, CHUNK_SHIFT);

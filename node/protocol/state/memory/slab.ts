@@ -13,6 +13,7 @@ export interface Chunk {
 
 const FIRST_ITEMS = 8;
 
+/** A pool of fixed-size items outside the heap, addressed by number. */
 export class Slab {
   readonly #wordsPerItem: number;
   readonly #shift: number;

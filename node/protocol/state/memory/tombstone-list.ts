@@ -18,6 +18,7 @@ const SPARE_ENTRIES = 16;
 /** `trim` rebuilds the list when its capacity is this many times too large. */
 const OVERSIZE = 4;
 
+/** A packed list of tombstones in the order in which they were stored. */
 export class TombstoneList {
   #bytes = Buffer.alloc(0);
   #start = 0;

@@ -20,6 +20,7 @@ import {
 
 const EMPTY_DIGEST = Buffer.from(hash('sha256', Buffer.of(0), 'hex'), 'hex');
 
+/** Computes and caches the digests of subtrees. */
 export class TrieDigests {
   readonly #nodes: TrieNodes;
 
@@ -47,7 +48,7 @@ export class TrieDigests {
    * Stores the digest of a new child in its inner node. @param count if the child is a bucket, the number of entries in
    * its prepared preimage; see bucket-hash.ts
    */
-  plant(tree: Subtree, digit: number, child: Subtree, count: number): void {
+  install(tree: Subtree, digit: number, child: Subtree, count: number): void {
     const { bytes } = this.#nodes.inners.chunk(innerOf(tree));
     const at = this.#nodes.digestsAt(tree) + digit * HASH_BYTES;
     if (child === 0) bytes.set(EMPTY_DIGEST, at);

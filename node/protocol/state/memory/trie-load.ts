@@ -14,6 +14,7 @@ import { freeNow } from './slab.ts';
 /** Most loads are small: the first chunk takes 512 KiB. */
 const FIRST_ENTRIES = 8_192;
 
+/** A bulk load: `add` all entries, then run `finishing`. */
 export class TrieLoad {
   readonly #trie: MerkleTrie;
   readonly #chunks: EntryChunk[] = [];

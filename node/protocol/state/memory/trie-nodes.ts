@@ -38,6 +38,7 @@ const ALL_MARKS = (1 << WIDTH) - 1;
 const ENTRY_SHIFT = 11;
 const INNER_SHIFT = 8;
 
+/** Allocates and accesses the entries and inner nodes of one trie. */
 export class TrieNodes {
   readonly entries = new Slab(ENTRY_BYTES, ENTRY_SHIFT);
   readonly inners = new Slab(INNER_BYTES, INNER_SHIFT);

@@ -14,6 +14,7 @@ const tails = new Int32Array(WIDTH);
 /** What `#seek` found: the path's entry or 0, the entries before and after its place, and the length of the bucket. */
 const place = { found: 0, previous: 0, next: 0, length: 0 };
 
+/** Inserts and removes entries, and splits and joins buckets. */
 export class TrieTree {
   readonly #nodes: TrieNodes;
   #top: Subtree = 0;
@@ -33,7 +34,7 @@ export class TrieTree {
   }
 
   /** Installs a complete tree. The trie must be empty. */
-  plant(top: Subtree, size: number): void {
+  install(top: Subtree, size: number): void {
     this.#top = top;
     this.#size = size;
   }

@@ -10,6 +10,7 @@ export interface UnsealedRecord extends StoredDraft {
   readonly cell: number;
 }
 
+/** The drafts of the current step. */
 export class UnsealedRecords {
   /** in the order of their slots */
   #drafts: UnsealedRecord[] = [];

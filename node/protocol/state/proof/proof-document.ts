@@ -75,6 +75,7 @@ function stateText(root: string, timestamp: number, peerId: string): string {
   return `aethel/state/v1\n${root}\n${timestamp}\n${peerId}`;
 }
 
+/** Signs a root with its time. @param timestamp ms since the epoch */
 export function signRoot(root: Digest, timestamp: number, identity: Signer): SignedRoot {
   const signature = identity.sign(Buffer.from(stateText(root, timestamp, identity.id), 'utf8'));
   return { root, timestamp, peerId: identity.id, signature };

@@ -38,6 +38,7 @@ const TEXT = new RegExp(
   `^${ORIGIN}(\\w{40,60})\n${NUMBER}\n${HASH}\ntime ${NUMBER}\n(?:log ${NUMBER} ${HASH}\n)?$`,
 );
 
+/** The signed text of a state note; `readStateNote` verifies it. */
 export function writeStateNote(
   { size, root, timestamp, log }: Omit<StateNote, 'peerId'>,
   signer: Signer,

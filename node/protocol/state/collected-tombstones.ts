@@ -1,0 +1,114 @@
+/**
+ * Collected tombstones. They are no longer live: no root contains them, and they are not sent. But each is signed proof
+ * that certain values were deleted, and a backup or a long-absent member may still have such a value. If a member
+ * offers one, the tombstone becomes live again and reaches that member. So no node has to trust another's claim that a
+ * value was deleted (ADR 36).
+ *
+ * The oldest are forgotten when there are too many, in all or of one key. After that, only the version vector shows
+ * those deletes.
+ */
+import type { RecordId } from '../ids.ts';
+import {
+  FORGOTTEN_SHARE,
+  COLLECTED_BYTES_MEAN_MAX,
+  FORGOTTEN_PER_ADD,
+  COLLECTED_MAX,
+  KEY_COLLECTED_MAX,
+} from './options.ts';
+import { RecordStore } from './memory/record-store.ts';
+import { TombstoneList } from './memory/tombstone-list.ts';
+import type { SignedRecord } from './record.ts';
+import type { ShortId } from './sketch/short-id.ts';
+
+const NONE: readonly SignedRecord[] = [];
+
+export interface GravesModules {
+  /** known only to this node; see `Fingerprinter` */
+  readonly secret: Uint8Array;
+  readonly shortOf: (id: RecordId) => ShortId;
+}
+
+/** A bounded store of collected tombstones, by key. */
+export class CollectedTombstones {
+  readonly #modules: GravesModules;
+  readonly #max: number;
+  /** null until the first tombstone is added */
+  #store: RecordStore | null = null;
+  readonly #bySlot = new TombstoneList();
+  /** the last slot of the share that is being forgotten */
+  #dueSlot = -1;
+  /** Stamp of the newest forgotten tombstone, ms since the epoch; 0: none was. */
+  forgottenMs = 0;
+
+  constructor(modules: GravesModules, max: number = COLLECTED_MAX) {
+    this.#modules = modules;
+    this.#max = max;
+  }
+
+  get count(): number {
+    return this.#store?.count ?? 0;
+  }
+
+  /** The collected tombstones of a key. */
+  of(key: string): readonly SignedRecord[] {
+    return this.#store === null || this.#store.count === 0 ? NONE : this.#store.live(key);
+  }
+
+  /** @param slot its number in the store */
+  add(slot: number, tombstone: SignedRecord): void {
+    const { secret, shortOf } = this.#modules;
+    this.#store ??= new RecordStore(secret, shortOf);
+    if (this.#store.has(tombstone.id)) return;
+    this.#store.put(slot, tombstone);
+    this.#bySlot.add(slot, tombstone.stamp.wallMs, tombstone.id);
+  }
+
+  /** @returns its slot, or null when it is not here */
+  remove(id: RecordId): number | null {
+    const slot = this.#store?.remove(id) ?? null;
+    if (slot !== null) this.#bySlot.remove(slot);
+    return slot;
+  }
+
+  /** Forgets the least of this key if it has too many. @returns their slots */
+  forgetOf(key: string): readonly number[] {
+    const slots: number[] = [];
+    for (const { id, stamp } of this.of(key).slice(KEY_COLLECTED_MAX)) {
+      const slot = this.remove(id);
+      if (slot !== null) slots.push(slot);
+      this.forgottenMs = Math.max(this.forgottenMs, stamp.wallMs);
+    }
+    return slots;
+  }
+
+  /** Forgets a share of the oldest if there are too many, spread over the next calls. @returns their slots */
+  forget(): readonly number[] {
+    const store = this.#store;
+    if (store === null) return [];
+    const slots: number[] = [];
+    for (const at of this.#bySlot.places()) {
+      const slot = this.#bySlot.slotAt(at);
+      const isDue = slot <= this.#dueSlot && slots.length < FORGOTTEN_PER_ADD;
+      if (!isDue && !this.#isOverfull(store)) break;
+      if (slot > this.#dueSlot) this.#dueSlot = this.#endOfShare(store);
+      slots.push(slot);
+      this.forgottenMs = Math.max(this.forgottenMs, this.#bySlot.wallMsAt(at));
+      this.remove(this.#bySlot.idAt(at));
+    }
+    return slots;
+  }
+
+  #endOfShare({ count }: RecordStore): number {
+    const staying = Math.floor(Math.min(this.#max, count) * (1 - FORGOTTEN_SHARE));
+    let left = count;
+    for (const at of this.#bySlot.places()) {
+      left -= 1;
+      if (left <= staying) return this.#bySlot.slotAt(at);
+    }
+    return this.#dueSlot;
+  }
+
+  #isOverfull({ count, bytes }: RecordStore): boolean {
+    return count > this.#max || (count > 0 && bytes > this.#max * COLLECTED_BYTES_MEAN_MAX);
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * While writes flow, the roots in heartbeats always differ, although gossip carries everything. A session would only
+ * send it again. So differing roots are ignored as long as the version vectors show that each side keeps getting what
+ * the other had a moment before.
+ */
+import { VersionVector } from '../state/version-vector.ts';
+import type { Settled } from './delta.ts';
+import { STALE_SETTLES } from './options.ts';
+
+/** Times in ms. */
+export interface ProgressTimes {
+  readonly now: number;
+  /** when the roots began to differ */
+  readonly unlikeSince: number;
+  /** how long gossip may take until a heartbeat shows it */
+  readonly settleMs: number;
+}
+
+/** What both sides had seen at some moment; null: the member did not say. */
+interface Mark {
+  readonly at: number;
+  readonly own: VersionVector;
+  readonly theirs: VersionVector | null;
+  /** what was overdue by then, but on its way from other members */
+  readonly owed: VersionVector;
+  /** the mark before it was old, for example because this process was frozen */
+  readonly followsPause: boolean;
+}
+
+const NO_DOTS = new VersionVector();
+
+/** Decides from version vectors whether gossip keeps this node and one member up to date. */
+export class GossipProgress {
+  #mark: Mark | null = null;
+
+  /** Much may be lacking although `carries` holds, and a full comparison would fetch all of it from this member too. */
+  get mayBeBehind(): boolean {
+    return this.#mark !== null && (this.#mark.followsPause || this.#mark.owed.size > 0);
+  }
+
+  /**
+   * @param own what we have seen
+   * @param settled what the member has seen, and what sessions have settled with it
+   * @param coming what sessions with other members are bringing in time (donor-selector.ts)
+   * @returns whether gossip and those sessions keep both up to date, as far as is known
+   */
+  carries(
+    { now, unlikeSince, settleMs }: ProgressTimes,
+    own: VersionVector,
+    settled: Settled,
+    coming: () => VersionVector = () => NO_DOTS,
+  ): boolean {
+    const theirs = settled.seen;
+    const mark = this.#mark !== null && this.#mark.at >= unlikeSince ? this.#mark : null;
+    const isOver = mark !== null && now - mark.at >= settleMs;
+    const due = (isOver ? mark.theirs : mark?.owed) ?? NO_DOTS;
+    // A record that was replaced before it arrived leaves a hole in the vector for good. Sessions settle such dots.
+    const owed = due.size === 0 ? NO_DOTS : due.without(settled.pulled).without(own);
+    if (owed.size > 0 && !owed.isWithin(coming())) return false;
+    if (mark !== null) {
+      if (!isOver) return true;
+      if (theirs === null || settled.lackingThere(mark.own).size > 0) return false;
+      const hasMoved = !mark.own.equals(own) || mark.theirs?.equals(theirs) === false;
+      if (!hasMoved) return false;
+    }
+    const followsPause = mark !== null && now - mark.at >= STALE_SETTLES * settleMs;
+    this.#mark = { at: now, own: own.clone(), theirs: theirs?.clone() ?? null, owed, followsPause };
+    return true;
+  }
+}
