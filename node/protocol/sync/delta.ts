@@ -47,9 +47,19 @@ export class Settled {
     return this.#root !== null && this.#root === root;
   }
 
+  /**
+   * Those of the peer's dots whose records have not arrived. A record has arrived if it was merged here, or if a whole
+   * pass left it out because it had been replaced. Catch-up, stability and the sessions all decide by this rule.
+   *
+   * @param vector what we have seen
+   */
+  outstanding(dots: VersionVector, vector: VersionVector): VersionVector {
+    return dots.without(this.pulled).without(vector);
+  }
+
   /** What the peer has and we lack; null while it does not say. @param vector what we have seen */
   lackingHere(vector: VersionVector): VersionVector | null {
-    return this.#seen?.without(this.pulled).without(vector) ?? null;
+    return this.#seen && this.outstanding(this.#seen, vector);
   }
 
   /** What we have and the peer lacks, as far as it says. */
@@ -249,9 +259,8 @@ export class Delta {
 
   /** Whether the version vectors say that neither side lacks anything. */
   isSettled(replica: Replica): boolean {
-    const { pulled } = this.#settled;
     const seen = this.#seen;
-    if (seen === null || !seen.without(replica.vector).without(this.#limits.unwanted).isWithin(pulled))
+    if (seen === null || !this.#settled.outstanding(seen, replica.vector).isWithin(this.#limits.unwanted))
       return false;
     return this.#settled.lackingThere(replica.vector).size === 0;
   }

@@ -55,7 +55,7 @@ export class GossipProgress {
     const isOver = mark !== null && now - mark.at >= settleMs;
     const due = (isOver ? mark.theirs : mark?.owed) ?? NO_DOTS;
     // A record that was replaced before it arrived leaves a hole in the vector for good. Sessions settle such dots.
-    const owed = due.size === 0 ? NO_DOTS : due.without(settled.pulled).without(own);
+    const owed = due.size === 0 ? NO_DOTS : settled.outstanding(due, own);
     if (owed.size > 0 && !owed.isWithin(coming())) return false;
     if (mark !== null) {
       if (!isOver) return true;

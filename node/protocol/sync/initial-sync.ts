@@ -12,6 +12,7 @@ import type { Replica } from '../state/replica.ts';
 import { isReserved } from '../state/reserved.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
+import type { Settled } from './delta.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
 /** `alone`: the node was a member before, and hears nobody. It has not caught up, but nothing better is coming. */
@@ -156,16 +157,14 @@ export class InitialSync {
     const source = this.#sources.get(id);
     if (source === undefined) return root === replica.root();
     if (settled.isCurrent(root)) source.target ??= settled.seen?.clone() ?? null;
-    source.isFetched ||= root === replica.root() || this.#hasReachedTarget(source, settled.pulled);
+    source.isFetched ||= root === replica.root() || this.#hasReachedTarget(source, settled);
     return source.isFetched;
   }
 
-  #hasReachedTarget(source: Source, pulled: VersionVector): boolean {
+  #hasReachedTarget(source: Source, settled: Settled): boolean {
     const { replica } = this.#modules;
-    if (source.target === null) return false;
-    const unseen = source.target.without(replica.vector);
-    if (unseen.size === 0) return true;
-    if (!unseen.isWithin(pulled)) return false;
+    if (source.target === null || settled.outstanding(source.target, replica.vector).size > 0) return false;
+    if (source.target.isWithin(replica.vector)) return true;
     // Dots that never came were overwritten, or were collected tombstones. In that case we have too many values.
     source.ownValues = Math.min(source.ownValues, replica.recordCount() - replica.tombstoneCount);
     return source.ownValues <= source.records + replica.vector.without(source.target).count;

@@ -241,7 +241,7 @@ export class Reconciler {
     if (peer === undefined) return;
     peer.askedAt = this.#modules.step.now;
     if (question?.type !== 'delta') return;
-    const lacking = question.vector.without(peer.settled.pulled).without(this.#modules.replica.vector);
+    const lacking = peer.settled.outstanding(question.vector, this.#modules.replica.vector);
     peer.isAhead = lacking.count > this.#options.fetchMin;
     if (!peer.isAhead) return;
     peer.isUrgent = true;

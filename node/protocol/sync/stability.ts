@@ -86,7 +86,7 @@ export class Stability {
     if (lacked !== undefined) return;
     // A member that crashed or was restored may have lost records, and those never arrive.
     if (mark.theirs?.isWithin(settled.seen) !== true) mark.theirs = settled.seen.clone();
-    if (!mark.theirs.without(settled.pulled).isWithin(vector)) return;
+    if (settled.outstanding(mark.theirs, vector).size > 0) return;
     this.#slot = Math.max(this.#slot, mark.slot);
     this.#mark = null;
   }
