@@ -139,7 +139,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'says P2P because a link is open',
     point: 'p2p-evidence',
     code: () => `
-      const open = [...this.#links.ids()].filter((id) => this.#links.isUp(id, 'p2p'));
+      const open = [...this.#peers.ids()].filter((id) => this.#peers.isUp(id, 'p2p'));
       const p2pReached = open.length;`,
     seedsMax: 15,
     broken: ['P3'],

@@ -3,8 +3,7 @@
  * health, neighbours, polls and heartbeats, and tells the other modules when a member's health changes, or the lung that
  * serves it does.
  *
- *     links ─▶ detector ─▶ reach (which lung serves whom) ─▶ polls (how often HTTP is asked) ─▶ detector (how fresh
- *     HTTP must be)
+ *     peers ─▶ detector ─▶ reach (which lung serves whom) ─▶ polls (how often HTTP is asked) ─▶ detector
  *                  └─▶ watch (who is a neighbour) ◀─ view (in a large cluster: whom to keep contact with)
  *
  * There is only one cycle: `#serve` tells the detector how often HTTP is polled, never the other way round.
@@ -16,7 +15,7 @@ import type { Step } from '../step.ts';
 import { Cadence } from './cadence.ts';
 import { FailureDetector, type LinkHealth, type Transition } from './detector.ts';
 import { GUEST_SLOWNESS, type ContactOptions, type DetectorOptions } from './options.ts';
-import { Links } from './links.ts';
+import { Peers } from './peers.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { Polls } from './polls.ts';
 import { Reachability, type ReachModules } from './reach.ts';
@@ -61,19 +60,22 @@ export class Contact {
   readonly view: PartialView;
   readonly #modules: ContactModules;
   readonly #options: ContactOptions;
-  readonly #links = new Links();
+  readonly #peers = new Peers();
   readonly #detector: FailureDetector;
   readonly #watch: NeighbourSelector;
   readonly #polls: Polls;
 
   constructor(modules: ContactModules, options: ContactOptions & MembersOptions, detection: DetectorOptions) {
     const { step, self, rng, mode, root, zoneOf } = modules;
-    const links = this.#links;
-    const detector = new FailureDetector(detection);
+    const peers = this.#peers;
+    const detector = new FailureDetector(peers, detection);
     const members = new Members(options);
-    const reach = new Reachability({ step, links, detector, mode }, options);
-    const view = new PartialView({ ...modules, members, reach, hasP2pLink: (id) => links.isUp(id, 'p2p') }, options);
-    const watch = new NeighbourSelector({ self, step, links, detector, view, zoneOf, root }, options);
+    const reach = new Reachability({ step, peers, detector, mode }, options);
+    const view = new PartialView(
+      { ...modules, members, reach, hasP2pLink: (id) => peers.isUp(id, 'p2p') },
+      options,
+    );
+    const watch = new NeighbourSelector({ self, step, peers, detector, view, zoneOf, root }, options);
     this.#modules = modules;
     this.#options = options;
     this.#detector = detector;
@@ -86,12 +88,12 @@ export class Contact {
       options,
     );
     const delayMs = (): number => this.pollDelayMs;
-    this.#polls = new Polls({ step, rng, links, detector, watch, reach, root, delayMs }, options);
+    this.#polls = new Polls({ step, rng, peers, detector, watch, reach, root, delayMs }, options);
   }
 
   /** Known members, in order of first acquaintance. */
   ids(): Iterable<NodeId> {
-    return this.#links.ids();
+    return this.#peers.ids();
   }
 
   health(id: NodeId, lung: LungName): LinkHealth {
@@ -132,14 +134,14 @@ export class Contact {
 
   /** Registers a member; does nothing if it is known. */
   meet(id: NodeId): void {
-    if (this.#links.has(id)) return;
+    if (this.#peers.has(id)) return;
     this.members.heard(id, this.#modules.step.wallMs);
     this.#enter(id);
   }
 
   /** Starts or extends contact with a member of a large cluster. This is no evidence that the member is alive. */
   invite(id: NodeId): void {
-    if (this.#links.has(id)) this.#links.heard(id, this.#modules.step.now);
+    if (this.#peers.has(id)) this.#peers.heard(id, this.#modules.step.now);
     else if (!this.#modules.isOutsider(id)) this.#enter(id);
   }
 
@@ -151,32 +153,31 @@ export class Contact {
 
   #enter(id: NodeId): void {
     const { step, followers } = this.#modules;
-    this.#links.meet(id, step.now);
-    if (this.view.urls.has(id)) this.#links.up(id, 'http', step.now);
+    this.#peers.meet(id, step.now);
+    if (this.view.urls.has(id)) this.#peers.up(id, 'http', step.now);
     this.#watch.meet(id);
-    this.#polls.meet(id);
     followers.met(id);
     this.#detector.setEager(id, this.reach.isAssisted(id));
-    const { surplus } = this.#links;
+    const { surplus } = this.#peers;
     if (surplus !== null) this.#forget(surplus);
   }
 
   /** Whether it was heard lately. */
   knows(id: NodeId): boolean {
-    return this.#links.has(id);
+    return this.#peers.has(id);
   }
 
   linkUp({ peer: id, lung }: Of<'link'>): void {
     if (id === this.#modules.self) return;
     if (this.view.isOutgrown) this.#followView();
-    if (lung === 'http' && this.view.isPassive(id) && !this.#links.has(id))
+    if (lung === 'http' && this.view.isPassive(id) && !this.#peers.has(id))
       this.members.heard(id, this.#modules.step.wallMs);
     else this.meet(id);
     if (lung === 'http') this.view.setUrl(id, true);
     else this.view.noteChange();
-    if (!this.#links.has(id) || this.#links.isUp(id, lung)) return;
+    if (!this.#peers.has(id) || this.#peers.isUp(id, lung)) return;
     // mutation point: link-opened
-    this.#links.up(id, lung, this.#modules.step.now);
+    this.#peers.up(id, lung, this.#modules.step.now);
     this.#watch.noteChange();
     this.cadence.requestTick();
     if (lung === 'p2p') return this.#beat(id);
@@ -187,13 +188,13 @@ export class Contact {
   linkDown({ peer: id, lung, reason }: Of<'link'>): void {
     if (lung === 'http') this.view.setUrl(id, false);
     else this.view.noteChange();
-    if (!this.#links.has(id)) return;
-    this.#links.down(id, lung);
+    if (!this.#peers.has(id)) return;
+    this.#peers.down(id, lung);
     this.#changed(this.#detector.lost(id, lung, reason));
   }
 
   silent({ peer: id, lung, reason }: Of<'silent'>): void {
-    if (!this.#links.has(id)) return;
+    if (!this.#peers.has(id)) return;
     this.#changed(this.#detector.failed(id, lung, reason));
     if (lung === 'http') this.#polls.ended(id);
   }
@@ -202,10 +203,10 @@ export class Contact {
   heard(id: NodeId, lung: LungName, rttMs: number | null = null): void {
     const { now, wallMs } = this.#modules.step;
     this.meet(id);
-    this.#links.heard(id, now);
+    this.#peers.heard(id, now);
     this.members.heard(id, wallMs);
     // A connection that is not a link (yet, or any more) does not show that this lung carries data.
-    if (lung === 'p2p' && !this.#links.isUp(id, 'p2p')) return;
+    if (lung === 'p2p' && !this.#peers.isUp(id, 'p2p')) return;
     this.#changed(this.#detector.heard(id, lung, now, rttMs));
     if (lung === 'http') this.#polls.heard(id);
   }
@@ -236,7 +237,7 @@ export class Contact {
 
   /** Neighbours hear from us with every heartbeat, all others in turn. */
   beatAll(): void {
-    for (const id of this.#links.ids()) if (this.#detector.isWatched(id)) this.#beat(id);
+    for (const id of this.#peers.ids()) if (this.#detector.isWatched(id)) this.#beat(id);
     const nonNeighbour = this.#watch.nextNonNeighbour();
     if (nonNeighbour !== null) this.#beat(nonNeighbour);
   }
@@ -268,7 +269,7 @@ export class Contact {
    */
   get pollDelayMs(): number {
     if (this.#hasNonNeighbours || !this.#modules.isFed()) return 0;
-    for (const id of this.#links.ids()) if (!this.reach.mayAnswer(id)) return 0;
+    for (const id of this.#peers.ids()) if (!this.reach.mayAnswer(id)) return 0;
     return this.#options.pushedDelayMs;
   }
 
@@ -299,16 +300,16 @@ export class Contact {
   /** Looks after one member's links and polls. @returns false: it is gone, and forgotten */
   lookAt(id: NodeId): boolean {
     const { step } = this.#modules;
-    if (this.#links.isUp(id, 'p2p') && this.#isMute(id)) this.#reset(id);
+    if (this.#peers.isUp(id, 'p2p') && this.#isMute(id)) this.#reset(id);
     this.#polls.replaceLost(id);
     // A lung does not report a member twice, so a member that still has a link must not be forgotten. The view
     // remembers the URL of a guest.
     const isGuest = this.#watch.isGuest(id);
-    const isLinked = this.#links.isUp(id, 'p2p') || (!isGuest && this.#links.isUp(id, 'http'));
+    const isLinked = this.#peers.isUp(id, 'p2p') || (!isGuest && this.#peers.isUp(id, 'http'));
     const limitMs = isGuest
       ? this.#options.guestMs + GUEST_SLOWNESS * step.slownessMs
       : this.#options.forgetMs;
-    if (isLinked || this.#links.silentMs(id, step.now) <= limitMs) return true;
+    if (isLinked || this.#peers.silentMs(id, step.now) <= limitMs) return true;
     this.#forget(id);
     return false;
   }
@@ -317,24 +318,24 @@ export class Contact {
    * Declares the P2P links of all non-neighbours dead. No neighbour is heard over P2P, so our own lung is probably cut.
    */
   giveUpNonNeighbours(reason: string): void {
-    for (const id of this.#links.ids())
-      if (!this.#detector.isWatched(id) && this.#links.isUp(id, 'p2p'))
+    for (const id of this.#peers.ids())
+      if (!this.#detector.isWatched(id) && this.#peers.isUp(id, 'p2p'))
         this.#changed(this.#detector.lost(id, 'p2p', reason));
   }
 
   /** The mode changed: other lungs may serve the members now. */
   serveAll(): void {
-    for (const id of this.#links.ids()) this.#serve(id);
+    for (const id of this.#peers.ids()) this.#serve(id);
   }
 
   /** Ends every connection to an outsider, and forgets it. @returns whether it had an HTTP link */
   expel(id: NodeId): boolean {
     const { step } = this.#modules;
-    const isHttpUp = this.#links.isUp(id, 'http');
-    this.#links.down(id, 'http');
+    const isHttpUp = this.#peers.isUp(id, 'http');
+    this.#peers.down(id, 'http');
     this.view.setUrl(id, false);
     for (const lung of ['p2p', 'http'] as const) this.#changed(this.#detector.lost(id, lung, 'not_admitted'));
-    if (this.#links.isUp(id, 'p2p')) this.#reset(id);
+    if (this.#peers.isUp(id, 'p2p')) this.#reset(id);
     if (isHttpUp) step.output({ type: 'reset', peer: id, lung: 'http' });
     this.#forget(id);
     return isHttpUp;
@@ -348,9 +349,9 @@ export class Contact {
       this.#modules.step.output({ type: 'view', peers: view.active && [...view.active] });
       this.#watch.noteChange();
     }
-    for (const id of view.active ?? (hasChanged ? view.urls : [])) if (!this.#links.has(id)) this.#greet(id);
+    for (const id of view.active ?? (hasChanged ? view.urls : [])) if (!this.#peers.has(id)) this.#greet(id);
     const visited = view.nextVisit();
-    if (visited !== null && !this.#links.has(visited)) this.#greet(visited);
+    if (visited !== null && !this.#peers.has(visited)) this.#greet(visited);
   }
 
   #greet(id: NodeId): void {
@@ -359,7 +360,9 @@ export class Contact {
   }
 
   #forget(id: NodeId): void {
-    for (const part of [this.#links, this.#watch, this.#detector, this.#polls]) part.forget(id);
+    this.#detector.forget(id);
+    this.#watch.noteChange();
+    this.#polls.forget(id);
     this.#modules.followers.forgot(id);
   }
 
@@ -374,7 +377,7 @@ export class Contact {
       this.#watch.noteChange();
       this.cadence.requestTick();
     }
-    if (lung === 'p2p' && to === 'dead' && this.#links.isUp(id, 'p2p')) this.#reset(id);
+    if (lung === 'p2p' && to === 'dead' && this.#peers.isUp(id, 'p2p')) this.#reset(id);
     // Its HTTP was last polled minutes ago, and `w=zones` must know whether its zone can still be reached.
     if (lung === 'p2p' && to === 'dead' && !isGuest && this.#watch.isFar(id)) this.#watch.doubt(id);
     followers.changed(transition);
@@ -389,7 +392,7 @@ export class Contact {
     this.#detector.setEager(id, isAssisted);
     if (!isAssisted) followers.unassisted(id);
     // A running poll is enough. A new one is a short poll, because we first need to know whether the member answers.
-    if (this.#links.isUp(id, 'http') && !this.#polls.isUnderWay(id)) {
+    if (this.#peers.isUp(id, 'http') && !this.#polls.isUnderWay(id)) {
       if (isAssisted) this.#polls.poll(id, false);
       else this.#polls.plan(id);
     }
@@ -397,7 +400,7 @@ export class Contact {
   }
 
   #beat(id: NodeId): void {
-    if (!this.#links.isUp(id, 'p2p')) return;
+    if (!this.#peers.isUp(id, 'p2p')) return;
     const { step, tell } = this.#modules;
     const isResting = this.cadence.isSlow;
     const isWatching = this.#watch.isWatching(id);
@@ -410,7 +413,7 @@ export class Contact {
   }
 
   #reset(id: NodeId): void {
-    this.#links.down(id, 'p2p');
+    this.#peers.down(id, 'p2p');
     this.view.noteChange();
     this.#modules.step.output({ type: 'reset', peer: id, lung: 'p2p' });
   }
@@ -422,6 +425,6 @@ export class Contact {
     const { now, slownessMs } = this.#modules.step;
     const patienceMs = this.#options.muteBeats * (this.#options.beatMs + slownessMs);
     const isHeard = state === 'alive' || state === 'suspect';
-    return !isHeard && this.#links.p2pAgeMs(id, now) > patienceMs;
+    return !isHeard && this.#peers.p2pAgeMs(id, now) > patienceMs;
   }
 }

@@ -1,5 +1,6 @@
 import type { NodeId } from '../ids.ts';
 import { FailureDetector } from './detector.ts';
+import { Peers } from './peers.ts';
 
 const PEER = 'peer' as NodeId;
 const OPTIONS = {
@@ -13,7 +14,7 @@ const OPTIONS = {
 
 describe('the detector over P2P', () => {
   it('knows nothing of a peer that was never heard', () => {
-    const detector = new FailureDetector(OPTIONS);
+    const detector = newDetector();
     expect(detector.health(PEER, 'p2p').state).toBe('unknown');
     expect(detector.reached('p2p')).toBe(0);
     expect(detector.sweep()).toEqual([]);
@@ -37,12 +38,16 @@ describe('the detector over P2P', () => {
   });
 
   it('counts a member that was forgotten no more, and again once it is heard', () => {
-    const detector = heardAt(0);
+    const peers = new Peers();
+    for (const id of [PEER, 'other' as NodeId]) peers.meet(id, 0);
+    const detector = new FailureDetector(peers, OPTIONS);
+    detector.heard(PEER, 'p2p', 0, 1);
     detector.heard('other' as NodeId, 'p2p', 0, 1);
     detector.heard(PEER, 'http', 0, 1);
     detector.forget(PEER);
     expect([detector.reached('p2p'), detector.reached('http')]).toEqual([1, 0]);
     detector.forget(PEER);
+    peers.meet(PEER, 10);
     detector.heard(PEER, 'p2p', 10, 1);
     detector.heard(PEER, 'p2p', 20, 1);
     expect(detector.reached('p2p')).toBe(2);
@@ -90,7 +95,7 @@ describe('the detector over P2P', () => {
 
 describe('the detector over HTTP', () => {
   it('keeps warm evidence for 25 s, and asks for fresh evidence where gossip does not reach', () => {
-    const detector = new FailureDetector(OPTIONS);
+    const detector = newDetector();
     detector.advance(0);
     detector.heard(PEER, 'http', 0, null);
     expect(silence(detector, 0, 10_000, 100)).toEqual([]);
@@ -101,7 +106,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('doubts a member that gossip does not reach as soon as a question has stayed without a word', () => {
-    const detector = new FailureDetector(OPTIONS);
+    const detector = newDetector();
     detector.advance(0);
     detector.heard(PEER, 'http', 0, 10);
     detector.setEager(PEER, true);
@@ -115,7 +120,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('counts from the oldest question without a word, and gives a far member three round trips', () => {
-    const detector = new FailureDetector(OPTIONS);
+    const detector = newDetector();
     detector.advance(0);
     detector.heard(PEER, 'http', 0, 300);
     detector.setEager(PEER, true);
@@ -126,7 +131,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('gives a near member no more time because one answer took long', () => {
-    const detector = new FailureDetector(OPTIONS);
+    const detector = newDetector();
     detector.advance(0);
     detector.heard(PEER, 'http', 0, 4);
     detector.heard(PEER, 'http', 0, 700);
@@ -137,7 +142,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('asks no more of one that is only kept warm', () => {
-    const detector = new FailureDetector(OPTIONS);
+    const detector = newDetector();
     detector.advance(0);
     detector.heard(PEER, 'http', 0, null);
     detector.asked(PEER, 0);
@@ -145,7 +150,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('counts a new neighbour that gossip has not reached only if it was heard of late', () => {
-    const detector = new FailureDetector(OPTIONS);
+    const detector = newDetector();
     detector.advance(0);
     detector.setWatched(PEER, false);
     detector.setPatience({ p2p: 60_000, http: 60_000 });
@@ -164,7 +169,7 @@ describe('the detector over HTTP', () => {
   });
 
   it('forgives one failed poll, not two', () => {
-    const detector = new FailureDetector(OPTIONS);
+    const detector = newDetector();
     detector.heard(PEER, 'http', 0, null);
     expect(detector.failed(PEER, 'http', 'timeout')).toBeNull();
     expect(detector.reached('http')).toBe(1);
@@ -174,8 +179,14 @@ describe('the detector over HTTP', () => {
   });
 });
 
+function newDetector(): FailureDetector {
+  const peers = new Peers();
+  peers.meet(PEER, 0);
+  return new FailureDetector(peers, OPTIONS);
+}
+
 function heardAt(now: number): FailureDetector {
-  const detector = new FailureDetector(OPTIONS);
+  const detector = newDetector();
   detector.advance(now);
   detector.heard(PEER, 'p2p', now, null);
   return detector;

@@ -18,6 +18,7 @@ import {
   USUALLY_LATE_MS,
   type DetectorOptions,
 } from './options.ts';
+import type { Link, Peer, Peers } from './peers.ts';
 
 export interface Transition {
   readonly peer: NodeId;
@@ -34,49 +35,32 @@ export interface LinkHealth {
   readonly rttMs: number | null;
 }
 
-interface Link {
-  state: LinkState;
-  heardAt: number | null;
-  /** attentive time of the last evidence */
-  heardAttentiveMs: number;
-  /** the last measured round trip */
-  rttMs: number | null;
-  /** the last few over HTTP, newest last */
-  recentRttMs: readonly number[];
-  /** attentive time by which the oldest open question should have been answered; null: none is open */
-  dueAttentiveMs: number | null;
-  /** consecutive failed polls since the last evidence */
-  failures: number;
-  /** attentive time from which silence is judged, where that is later than the last evidence */
-  judgedFromMs: number;
-}
-
 /** How much longer than a neighbour another member may be silent, in ms of attentive time. */
 export interface NonNeighbourPatience {
   readonly p2p: number;
   readonly http: number;
 }
 
+const LUNGS = ['p2p', 'http'] as const;
 const NEVER: LinkHealth = { state: 'unknown', heardAt: null, rttMs: null };
 
 /** Judges each (peer, lung) as alive, suspect or dead. Methods return the transitions; times are ms. */
 export class FailureDetector {
   readonly #options: DetectorOptions;
-  readonly #links: Readonly<Record<LungName, Map<NodeId, Link>>> = { p2p: new Map(), http: new Map() };
+  readonly #peers: Peers;
   readonly #reached: Record<LungName, number> = { p2p: 0, http: 0 };
+  #linkCount = 0;
   #attentiveMs = 0;
   #lastNow: number | null = null;
-  /** peers that gossip does not reach: their HTTP evidence must be fresh */
-  readonly #eager = new Set<NodeId>();
-  readonly #unwatched = new Set<NodeId>();
-  readonly #resting = new Set<NodeId>();
   /** some member is or was not a neighbour, so `reached` must look at the age of evidence as well */
   #hasNonNeighbours = false;
   #patience: NonNeighbourPatience = { p2p: 0, http: 0 };
   /** all windows are longer than configured by this, ms */
   #grantMs = 0;
 
-  constructor(options: DetectorOptions) {
+  /** @param peers evidence about a peer that is not in this table is ignored */
+  constructor(peers: Peers, options: DetectorOptions) {
+    this.#peers = peers;
     // mutation point: suspicion-time
     this.#options = options;
   }
@@ -107,7 +91,9 @@ export class FailureDetector {
   }
 
   /** Something from this peer arrived over this lung. */
-  heard(peer: NodeId, lung: LungName, now: number, rttMs: number | null): Transition | null {
+  heard(id: NodeId, lung: LungName, now: number, rttMs: number | null): Transition | null {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) return null;
     const link = this.#link(peer, lung);
     link.heardAt = now;
     link.heardAttentiveMs = this.#attentiveMs;
@@ -130,7 +116,9 @@ export class FailureDetector {
    *
    * @param heldMs how long the peer may hold the answer
    */
-  asked(peer: NodeId, heldMs: number): void {
+  asked(id: NodeId, heldMs: number): void {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) return;
     const link = this.#link(peer, 'http');
     const patienceMs = this.#options.suspicionMs - this.#suspectMs(peer);
     const [first = 0, ...others] = link.recentRttMs;
@@ -139,107 +127,100 @@ export class FailureDetector {
   }
 
   /** A poll of this peer failed. One failure proves little and changes nothing; two in a row make the link dead. */
-  failed(peer: NodeId, lung: LungName, reason: string): Transition | null {
+  failed(id: NodeId, lung: LungName, reason: string): Transition | null {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) return null;
     const link = this.#link(peer, lung);
     link.failures += 1;
     return link.failures >= FAILURES_TO_DEAD ? this.#move(peer, lung, link, 'dead', reason) : null;
   }
 
   /** Polls that failed since the last evidence. */
-  failures(peer: NodeId, lung: LungName): number {
-    return this.#links[lung].get(peer)?.failures ?? 0;
+  failures(id: NodeId, lung: LungName): number {
+    return this.#peers.get(id)?.links[lung]?.failures ?? 0;
   }
 
   /** The transport reports that the connection is gone (closed, reset, aborted). */
-  lost(peer: NodeId, lung: LungName, reason: string): Transition | null {
-    const link = this.#links[lung].get(peer);
-    return link === undefined ? null : this.#move(peer, lung, link, 'dead', reason);
+  lost(id: NodeId, lung: LungName, reason: string): Transition | null {
+    const peer = this.#peers.get(id);
+    const link = peer?.links[lung];
+    return peer && link ? this.#move(peer, lung, link, 'dead', reason) : null;
   }
 
-  /** Ages the evidence. @returns every change, peers in order of first acquaintance */
+  /** Ages the evidence. @returns every change, P2P first, and the oldest link first */
   sweep(): readonly Transition[] {
-    const transitions: Transition[] = [];
-    for (const lung of ['p2p', 'http'] as const) {
-      for (const [peer, link] of this.#links[lung]) {
-        if (!isJudged(link)) continue;
+    return LUNGS.flatMap((lung) => {
+      const changes: { readonly number: number; readonly change: Transition }[] = [];
+      for (const peer of this.#peers.all()) {
+        const link = peer.links[lung];
+        if (link === null || !isJudged(link)) continue;
         const silentMs = this.#silentMs(link);
         const aged = this.#judge(peer, lung, link, silentMs);
         if (aged === link.state) continue;
         const change = this.#move(peer, lung, link, aged, `silent_${Math.round(silentMs)}ms`);
-        if (change !== null) transitions.push(change);
+        if (change !== null) changes.push({ number: link.number, change });
       }
-    }
-    return transitions;
+      return changes.sort((a, b) => a.number - b.number).map(({ change }) => change);
+    });
   }
 
   /** In how many ms the next link becomes suspect or dead if nothing more is heard. */
   get nextDoubtMs(): number {
     let nextMs = Infinity;
-    for (const [peer, link] of this.#links.p2p)
-      if (isJudged(link)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'p2p', link));
-    // Over HTTP, only eager peers are expected to answer soon.
-    for (const peer of this.#eager) {
-      const link = this.#links.http.get(peer);
-      if (link !== undefined && isJudged(link)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'http', link));
+    for (const peer of this.#peers.all()) {
+      const { p2p, http } = peer.links;
+      if (p2p !== null && isJudged(p2p)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'p2p', p2p));
+      if (http !== null && isJudged(http)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'http', http));
     }
     return nextMs;
   }
 
   /** Whether this peer's HTTP evidence must be fresh because gossip does not reach it. */
-  setEager(peer: NodeId, eager: boolean): void {
-    if (eager) this.#eager.add(peer);
-    else this.#eager.delete(peer);
+  setEager(id: NodeId, isEager: boolean): void {
+    const peer = this.#peers.get(id);
+    if (peer !== undefined) peer.isEager = isEager;
   }
 
   /**
    * Whether this peer is a neighbour, heard with every heartbeat, or one of the others, heard now and then. The silence
    * of a new neighbour counts from now on.
    */
-  setWatched(peer: NodeId, isWatched: boolean): void {
-    if (!isWatched) {
-      this.#unwatched.add(peer);
-      this.#hasNonNeighbours = true;
-      return;
-    }
-    if (!this.#unwatched.delete(peer)) return;
-    for (const lung of ['p2p', 'http'] as const) {
-      const link = this.#links[lung].get(peer);
-      if (link !== undefined) link.judgedFromMs = this.#attentiveMs;
-    }
+  setWatched(id: NodeId, isWatched: boolean): void {
+    const peer = this.#peers.get(id);
+    if (peer === undefined || peer.isWatched === isWatched) return;
+    peer.isWatched = isWatched;
+    if (!isWatched) this.#hasNonNeighbours = true;
+    else
+      for (const link of Object.values(peer.links)) if (link !== null) link.judgedFromMs = this.#attentiveMs;
   }
 
   /** Whether this peer is a neighbour: true until `setWatched` says otherwise. */
-  isWatched(peer: NodeId): boolean {
-    return !this.#unwatched.has(peer);
+  isWatched(id: NodeId): boolean {
+    return this.#peers.get(id)?.isWatched ?? true;
   }
 
-  isResting(peer: NodeId): boolean {
-    return this.#resting.has(peer);
+  isResting(id: NodeId): boolean {
+    return this.#peers.get(id)?.isResting ?? false;
   }
 
   /** Whether this peer says that it rests: its heartbeats are further apart. */
-  setResting(peer: NodeId, isResting: boolean): void {
-    if (isResting) this.#resting.add(peer);
-    else this.#resting.delete(peer);
+  setResting(id: NodeId, isResting: boolean): void {
+    const peer = this.#peers.get(id);
+    if (peer !== undefined) peer.isResting = isResting;
   }
 
   setPatience(patience: NonNeighbourPatience): void {
     this.#patience = patience;
   }
 
-  forget(peer: NodeId): void {
-    for (const lung of ['p2p', 'http'] as const) {
-      const link = this.#links[lung].get(peer);
-      if (link !== undefined && isReaching(lung, link.state)) this.#reached[lung] -= 1;
-      this.#links[lung].delete(peer);
-    }
-    this.#eager.delete(peer);
-    this.#unwatched.delete(peer);
-    this.#resting.delete(peer);
+  /** Stops counting this peer as reached, and deletes its entry from the table. */
+  forget(id: NodeId): void {
+    for (const lung of LUNGS) if (isReaching(lung, this.health(id, lung).state)) this.#reached[lung] -= 1;
+    this.#peers.forget(id);
   }
 
-  health(peer: NodeId, lung: LungName): LinkHealth {
-    return this.#links[lung].get(peer) ?? NEVER;
+  health(id: NodeId, lung: LungName): LinkHealth {
+    return this.#peers.get(id)?.links[lung] ?? NEVER;
   }
 
   /**
@@ -253,21 +234,22 @@ export class FailureDetector {
   reached(lung: LungName): number {
     if (!this.#hasNonNeighbours) return this.#reached[lung];
     let count = 0;
-    for (const [peer, link] of this.#links[lung])
-      if (isReaching(lung, link.state) && this.#isFresh(peer, lung, link) && (count += 1) === 2) break;
+    for (const peer of this.#peers.all()) {
+      const link = peer.links[lung];
+      if (link !== null && isReaching(lung, link.state) && this.#isFresh(peer, lung, link)) count += 1;
+      if (count === 2) break;
+    }
     return count;
   }
 
-  #isFresh(peer: NodeId, lung: LungName, link: Link): boolean {
+  #isFresh(peer: Peer, lung: LungName, link: Link): boolean {
     const silentMs = this.#attentiveMs - link.heardAttentiveMs;
-    const isUnwatched = this.#unwatched.has(peer);
+    const { isWatched } = peer;
     switch (lung) {
       case 'p2p':
-        return (
-          (!isUnwatched && link.judgedFromMs === 0) || silentMs < this.#options.suspicionMs + this.#grantMs
-        );
+        return (isWatched && link.judgedFromMs === 0) || silentMs < this.#options.suspicionMs + this.#grantMs;
       case 'http':
-        if (isUnwatched) return false;
+        if (!isWatched) return false;
         return (
           silentMs <
           this.#grantMs + (this.#isOnlyWarm(peer) ? this.#options.httpWarmMs : this.#options.httpFreshMs)
@@ -279,41 +261,41 @@ export class FailureDetector {
    * Whether gossip reaches this peer, so that HTTP is only kept warm. A new neighbour that gossip has not reached yet
    * counts over HTTP only if it was heard there lately.
    */
-  #isOnlyWarm(peer: NodeId): boolean {
-    const link = this.#links.p2p.get(peer);
-    const isReached = link !== undefined && isReaching('p2p', link.state) && this.#isFresh(peer, 'p2p', link);
-    return isReached && !this.#eager.has(peer);
+  #isOnlyWarm(peer: Peer): boolean {
+    const link = peer.links.p2p;
+    const isReached = link !== null && isReaching('p2p', link.state) && this.#isFresh(peer, 'p2p', link);
+    return isReached && !peer.isEager;
   }
 
-  #judge(peer: NodeId, lung: LungName, link: Link, silentMs: number): LinkState {
-    const patienceMs = this.#grantMs + (this.#unwatched.has(peer) ? this.#patience[lung] : 0);
+  #judge(peer: Peer, lung: LungName, link: Link, silentMs: number): LinkState {
+    const patienceMs = this.#grantMs + (peer.isWatched ? 0 : this.#patience[lung]);
     switch (lung) {
       case 'p2p':
         if (silentMs >= this.#options.suspicionMs + patienceMs) return 'dead';
         return silentMs >= this.#suspectMs(peer) + patienceMs ? 'suspect' : 'alive';
       case 'http':
         if (silentMs >= this.#options.httpWarmMs + patienceMs) return 'dead';
-        return this.#eager.has(peer) && this.#isOpen(link, silentMs) ? 'suspect' : link.state;
+        return peer.isEager && this.#isOpen(link, silentMs) ? 'suspect' : link.state;
     }
   }
 
-  #suspectMs(peer: NodeId): number {
-    return this.#resting.has(peer) ? this.#options.restingSuspectMs : this.#options.suspectMs;
+  #suspectMs(peer: Peer): number {
+    return peer.isResting ? this.#options.restingSuspectMs : this.#options.suspectMs;
   }
 
   /**
    * How long until silence makes this link worse. Infinity where no message is expected soon: HTTP links that are only
    * kept warm, and members that are not neighbours.
    */
-  #doubtMs(peer: NodeId, lung: LungName, link: Link): number {
-    if (this.#unwatched.has(peer)) return Infinity;
+  #doubtMs(peer: Peer, lung: LungName, link: Link): number {
+    if (!peer.isWatched) return Infinity;
     const suspectMs = this.#suspectMs(peer);
     const silentMs = this.#silentMs(link);
     if (lung === 'p2p') {
       const doubtMs = suspectMs + this.#grantMs;
       return (silentMs < doubtMs ? doubtMs : this.#options.suspicionMs + this.#grantMs) - silentMs;
     }
-    if (!this.#eager.has(peer) || link.state !== 'alive') return Infinity;
+    if (!peer.isEager || link.state !== 'alive') return Infinity;
     return (link.dueAttentiveMs ?? Infinity) - this.#attentiveMs;
   }
 
@@ -327,10 +309,9 @@ export class FailureDetector {
     return dueAttentiveMs !== null && this.#attentiveMs >= dueAttentiveMs;
   }
 
-  #link(peer: NodeId, lung: LungName): Link {
-    const known = this.#links[lung].get(peer);
-    if (known !== undefined) return known;
-    const link: Link = {
+  #link(peer: Peer, lung: LungName): Link {
+    return (peer.links[lung] ??= {
+      number: this.#linkCount++,
       state: 'unknown',
       heardAt: null,
       heardAttentiveMs: this.#attentiveMs,
@@ -339,17 +320,15 @@ export class FailureDetector {
       dueAttentiveMs: null,
       failures: 0,
       judgedFromMs: 0,
-    };
-    this.#links[lung].set(peer, link);
-    return link;
+    });
   }
 
-  #move(peer: NodeId, lung: LungName, link: Link, to: LinkState, reason: string): Transition | null {
+  #move(peer: Peer, lung: LungName, link: Link, to: LinkState, reason: string): Transition | null {
     if (link.state === to) return null;
     const from = link.state;
     link.state = to;
     this.#reached[lung] += Number(isReaching(lung, to)) - Number(isReaching(lung, from));
-    return { peer, lung, from, to, reason };
+    return { peer: peer.id, lung, from, to, reason };
   }
 }
 

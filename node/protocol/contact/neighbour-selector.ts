@@ -17,26 +17,14 @@ import type { Step } from '../step.ts';
 import { zonedNeighboursOf } from './bridges.ts';
 import type { FailureDetector } from './detector.ts';
 import { EVERYBODY_MAX, type ContactOptions } from './options.ts';
-import type { Links } from './links.ts';
-import { placesOf, type Placed, type Places } from './neighbours.ts';
+import type { Peer, Peers } from './peers.ts';
+import { placesOf, type Places } from './neighbours.ts';
 import type { PartialView } from './view.ts';
-
-interface Watched extends Placed {
-  /** chosen by the rings */
-  isChosen: boolean;
-  /** a neighbour until then whatever the rings say: it owes us an answer, or it watches us; ms monotonic */
-  doubtedUntil: number;
-  watchesUntil: number;
-  /** it is in another zone or passive, and its last reported root differed from ours */
-  isFarAndUnlike: boolean;
-  /** when it was last watched for that; ms monotonic */
-  visitedAt: number;
-}
 
 export interface NeighbourSelectorModules {
   readonly self: NodeId;
   readonly step: Step;
-  readonly links: Links;
+  readonly peers: Peers;
   readonly detector: FailureDetector;
   readonly view: Pick<PartialView, 'active' | 'isPassive'>;
   readonly zoneOf: (id: NodeId) => string | null;
@@ -48,7 +36,6 @@ export class NeighbourSelector {
   readonly #modules: NeighbourSelectorModules;
   readonly #options: ContactOptions;
   readonly #places: Places;
-  readonly #members = new Map<NodeId, Watched>();
   #isStale = true;
   #nonNeighbours: readonly NodeId[] = [];
   #turn = 0;
@@ -61,49 +48,36 @@ export class NeighbourSelector {
   }
 
   meet(id: NodeId): void {
-    const { step, view, detector } = this.#modules;
-    const { now } = step;
-    const places = placesOf(id);
-    if (view.isPassive(id)) detector.setWatched(id, false);
-    this.#members.set(id, {
-      id,
-      places,
-      isChosen: !view.isPassive(id),
-      doubtedUntil: now,
-      watchesUntil: now,
-      isFarAndUnlike: false,
-      visitedAt: -Infinity,
-    });
+    const { peers, view, detector } = this.#modules;
+    const peer = peers.get(id);
+    if (peer === undefined) return;
+    peer.isChosen = !view.isPassive(id);
+    detector.setWatched(id, peer.isChosen);
     this.#isStale = true;
   }
 
-  forget(id: NodeId): void {
-    this.#members.delete(id);
-    this.#isStale = true;
-  }
-
-  /** A link, or the health or zone of a member, changed: neighbours are recomputed by the next `look`. */
+  /** A member left, or its link, health or zone changed: neighbours are recomputed by the next `look`. */
   noteChange(): void {
     this.#isStale = true;
   }
 
   /** Watches a member for a while, because its health is in doubt. */
   doubt(id: NodeId): void {
-    const member = this.#members.get(id);
+    const member = this.#modules.peers.get(id);
     const { doubtBeats, beatMs } = this.#options;
     if (member !== undefined) member.doubtedUntil = this.#modules.step.now + doubtBeats * beatMs;
   }
 
   /** The member reports that it watches us. */
   answerTo(id: NodeId): void {
-    const member = this.#members.get(id);
+    const member = this.#modules.peers.get(id);
     const { watchingBeats, restBeatMs } = this.#options;
     if (member !== undefined) member.watchesUntil = this.#modules.step.now + watchingBeats * restBeatMs;
   }
 
   /** The member reported its root. */
   hear(id: NodeId, theirs: Digest): void {
-    const member = this.#members.get(id);
+    const member = this.#modules.peers.get(id);
     const isFar = this.isFar(id) || this.#modules.view.isPassive(id);
     if (member !== undefined) member.isFarAndUnlike = isFar && theirs !== this.#modules.root();
   }
@@ -122,25 +96,25 @@ export class NeighbourSelector {
 
   /** Whether we want to hear from this member as often as it hears from us. */
   isWatching(id: NodeId): boolean {
-    const member = this.#members.get(id);
+    const member = this.#modules.peers.get(id);
     return member !== undefined && (member.isChosen || this.#modules.step.now < member.doubtedUntil);
   }
 
   /** @returns members that became neighbours, or ceased to be */
   look(): readonly NodeId[] {
     const { detector, step, view } = this.#modules;
-    if (this.#isStale) this.#choose([...this.#members.values()]);
-    else if (view.active === null && this.#members.size <= EVERYBODY_MAX) return [];
+    if (this.#isStale) this.#choose([...this.#modules.peers.all()]);
+    else if (view.active === null && this.#modules.peers.size <= EVERYBODY_MAX) return [];
     this.#visit();
     const changed: NodeId[] = [];
-    for (const { id, isChosen, watchesUntil, doubtedUntil } of this.#members.values()) {
+    for (const { id, isChosen, watchesUntil, doubtedUntil } of this.#modules.peers.all()) {
       const isNeighbour = isChosen || step.now < watchesUntil || step.now < doubtedUntil;
       if (isNeighbour === detector.isWatched(id)) continue;
       detector.setWatched(id, isNeighbour);
       changed.push(id);
     }
     if (this.#isStale || changed.length > 0)
-      this.#nonNeighbours = [...this.#members.keys()].filter((id) => !detector.isWatched(id));
+      this.#nonNeighbours = [...this.#modules.peers.ids()].filter((id) => !detector.isWatched(id));
     this.#isStale = false;
     return changed;
   }
@@ -155,7 +129,7 @@ export class NeighbourSelector {
     for (let tries = this.#nonNeighbours.length; tries > 0; tries -= 1) {
       this.#turn = (this.#turn + 1) % this.#nonNeighbours.length;
       const id = this.#nonNeighbours[this.#turn];
-      if (id !== undefined && this.#modules.links.isUp(id, 'p2p')) return id;
+      if (id !== undefined && this.#modules.peers.isUp(id, 'p2p')) return id;
     }
     return null;
   }
@@ -168,8 +142,8 @@ export class NeighbourSelector {
       step.now - this.#visitedAt < this.#options.visitEveryMs
     )
       return;
-    let next: Watched | null = null;
-    for (const member of this.#members.values()) {
+    let next: Peer | null = null;
+    for (const member of this.#modules.peers.all()) {
       const isDue = member.isFarAndUnlike && !member.isChosen && this.#isPresent(member.id);
       if (isDue && (next === null || member.visitedAt < next.visitedAt)) next = member;
     }
@@ -180,12 +154,12 @@ export class NeighbourSelector {
     this.doubt(next.id);
   }
 
-  #choose(members: readonly Watched[]): void {
+  #choose(members: readonly Peer[]): void {
     const chosen = this.#modules.view.active ?? this.#amongAll(members);
     for (const member of members) member.isChosen = chosen.has(member.id);
   }
 
-  #amongAll(members: readonly Watched[]): ReadonlySet<NodeId> {
+  #amongAll(members: readonly Peer[]): ReadonlySet<NodeId> {
     const { self: id, zoneOf } = this.#modules;
     const self = { id, places: this.#places, zone: zoneOf(id) };
     const others = members.map((member) => ({
@@ -199,9 +173,9 @@ export class NeighbourSelector {
 
   /** Not known to be dead on both lungs. */
   #isPresent(id: NodeId): boolean {
-    const { links, detector } = this.#modules;
+    const { peers, detector } = this.#modules;
     return (['p2p', 'http'] as const).some(
-      (lung) => links.isUp(id, lung) && detector.health(id, lung).state !== 'dead',
+      (lung) => peers.isUp(id, lung) && detector.health(id, lung).state !== 'dead',
     );
   }
 }

@@ -235,7 +235,7 @@ export const EVERYBODY_MAX = 8;
 /** Pairs between two zones. With two, one failure or one liar leaves a bridge. Each costs up to 8 beats a second. */
 export const BRIDGES = 2;
 
-// ── links.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── peers.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
  * Names remembered to which no lung has a way. Default 256: members that only ask us, from behind a firewall. Whoever

@@ -2,7 +2,6 @@
  * HTTP polls: one under way per member. A member that gossip reaches is polled now and then, to keep the lung warm. Any
  * other member gets long polls, which it holds until its root changes.
  */
-import type { TimerName } from '../inputs-effects.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import { jitter, type Step } from '../step.ts';
 import type { FailureDetector } from './detector.ts';
@@ -15,23 +14,15 @@ import {
   WARM_JITTER,
   type ContactOptions,
 } from './options.ts';
-import type { Links } from './links.ts';
+import type { Peers } from './peers.ts';
 import { NEIGHBOURS_MAX } from './neighbours.ts';
 import type { Reachability } from './reach.ts';
 import type { NeighbourSelector } from './neighbour-selector.ts';
 
-interface Polled {
-  readonly timer: TimerName;
-  /** when the poll under way was sent, ms monotonic; null: none is */
-  since: number | null;
-  /** when the next warm poll is due, ms monotonic; null: none is planned */
-  warmAt: number | null;
-}
-
 export interface PollsModules {
   readonly step: Step;
   readonly rng: () => number;
-  readonly links: Links;
+  readonly peers: Peers;
   readonly detector: FailureDetector;
   readonly watch: NeighbourSelector;
   readonly reach: Reachability;
@@ -44,33 +35,28 @@ export interface PollsModules {
 export class Polls {
   readonly #modules: PollsModules;
   readonly #options: ContactOptions;
-  readonly #polled = new Map<NodeId, Polled>();
 
   constructor(modules: PollsModules, options: ContactOptions) {
     this.#modules = modules;
     this.#options = options;
   }
 
-  meet(id: NodeId): void {
-    this.#polled.set(id, { timer: `poll:${id}`, since: null, warmAt: null });
-  }
-
+  /** Cancels the next poll. */
   forget(id: NodeId): void {
-    this.#polled.delete(id);
     this.#modules.step.setTimer(`poll:${id}`, null);
   }
 
   isUnderWay(id: NodeId): boolean {
-    return (this.#polled.get(id)?.since ?? null) !== null;
+    return (this.#modules.peers.get(id)?.polledAt ?? null) !== null;
   }
 
   /** @param mayHold false: the member answers at once, whatever its root is */
   poll(id: NodeId, mayHold = true): void {
-    const { step, links, detector, reach, root } = this.#modules;
-    const polled = this.#polled.get(id);
-    if (polled === undefined || !links.isUp(id, 'http')) return;
-    polled.since = step.now;
-    polled.warmAt = null;
+    const { step, peers, detector, reach, root } = this.#modules;
+    const peer = this.#modules.peers.get(id);
+    if (peer === undefined || !peers.isUp(id, 'http')) return;
+    peer.polledAt = step.now;
+    peer.warmAt = null;
     const { eagerWaitMs } = this.#options;
     const { state, heardAt } = detector.health(id, 'http');
     // A member that was silent lately must answer at once: we need to know whether it answers at all.
@@ -78,16 +64,16 @@ export class Polls {
     const isHeld = mayHold && isFresh && state === 'alive' && reach.isAssisted(id);
     // The gap plus the hold take no longer than usual, so silence is noticed just as fast.
     const waitMs = isHeld ? eagerWaitMs - this.#modules.delayMs() : 0;
-    step.setTimer(polled.timer, null);
+    step.setTimer(`poll:${id}`, null);
     detector.asked(id, waitMs);
     step.output({ type: 'poll', peer: id, root: root(), waitMs });
   }
 
   /** The poll under way was answered, or failed: the next one is planned. */
   ended(id: NodeId): void {
-    const polled = this.#polled.get(id);
-    if (polled === undefined) return;
-    polled.since = null;
+    const peer = this.#modules.peers.get(id);
+    if (peer === undefined) return;
+    peer.polledAt = null;
     const failures = this.#modules.detector.failures(id, 'http');
     this.plan(id, failures, failures === 0 && this.#isOnlyWarm(id) ? OTHERS_TURN : 1);
   }
@@ -103,32 +89,32 @@ export class Polls {
    */
   plan(id: NodeId, failures = 0, turns = 1): void {
     const { step, rng, detector, reach, watch } = this.#modules;
-    const polled = this.#polled.get(id);
-    if (polled === undefined) return;
+    const peer = this.#modules.peers.get(id);
+    if (peer === undefined) return;
     const { warmPollMs, eagerGapMs, retryMinMs, retryMaxMs } = this.#options;
     let delayMs: number;
-    polled.warmAt = null;
-    if (watch.isGuest(id)) return step.setTimer(polled.timer, null);
+    peer.warmAt = null;
+    if (watch.isGuest(id)) return step.setTimer(`poll:${id}`, null);
     if (!detector.isWatched(id)) delayMs = jitter(turns * this.nonNeighbourPollMs, NON_NEIGHBOUR_JITTER, rng);
     else if (!reach.isAssisted(id)) {
       delayMs = jitter(turns * warmPollMs, WARM_JITTER, rng);
-      polled.warmAt = step.now + delayMs;
+      peer.warmAt = step.now + delayMs;
     } else if (failures === 0) {
       delayMs = Math.min(eagerGapMs + this.#modules.delayMs() + GAP_SLOWNESS * step.slownessMs, retryMaxMs);
     } else {
       const retryMs = retryMinMs * 2 ** Math.min(failures - 1, DOUBLINGS_MAX);
       delayMs = jitter(Math.min(retryMs, retryMaxMs), RETRY_JITTER, rng);
     }
-    step.setTimer(polled.timer, delayMs);
+    step.setTimer(`poll:${id}`, delayMs);
   }
 
   /** Polls again if the driver has lost the poll under way. */
   replaceLost(id: NodeId): void {
-    const polled = this.#polled.get(id);
+    const peer = this.#modules.peers.get(id);
     const { eagerWaitMs, pollLostMs } = this.#options;
-    const isLost = this.#modules.step.now - (polled?.since ?? Infinity) > eagerWaitMs + pollLostMs;
-    if (polled === undefined || !isLost) return;
-    polled.since = null;
+    const isLost = this.#modules.step.now - (peer?.polledAt ?? Infinity) > eagerWaitMs + pollLostMs;
+    if (peer === undefined || !isLost) return;
+    peer.polledAt = null;
     this.poll(id);
   }
 
@@ -140,8 +126,8 @@ export class Polls {
    */
   pollTogether(beatMs: number): void {
     const { now } = this.#modules.step;
-    const leftMs = (id: NodeId): number => (this.#polled.get(id)?.warmAt ?? Infinity) - now;
-    const linked = [...this.#polled.keys()].filter((id) => this.#modules.links.isUp(id, 'http'));
+    const leftMs = (id: NodeId): number => (this.#modules.peers.get(id)?.warmAt ?? Infinity) - now;
+    const linked = [...this.#modules.peers.ids()].filter((id) => this.#modules.peers.isUp(id, 'http'));
     if (!linked.some((id) => leftMs(id) <= beatMs)) return;
     const spreadMs = 2 * WARM_JITTER * OTHERS_TURN * this.#options.warmPollMs;
     for (const id of linked) if (leftMs(id) <= beatMs + spreadMs) this.poll(id);
@@ -149,8 +135,8 @@ export class Polls {
 
   /** Gossip reaches this member, and it has an HTTP link. */
   #isOnlyWarm(id: NodeId): boolean {
-    const { links, detector, reach } = this.#modules;
-    return links.isUp(id, 'http') && detector.health(id, 'p2p').state === 'alive' && !reach.isAssisted(id);
+    const { peers, detector, reach } = this.#modules;
+    return peers.isUp(id, 'http') && detector.health(id, 'p2p').state === 'alive' && !reach.isAssisted(id);
   }
 
   /** Non-neighbours are polled rarely enough that all of them together cost a quarter of what the neighbours cost. */

@@ -4,11 +4,11 @@ import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import type { FailureDetector } from './detector.ts';
 import type { ContactOptions } from './options.ts';
-import type { Links } from './links.ts';
+import type { Peers } from './peers.ts';
 
 export interface ReachModules {
   readonly step: Step;
-  readonly links: Links;
+  readonly peers: Peers;
   readonly detector: FailureDetector;
   readonly mode: () => { readonly mode: SyncMode; readonly forced: 'P2P' | 'HTTP' | null };
 }
@@ -50,12 +50,12 @@ export class Reachability {
 
   httpAnswers(id: NodeId): boolean {
     // mutation point: http-answers
-    return this.#modules.links.isUp(id, 'http') && this.#state(id, 'http') !== 'dead';
+    return this.#modules.peers.isUp(id, 'http') && this.#state(id, 'http') !== 'dead';
   }
 
   /** Whether gossip reaches this member directly. */
   isLinked(id: NodeId): boolean {
-    return this.mayUse('p2p') && this.#modules.links.isUp(id, 'p2p') && this.#state(id, 'p2p') === 'alive';
+    return this.mayUse('p2p') && this.#modules.peers.isUp(id, 'p2p') && this.#state(id, 'p2p') === 'alive';
   }
 
   /**
