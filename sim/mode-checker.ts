@@ -28,8 +28,8 @@ interface Ear {
 /** After a failover the standby lung is polled again; the answer may be held for this long, in ms. */
 const ASKED_ANEW_MS = 1_500;
 /**
- * How long a peer's clock reading stays valid (upkeep/options.ts), with a margin, in ms; and how many peers it takes for
- * a certain verdict.
+ * How long a peer's clock reading stays valid (upkeep/options.ts), with a margin, in ms; and how many peers it takes
+ * for a certain verdict.
  */
 const CLOCK_FRESH_MS = 35_000;
 const WITNESSES = 3;

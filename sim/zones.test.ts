@@ -114,9 +114,7 @@ function write(
     timeoutMs: 2_000,
   });
   world.runUntil(() => outcome !== null, startedAt + 3_000);
-  const having = hosts.filter(({ disk }) =>
-    [...disk.image.records.values()].some((one) => one.key === key),
-  );
+  const having = hosts.filter(({ disk }) => [...disk.image.records.values()].some((one) => one.key === key));
   return {
     outcome,
     tookMs: world.now - startedAt,

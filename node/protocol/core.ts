@@ -2,8 +2,8 @@
  * The core of one node: `step(input, now): readonly Effect[]`. Pure: time, randomness and signatures are passed in,
  * everything that touches the world goes out as data. See `inputs-effects.ts`, and README.md for the caller's duties.
  *
- * This file only routes: it says which module gets an input, and in which order. Each module keeps its own state of every
- * member and its own options, and answers the others' questions through a few declared functions.
+ * This file only routes: it says which module gets an input, and in which order. Each module keeps its own state of
+ * every member and its own options, and answers the others' questions through a few declared functions.
  */
 import type {
   Effect,

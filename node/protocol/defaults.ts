@@ -1,5 +1,10 @@
 /** The modules that a core needs, and the defaults of its options. Each option is documented in its module. */
-import { DETECTOR_DEFAULTS, CONTACT_DEFAULTS, type DetectorOptions, type ContactOptions } from './contact/options.ts';
+import {
+  DETECTOR_DEFAULTS,
+  CONTACT_DEFAULTS,
+  type DetectorOptions,
+  type ContactOptions,
+} from './contact/options.ts';
 import type { NodeId } from './ids.ts';
 import { MODE_DEFAULTS, type ModeOptions } from './mode/options.ts';
 import { AHEAD_MAX_MS } from './state/options.ts';

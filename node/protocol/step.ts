@@ -1,6 +1,6 @@
 /**
- * The current step: its time, and the effects that the modules produce in it, in order. All modules share one instance, so
- * they need not pass times and effects around, and none can act between two steps.
+ * The current step: its time, and the effects that the modules produce in it, in order. All modules share one instance,
+ * so they need not pass times and effects around, and none can act between two steps.
  */
 import type { Effect, Now, TimerName } from './inputs-effects.ts';
 import type { LatticeEvent } from './events.ts';

@@ -1,4 +1,6 @@
-/** Anti-entropy as the core conducts it: which strategy, when, with whom, and what a broken or hostile member can cost. */
+/**
+ * Anti-entropy as the core conducts it: which strategy, when, with whom, and what a broken or hostile member can cost.
+ */
 import type { Effect, Input } from './inputs-effects.ts';
 import { Core } from './core.ts';
 import { CORE_DEFAULTS } from './defaults.ts';

@@ -62,7 +62,8 @@ const entryFields = {
 const hex32 = z.string().regex(/^[0-9a-f]{64}$/);
 
 /**
- * As protocol/state/proof/proof-document.ts writes it. `scripts/verify-proof.ts` and other implementations check it offline.
+ * As protocol/state/proof/proof-document.ts writes it. `scripts/verify-proof.ts` and other implementations check it
+ * offline.
  */
 const ProofResponse = z.object({
   version: z.literal(1),

@@ -1,7 +1,7 @@
 /**
  * Tracks which members are reachable, and over which lung. This module receives the transports' inputs. It keeps links,
- * health, neighbours, polls and heartbeats, and tells the other modules when a member's health changes, or the lung that
- * serves it does.
+ * health, neighbours, polls and heartbeats, and tells the other modules when a member's health changes, or the lung
+ * that serves it does.
  *
  *     peers ─▶ detector ─▶ reach (which lung serves whom) ─▶ polls (how often HTTP is asked) ─▶ detector
  *                  └─▶ watch (who is a neighbour) ◀─ view (in a large cluster: whom to keep contact with)

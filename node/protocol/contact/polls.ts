@@ -142,6 +142,9 @@ export class Polls {
   /** Non-neighbours are polled rarely enough that all of them together cost a quarter of what the neighbours cost. */
   get nonNeighbourPollMs(): number {
     const { warmPollMs, nonNeighbourPollShare } = this.#options;
-    return warmPollMs * Math.max(1, (nonNeighbourPollShare * this.#modules.watch.nonNeighbourCount) / NEIGHBOURS_MAX);
+    return (
+      warmPollMs *
+      Math.max(1, (nonNeighbourPollShare * this.#modules.watch.nonNeighbourCount) / NEIGHBOURS_MAX)
+    );
   }
 }

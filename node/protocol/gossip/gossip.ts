@@ -188,7 +188,11 @@ export class Gossip {
     const { batch, againMs } = this.#rumors.due(step.now, step.lagMs);
     if (batch !== null) {
       const number = this.#acks.publish(batch);
-      step.output({ type: 'publish', records: batch, awaited: number === null ? null : { by: self, number } });
+      step.output({
+        type: 'publish',
+        records: batch,
+        awaited: number === null ? null : { by: self, number },
+      });
     }
     if (this.#relays.dueInMs(step.now) === 0)
       for (const { back, ...relayed } of this.#relays.take())

@@ -8,7 +8,15 @@
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { WriteEntry } from '../state/write.ts';
-import { certificateKey, isValid, partiesOf, verdictEntry, verdictIn, type MemberVerdict, type Word } from './certificate.ts';
+import {
+  certificateKey,
+  isValid,
+  partiesOf,
+  verdictEntry,
+  verdictIn,
+  type MemberVerdict,
+  type Word,
+} from './certificate.ts';
 import { trustClosureOf } from './trust-closure.ts';
 import type { MembershipOptions } from './options.ts';
 import { shutdownOwnerOf, shutdownStateOf, type ShutdownState } from './shutdown.ts';

@@ -1,7 +1,7 @@
 /**
  * Decides which nodes belong to the cluster and which of them count. It is the only source of the cluster's size
- * (ADR 35). The list follows from the certificates in the replicated state, see `trust-closure.ts`. The roster also admits
- * nodes that are not on the list and have proved their identity.
+ * (ADR 35). The list follows from the certificates in the replicated state, see `trust-closure.ts`. The roster also
+ * admits nodes that are not on the list and have proved their identity.
  */
 import type { Input, WriteOutcome, WriteRequest } from '../inputs-effects.ts';
 import type { Counting, LungName } from '../events.ts';

@@ -1,6 +1,7 @@
 /**
  * Decides whether there is proof that a record was replaced. Only a signed record is proof: a live one, or a collected
- * tombstone that is still kept (collected-tombstones.ts). A member's claim is never enough to refuse or drop a value (ADR 36).
+ * tombstone that is still kept (collected-tombstones.ts). A member's claim is never enough to refuse or drop a value
+ * (ADR 36).
  */
 import type { RecordId } from '../ids.ts';
 import { KNOWN_CONTEXT_MAX } from './options.ts';
@@ -38,7 +39,8 @@ export class Evidence {
       .of(record.key)
       .find((one) => one.id === record.id || isCovered(record, one) || (wasHere && knows(one, record)));
     if (tombstone === undefined) {
-      const isForgotten = wasHere && collected.forgottenMs > 0 && record.stamp.wallMs <= collected.forgottenMs;
+      const isForgotten =
+        wasHere && collected.forgottenMs > 0 && record.stamp.wallMs <= collected.forgottenMs;
       return isForgotten && !this.#hidesValue(record);
     }
     if (tombstone.id === record.id && !this.#hidesValue(record)) return true;

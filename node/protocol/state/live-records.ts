@@ -99,7 +99,10 @@ export class LiveRecords {
     this.#bodies = bodies;
     this.#sketch = new Sketch(sketchSalt, sketch);
     this.#store = new RecordStore(secret, (id) => this.#sketch.shortOf(id), sharedRecords, bodies);
-    this.collected = new CollectedTombstones({ secret, shortOf: (id) => this.#sketch.shortOf(id) }, collectedMax);
+    this.collected = new CollectedTombstones(
+      { secret, shortOf: (id) => this.#sketch.shortOf(id) },
+      collectedMax,
+    );
   }
 
   get records(): Records {
@@ -222,7 +225,8 @@ export class LiveRecords {
 
   /** Drops the key's collected tombstones that this record covers, together with all they replaced. */
   #dropCollectedOf(record: SignedRecord): void {
-    for (const tombstone of this.collected.of(record.key)) if (covers(record, tombstone)) this.#dropCollected(tombstone);
+    for (const tombstone of this.collected.of(record.key))
+      if (covers(record, tombstone)) this.#dropCollected(tombstone);
   }
 
   #dropCollected({ id }: SignedRecord): void {

@@ -130,7 +130,10 @@ export class Replica {
     // A signature that never leaves the process is a secret.
     const secret = modules.sign(FINGERPRINT_DOMAIN);
     const kept = collectedMax === undefined ? {} : { collectedMax };
-    this.#live = new LiveRecords({ self, secret, sketchSalt, sharedRecords, bodies, ...kept }, options.sketch);
+    this.#live = new LiveRecords(
+      { self, secret, sketchSalt, sharedRecords, bodies, ...kept },
+      options.sketch,
+    );
     this.evidence = new Evidence(this.#live, this.#vector);
     this.quotas = new Quotas(this.#live, options);
   }

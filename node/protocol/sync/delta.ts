@@ -1,8 +1,8 @@
 /**
- * The first strategy: version vectors say exactly what is missing, whatever the size of the state. The asker says what it
- * has seen; the peer sends the live records beyond that and says what it has seen itself; the asker sends what is
- * beyond that. For a newcomer the same strategy carries a whole snapshot, page by page, and resumes where it stopped after
- * an interruption.
+ * The first strategy: version vectors say exactly what is missing, whatever the size of the state. The asker says what
+ * it has seen; the peer sends the live records beyond that and says what it has seen itself; the asker sends what is
+ * beyond that. For a newcomer the same strategy carries a whole snapshot, page by page, and resumes where it stopped
+ * after an interruption.
  *
  * If a key was overwritten many times while both were apart, only its last record is sent, so the two vectors never
  * become equal. `Settled` remembers what a pass has settled in this way; else every session would look it up again.
@@ -142,7 +142,8 @@ export function pageOf(
   let isWithheld = false;
   for (const dot of replica.liveDots(lacking, after)) {
     const isExcluded =
-      rejections?.isEmpty === false && replica.recordsOf(dot, 'stub').every((one) => rejections.excludes(one));
+      rejections?.isEmpty === false &&
+      replica.recordsOf(dot, 'stub').every((one) => rejections.excludes(one));
     const all = isExcluded ? [] : replica.recordsOf(dot);
     const live = all.filter((record) => isWhole(record) && mayPush(record));
     for (const record of live) bytes += list.add(record);

@@ -1,6 +1,6 @@
 /**
- * The last strategy, which always succeeds: walks both Merkle tries down to where they differ. Its cost is proportional to
- * the difference times the depth of the trie, whatever the version vectors say.
+ * The last strategy, which always succeeds: walks both Merkle tries down to where they differ. Its cost is proportional
+ * to the difference times the depth of the trie, whatever the version vectors say.
  *
  *     compare '' → children that differ → … → ids in buckets that differ
  */

@@ -38,7 +38,12 @@ function session(peer: string, more: Partial<Fetching> = {}): Fetching {
 }
 
 /** A node that has nothing. */
-function sharesAt(now: number, sessions: readonly Fetching[], seen = new VersionVector(), lagMs = 0): DonorSelector {
+function sharesAt(
+  now: number,
+  sessions: readonly Fetching[],
+  seen = new VersionVector(),
+  lagMs = 0,
+): DonorSelector {
   const replica = { vector: seen } as unknown as Replica;
   const step = { now, lagMs, slownessMs: 0 } as never;
   return new DonorSelector({ step, replica, sessions: () => sessions, rttMs: () => 0 }, SYNC_DEFAULTS);
@@ -108,7 +113,9 @@ describe('a member that brings large records', () => {
   function taskAfter({ records = page, at = NOW, heardAt = NOW, had = new VersionVector() }): Task {
     const throughput = new ThroughputWindow(had);
     throughput.add(records, at);
-    return sharesAt(NOW, [session('A', { heardAt, throughput })], vectorOf(page.length)).taskWith(partner('B'));
+    return sharesAt(NOW, [session('A', { heardAt, throughput })], vectorOf(page.length)).taskWith(
+      partner('B'),
+    );
   }
 });
 

@@ -1,6 +1,6 @@
 /**
- * All options of this module: when a session starts, and what it may carry. The limits of the wire format are not options;
- * they are in messages.ts and codec.ts.
+ * All options of this module: when a session starts, and what it may carry. The limits of the wire format are not
+ * options; they are in messages.ts and codec.ts.
  */
 import { WRITTEN_MAX } from '../record-list.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
@@ -46,8 +46,8 @@ export interface SyncOptions {
   readonly fetchPatienceMs: number;
   readonly fetchRecordMs: number;
   /**
-   * A fetch may take longer while large records arrive at this rate (throughput-window.ts). Default 2500 bytes a ms, 20 Mbit/s: a
-   * guess. Lowering it lets a slow member delay a heal; raising it sends records twice on slow links.
+   * A fetch may take longer while large records arrive at this rate (throughput-window.ts). Default 2500 bytes a ms, 20
+   * Mbit/s: a guess. Lowering it lets a slow member delay a heal; raising it sends records twice on slow links.
    */
   readonly fetchBytesPerMs: number;
   /**

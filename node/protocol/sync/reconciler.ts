@@ -379,13 +379,19 @@ export class Reconciler {
     const settleMs =
       Math.max(stretch(), busyTimes(this.#modules.step)) * this.#options.settleMs + beatDelayMs();
     const coming = (): VersionVector => this.#donors.elsewhere(peer);
-    const isCarried = peer.progress.carries({ now, unlikeSince, settleMs }, replica.vector, peer.settled, coming);
+    const isCarried = peer.progress.carries(
+      { now, unlikeSince, settleMs },
+      replica.vector,
+      peer.settled,
+      coming,
+    );
     const isAssisted = reach.isAssisted(peer.id);
     // A member that is no neighbour gets a single session, when it holds back tombstones.
     const isSingle = !this.#modules.isNeighbour(peer.id);
     const needsDelta = !isCarried || peer.isUrgent || isAssisted || isSingle || this.isHealing;
     const isFull =
-      (isSingle || peer.full.isDue(now, unlikeSince, stretch())) && !peer.massCollection.isUnderWay(replica, now);
+      (isSingle || peer.full.isDue(now, unlikeSince, stretch())) &&
+      !peer.massCollection.isUnderWay(replica, now);
     if (!needsDelta && (!isFull || peer.progress.mayBeBehind)) return null;
     const patienceMs = peer.isUrgent ? 0 : isAssisted ? settleAssistedMs + pollDelayMs() : settleMs;
     if (now - unlikeSince < patienceMs || now < peer.notBefore) return null;

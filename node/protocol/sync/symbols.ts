@@ -1,7 +1,7 @@
 /**
- * The second strategy, for what version vectors cannot explain: a hole, a restored backup, a damaged disk, an equivocating
- * author. The peer sends coded symbols of its set of records, as many as the estimated difference needs. Subtracting
- * ours leaves the short ids of exactly the records that one side lacks.
+ * The second strategy, for what version vectors cannot explain: a hole, a restored backup, a damaged disk, an
+ * equivocating author. The peer sends coded symbols of its set of records, as many as the estimated difference needs.
+ * Subtracting ours leaves the short ids of exactly the records that one side lacks.
  *
  * Costs about 15 bytes a difference and one round trip, two if the estimate was low. Now and then the symbols do not
  * decode; then the descent takes over.

@@ -38,7 +38,8 @@ export class ThroughputWindow {
    */
   bytesPerMs(seen: VersionVector, now: number): number {
     let sum = 0;
-    for (const { at, dot, bytes } of this.#recent) if (now - at <= THROUGHPUT_WINDOW_MS && seen.has(dot)) sum += bytes;
+    for (const { at, dot, bytes } of this.#recent)
+      if (now - at <= THROUGHPUT_WINDOW_MS && seen.has(dot)) sum += bytes;
     return sum / THROUGHPUT_WINDOW_MS;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Moves the records that a strategy found on one side only: asks for the peer's and pushes ours, as many at a time as the
- * limits allow.
+ * Moves the records that a strategy found on one side only: asks for the peer's and pushes ours, as many at a time as
+ * the limits allow.
  *
  * The peer may answer that it had already replaced a record of ours (`covered`), by one that it lists or by a tombstone
  * that was collected. If the record still lives here when the session ends, the caller decides whether to drop it.

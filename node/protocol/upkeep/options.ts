@@ -1,4 +1,6 @@
-/** All options of this module: what may come in, and the pace of clocks, tombstones, expiries, the scrub and repairs. */
+/**
+ * All options of this module: what may come in, and the pace of clocks, tombstones, expiries, the scrub and repairs.
+ */
 
 export interface UpkeepOptions {
   /** A peer's reported time counts for this long. Default 30000 ms. */

@@ -1,6 +1,6 @@
 /**
- * May this node stamp writes? Its clock must agree with its peers' (`judgeClock`), and its stamps must not be far ahead of
- * its clock.
+ * May this node stamp writes? Its clock must agree with its peers' (`judgeClock`), and its stamps must not be far ahead
+ * of its clock.
  *
  * Stamps are ahead if clocks once ran ahead and were then corrected. The node does not refuse writes until the clock
  * catches up: new stamps follow the clock again. It rewrites its own records with such stamps, so that newcomers accept

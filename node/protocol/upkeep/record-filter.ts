@@ -39,7 +39,13 @@ export class RecordFilter {
   /** since when there have been both tombstones and refused records; ms, monotonic */
   #blockedSince: number | null = null;
 
-  constructor(step: Step, replica: Replica, refusals: Refusals, siblingLimiter: SiblingLimiter, modules: RecordFilterModules) {
+  constructor(
+    step: Step,
+    replica: Replica,
+    refusals: Refusals,
+    siblingLimiter: SiblingLimiter,
+    modules: RecordFilterModules,
+  ) {
     this.#modules = modules;
     this.#step = step;
     this.siblingLimiter = siblingLimiter;

@@ -3,7 +3,8 @@
  * looks at all siblings of its key, so a few thousand would stall every node. One node writes the winner once more, in
  * place of all. That is a write like any other, so all nodes agree, whatever the order of arrival.
  *
- * Every node sees the conflict at about the same time. Each waits a random moment, and most find that another was faster.
+ * Every node sees the conflict at about the same time. Each waits a random moment, and most find that another was
+ * faster.
  */
 import { SIBLINGS_MAX } from '../state/merge.ts';
 import type { SignedRecord } from '../state/record.ts';

@@ -85,8 +85,8 @@ export class PackedRecords {
 
   /**
    * @param moved a record is now at `to`; called by `release`
-   * @param sharedRecords records that exist as objects anyway: one that equals the packed bytes is returned instead of a new
-   *   object
+   * @param sharedRecords records that exist as objects anyway: one that equals the packed bytes is returned instead of
+   *   a new object
    */
   constructor(
     moved: (to: Position, from: Position, dot: Dot) => void,

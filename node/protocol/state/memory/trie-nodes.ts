@@ -27,7 +27,6 @@ export const PATH_WORD = 1;
 export const ID_WORD = PATH_WORD + HASH_WORDS;
 
 const INNER_BYTES = 588;
-export const INNER_WORDS = INNER_BYTES / 4;
 export const MARKS_WORD = 1;
 export const CHILD_WORD = 2;
 const HASHED_BYTE = 4 * (CHILD_WORD + WIDTH);
