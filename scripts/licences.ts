@@ -46,11 +46,10 @@ export function noticeOf(packages: Iterable<string>): string {
 
 function licenceTexts(directory: string, manifest: Manifest): readonly string[] {
   const own = readdirSync(directory).filter((file) => LICENCE_FILE.test(file));
-  const compiledIn = COMPILED_IN[manifest.name] ?? [];
-  const texts = [...own, ...compiledIn].map((file) =>
-    readFileSync(path.resolve(directory, file), 'utf8').trim(),
-  );
-  return own.length > 0 ? texts : [standardText(manifest), ...texts];
+  const read = (file: string): string => readFileSync(path.resolve(directory, file), 'utf8').trim();
+  // A package's NOTICE means nothing without its licence, so they stay together.
+  const ownText = own.length > 0 ? own.map(read).join('\n\n') : standardText(manifest);
+  return [ownText, ...(COMPILED_IN[manifest.name] ?? []).map(read)];
 }
 
 function standardText({ name, license = 'no licence', author = `the authors of ${name}` }: Manifest): string {
