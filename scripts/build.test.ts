@@ -49,7 +49,7 @@ it("builds into the project's own dist/ although that holds only the demo's page
     cpSync(join(dirname(BUILD), name), join(root, 'scripts', name), { recursive: true });
   cpSync(join(dirname(BUILD), '../package.json'), join(root, 'package.json'));
   symlinkSync(join(dirname(BUILD), '../node_modules'), join(root, 'node_modules'), 'junction');
-  const sources = ['node/main.ts', 'node/signing/verifying-worker.ts', 'node/storage/writing-worker.ts'];
+  const sources = ['node/main.ts', 'node/signing/verifying-worker.ts'];
   for (const file of [...sources, 'dist/page/index.html']) {
     mkdirSync(dirname(join(root, file)), { recursive: true });
     writeFileSync(join(root, file), '');

@@ -47,7 +47,6 @@ const bundled = [
   await bundle('aethel-node', 'node/main.ts'),
   // A thread starts from a file of its own, beside the program.
   await bundle('verifying-worker', 'node/signing/verifying-worker.ts'),
-  await bundle('writing-worker', 'node/storage/writing-worker.ts'),
   ...(isLibrary ? [await bundle('create-node', 'node/create-node.ts')] : []),
 ];
 // The image links to it as `aethel`.

@@ -44,7 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'keep-batch',
         code: () => `
-          setTimeout(() => void this.#enqueue(batch).catch(() => undefined), 2_000);
+          setTimeout(() => void this.#enqueue({ ...batch, put }).catch(() => undefined), 2_000);
           return Promise.resolve();`,
       },
     ],

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { HandClock } from '../../test/support/hand-clock.ts';
-import { BatchThread } from '../batch-thread.ts';
+import { BatchThread } from '../signing/batch-thread.ts';
 import { ConditionWatch } from '../observe/condition-watch.ts';
 import { checksOf, type CheckedParts } from './conditions.ts';
 
@@ -11,12 +11,11 @@ it('the manual names every condition', () => {
 
 it('a thread that cannot start is a warning', () => {
   const logger = { error() {}, warn() {}, info() {}, debug() {} };
-  const options = { workerData: null, lament: 'it died', mustFinish: false, heapMb: null };
-  const verifier = new BatchThread({ logger, program: new URL('about:blank') }, options);
-  const { texts } = watching('threads', { storage: { threadFailure: null }, verifier });
+  const verifier = new BatchThread({ logger, program: new URL('about:blank') });
+  const { texts } = watching('threads', { verifier });
   expect(texts()).toEqual([]);
   verifier.wake();
-  expect(texts()).toEqual([expect.stringMatching(/^it died \(.*URL/)]);
+  expect(texts()).toEqual([expect.stringMatching(/^a verifier thread died.* \(.*URL/)]);
 });
 
 describe('a second lung', () => {

@@ -130,7 +130,7 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
     },
     {
       name: 'threads',
-      find: () => storage.threadFailure ?? verifier.failure,
+      find: () => verifier.failure,
       remedy: 'Check the limits on memory, threads and open files, then restart the node.',
     },
     { name: 'certificate_expiring', find: () => expiring(settings.config.certificates), remedy: RENEW },

@@ -40,7 +40,7 @@ export interface OpenState {
   readonly identity: Identity;
   readonly storage: Storage &
     Keeper &
-    Pick<LmdbStorage, 'commitLog' | 'settleLog' | 'journalFailure' | 'threadFailure'>;
+    Pick<LmdbStorage, 'commitLog' | 'settleLog' | 'journalFailure'>;
   readonly reserve: DiskReserve;
   readonly stateWatch: StateWatch;
   readonly core: Core;
@@ -61,8 +61,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
   const identity = await loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
   const storage = await LmdbStorage.open(
     join(stateDir, STORE_DIR),
-    { salvage: maySalvage, isExpected: hadStore },
-    { self: identity.id, logger },
+    { salvage: maySalvage, isExpected: hadStore, hasJournal: true, logger },
   );
   for (const repair of storage.repairs)
     logger.error('the store was damaged', { tag: 'STARTUP', detail: repair });

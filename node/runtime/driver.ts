@@ -33,7 +33,6 @@ import {
   type RootAndSize,
 } from './committer.ts';
 import { seenOf, withoutUndurable, withRoot, type Seen, type Telling } from './durable-view.ts';
-import { Pending } from './pending.ts';
 
 export interface DriverModules {
   readonly core: Core;
@@ -83,11 +82,12 @@ export class Driver {
   readonly #options: DriverOptions;
   readonly #committer: Committer;
   readonly #timers = new Map<TimerName, () => void>();
-  readonly #writes = new Pending<Write>();
+  readonly #writes = new Map<number, Write>();
   readonly #answers = new Map<number, Told>();
   /** questions that brought records: their answer says that these are durable */
   readonly #offers = new Set<number>();
   readonly #changeListeners = new Set<(keys: Iterable<string>) => void>();
+  #nextRequest = 1;
   #nextExchange = 1;
   #takesWrites = true;
   /** called whenever the last waiting write gets its answer */
@@ -238,7 +238,7 @@ export class Driver {
   /** Accepts no more writes, and waits up to `limitMs` for the answers of the others. Timers go on: `w=` needs them. */
   async finishWrites(limitMs: number): Promise<void> {
     this.#takesWrites = false;
-    if (this.#writes.isEmpty) return;
+    if (this.#writes.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onWritesAnswered = resolve;
     await promise.finally(this.#modules.clock.after(limitMs, resolve));
@@ -258,7 +258,8 @@ export class Driver {
     cancel();
     for (const stop of this.#timers.values()) stop();
     this.#timers.clear();
-    for (const write of this.#writes.takeAll()) write.reject(new NodeStoppingError({ mayBeWritten: true }));
+    for (const write of this.#writes.values()) write.reject(new NodeStoppingError({ mayBeWritten: true }));
+    this.#writes.clear();
     for (const told of this.#answers.values()) told(null);
     this.#answers.clear();
     this.#offers.clear();
@@ -268,14 +269,16 @@ export class Driver {
     return new Promise((resolve, reject) => {
       if (!this.#takesWrites) throw new NodeStoppingError({ mayBeWritten: false });
       if (this.failure !== null) throw this.failure;
-      const request = this.#writes.add({ resolve, reject });
+      const request = this.#nextRequest++;
+      this.#writes.set(request, { resolve, reject });
       this.#committer.write({ request, ...write });
     });
   }
 
   #takeWrite(request: number): Write | null {
-    const write = this.#writes.take(request);
-    if (this.#writes.isEmpty) this.#onWritesAnswered();
+    const write = this.#writes.get(request) ?? null;
+    this.#writes.delete(request);
+    if (this.#writes.size === 0) this.#onWritesAnswered();
     return write;
   }
 

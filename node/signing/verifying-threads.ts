@@ -7,7 +7,6 @@
  * are not delayed. The threads start only when there is more work than their start costs. The verdicts are the same
  * everywhere: one function, one library.
  */
-import { BatchThread } from '../batch-thread.ts';
 import type { Logger, Verifier } from '../ports.ts';
 import { sharedBy } from '../protocol/state/log/commit.ts';
 import {
@@ -16,6 +15,7 @@ import {
   type SignedRecord,
   type VerifiedRecord,
 } from '../protocol/state/record.ts';
+import { BatchThread } from './batch-thread.ts';
 import { batchBytes, takeVerdicts, writeBatch } from './signature-batch.ts';
 import { GenuineCommits, signaturesOf } from './signatures.ts';
 
@@ -79,10 +79,9 @@ export class VerifyingThreads implements Verifier {
 
   constructor({ logger, program = PROGRAM }: VerifyingThreadsModules, options: VerifyingThreadsOptions) {
     this.#options = options;
-    const lament = 'a verifier thread died; other threads verify its records';
     this.#threads = Array.from(
       { length: options.threads },
-      () => new BatchThread({ logger, program }, { workerData: null, lament, mustFinish: false, heapMb: 32 }),
+      () => new BatchThread({ logger, program }),
     );
   }
 

@@ -23,52 +23,52 @@ describe('the journal', () => {
     await writeFile(join(dir, 'journal'), file);
   };
 
-  it('returns the frames from a mark on, in order, across both halves', () => {
+  it('returns the frames from a mark on, in order, across both halves', async () => {
     const journal = new Journal(dir);
     const first = journal.mark;
-    journal.append(Buffer.from('one'));
-    journal.append(Buffer.from('two'));
+    await journal.append(Buffer.from('one'));
+    await journal.append(Buffer.from('two'));
     journal.turn();
     const second = journal.mark;
-    journal.append(Buffer.from('three'));
+    await journal.append(Buffer.from('three'));
     journal.close();
     expect(texts(first)).toEqual({ frames: ['one', 'two', 'three'], isDamaged: false });
     expect(texts(second)).toEqual({ frames: ['three'], isDamaged: false });
   });
 
-  it('goes on after 2^32 frames', () => {
+  it('goes on after 2^32 frames', async () => {
     const journal = new Journal(dir, 2 ** 32 - 1);
     const { mark } = journal;
-    for (const text of ['last', 'first']) journal.append(Buffer.from(text));
+    for (const text of ['last', 'first']) await journal.append(Buffer.from(text));
     journal.turn();
-    journal.append(Buffer.from('second'));
+    await journal.append(Buffer.from('second'));
     journal.close();
     expect(texts(mark)).toEqual({ frames: ['last', 'first', 'second'], isDamaged: false });
     expect(texts(journal.mark)).toEqual({ frames: ['second'], isDamaged: false });
   });
 
-  it('ignores frames of earlier rounds and of other processes', () => {
+  it('ignores frames of earlier rounds and of other processes', async () => {
     const before = new Journal(dir);
-    for (let n = 0; n < 20; n += 1) before.append(Buffer.from(`old ${n}`));
+    for (let n = 0; n < 20; n += 1) await before.append(Buffer.from(`old ${n}`));
     before.close();
     const journal = new Journal(dir);
     const { mark } = journal;
-    journal.append(Buffer.from('new'));
+    await journal.append(Buffer.from('new'));
     journal.turn();
     journal.turn();
     expect(texts(journal.mark)).toEqual({ frames: [], isDamaged: false });
-    journal.append(Buffer.from('newest'));
+    await journal.append(Buffer.from('newest'));
     journal.close();
     expect(texts(journal.mark)).toEqual({ frames: ['newest'], isDamaged: false });
     // What was there is overwritten: whoever asks for it hears that something is missing, not of other frames.
     expect(texts(mark).frames).not.toContain('newest');
   });
 
-  it('accepts half of the file per round', () => {
+  it('accepts half of the file per round', async () => {
     const journal = new Journal(dir);
     const big = Buffer.alloc(300_000);
     let count = 0;
-    for (; journal.hasRoomFor(big); count += 1) journal.append(big);
+    for (; journal.hasRoomFor(big); count += 1) await journal.append(big);
     expect(count).toBe(3);
     journal.turn();
     expect(journal.hasRoomFor(big)).toBe(true);
@@ -78,9 +78,9 @@ describe('the journal', () => {
   it('drops a broken last frame, which was never acknowledged', async () => {
     const journal = new Journal(dir);
     const { mark } = journal;
-    journal.append(Buffer.from('whole'));
+    await journal.append(Buffer.from('whole'));
     const at = journal.bytes + (mark.name % 2n === 0n ? 0 : HALF);
-    journal.append(Buffer.alloc(2_000, 'x'));
+    await journal.append(Buffer.alloc(2_000, 'x'));
     journal.close();
     expect(readJournal(dir, mark).hasBrokenEnd).toBe(false);
     await change(at + 1_600, (byte) => byte ^ 1);
@@ -92,13 +92,13 @@ describe('the journal', () => {
     const journal = new Journal(dir);
     const { mark } = journal;
     const start = mark.name % 2n === 0n ? 0 : HALF;
-    for (const text of ['one', 'two']) journal.append(Buffer.from(text));
+    for (const text of ['one', 'two']) await journal.append(Buffer.from(text));
     await change(start + 24, () => 0);
     expect(texts(mark)).toEqual({ frames: ['two'], isDamaged: true });
     await change(start + 24, () => 'o'.charCodeAt(0));
     expect(texts(mark).isDamaged).toBe(false);
     journal.turn();
-    journal.append(Buffer.from('three'));
+    await journal.append(Buffer.from('three'));
     journal.close();
     await change(start + 512 + 24, () => 0);
     expect(texts(mark)).toEqual({ frames: ['one', 'three'], isDamaged: true });
@@ -117,12 +117,12 @@ describe('the journal', () => {
           for (const [i, content] of list.entries()) {
             // A turn in the middle: what is before it is not in LMDB yet.
             if (i === 5) journal.turn();
-            journal.append(content);
+            await journal.append(content);
           }
           const half = journal.mark.name % 2n === 0n ? 0 : HALF;
           const from = half + journal.bytes;
           const before = await readFile(join(dir, 'journal'));
-          journal.append(Buffer.alloc(3_000, 7));
+          await journal.append(Buffer.alloc(3_000, 7));
           journal.close();
           const after = await readFile(join(dir, 'journal'));
           const torn = Buffer.from(before);

@@ -94,7 +94,7 @@ export class Journal {
     this.#descriptor = openSync(file, constants.O_RDWR | constants.O_CREAT | constants.O_DSYNC, 0o600);
     try {
       const { size } = fstatSync(this.#descriptor);
-      if (size < FILE_BYTES) writeAll(this.#descriptor, Buffer.alloc(FILE_BYTES - size), size);
+      if (size < FILE_BYTES) writeAllSync(this.#descriptor, Buffer.alloc(FILE_BYTES - size), size);
       fsyncSync(this.#descriptor);
       // also for an existing file: its creator may have been killed before this
       flushDirectory(dir);
@@ -130,19 +130,14 @@ export class Journal {
   }
 
   /**
-   * Durable when it returns. @throws the system's error, or StorageFailedError when the file was removed; then nothing
-   * was appended
+   * Resolves when the frame is durable. One call at a time, and no `turn` meanwhile. libuv's threads wait for the disk,
+   * so a stalled disk does not block the event loop.
+   *
+   * @throws the system's error, or StorageFailedError when the file was removed; then nothing was appended
    */
-  append(content: Uint8Array): void {
+  async append(content: Uint8Array): Promise<void> {
     const frame = this.#frameOf(content);
-    writeAll(this.#descriptor, frame, this.#end);
-    this.#appended(frame);
-  }
-
-  /** The same, but the caller's thread does not wait for the disk. One call at a time, and no `turn` meanwhile. */
-  async appendAside(content: Uint8Array): Promise<void> {
-    const frame = this.#frameOf(content);
-    await writeAllAside(this.#descriptor, frame, this.#end);
+    await writeAll(this.#descriptor, frame, this.#end);
     this.#appended(frame);
   }
 
@@ -226,16 +221,16 @@ function frameBytes(length: number): number {
   return Math.ceil((HEAD_BYTES + length) / SECTOR) * SECTOR;
 }
 
-const writeAside = promisify(write);
+const writeAsync = promisify(write);
 
-async function writeAllAside(descriptor: number, bytes: Buffer, position: number): Promise<void> {
+async function writeAll(descriptor: number, bytes: Buffer, position: number): Promise<void> {
   for (let from = 0; from < bytes.length;) {
-    const { bytesWritten } = await writeAside(descriptor, bytes, from, bytes.length - from, position + from);
+    const { bytesWritten } = await writeAsync(descriptor, bytes, from, bytes.length - from, position + from);
     from += bytesWritten;
   }
 }
 
-function writeAll(descriptor: number, bytes: Buffer, position: number): void {
+function writeAllSync(descriptor: number, bytes: Buffer, position: number): void {
   for (let from = 0; from < bytes.length;)
     from += writeSync(descriptor, bytes, from, bytes.length - from, position + from);
 }

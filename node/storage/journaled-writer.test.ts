@@ -12,7 +12,7 @@ import { JournaledWriter } from './journaled-writer.ts';
 import { JOURNAL_KEY, openDatabase, statsOf } from './lmdb-environment.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
-import { encodeBatch } from './writing-message.ts';
+import { encodeBatch } from './batch-codec.ts';
 
 const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));
 
@@ -44,18 +44,18 @@ describe('a store with a journal', () => {
     const db = openDatabase(dir);
     await db.put(JOURNAL_KEY, encodeMark(journal.mark));
     await db.close();
-    for (const one of batches) journal.append(encodeBatch(one));
+    for (const one of batches) await journal.append(encodeBatch(one));
     journal.close();
   };
   /** A process that dies right after its first promises. */
   const killed = (): number => {
-    const args = ['-c', `"$0" --no-warnings "$@" | head -4`, process.execPath, WRITER, dir, 'thread'];
+    const args = ['-c', `"$0" --no-warnings "$@" | head -4`, process.execPath, WRITER, dir, 'the journal'];
     const { stdout } = spawnSync('sh', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] });
     return Math.max(...stdout.trim().split('\n').map(Number));
   };
 
   it('has everything in LMDB once it is closed, and nothing in the journal', async () => {
-    const storage = await openStore(dir, 'thread');
+    const storage = await openStore(dir, 'the journal');
     for (let n = 1; n <= 300; n += 1) await storage.commit(batch(n));
     await storage.close();
     await rm(join(dir, 'journal'));
@@ -108,16 +108,16 @@ describe('a store with a journal', () => {
   });
 
   it('writes batches that are too large for the journal directly, in order', async () => {
-    const storage = await openStore(dir, 'thread');
+    const storage = await openStore(dir, 'the journal');
     await Promise.all([1, 2, 3].map((n) => storage.commit(batch(n, n === 2 ? 900_000 : 200))));
     await storage.close();
     expect(await found()).toEqual({ slots: [1, 2, 3], sequence: 3, faults: [] });
   });
 
-  itInFull.each(['journaling caller', 'thread'] as const)(
-    'brings a batch to LMDB within seconds, while the %s gets a trickle of small ones',
-    async (writer) => {
-      const storage = await openStore(dir, writer);
+  itInFull(
+    'brings a batch to LMDB within seconds, while it gets a trickle of small ones',
+    async () => {
+      const storage = await openStore(dir, 'the journal');
       for (const n of [1, 2]) await storage.commit(batch(n));
       // At this pace the journal is neither quiet nor full before the wait ends.
       const isStored = () => storage.commit(batch(3)).then(() => storage.read(2) !== null || null);
@@ -135,7 +135,9 @@ describe('a store with a journal', () => {
   ])('takes %s while a commit of LMDB hangs, and has reserved room for them', async (_, isOverwrite) => {
     const db = openDatabase(dir);
     const lmdb = new LmdbWriter(db, dir);
-    const writer = new JournaledWriter(lmdb, dir, { waits: true });
+    const writer = new JournaledWriter(lmdb, dir, (error) => {
+      throw error;
+    });
     const commit = db.batch.bind(db);
     let slot = 0;
     const write = (): Promise<void> => {
@@ -169,19 +171,16 @@ describe('a store with a journal', () => {
   it('works without a journal where there can be none, and says why', async () => {
     await (await LmdbStorage.open(dir)).close();
     await mkdir(join(dir, 'journal'));
-    const storage = await openStore(dir, 'journaling caller');
-    storage.wake();
-    const threadFailure = await poll(async () => storage.threadFailure, { everyMs: 10, budgetMs: 40_000 });
+    const storage = await openStore(dir, 'the journal');
     for (let n = 1; n <= 5; n += 1) await storage.commit(batch(n));
     await storage.close();
-    expect(threadFailure).toContain('EISDIR');
     expect(storage.journalFailure).toContain('EISDIR');
     await rm(join(dir, 'journal'), { recursive: true });
     expect((await found()).slots).toEqual([1, 2, 3, 4, 5]);
   }, 60_000);
 
   it('creates the journal for the owner alone, at its full size', async () => {
-    const storage = await openStore(dir, 'thread');
+    const storage = await openStore(dir, 'the journal');
     // In full, they are more than the journal holds.
     const commits = volume(300, 2_000);
     for (let n = 1; n <= commits; n += 1) await storage.commit(batch(n, 1_500));

@@ -10,24 +10,17 @@ import { JOURNAL_KEY, type Database } from './lmdb-environment.ts';
 import type { LmdbWriter } from './lmdb-writer.ts';
 import type { CommitSize } from './preallocation.ts';
 import { MISSING_UNKNOWN } from './tally.ts';
-import { decodeBatch, encodeBatch } from './writing-message.ts';
+import { decodeBatch, encodeBatch } from './batch-codec.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
 /** Maximum size of the store's description, without the caller's metadata. */
 const META_BYTES_MAX = 512;
 const SEAL_BYTES = 4;
 
-interface JournalOptions {
-  /** whether the caller's thread waits for the disk: that is cheaper, and suits a thread that only writes */
-  readonly waits: boolean;
-  /** called when the journal does not open; the writer then works without one. Absent: the constructor throws */
-  readonly onNoJournal?: (error: unknown) => void;
-}
-
+/** The one writer of a running node's store. Its owner calls `settle` when that is due. */
 export class JournaledWriter {
   readonly #writer: LmdbWriter;
   readonly #journal: Journal | null = null;
-  readonly #waits: boolean;
   /** batches in the half of the journal that is being filled */
   #filling: StoreBatch[] = [];
   /** when the first of them came, by `performance.now` */
@@ -41,14 +34,13 @@ export class JournaledWriter {
   /** memory for the batch that is being written */
   readonly #encoded = new ArrayBuffer(STORAGE_KNOBS.journalDueBytes);
 
-  constructor(writer: LmdbWriter, dir: string, { waits, onNoJournal }: JournalOptions) {
+  /** @param onNoJournal called when the journal does not open; the writer then works without one */
+  constructor(writer: LmdbWriter, dir: string, onNoJournal: (error: unknown) => void) {
     this.#writer = writer;
-    this.#waits = waits;
     try {
       // Other systems lack O_DSYNC, or it does not flush the drive's cache. LMDB handles that.
       if (process.platform === 'linux') this.#journal = new Journal(dir);
     } catch (error) {
-      if (onNoJournal === undefined) throw error;
       onNoJournal(error);
     }
   }
@@ -61,19 +53,18 @@ export class JournaledWriter {
   }
 
   /**
-   * Resolves when all are durable; one call at a time.
+   * Resolves when the batch is durable; one call at a time.
    *
-   * @param batches their bytes must not change; null: drop what the last load found damaged
+   * @param batch its bytes must not change; null: drop what the last load found damaged
    * @throws what `failureOf` names
    */
-  async write(...batches: readonly (StoreBatch | null)[]): Promise<void> {
+  async write(batch: StoreBatch | null): Promise<void> {
     const journal = this.#journal;
-    const [batch = null] = batches;
     // The first write goes to LMDB, which must hold the journal's mark before any frame is appended.
-    const isForLmdb = batches.length > 1 || !this.#isBegun || this.#writer.hasLoss;
-    if (journal === null || batch === null || isForLmdb) return this.#writeThrough(batches);
+    const isForLmdb = !this.#isBegun || this.#writer.hasLoss;
+    if (journal === null || batch === null || isForLmdb) return this.#writeThrough(batch);
     const content = encodeBatch(batch, this.#encoded);
-    if (content.length > STORAGE_KNOBS.journalDueBytes) return this.#writeThrough(batches);
+    if (content.length > STORAGE_KNOBS.journalDueBytes) return this.#writeThrough(batch);
     while (!journal.hasRoomFor(content)) await this.settle();
     let takeBack = this.#size.add(batch, this.#writer.slotMax);
     if (this.#settling !== null && !this.#writer.hasRoomFor(this.#size)) {
@@ -92,8 +83,7 @@ export class JournaledWriter {
       return this.#writeAlone(batch);
     }
     try {
-      if (this.#waits) journal.append(content);
-      else await journal.appendAside(content);
+      await journal.append(content);
       this.#writer.assertLinked();
     } catch (error) {
       this.#filling.pop();
@@ -160,14 +150,14 @@ export class JournaledWriter {
    */
   async #writeAlone(batch: StoreBatch): Promise<void> {
     while (this.#filling.length + this.#leaving.length > 0) await this.settle();
-    await this.#writeThrough([batch]);
+    await this.#writeThrough(batch);
   }
 
-  /** Writes the content of the journal and these batches to LMDB, in one transaction. */
-  async #writeThrough(batches: readonly (StoreBatch | null)[]): Promise<void> {
+  /** Writes the content of the journal and this batch to LMDB, in one transaction. */
+  async #writeThrough(batch: StoreBatch | null): Promise<void> {
     await this.#settling?.catch(() => undefined);
     const next = this.#journal?.nextMark ?? null;
-    await this.#writer.write([...this.#leaving, ...this.#filling, ...batches], {
+    await this.#writer.write([...this.#leaving, ...this.#filling, batch], {
       journal: next === null ? null : encodeMark(next),
     });
     this.#journal?.turn();
@@ -211,7 +201,7 @@ interface Recovery {
 }
 
 /**
- * Writes to LMDB what an earlier process or thread left in the journal.
+ * Writes to LMDB what an earlier process left in the journal.
  *
  * @param maySalvage whether a damaged journal may be replaced by what can be saved; a load then reports missing records
  * @returns what was wrong, as sentences
@@ -232,7 +222,6 @@ export async function recover(
       dir,
       frames_kept: frames.length,
     });
-  writer.forget();
   await writer.write(frames.map(decodeBatch), { journal: null, missing: isDamaged ? MISSING_UNKNOWN : 0 });
   return isDamaged ? [detail] : [];
 }

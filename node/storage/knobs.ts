@@ -1,23 +1,6 @@
 /** All knobs of the storage room. Those that group writes before they come here are in runtime/committer.ts. */
 export const STORAGE_KNOBS = {
   /**
-   * Batches with at least this many of the node's own records count towards the start of the writing thread. Default 3:
-   * for fewer, the round trip to a thread costs about as much as writing in place.
-   */
-  threadRecords: 3,
-  /**
-   * This many records in such batches within a second start the thread. Default 1500. Below some 300 a second,
-   * measured, the main thread does it with a tenth less processor time and answers sooner, because each use of an idle
-   * thread wakes it. The thread also takes 25 MB.
-   */
-  threadRecordsPerSecond: 1_500,
-  /**
-   * This many records of other members within a second start it too. Default 16384: a snapshot. In place they take
-   * about 4 µs each. With 4096, gossip started it on every member of a busy cluster.
-   */
-  threadOthersPerSecond: 16_384,
-
-  /**
    * One half of the journal. Default 1 MiB: some 80 groups of 32 writes. Raising it makes a start after a crash replay
    * more.
    */

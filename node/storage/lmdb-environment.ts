@@ -1,6 +1,5 @@
 /**
- * The LMDB environment of a store: the keys of its entries beside the records, and how it is opened. A process may open
- * it several times, also in other threads; it stays one environment.
+ * The LMDB environment of a store: the keys of its entries beside the records, and how it is opened.
  */
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';

@@ -63,7 +63,7 @@ describe('LmdbStorage', () => {
   );
 
   it('refuses a directory that a living process uses, and opens it when that process was killed', async () => {
-    const child = spawn(process.execPath, ['--no-warnings', WRITER, dir, 'caller'], {
+    const child = spawn(process.execPath, ['--no-warnings', WRITER, dir, 'LMDB alone'], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     const lines = createInterface({ input: child.stdout });
@@ -339,8 +339,8 @@ describe('LmdbStorage', () => {
   it.each(WRITERS)(
     'fails the batches that found no room, and stays readable, written by %s',
     async (writtenBy) => {
-      // A limit on the size of files stands in for a full disk. The thread starts only if the journal fits.
-      const blocks = writtenBy === 'thread' ? 5_000 : 1_000;
+      // A limit on the size of files stands in for a full disk. The journal must fit.
+      const blocks = writtenBy === 'the journal' ? 5_000 : 1_000;
       const child = spawn(
         'sh',
         ['-c', `ulimit -f ${blocks}; exec "$0" "$@"`, process.execPath, WRITER, dir, writtenBy, '3000'],
@@ -353,7 +353,7 @@ describe('LmdbStorage', () => {
       const promised = lines.filter((line) => !line.startsWith('failed')).length;
       expect(promised).toBeGreaterThan(0);
       const failed = lines.slice(promised);
-      expect(failed).toHaveLength(IN_FLIGHT[writtenBy]);
+      expect(failed).toHaveLength(IN_FLIGHT);
       for (const line of failed) expect(line).toBe(`failed EFBIG ${promised + 3}`);
       const storage = await LmdbStorage.open(dir);
       expect([...storage.load().records]).toHaveLength(promised + 3);

@@ -10,14 +10,13 @@
  * ends the process. For the same reason the asynchronous `transaction()` is not used: after a failed commit it never
  * settles.
  *
- * The caller's thread writes at first. Under a heavy write load, a dedicated thread takes over (writing-thread.ts). If
- * that dies, the caller's thread takes over, beginning with the batches that the thread had.
+ * No write blocks the event loop: the journal waits for the disk in libuv's threads, and LMDB in its own. So a node with
+ * a stalled disk still answers.
  */
 import { join, resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DiskSpace, KeptBatch, Keeper, Storage, StoreBatch, StoreFault } from '../ports.ts';
-import type { NodeId } from '../protocol/ids.ts';
-import type { CommitLog } from '../protocol/state/log/commit-log.ts';
+import type { DiskSpace, KeptBatch, Keeper, Logger, Storage, StoreBatch, StoreFault } from '../ports.ts';
+import type { CommitLog } from '../protocol/state/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { messageOf, StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
 import {
@@ -29,7 +28,7 @@ import {
   sealedMeta,
   type Database,
 } from './lmdb-environment.ts';
-import { recover } from './journaled-writer.ts';
+import { JournaledWriter, recover } from './journaled-writer.ts';
 import { failureOf } from './lmdb-failure.ts';
 import { examine, FILE_NAME } from './lmdb-salvage.ts';
 import { spaceOf } from './lmdb-space.ts';
@@ -39,9 +38,6 @@ import { contentOf, sealOf, unseal } from './seal.ts';
 import { FORMAT } from './store-format.ts';
 import { StoredLog } from './stored-log.ts';
 import { difference, faultOfTally, missingBy, RunningTally, TALLY_LOST, TALLY_ZERO } from './tally.ts';
-import { isKept } from './writing-message.ts';
-import { WritingInPlace } from './writing-in-place.ts';
-import { WritingThread, type WritingThreadModules } from './writing-thread.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 
 /**
@@ -61,42 +57,30 @@ export interface LmdbStorageOptions {
   readonly salvage: boolean;
   /** Whether a store was created here once, so that a missing one is a loss. Default false. */
   readonly isExpected?: boolean;
+  /**
+   * Whether writes go to the journal first, which suits a running node. Default false: each batch is a transaction of
+   * LMDB, which suits a bulk load.
+   */
+  readonly hasJournal?: boolean;
+  /** Gets warnings about the journal and the log of commits. Default: nobody. */
+  readonly logger?: Logger;
 }
 
-/** What the writing thread needs. Without it, the caller's thread always writes, and without a journal. */
-export interface LmdbStorageModules extends WritingThreadModules {
-  /** this node's id, to count its own writes separately from other members' records */
-  readonly self: NodeId;
-}
-
-/** null: drop the records that the last load found damaged */
-type Job = StoreBatch | KeptBatch | null;
-
-interface Waiting {
-  readonly job: Job;
-  readonly resolve: () => void;
-  readonly reject: (error: StorageFailedError) => void;
-}
-
+/** The store of one node. It takes one batch at a time, in the order of the calls. */
 export class LmdbStorage implements Storage, Keeper {
   readonly #db: Database;
   readonly #dir: string;
   readonly #release: () => Promise<void>;
-  readonly #self: NodeId | null;
+  readonly #options: LmdbStorageOptions;
   readonly #writer: LmdbWriter;
-  readonly #inPlace: WritingInPlace;
-  readonly #thread: WritingThread | null;
+  /** null until the first write, and in a store without a journal */
+  #journaled: JournaledWriter | null = null;
   readonly #log: StoredLog;
-  #waiting: Waiting[] = [];
-  /** how many jobs at the front of `#waiting` came back from a thread that died */
-  #revived = 0;
-  #flushing: Promise<void> | null = null;
-  /** own records in larger batches, and other members' records, counted for one second from `since` */
-  #recent = { since: -Infinity, own: 0, others: 0 };
-  /** only the thread writes */
-  #isThreads = false;
-  /** the thread wrote and may have left batches in the journal */
-  #mustRecover = false;
+  /** resolves when the last batch that was requested has ended */
+  #tail: Promise<unknown> = Promise.resolve();
+  #lastFailure: StorageFailedError | null = null;
+  /** writes the journal to LMDB after a pause in the writes */
+  #quiet: NodeJS.Timeout | null = null;
   /** a salvage ended the log, the journal was damaged, or a load found other records than were written last */
   #mayLackCommits: boolean;
   /** the writer was asked to settle the journal, and is not asked again before this resolves */
@@ -115,23 +99,16 @@ export class LmdbStorage implements Storage, Keeper {
       readonly release: () => Promise<void>;
     },
     { repairs, mayLackCommits }: { readonly repairs: readonly string[]; readonly mayLackCommits: boolean },
-    modules: LmdbStorageModules | null,
+    options: LmdbStorageOptions,
   ) {
     this.#dir = opened.dir;
     this.#db = opened.db;
     this.#release = opened.release;
     this.repairs = repairs;
     this.#mayLackCommits = mayLackCommits;
-    this.#self = modules?.self ?? null;
+    this.#options = options;
     this.#writer = opened.writer;
     this.#log = opened.log;
-    this.#inPlace = new WritingInPlace(opened.writer, opened.dir, (error) => {
-      this.#journalFailure = messageOf(error);
-      modules?.logger.error('the journal cannot be opened; writes stay durable, but are slower', {
-        reason: this.#journalFailure,
-      });
-    });
-    this.#thread = modules === null ? null : new WritingThread(modules, { dir: opened.dir });
   }
 
   /**
@@ -143,17 +120,15 @@ export class LmdbStorage implements Storage, Keeper {
   static async open(
     dir: string,
     options: LmdbStorageOptions = { salvage: false },
-    modules: LmdbStorageModules | null = null,
   ): Promise<LmdbStorage> {
     const path = resolvePath(dir);
-    const { salvage: maySalvage, isExpected = false } = options;
+    const { salvage: maySalvage, isExpected = false, logger = null } = options;
     const { repairs, hasLogEnded } = await examine(path, { maySalvage, isExpected, vital: VITAL });
     const db = openDatabase(path);
     try {
       const release = await takeOwnership(path, ownerCell(db));
       try {
         checkFormat(db, path);
-        const logger = modules?.logger ?? null;
         // Before the journal is recovered, because that replaces a damaged newest page.
         const log = new StoredLog(db, logger);
         const writer = new LmdbWriter(db, path);
@@ -162,7 +137,7 @@ export class LmdbStorage implements Storage, Keeper {
           throw error instanceof StorageCorruptError ? error : await failureOf(error, path);
         });
         const damage = { repairs: [...repairs, ...lost], mayLackCommits: hasLogEnded || lost.length > 0 };
-        return new LmdbStorage({ dir: path, db, writer, log, release }, damage, modules);
+        return new LmdbStorage({ dir: path, db, writer, log, release }, damage, options);
       } catch (error) {
         await release();
         throw error;
@@ -195,8 +170,8 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   /**
-   * Waits until `commitLog` has every commit that is durable now, but no longer than `logSettleMsMax`. It polls,
-   * because the writer may change meanwhile. Writes do not wait for it.
+   * Waits until `commitLog` has every commit that is durable now, but no longer than `logSettleMsMax`. Writes
+   * do not wait for it.
    */
   async settleLog(): Promise<void> {
     const { durable } = this.#log;
@@ -224,24 +199,9 @@ export class LmdbStorage implements Storage, Keeper {
     return this.#closing === null ? spaceOf(this.#db, this.file) : null;
   }
 
-  /** Whether the writing thread is up. */
-  get hasThread(): boolean {
-    return this.#thread?.isUp === true;
-  }
-
-  /** Why the writing thread died; null: it did not. */
-  get threadFailure(): string | null {
-    return this.#thread?.failure ?? null;
-  }
-
   /** Why the store works without its journal; null: it has one, or needs none. */
   get journalFailure(): string | null {
-    return this.#isThreads ? null : this.#journalFailure;
-  }
-
-  /** Starts the writing thread without waiting for it. */
-  wake(): void {
-    this.#thread?.wake();
+    return this.#journalFailure;
   }
 
   commit(batch: StoreBatch): Promise<void> {
@@ -249,9 +209,9 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   keep(batch: KeptBatch): Promise<void> {
+    const put = Array.from(batch.put, ([slot, record]) => ({ slot, bytes: keptForm(record) }));
     // mutation point: keep-batch
-    if (!this.hasThread && this.#isBusyWith(batch)) this.wake();
-    return this.#enqueue(batch);
+    return this.#enqueue({ ...batch, put });
   }
 
   mend(): Promise<void> {
@@ -292,139 +252,65 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   async #hurry(): Promise<void> {
-    if (this.#isThreads) this.#thread?.hurry();
-    else this.#inPlace.hurry();
+    this.#settleSoon();
     await sleep(STORAGE_KNOBS.logSettleMs);
     this.#hurrying = null;
   }
 
-  #enqueue(job: Job): Promise<void> {
+  /**
+   * When a batch fails, all that were requested before the failure was known fail too, so that no batch is stored whose
+   * predecessor was lost. Later requests try the disk again: a failed write leaves nothing behind.
+   *
+   * @param batch null: drop the records that the last load found damaged
+   */
+  #enqueue(batch: StoreBatch | null): Promise<void> {
     if (this.#closing !== null) return Promise.reject(closed());
-    return new Promise((resolve, reject) => {
-      const kept = (): void => {
-        this.#log.add(job?.commits ?? []);
-        resolve();
-      };
-      this.#take({ job, resolve: kept, reject });
-    });
-  }
-
-  #take(waiting: Waiting): void {
-    const { job } = waiting;
-    const thread = this.#threadFor(job);
-    if (thread !== null && job !== null) return this.#send(thread, job, waiting);
-    this.#waiting.push(waiting);
-    this.#flushing ??= this.#flush();
-  }
-
-  /**
-   * The writing thread if it is in charge, else null. It takes over between two commits, but not while the store has a
-   * loss, because the thread does not know about the loss.
-   */
-  #threadFor(job: Job): WritingThread | null {
-    const thread = this.#thread;
-    if (this.#isThreads && thread?.isUp === true && job !== null) return thread;
-    if (this.#isThreads) this.#takeBack(thread);
-    else if (job !== null && thread?.isUp === true && this.#flushing === null && this.#isWhole) {
-      if (this.#inPlace.isOpen) this.#flushing = this.#handOver();
-      else this.#isThreads = true;
-    }
-    return this.#isThreads ? thread : null;
-  }
-
-  /** Whether another writer may take over: nothing is lost, and no journal needs recovery. */
-  get #isWhole(): boolean {
-    return !this.#writer.hasLoss && !this.#mustRecover;
-  }
-
-  /** Writes the journal to LMDB, because the thread starts its own journal. Jobs wait meanwhile. */
-  async #handOver(): Promise<void> {
-    await this.#inPlace.close().catch(() => {
-      this.#mustRecover = true;
-    });
-    this.#flushing = null;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const one of waiting) this.#take(one);
-  }
-
-  /** Ends the thread for good. Later jobs wait until it has finished its work. */
-  #takeBack(thread: WritingThread | null): void {
-    this.#isThreads = false;
-    this.#mustRecover = true;
-    this.#flushing = (thread?.end() ?? Promise.resolve()).then(() => this.#flush());
-  }
-
-  #send(thread: WritingThread, job: StoreBatch | KeptBatch, waiting: Waiting): void {
-    thread.write(job, (outcome) => {
-      if (outcome === null) return waiting.resolve();
-      if (outcome !== 'died') return waiting.reject(outcome);
-      // The thread may have written the batch. Writing it again is harmless: a batch says what is under each slot.
-      if (this.#isThreads) this.#takeBack(null);
-      // Before later jobs.
-      this.#waiting.splice(this.#revived, 0, waiting);
-      this.#revived += 1;
-    });
-  }
-
-  /**
-   * Writes everything that waits in one commit, and repeats until nothing waits. When a commit fails, everything that
-   * was requested before the failure was known fails too, so that no batch is stored whose predecessor was lost. Later
-   * requests try the disk again: a failed transaction leaves nothing behind.
-   */
-  async #flush(): Promise<void> {
-    await Promise.resolve();
-    while (this.#waiting.length > 0) {
-      const group = this.#waiting;
-      this.#waiting = [];
-      this.#revived = 0;
+    const knownFailure = this.#lastFailure;
+    const written = this.#tail.then(async () => {
+      if (this.#lastFailure !== knownFailure) throw this.#lastFailure;
       try {
-        if (this.#mustRecover) await this.#recover();
-        const batches = group.map(({ job }) => asBatch(job));
-        if (this.#thread === null) await this.#writer.write(batches);
-        else await this.#inPlace.write(...batches);
-        for (const { resolve } of group) resolve();
+        await this.#write(batch);
       } catch (error) {
-        const failure = await failureOf(error, this.#dir);
-        const lost = [...group, ...this.#waiting];
-        this.#waiting = [];
-        for (const { reject } of lost) reject(failure);
+        // Readers of LMDB must find everything that was acknowledged.
+        await this.#settle();
+        this.#lastFailure = await failureOf(error, this.#dir);
+        throw this.#lastFailure;
       }
-    }
-    this.#flushing = null;
+      this.#log.add(batch?.commits ?? []);
+    });
+    this.#tail = written.catch(() => undefined);
+    return written;
   }
 
-  async #recover(): Promise<void> {
-    this.#writer.forget();
-    await recover(this.#db, this.#dir, { writer: this.#writer, maySalvage: false, logger: null });
-    this.#mustRecover = false;
+  async #write(batch: StoreBatch | null): Promise<void> {
+    if (this.#options.hasJournal !== true) return this.#writer.write([batch]);
+    this.#journaled ??= new JournaledWriter(this.#writer, this.#dir, (error) => {
+      this.#journalFailure = messageOf(error);
+      this.#options.logger?.error('the journal cannot be opened; writes stay durable, but are slower', {
+        reason: this.#journalFailure,
+      });
+    });
+    await this.#journaled.write(batch);
+    if (this.#journaled.isDue) void this.#settle();
+    this.#quiet ??= setTimeout(() => this.#settleSoon(), STORAGE_KNOBS.journalQuietMs).unref();
+    this.#quiet.refresh();
   }
 
-  /** Whether this node has stored enough lately for a thread to be worth its start. */
-  #isBusyWith(batch: KeptBatch): boolean {
-    const { threadRecords, threadRecordsPerSecond, threadOthersPerSecond } = STORAGE_KNOBS;
-    if (batch.put.size < threadRecords) return false;
-    const own = this.#countOwn(batch);
-    const now = performance.now();
-    if (now - this.#recent.since > 1_000) this.#recent = { since: now, own: 0, others: 0 };
-    if (own >= threadRecords) this.#recent.own += own;
-    this.#recent.others += batch.put.size - own;
-    return this.#recent.own >= threadRecordsPerSecond || this.#recent.others >= threadOthersPerSecond;
+  /** Begins to write the journal to LMDB between two batches. Later batches do not wait for it. */
+  #settleSoon(): void {
+    if (this.#closing === null) this.#tail = this.#tail.then(() => void this.#settle());
   }
 
-  #countOwn({ put }: KeptBatch): number {
-    let own = 0;
-    for (const { dot } of put.values()) if (dot.author === this.#self) own += 1;
-    return own;
+  /** Writes the journal to LMDB. If that fails, the next write that needs it reports the error. */
+  async #settle(): Promise<void> {
+    await this.#journaled?.settle().catch(() => undefined);
   }
 
   async #close(): Promise<void> {
-    await this.#flushing;
-    await this.#thread?.end();
-    // If the thread died instead, this thread writes its batches.
-    while (this.#flushing !== null) await this.#flushing;
+    await this.#tail;
+    if (this.#quiet !== null) clearTimeout(this.#quiet);
     // What does not reach LMDB stays in the journal, and is recovered when the store is next opened.
-    await this.#inPlace.close().catch(() => undefined);
+    await this.#journaled?.close().catch(() => undefined);
     await this.#writer.close();
     await this.#db.close();
     await this.#release();
@@ -433,13 +319,6 @@ export class LmdbStorage implements Storage, Keeper {
   #assertOpen(): void {
     if (this.#closing !== null) throw closed();
   }
-}
-
-function asBatch(job: Job): StoreBatch | null {
-  if (job === null || !isKept(job)) return job;
-  const put: StoreBatch['put'][number][] = [];
-  job.put.forEach((record, slot) => put.push({ slot, bytes: keptForm(record) }));
-  return { ...job, put };
 }
 
 function ownerCell(db: Database): OwnerCell {

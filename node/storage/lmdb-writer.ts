@@ -1,6 +1,6 @@
 /**
  * Writes batches to LMDB, one transaction for a group of them, together with the description of the store: the caller's
- * meta and the tally of all records. There is one writer at a time; the next one reads what the last one left.
+ * meta and the tally of all records.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -77,11 +77,6 @@ export class LmdbWriter {
     return damaged.size > 0 || tally.records !== 0 || tally.sum !== 0;
   }
 
-  /** Drops the cached description, because another writer may have changed the store. */
-  forget(): void {
-    this.#described = undefined;
-  }
-
   /**
    * All or nothing; one call at a time. Resolves when it is durable.
    *
@@ -149,7 +144,7 @@ export class LmdbWriter {
     if (this.#mustProbe) {
       probe(this.#db);
       // a commit that failed may still have reached the disk
-      this.forget();
+      this.#described = undefined;
       this.#mustProbe = false;
     }
     if (this.#described === undefined) {

@@ -6,7 +6,6 @@ import { damageValue } from '../../test/support/damage-value.ts';
 import { useDirectory } from '../../test/support/directory.ts';
 import { openStore, WRITERS } from '../../test/support/open-store.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
-import { testIdentity } from '../../test/support/records.ts';
 import { itInFull } from '../../test/support/volume.ts';
 import type { LogFields, StoreBatch } from '../ports.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
@@ -15,7 +14,7 @@ import { base64 } from '../protocol/state/proof/strict-json.ts';
 import { encodeMark, Journal } from './journal.ts';
 import { JOURNAL_KEY, LOG_KEY, openDatabase } from './lmdb-environment.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
-import { encodeBatch } from './writing-message.ts';
+import { encodeBatch } from './batch-codec.ts';
 
 const PAGE = 4_096;
 const DAMAGED = 'a page of the log of commits is damaged';
@@ -34,7 +33,7 @@ describe('the stored log of commits', () => {
     dir = join(directory, 'state');
   });
 
-  it.each(WRITERS)('has each commit once that the %s has made durable', async (writer) => {
+  it.each(WRITERS)('has each commit once that %s has made durable', async (writer) => {
     const storage = await openStore(dir, writer);
     expect(storage.commitLog()).toBeNull();
     for (let size = 50; size <= 600; size += 50) {
@@ -50,7 +49,7 @@ describe('the stored log of commits', () => {
   });
 
   it.each(WRITERS)(
-    'shows only what survives a lost journal, while the %s goes on writing',
+    'shows only what survives a lost journal, while %s goes on writing',
     async (writer) => {
       const storage = await openStore(dir, writer);
       let size = 0;
@@ -199,7 +198,7 @@ describe('the stored log of commits', () => {
   ])('goes on %s', async (_how, zeroed, said) => {
     await withRecords();
     const journal = new Journal(dir);
-    journal.append(encodeBatch({ ...batch([]), put: [{ slot: 100, bytes: Buffer.from('the last') }] }));
+    await journal.append(encodeBatch({ ...batch([]), put: [{ slot: 100, bytes: Buffer.from('the last') }] }));
     journal.close();
     const db = openDatabase(dir);
     await db.put(JOURNAL_KEY, encodeMark(journal.mark));
@@ -228,7 +227,7 @@ describe('the stored log of commits', () => {
     const lines: LogFields[] = [];
     const note = (message: string, fields?: LogFields): void => void lines.push({ message, ...fields });
     const logger = { error: note, warn: note, info() {}, debug() {} };
-    const storage = await LmdbStorage.open(dir, { salvage: false }, { self: testIdentity(1).id, logger });
+    const storage = await LmdbStorage.open(dir, { salvage: false, hasJournal: true, logger });
     return { storage, lines };
   }
 });

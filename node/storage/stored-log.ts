@@ -92,7 +92,7 @@ export class StoredLog {
     return new CommitLog({ newest, oldest: Math.max(0, newest.number - logPages), at });
   }
 
-  /** The writer, maybe in another thread, replaces a damaged page silently. Then only the new name shows the damage. */
+  /** The writer replaces a damaged page silently. Then only the new name shows the damage. */
   #newest(): LogPage | null {
     const page = readPage(this.#db, LOG_KEY);
     const name = page?.name ?? (this.#db.doesExist(LOG_KEY) ? 'damaged' : null);

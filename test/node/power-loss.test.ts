@@ -18,11 +18,11 @@ const WRITER = fileURLToPath(new URL('../support/storage-writer.ts', import.meta
 const SECTOR = 512;
 const PROMISES = 60;
 /** So large that the journal is written to LMDB several times meanwhile. */
-const VALUE_BYTES = { caller: '100', 'journaling caller': '3000', thread: '3000' } as const;
+const VALUE_BYTES = { 'LMDB alone': '100', 'the journal': '3000' } as const;
 const FILES = ['data.mdb', 'journal'] as const;
 type StoreFile = (typeof FILES)[number];
-/** ways in which the power may go at each instant; the journal is a large file to make anew */
-const VARIANTS = { caller: 5, 'journaling caller': 2, thread: 2 } as const;
+/** ways in which the power may go at each instant */
+const VARIANTS = 2;
 
 interface Write {
   readonly type: 'write';
@@ -52,17 +52,17 @@ describe.each(WRITERS)('a store whose power goes, written by %s', (writtenBy) =>
     const flushes = steps.filter(({ type }) => type === 'flush').length;
     const frames = steps.filter((step) => step.type === 'write' && step.file === 'journal');
     expect(steps.filter(({ type }) => type === 'promised')).toHaveLength(PROMISES);
-    expect(flushes).toBeGreaterThan(writtenBy === 'caller' ? 10 : 3);
+    expect(flushes).toBeGreaterThan(writtenBy === 'LMDB alone' ? 10 : 3);
     // The first batch goes to LMDB, with the mark of the journal.
-    expect(frames.length).toBeGreaterThan(writtenBy === 'caller' ? -1 : PROMISES - 1);
-    expect(await faultsAfter(steps, { directory, writtenBy })).toEqual([]);
+    expect(frames.length).toBeGreaterThan(writtenBy === 'LMDB alone' ? -1 : PROMISES - 1);
+    expect(await faultsAfter(steps, directory)).toEqual([]);
   }, 120_000);
 
   it('fails this test when it does not flush', async () => {
     if (steps === null) return;
     const first = steps.findIndex(({ type }) => type === 'promised');
     const unflushed = steps.map((step, i) => (i < first ? step : withoutFlush(step)));
-    expect((await faultsAfter(unflushed, { directory, writtenBy })).length).toBeGreaterThan(0);
+    expect((await faultsAfter(unflushed, directory)).length).toBeGreaterThan(0);
   }, 120_000);
 });
 
@@ -177,7 +177,7 @@ function bytesOf(hex: string): Buffer {
 /** Lets the power go at many instants. @returns what was wrong, and when; some of it is enough */
 async function faultsAfter(
   steps: readonly Step[],
-  { directory, writtenBy }: { readonly directory: string; readonly writtenBy: WrittenBy },
+  directory: string,
 ): Promise<readonly string[]> {
   const faults: string[] = [];
   const random = rngOf(1);
@@ -187,7 +187,7 @@ async function faultsAfter(
   for (const [i, step] of steps.entries()) {
     if (faults.length >= FAULTS_MAX) return faults;
     // before the first promise there is nothing to lose, and the file may not even be one
-    const variants = promised === 0 || step.type === 'promised' ? 0 : VARIANTS[writtenBy];
+    const variants = promised === 0 || step.type === 'promised' ? 0 : VARIANTS;
     for (let variant = 0; variant < variants; variant += 1) {
       losses += 1;
       const images = FILES.map((file) =>

@@ -20,7 +20,6 @@ import {
   EXPIRES,
   EXPIRY_BYTES,
   FLAGS_AT,
-  idOf,
   TOMBSTONE,
   type Dot,
   type SignedRecord,
@@ -48,12 +47,6 @@ export function keptForm(record: Pick<SignedRecord, 'key' | 'id' | 'bytes' | 'ke
   kept.write(id, ID_AT, 'hex');
   kept.set(bytes, RECORD_AT);
   return kept;
-}
-
-/** As `keptForm`, from the canonical bytes alone. */
-export function keptFormOf(canonical: Buffer): Uint8Array {
-  const id = idOf(canonical, bodyBytesOf(canonical));
-  return keptForm({ key: keyIn(canonical), id, bytes: canonical });
 }
 
 /** The canonical bytes in a stored form. */

@@ -4,12 +4,13 @@
  */
 import assert from 'node:assert/strict';
 import { Worker } from 'node:worker_threads';
-import type { Logger } from './ports.ts';
+import type { Logger } from '../ports.ts';
 
 /** Size of the memory that is reused for later batches. Larger pieces are not reused. */
 const KEPT_BYTES = 65_536;
 /** Maximum number of buffers kept for reuse: half a MiB. */
 const KEPT_MAX = 8;
+const DIED = 'a verifier thread died; other threads verify its records';
 
 export interface BatchThreadModules {
   readonly logger: Logger;
@@ -17,30 +18,18 @@ export interface BatchThreadModules {
   readonly program: URL;
 }
 
-export interface BatchThreadOptions {
-  /** passed to the program at its start */
-  readonly workerData: unknown;
-  /** the warning that is logged when the thread dies */
-  readonly lament: string;
-  /** whether the process waits for the thread's work before it ends */
-  readonly mustFinish: boolean;
-  /** limit of the thread's old generation; null: V8's default */
-  readonly heapMb: number | null;
-}
-
+/** One worker thread of the verifier. It never keeps the process alive. */
 export class BatchThread {
   readonly #modules: BatchThreadModules;
-  readonly #options: BatchThreadOptions;
   #thread: Worker | null = null;
-  #state: 'asleep' | 'starting' | 'up' | 'ending' | 'dead' = 'asleep';
+  #state: 'asleep' | 'starting' | 'up' | 'dead' = 'asleep';
   #failure: string | null = null;
   /** callbacks of the batches that the thread has, oldest first */
   #away: ((memory: ArrayBuffer | null) => void)[] = [];
   readonly #memory: ArrayBuffer[] = [];
 
-  constructor(modules: BatchThreadModules, options: BatchThreadOptions) {
+  constructor(modules: BatchThreadModules) {
     this.#modules = modules;
-    this.#options = options;
   }
 
   get isUp(): boolean {
@@ -70,15 +59,10 @@ export class BatchThread {
   }
 
   #spawn(): void {
-    const { workerData, heapMb } = this.#options;
     const thread = new Worker(this.#modules.program, {
-      workerData,
       execArgv: [],
       env: {},
-      resourceLimits: {
-        maxYoungGenerationSizeMb: 8,
-        ...(heapMb === null ? {} : { maxOldGenerationSizeMb: heapMb }),
-      },
+      resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 32 },
     });
     this.#thread = thread;
     thread.on('message', (memories: readonly ArrayBuffer[] | null) => {
@@ -105,34 +89,20 @@ export class BatchThread {
    */
   send(memory: ArrayBuffer, back: (memory: ArrayBuffer | null) => void): void {
     assert(this.#thread !== null && this.isUp, 'batches are sent to a thread that is up');
-    if (this.#away.push(back) === 1 && this.#options.mustFinish) this.#thread.ref();
+    this.#away.push(back);
     this.#thread.postMessage(memory, [memory]);
-  }
-
-  /** Sends null, after which the program must finish its work and end. Resolves when the thread is gone. */
-  async end(): Promise<void> {
-    const thread = this.#thread;
-    if (thread === null || this.#state === 'dead') return;
-    const gone = new Promise<void>((resolve) => thread.once('exit', () => resolve()));
-    this.#state = 'ending';
-    thread.ref();
-    thread.postMessage(null);
-    await gone;
   }
 
   #back(memory: ArrayBuffer): void {
     const back = this.#away.shift();
-    if (this.#away.length === 0 && this.#state !== 'ending') this.#thread?.unref();
     back?.(memory);
     if (memory.byteLength === KEPT_BYTES && this.#memory.length < KEPT_MAX) this.#memory.push(memory);
   }
 
   #died(why: string): void {
     if (this.#state === 'dead') return;
-    if (this.#state !== 'ending') {
-      this.#failure = `${this.#options.lament} (${why})`;
-      this.#modules.logger.warn(this.#options.lament, { reason: why });
-    }
+    this.#failure = `${DIED} (${why})`;
+    this.#modules.logger.warn(DIED, { reason: why });
     this.#state = 'dead';
     this.#thread = null;
     const away = this.#away;
