@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fingerprintOf, keyFileText } from '../config/key-file.ts';
 import { clusterKeyOf } from '../config/secrets.ts';
 import { KeygenError } from '../errors.ts';
-import { lockFile } from '../file-lock.ts';
+import { lockFile } from '../system/file-lock.ts';
 import { readKeyFile, reasonOf } from './keygen.ts';
 import type { ClusterKeys } from '../ports.ts';
 import { replaceFile } from '../system/files.ts';

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseTokenFile, Role, TokenName, tokenFileText, type TokenEntry } from '../config/token-file.ts';
 import { TokenError } from '../errors.ts';
-import { lockFile } from '../file-lock.ts';
+import { lockFile } from '../system/file-lock.ts';
 import { saltedHash } from '../http/auth/tokens.ts';
 import { reasonOf } from './keygen.ts';
 import { createFile, replaceFile } from '../system/files.ts';

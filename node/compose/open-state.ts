@@ -26,6 +26,7 @@ import {
   removeAcceptance,
 } from '../storage/past.ts';
 import { logSlot } from '../storage/slot-report.ts';
+import { takeSlot } from '../storage/slots.ts';
 import { StateWatch } from '../storage/state-watch.ts';
 import { assertFormat } from '../storage/store-format.ts';
 import { letAnswer } from '../turns.ts';
@@ -111,8 +112,6 @@ async function takeDirectory(
   const [service = null] = discoveryDns?.split('.') ?? [];
   const number =
     service === null ? null : await replicaNumber({ namesOf, addresses: ownAddresses() }, service);
-  // The slot's lock needs a package with native code, which only replicas with slots load.
-  const { takeSlot } = await import('../storage/slots.ts');
   const slot = await takeSlot({ dir: stateSlots, place: number === null ? null : number - 1 });
   const keyMadeAt = clusterKeyFile === null ? null : statSync(clusterKeyFile).mtimeMs;
   logSlot(logger, slot, keyMadeAt, Date.now());

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { ACCEPT_LOSS_FILE, type Identity } from '../ports.ts';
 import { identityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
 import { IdentityError, StorageFailedError, StorageLockedError } from '../errors.ts';
-import { takeAlone } from './ownership.ts';
+import { lockDirectory } from './directory-lock.ts';
 
 /** In the state directory. */
 export const IDENTITY_FILE = 'identity.key';
@@ -42,13 +42,13 @@ export async function loadOrCreateIdentity(
     }
     return identityFromSeed(seed);
   } catch (error) {
-    if (error instanceof IdentityError || isOfOwnership(error)) throw error;
+    if (error instanceof IdentityError || isOfLock(error)) throw error;
     const code = codeOf(error) ?? 'UNKNOWN';
     throw new IdentityError({ code, file, detail: `cannot be read or made (${code})` }, { cause: error });
   }
 }
 
-function isOfOwnership(error: unknown): boolean {
+function isOfLock(error: unknown): boolean {
   return error instanceof StorageLockedError || error instanceof StorageFailedError;
 }
 
@@ -78,7 +78,7 @@ async function create(file: string): Promise<Uint8Array> {
 
 /**
  * A hard link, unlike a rename, never replaces the file of another process that starts at the same time. Without hard
- * links, the process takes ownership of the directory and then renames.
+ * links, the process locks the directory and then renames.
  *
  * @returns false when another process made the file
  */
@@ -89,13 +89,13 @@ async function putInPlace(draft: string, file: string): Promise<boolean> {
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false;
   }
-  const release = await takeAlone(dirname(file));
+  const unlock = lockDirectory(dirname(file));
   try {
     if ((await read(file)) !== null) return false;
     await rename(draft, file);
     return true;
   } finally {
-    await release();
+    unlock();
   }
 }
 

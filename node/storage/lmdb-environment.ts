@@ -16,7 +16,6 @@ export type Database = RootDatabase<Buffer, number>;
 /** Slots are ≥ 0. Entries that describe the store have negative keys, so that the rightmost page stays append-only. */
 export const META_KEY = -1;
 export const FORMAT_KEY = -2;
-export const OWNER_KEY = -3;
 /** the mark of the journal's frames that LMDB lacks; absent when it lacks none */
 export const JOURNAL_KEY = -4;
 /** the newest page of the log of own commits, and the first key of the ring of older ones (stored-log.ts) */

@@ -13,7 +13,6 @@ import {
   existsSync,
   fsyncSync,
   linkSync,
-  mkdirSync,
   openSync,
   renameSync,
   rmSync,
@@ -26,7 +25,6 @@ import { LmdbFile, type FileEntry, type PageFault } from './lmdb-file.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
 import { JOURNAL_NAME } from './journal.ts';
 import { isLogRingKey, LOG_KEY } from './lmdb-environment.ts';
-import { takeAlone } from './ownership.ts';
 
 /** In a store's directory; LMDB gives the name. */
 export const FILE_NAME = 'data.mdb';
@@ -61,22 +59,14 @@ export interface Examined {
 }
 
 /**
- * @throws StorageCorruptError when the file is damaged and may not be replaced; StorageLockedError when another process
- *   uses it
+ * The caller must hold the directory's lock, unless the directory is missing and may not be salvaged.
+ *
+ * @throws StorageCorruptError when the file is damaged and may not be replaced
  */
 export async function examine(
   dir: string,
   { maySalvage, isExpected, vital }: ExamineOptions,
 ): Promise<Examined> {
-  const glance = look(dir, { isExpected, vital });
-  glance.close();
-  if (glance.faults.length === 0) return WHOLE;
-  if (!existsSync(dir)) {
-    if (!maySalvage) throw corrupt(dir, glance.faults);
-    mkdirSync(dir, { recursive: true, mode: 0o700 });
-  }
-  const release = await takeAlone(dir);
-  // Checked again now that we own it: the first check may have seen a file that was being created.
   const { faults, extent, left, close } = look(dir, { isExpected, vital });
   const hasLogEnded = extent !== 'older-log-pages';
   try {
@@ -85,7 +75,6 @@ export async function examine(
     await replace(dir, hasLogEnded ? withoutLog(left) : left);
   } finally {
     close();
-    await release();
   }
   const done = `the readable records were saved; the damaged file, if any, is ${join(dir, DAMAGED_NAME)}`;
   return { repairs: [...faults, done], hasLogEnded };

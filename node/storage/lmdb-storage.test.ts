@@ -85,7 +85,7 @@ describe('LmdbStorage', () => {
     await again.close();
   });
 
-  it('leaves no socket behind, and works in a directory whose path is too long for one', async () => {
+  it('leaves no lock of its own behind, and works in a directory with a long path', async () => {
     const deep = join(dir, 'd'.repeat(100), 'e'.repeat(100));
     const storage = await LmdbStorage.open(deep);
     await expect(LmdbStorage.open(deep)).rejects.toMatchObject({ code: 'LOCKED' });
@@ -323,7 +323,7 @@ describe('LmdbStorage', () => {
       ];
       file.close();
       expect(faults).toEqual([]);
-      expect(entries.length).toBeGreaterThan(3);
+      expect(entries.length).toBeGreaterThan(2);
     }
     await storage.close();
   }, 60_000);

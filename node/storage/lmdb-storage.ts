@@ -13,17 +13,19 @@
  * No write blocks the event loop: the journal waits for the disk in libuv's threads, and LMDB in its own. So a node with
  * a stalled disk still answers.
  */
+import { existsSync } from 'node:fs';
 import { join, resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiskSpace, KeptBatch, Keeper, Logger, Storage, StoreBatch, StoreFault } from '../ports.ts';
 import type { CommitLog } from '../protocol/state/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { messageOf, StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
+import type { Unlock } from '../system/file-lock.ts';
+import { lockDirectory } from './directory-lock.ts';
 import {
   FORMAT_KEY,
   META_KEY,
   openDatabase,
-  OWNER_KEY,
   readDescribed,
   sealedMeta,
   type Database,
@@ -33,7 +35,6 @@ import { failureOf } from './lmdb-failure.ts';
 import { examine, FILE_NAME } from './lmdb-salvage.ts';
 import { spaceOf } from './lmdb-space.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
-import { takeOwnership, type OwnerCell } from './ownership.ts';
 import { contentOf, sealOf, unseal } from './seal.ts';
 import { FORMAT } from './store-format.ts';
 import { StoredLog } from './stored-log.ts';
@@ -70,7 +71,7 @@ export interface LmdbStorageOptions {
 export class LmdbStorage implements Storage, Keeper {
   readonly #db: Database;
   readonly #dir: string;
-  readonly #release: () => Promise<void>;
+  readonly #unlock: Unlock;
   readonly #options: LmdbStorageOptions;
   readonly #writer: LmdbWriter;
   /** null until the first write, and in a store without a journal */
@@ -96,14 +97,14 @@ export class LmdbStorage implements Storage, Keeper {
       readonly db: Database;
       readonly writer: LmdbWriter;
       readonly log: StoredLog;
-      readonly release: () => Promise<void>;
+      readonly unlock: Unlock;
     },
     { repairs, mayLackCommits }: { readonly repairs: readonly string[]; readonly mayLackCommits: boolean },
     options: LmdbStorageOptions,
   ) {
     this.#dir = opened.dir;
     this.#db = opened.db;
-    this.#release = opened.release;
+    this.#unlock = opened.unlock;
     this.repairs = repairs;
     this.#mayLackCommits = mayLackCommits;
     this.#options = options;
@@ -123,27 +124,27 @@ export class LmdbStorage implements Storage, Keeper {
   ): Promise<LmdbStorage> {
     const path = resolvePath(dir);
     const { salvage: maySalvage, isExpected = false, logger = null } = options;
-    const { repairs, hasLogEnded } = await examine(path, { maySalvage, isExpected, vital: VITAL });
-    const db = openDatabase(path);
+    const check = () => examine(path, { maySalvage, isExpected, vital: VITAL });
+    // A start that is refused must not leave a new directory in the place of the lost one.
+    if (!maySalvage && !existsSync(path)) await check();
+    const unlock = lockDirectory(path);
+    let db: Database | undefined;
     try {
-      const release = await takeOwnership(path, ownerCell(db));
-      try {
-        checkFormat(db, path);
-        // Before the journal is recovered, because that replaces a damaged newest page.
-        const log = new StoredLog(db, logger);
-        const writer = new LmdbWriter(db, path);
-        const lost = await recover(db, path, { writer, maySalvage, logger }).catch(async (error: unknown) => {
-          await writer.close();
-          throw error instanceof StorageCorruptError ? error : await failureOf(error, path);
-        });
-        const damage = { repairs: [...repairs, ...lost], mayLackCommits: hasLogEnded || lost.length > 0 };
-        return new LmdbStorage({ dir: path, db, writer, log, release }, damage, options);
-      } catch (error) {
-        await release();
-        throw error;
-      }
+      const { repairs, hasLogEnded } = await check();
+      db = openDatabase(path);
+      checkFormat(db, path);
+      // Before the journal is recovered, because that replaces a damaged newest page.
+      const log = new StoredLog(db, logger);
+      const writer = new LmdbWriter(db, path);
+      const lost = await recover(db, path, { writer, maySalvage, logger }).catch(async (error: unknown) => {
+        await writer.close();
+        throw error instanceof StorageCorruptError ? error : await failureOf(error, path);
+      });
+      const damage = { repairs: [...repairs, ...lost], mayLackCommits: hasLogEnded || lost.length > 0 };
+      return new LmdbStorage({ dir: path, db, writer, log, unlock }, damage, options);
     } catch (error) {
-      await db.close();
+      await db?.close();
+      unlock();
       throw error;
     }
   }
@@ -313,25 +314,12 @@ export class LmdbStorage implements Storage, Keeper {
     await this.#journaled?.close().catch(() => undefined);
     await this.#writer.close();
     await this.#db.close();
-    await this.#release();
+    this.#unlock();
   }
 
   #assertOpen(): void {
     if (this.#closing !== null) throw closed();
   }
-}
-
-function ownerCell(db: Database): OwnerCell {
-  const read = (): string | null => db.get(OWNER_KEY)?.toString('utf8') ?? null;
-  return {
-    read,
-    swap: (expected, next) =>
-      db.transactionSync(() => {
-        if (read() !== expected) return false;
-        db.putSync(OWNER_KEY, Buffer.from(next));
-        return true;
-      }),
-  };
 }
 
 function checkFormat(db: Database, dir: string): void {

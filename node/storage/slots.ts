@@ -15,7 +15,7 @@ import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { StorageFailedError } from '../errors.ts';
-import { SlotLocks } from './slot-lock.ts';
+import { tryLock, type Unlock } from '../system/file-lock.ts';
 import { STORAGE_KNOBS } from './knobs.ts';
 import { assertFormat } from './store-format.ts';
 
@@ -44,6 +44,8 @@ export interface SlotOptions {
 }
 
 const SLOTS_MAX = 4096;
+/** A starter holds this byte while it chooses, so that its checks never keep another starter from taking a slot. */
+const CHOOSING = 1 << 20;
 const { slotPatienceMs: PATIENCE_MS, slotLookMs: LOOK_EVERY_MS, slotTurnMsMax: TURN_MAX_MS } = STORAGE_KNOBS;
 
 /** @throws StorageFailedError, StorageFormatError */
@@ -51,7 +53,7 @@ export async function takeSlot({ dir, place, patienceMs = PATIENCE_MS }: SlotOpt
   makeDirectory(dir);
   // All slots, or this replica could start an empty cluster beside the data of another version.
   for (const slot of slotsWithState(dir)) assertFormat(slotDirectory(dir, slot));
-  const locks = SlotLocks.open(dir);
+  const locks = new SlotLocks(dir);
   try {
     const patientUntil = performance.now() + patienceMs;
     for (;;) {
@@ -62,6 +64,40 @@ export async function takeSlot({ dir, place, patienceMs = PATIENCE_MS }: SlotOpt
   } catch (error) {
     locks.close();
     throw error;
+  }
+}
+
+/** The locks that this process holds: byte n of `slots.lock` is slot n. */
+class SlotLocks {
+  readonly #file: string;
+  readonly #held = new Map<number, Unlock>();
+
+  constructor(dir: string) {
+    this.#file = join(dir, 'slots.lock');
+  }
+
+  /** @returns whether the slot is ours now. @throws StorageFailedError */
+  take(slot: number): boolean {
+    try {
+      const unlock = this.#held.get(slot) ?? tryLock(this.#file, slot);
+      if (unlock !== null) this.#held.set(slot, unlock);
+      return unlock !== null;
+    } catch (error) {
+      const { code = 'UNKNOWN' } = error as NodeJS.ErrnoException;
+      const detail =
+        `${this.#file} cannot be locked; if its file system keeps no locks on ranges of bytes, ` +
+        'give every node an AETHEL_STATE_DIR of its own instead of AETHEL_STATE_SLOTS';
+      throw new StorageFailedError({ code, detail }, { cause: error });
+    }
+  }
+
+  give(slot: number): void {
+    this.#held.get(slot)?.();
+    this.#held.delete(slot);
+  }
+
+  close(): void {
+    for (const slot of this.#held.keys()) this.give(slot);
   }
 }
 
@@ -97,15 +133,15 @@ function lowestFree(locks: SlotLocks, dir: string): number {
 
 async function inTurn<T>(locks: SlotLocks, run: () => T): Promise<T> {
   const waitUntil = performance.now() + TURN_MAX_MS;
-  let isOurTurn = locks.beginChoosing();
+  let isOurTurn = locks.take(CHOOSING);
   while (!isOurTurn && performance.now() < waitUntil) {
     await sleep(1 + Math.random() * 10);
-    isOurTurn = locks.beginChoosing();
+    isOurTurn = locks.take(CHOOSING);
   }
   try {
     return run();
   } finally {
-    if (isOurTurn) locks.endChoosing();
+    if (isOurTurn) locks.give(CHOOSING);
   }
 }
 

@@ -22,7 +22,7 @@ const DEPARTURES: readonly (readonly [string, (stateDir: string) => void])[] = [
   [
     'is replaced by a copy of itself',
     (stateDir) => {
-      cpSync(stateDir, `${stateDir}.copy`, { recursive: true, filter: (path) => !path.endsWith('.sock') });
+      cpSync(stateDir, `${stateDir}.copy`, { recursive: true });
       renameSync(stateDir, `${stateDir}.elsewhere`);
       renameSync(`${stateDir}.copy`, stateDir);
     },

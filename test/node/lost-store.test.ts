@@ -141,7 +141,7 @@ it('a node with members heals from them, and says so until then', async () => {
 
 it('a restored backup starts without complaint', async () => {
   const { node, env, stateDir, url } = await filled();
-  cpSync(stateDir, `${stateDir}.backup`, { recursive: true, filter: (path) => !path.endsWith('.sock') });
+  cpSync(stateDir, `${stateDir}.backup`, { recursive: true });
   rmSync(join(stateDir, 'store'), { recursive: true });
   node.start(env);
   expect(await node.ended(BUDGET_MS)).toBe(3);

@@ -10,7 +10,7 @@ import { newDirectory } from '../support/directory.ts';
 
 const BUDGET_MS = 30_000;
 const PLAIN = new URL('../support/plain-file-system.ts', import.meta.url).href;
-/** Neither hard links nor sockets. */
+/** No hard links. */
 const AS_FAT = { NODE_OPTIONS: `--import=${PLAIN}` };
 
 describe('a state directory', () => {
@@ -60,34 +60,22 @@ describe('a state directory', () => {
   const places: readonly (readonly [string, () => string])[] = [
     ['relative, with blanks and more than ASCII', () => 'a  b/état 状態'],
     ['behind a symbolic link', () => (mkdirSync(join(parent, 'real')), link('real', 'link'))],
-    ['too long for the address of a socket', () => join(parent, 'x'.repeat(120), 'y'.repeat(120))],
+    ['very long', () => join(parent, 'x'.repeat(120), 'y'.repeat(120))],
   ];
   it.each(volume(places.slice(0, 1), places))('serves that is %s', async (_what, make) => {
     await serves(make());
   });
 
-  it('serves on a file system without hard links and sockets', async () => {
+  it('serves on a file system without hard links', async () => {
     const dir = join(parent, 'state');
     await serves(dir, AS_FAT);
     expect(readdirSync(dir).toSorted()).toEqual(['identity.key', 'store', 'store.made']);
-    const signs = readdirSync(join(dir, 'store')).filter((name) => name.startsWith('own-'));
-    expect(signs).toEqual([expect.stringMatching(/\.lock$/)]);
-  });
-
-  it('has one process, though one shows itself by a socket and the other by a lock', async () => {
-    const dir = join(parent, 'state');
-    const locked = await start(dir, AS_FAT);
-    expect(await refused(dir, {})).toContain('is in use by another process');
-    await locked.node.halt();
-    const listening = await start(dir, {});
-    expect(await refused(dir, AS_FAT)).toContain('is in use by another process');
-    expect(listening.id).toBe(locked.id);
   });
 
   it('is refused with one line that says why where there are no locks either', async () => {
     const said = await refused(join(parent, 'state'), { ...AS_FAT, PLAIN_LOCKS: 'none' });
     expect(said).toMatch(
-      /supports neither sockets \(EPERM\) nor file locks \(ENOTSUP\).*put AETHEL_STATE_DIR on/,
+      /supports no file locks \(ENOTSUP\).*put AETHEL_STATE_DIR on/,
     );
     expect(said).not.toContain('    at ');
   });

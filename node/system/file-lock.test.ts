@@ -1,10 +1,10 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../test/support/directory.ts';
-import { lockFile } from './file-lock.ts';
-import { runToken } from './cli/token-command.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { lockFile, tryLock } from './file-lock.ts';
+import { runToken } from '../cli/token-command.ts';
 
 let directory: string;
 let file: string;
@@ -26,6 +26,15 @@ it('admits one holder, also through a link, and leaves no file', () => {
   expect(readdirSync(directory).toSorted()).toEqual(['file', 'link']);
 });
 
+it('leaves the lock of another holder alone, after its own file was replaced', () => {
+  const unlock = tryLock(file);
+  rmSync(file);
+  const unlockOther = tryLock(file);
+  unlock?.();
+  expect(tryLock(file)).toBeNull();
+  unlockOther?.();
+});
+
 it('is free when its holder was killed', async () => {
   const child = await ready('file-lock.ts', 'lockFile', 'lockFile(file, 0);', '');
   expect(() => lockFile(file, 0)).toThrow('another command');
@@ -41,7 +50,7 @@ it('lets token commands run at once without losing a change', async () => {
   const both = await Promise.all(
     ["['revoke', 'old' + n]", "['add', 'new' + n, 'read']"].map(async (words) =>
       ready(
-        'cli/token-command.ts',
+        '../cli/token-command.ts',
         'runToken',
         '',
         `for (const n of [${numbers.join()}]) runToken(${words}, file);`,
