@@ -212,7 +212,7 @@ export interface Storage {
   };
   /**
    * Resolves when the batch is durable: it survives SIGKILL and power loss. Batches become durable in the order of the
-   * calls; concurrent calls share a flush.
+   * calls.
    */
   commit(batch: StoreBatch): Promise<void>;
   /**
@@ -239,7 +239,7 @@ export interface DiskSpace {
   readonly leafBytes: number; // the part of `liveBytes` that holds small values
 }
 
-/** Stores batches for the committer. */
+/** Stores batches for the group commit. */
 export interface Keeper {
   /** Resolves when the batch is durable, as for `Storage.commit`. */
   keep(batch: KeptBatch): Promise<void>;

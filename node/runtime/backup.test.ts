@@ -78,7 +78,7 @@ async function nodeWith(keys: number) {
   const clock: Clock = {
     wallMs: () => 1_767_225_600_000,
     monotonicMs: () => 0,
-    // Only the short waits of the committer end.
+    // Only the short waits of the group commit end.
     after: (ms, run) => (ms < 10 ? soon(ms, run) : () => undefined),
   };
   const logger = { error() {}, warn() {}, info() {}, debug() {} };

@@ -11,7 +11,7 @@ import type { Clock, ReadEntry } from '../ports.ts';
 import { isExpiry } from '../protocol/state/expiry.ts';
 import { versionOf } from '../protocol/state/key-view.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
-import type { CommitGroup } from './commit-group.ts';
+import type { Group } from './group-commit.ts';
 import type { Seen } from './durable-view.ts';
 import { entryOf } from './entry.ts';
 import { bytesOf } from './page.ts';
@@ -97,7 +97,7 @@ export class ChangeLog {
   }
 
   /** Call it when a commit is on disk, before anything else changes. */
-  kept(group: Pick<CommitGroup, 'before' | 'changedKeys'>): void {
+  kept(group: Pick<Group, 'before' | 'changedKeys'>): void {
     if (!this.isWatched && !this.#isAwaited()) return;
     const end = this.end;
     try {

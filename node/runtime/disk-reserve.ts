@@ -1,7 +1,7 @@
 /**
  * Refuses clients' writes and members' records shortly before the store fills its disk, so that deletes still have
  * space. A commit that finds no space is retried until it succeeds, and it blocks all later writes, deletes included
- * (committer.ts).
+ * (group-commit.ts).
  *
  * LMDB's file never shrinks, and every commit needs space behind its last page (storage/preallocation.ts). Deletes
  * only free pages inside the file. So the reserve shrinks with the pages in use, and later writes reuse the free pages.
@@ -136,7 +136,7 @@ export class DiskReserve implements DiskQuota {
     return this.isShort || spareBytesOf(space) < Math.max(MIB, space.liveBytes * (1 / NEARLY_FULL - 1));
   }
 
-  /** Runs after the step, when the committer has its records. */
+  /** Runs after the step, when the group commit has its records. */
   async #releaseStep(): Promise<void> {
     const bytes = this.#stepBytes;
     this.#stepBytes = 0;

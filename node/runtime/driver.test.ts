@@ -15,9 +15,9 @@ import { CONTACT_DEFAULTS } from '../protocol/contact/options.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { decodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf as offeredIn, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
-import { UPKEEP_DEFAULTS } from '../protocol/upkeep/options.ts';
-import { COMMITTER_DEFAULTS } from './committer.ts';
+import { UPKEEP_DEFAULTS } from '../protocol/upkeep/knobs.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
+import { GROUP_COMMIT_DEFAULTS } from './group-commit.ts';
 import { Listing } from './listing.ts';
 import { Reads } from './reads.ts';
 
@@ -47,7 +47,7 @@ describe('the driver', () => {
     void driver.write([{ key: 'other', value: '1' }], null);
     await store.asked(1);
     const entries = [{ key: 'hot', value: `"${'v'.repeat(10_000)}"` }];
-    for (let n = 0; n < COMMITTER_DEFAULTS.stepEntries; n += 1) void driver.write(entries, null);
+    for (let n = 0; n < GROUP_COMMIT_DEFAULTS.stepEntriesMax; n += 1) void driver.write(entries, null);
     expect(driver.backlogBytes).toBeGreaterThan(10_000);
     store.finish();
     await store.asked(2);
@@ -71,7 +71,7 @@ describe('the driver', () => {
     for (let commit = 4; commit < 8; commit++) {
       store.fail(new Error('disk full'));
       await turn();
-      clock.pass(COMMITTER_DEFAULTS.retryMs);
+      clock.pass(GROUP_COMMIT_DEFAULTS.retryMs);
       await store.asked(commit);
     }
     expect(core.state.tombstoneCount).toBe(2 * collectMax);
@@ -155,22 +155,6 @@ describe('the driver', () => {
     expect(store.batches.flatMap(keysOf)).toEqual(['a', 'b']);
   });
 
-  it('waits a little for writers that were just answered, so that all share the next commit', async () => {
-    const { driver, store } = make();
-    const answered = (key: string) => driver.write([{ key, value: '1' }], null);
-    const first = [1, 2, 3].map((n) => answered(`a${n}`));
-    await store.asked(1);
-    const second = [1, 2].map((n) => answered(`b${n}`));
-    store.finish();
-    await Promise.all(first);
-    await turn();
-    expect(store.batches).toHaveLength(1);
-    const third = [1, 2, 3].map((n) => answered(`c${n}`));
-    await store.asked(2);
-    store.finish();
-    expect((await Promise.all([...second, ...third])).every(({ ok }) => ok)).toBe(true);
-  });
-
   it('takes few steps, and one commit, for writes that come one by one during a commit', async () => {
     const { driver, store, steps } = make();
     const writes = [driver.write([{ key: 'first', value: '1' }], null)];
@@ -184,22 +168,6 @@ describe('the driver', () => {
     expect(steps()).toBeLessThan(10);
     store.finish();
     expect((await Promise.all(writes)).every(({ ok }) => ok)).toBe(true);
-  });
-
-  it('begins to commit before a turn with many writes is over', async () => {
-    const { driver, store } = make();
-    const writes = Array.from({ length: 100 }, (_, n) => driver.write([{ key: `k${n}`, value: '1' }], null));
-    let isOver = false;
-    setImmediate(() => {
-      isOver = true;
-    });
-    for (let tasks = 0; tasks < 20 && store.batches.length === 0; tasks++) await Promise.resolve();
-    expect(isOver).toBe(false);
-    expect(store.batches).toHaveLength(1);
-    store.finish();
-    await store.asked(2);
-    store.finish();
-    await Promise.all(writes);
   });
 
   it('steps a write that is made during the last step of a commit', async () => {
@@ -274,18 +242,6 @@ describe('the driver', () => {
     expect(last && sealOf(last)).toMatchObject({ leaves: 2, index: 1 });
   });
 
-  it('makes one commit of writes that come turn after turn', async () => {
-    const { driver, store } = make();
-    const writes: Promise<unknown>[] = [];
-    for (const [i, count] of [2, 3, 1, 4].entries()) {
-      for (let n = 0; n < count; n++) writes.push(driver.write([{ key: `${i}/${n}`, value: '1' }], null));
-      await turn();
-    }
-    await store.asked(1);
-    store.finish();
-    expect(await Promise.race([Promise.all(writes).then(() => 'answered'), turn()])).toBe('answered');
-  });
-
   it('stores only the last of several records of one key in one commit', async () => {
     const { driver, store } = make();
     const writes = [1, 2, 3].map((n) => driver.write([{ key: 'k', value: String(n) }], null));
@@ -342,7 +298,7 @@ describe('the driver', () => {
     await expect(refused).rejects.toThrow('disk full');
     await expect(driver.write([{ key: 'l', value: '1' }], null)).rejects.toThrow('disk full');
     expect(driver.failure?.message).toBe('disk full');
-    await fire(COMMITTER_DEFAULTS.retryMs);
+    await fire(GROUP_COMMIT_DEFAULTS.retryMs);
     await store.asked(2);
     expect(store.batches[1]).toEqual(store.batches[0]);
     store.finish();
@@ -433,7 +389,7 @@ describe('the driver', () => {
 
     it('tells everything once a commit succeeds', async () => {
       const { driver, store, fire } = await failing();
-      await fire(COMMITTER_DEFAULTS.retryMs);
+      await fire(GROUP_COMMIT_DEFAULTS.retryMs);
       await store.asked(3);
       store.finish();
       await turn();
@@ -617,7 +573,7 @@ describe('a write that waits for a member', () => {
 });
 
 describe('gossiped records', () => {
-  const { intervalMs, bytesMax } = COMMITTER_DEFAULTS.deferral;
+  const { lazyMs, lazyBytesMax } = GROUP_COMMIT_DEFAULTS;
   const peer = testIdentity(2).id;
   const recordsOf = (sequence: number, value = '1'): VerifiedRecord[] => [
     testRecord({ author: testIdentity(2), sequence, key: `k${sequence}`, value }),
@@ -643,7 +599,7 @@ describe('gossiped records', () => {
   it('are committed at once by a quiet node, and then once in an interval', async () => {
     const { driver, clock, stored } = await deferring();
     const settled = driver.eventuallySettled();
-    clock.pass(intervalMs - 1);
+    clock.pass(lazyMs - 1);
     driver.dispatch({ type: 'gossip', peer, records: recordsOf(4) });
     expect(await stored()).toEqual(['k1']);
     clock.pass(1);
@@ -680,7 +636,7 @@ describe('gossiped records', () => {
       'many bytes',
       ({ driver }) => {
         const records = [4, 5, 6, 7].flatMap((sequence) =>
-          recordsOf(sequence, `"${'v'.repeat(bytesMax / 4)}"`),
+          recordsOf(sequence, `"${'v'.repeat(lazyBytesMax / 4)}"`),
         );
         driver.dispatch({ type: 'gossip', peer, records });
       },
@@ -829,10 +785,6 @@ function make(options: MakeOptions = {}) {
     monotonicMs: () => options.clock?.monotonicMs() ?? 0,
     after: (ms, run) => {
       if (options.clock !== undefined) return options.clock.after(ms, run);
-      if (ms === COMMITTER_DEFAULTS.company.waitMsMax) {
-        const timer = setTimeout(run, ms);
-        return () => clearTimeout(timer);
-      }
       timers.push({ ms, run });
       return () => {};
     },

@@ -1,7 +1,7 @@
 /**
  * Drives the pure core: steps it with every input and performs its effects.
  *
- * Effects that carry records or promises go through the committer, which holds them until everything stepped before
+ * Effects that carry records or promises go through the group commit, which holds them until everything stepped before
  * them is durable. Heartbeats, polls, resets, timers and events carry no record and are performed at once.
  */
 import type { Clock, Keeper, Logger, Lung, LungEffect, WriteAnswer } from '../ports.ts';
@@ -24,15 +24,15 @@ import type { MemberVerdict } from '../protocol/members/certificate.ts';
 import type { ShutdownNotice } from '../protocol/members/shutdown.ts';
 import { encodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf, type SyncReply } from '../protocol/sync/messages.ts';
-import type { HeldEffect } from './commit-group.ts';
-import {
-  Committer,
-  COMMITTER_DEFAULTS,
-  type CommitterModules,
-  type CommitterOptions,
-  type RootAndSize,
-} from './committer.ts';
 import { seenOf, withoutUndurable, withRoot, type Seen, type Telling } from './durable-view.ts';
+import {
+  GROUP_COMMIT_DEFAULTS,
+  GroupCommit,
+  type GroupCommitModules,
+  type GroupCommitOptions,
+  type HeldEffect,
+  type RootAndSize,
+} from './group-commit.ts';
 
 export interface DriverModules {
   readonly core: Core;
@@ -48,8 +48,8 @@ export interface DriverModules {
   readonly stepped?: (seconds: number) => void;
   /** duration of a commit */
   readonly committed?: (seconds: number) => void;
-  /** see `CommitterModules` */
-  readonly kept?: CommitterModules['kept'] & {};
+  /** see `GroupCommitModules` */
+  readonly kept?: GroupCommitModules['kept'] & {};
   /** whether somebody follows the commits through `kept`, so that none may be deferred */
   readonly isWatched?: () => boolean;
   /** see `Now` */
@@ -62,10 +62,10 @@ export interface DriverOptions {
    * member.
    */
   readonly exchangeTimeoutMs: number;
-  readonly committer: CommitterOptions;
+  readonly groupCommit: GroupCommitOptions;
 }
 
-export const DRIVER_DEFAULTS: DriverOptions = { exchangeTimeoutMs: 2_000, committer: COMMITTER_DEFAULTS };
+export const DRIVER_DEFAULTS: DriverOptions = { exchangeTimeoutMs: 2_000, groupCommit: GROUP_COMMIT_DEFAULTS };
 
 type Acknowledging = Extract<HeldEffect, { readonly type: 'acknowledge' | 'relay' }>;
 
@@ -80,7 +80,7 @@ interface Write {
 export class Driver {
   readonly #modules: DriverModules;
   readonly #options: DriverOptions;
-  readonly #committer: Committer;
+  readonly #groupCommit: GroupCommit;
   readonly #timers = new Map<TimerName, () => void>();
   readonly #writes = new Map<number, Write>();
   readonly #answers = new Map<number, Told>();
@@ -97,7 +97,7 @@ export class Driver {
   constructor(modules: DriverModules, options: DriverOptions) {
     this.#modules = modules;
     this.#options = options;
-    this.#committer = new Committer(
+    this.#groupCommit = new GroupCommit(
       {
         ...modules,
         step: (writes) => this.dispatch({ type: 'write', writes }),
@@ -105,7 +105,7 @@ export class Driver {
         performDurable: (effect) => this.#tellDurable(effect),
         refuse: (request, failure) => this.#takeWrite(request)?.reject(failure),
       },
-      options.committer,
+      options.groupCommit,
     );
   }
 
@@ -116,12 +116,12 @@ export class Driver {
 
   /** Why the store refuses commits; null when it accepts them. Nothing was acknowledged since the failure. */
   get failure(): Error | null {
-    return this.#committer.failure;
+    return this.#groupCommit.failure;
   }
 
-  /** See `Committer.backlogBytes`. */
+  /** See `GroupCommit.backlogBytes`. */
   get backlogBytes(): number {
-    return this.#committer.backlogBytes;
+    return this.#groupCommit.backlogBytes;
   }
 
   now(): Now {
@@ -191,39 +191,39 @@ export class Driver {
     return exchange;
   }
 
-  /** See `Committer.settled`. When it is false, `durable` returns what may be shown. */
+  /** See `GroupCommit.settled`. When it is false, `durable` returns what may be shown. */
   settled(): boolean | Promise<boolean> {
-    return this.#committer.settled();
+    return this.#groupCommit.settled();
   }
 
-  /** See `Committer.hurry`. */
+  /** See `GroupCommit.hurry`. */
   hurry(): void {
-    this.#committer.hurry();
+    this.#groupCommit.hurry();
   }
 
-  /** See `Committer.eventuallySettled`. */
+  /** See `GroupCommit.eventuallySettled`. */
   eventuallySettled(): boolean | Promise<boolean> {
-    return this.#committer.eventuallySettled();
+    return this.#groupCommit.eventuallySettled();
   }
 
-  /** See `Committer.durableState`. */
+  /** See `GroupCommit.durableState`. */
   get durableState(): RootAndSize {
-    return this.#committer.durableState;
+    return this.#groupCommit.durableState;
   }
 
   /** A key as the disk has it. */
   durable(key: string): Seen {
-    return seenOf(key, this.#committer.durable(key));
+    return seenOf(key, this.#groupCommit.durable(key));
   }
 
   /** Whether the last change of this key is durable. */
   isSettled(key: string): boolean {
-    return this.#committer.isSettled(key);
+    return this.#groupCommit.isSettled(key);
   }
 
   /** Keys whose last change is not durable. */
   unsettledKeys(): readonly string[] {
-    return this.#committer.unsettledKeys();
+    return this.#groupCommit.unsettledKeys();
   }
 
   /**
@@ -248,7 +248,7 @@ export class Driver {
   async stop(drainMs: number): Promise<void> {
     this.#takesWrites = false;
     this.#isStopping = true;
-    this.#committer.stop();
+    this.#groupCommit.stop();
     this.dispatch({ type: 'timer', timer: 'gossip' });
     let cancel = (): void => {};
     const tooLate = new Promise<void>((resolve) => {
@@ -271,7 +271,7 @@ export class Driver {
       if (this.failure !== null) throw this.failure;
       const request = this.#nextRequest++;
       this.#writes.set(request, { resolve, reject });
-      this.#committer.write({ request, ...write });
+      this.#groupCommit.write({ request, ...write });
     });
   }
 
@@ -285,21 +285,21 @@ export class Driver {
   #perform(effect: Effect, cause: Input): void {
     switch (effect.type) {
       case 'persist':
-        return this.#committer.persist(
+        return this.#groupCommit.persist(
           effect,
           cause.type === 'gossip' && this.#modules.isWatched?.() !== true,
         );
       case 'reply':
-        return cause.type === 'write' ? this.#committer.release(effect) : this.#committer.releaseLate(effect);
+        return cause.type === 'write' ? this.#groupCommit.release(effect) : this.#groupCommit.releaseLate(effect);
       case 'publish':
       case 'acknowledge':
       case 'relay':
       case 'ask':
       case 'answer':
-        return this.#committer.release(effect);
+        return this.#groupCommit.release(effect);
       case 'beat': {
         // Members take a heartbeat's root as stored, so it may be ahead of the disk by one commit only.
-        this.#committer.hurry();
+        this.#groupCommit.hurry();
         if (this.failure === null) return this.#lung('p2p', effect);
         // While the store refuses commits we may not claim to have seen anything.
         const beacon = { ...effect.beacon, root: this.durableState.root, vector: null };
@@ -308,7 +308,7 @@ export class Driver {
       case 'view':
         return this.#lung('p2p', effect);
       case 'poll':
-        this.#committer.hurry();
+        this.#groupCommit.hurry();
         return this.#lung('http', effect);
       case 'reset':
         return this.#lung(effect.lung, { type: 'reset', peer: effect.peer });
@@ -351,7 +351,7 @@ export class Driver {
     if (effect.type === 'acknowledge' || effect.type === 'relay') return;
     if (effect.type === 'answer' && this.#offers.has(effect.exchange))
       return this.#answer(effect.exchange, null);
-    const told = withoutUndurable(withRoot(effect, this.durableState.root), this.#committer.undurable());
+    const told = withoutUndurable(withRoot(effect, this.durableState.root), this.#groupCommit.undurable());
     if (told !== null) this.#tell(told);
     else if (effect.type === 'ask') this.#unasked(effect, 'not_durable');
   }

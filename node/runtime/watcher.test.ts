@@ -254,9 +254,9 @@ class World {
     const clock: Clock = {
       wallMs: () => NOW,
       monotonicMs: () => this.clockMs,
-      // Short waits of the committer; what the core sets is never due.
+      // Short waits of the group commit; what the core sets is never due.
       after: (ms, run) => {
-        if (ms > DRIVER_DEFAULTS.committer.retryMs || this.isOver) return () => undefined;
+        if (ms > DRIVER_DEFAULTS.groupCommit.retryMs || this.isOver) return () => undefined;
         const soon = setImmediate(run);
         return () => clearImmediate(soon);
       },

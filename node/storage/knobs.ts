@@ -1,4 +1,4 @@
-/** All knobs of the storage room. Those that group writes before they come here are in runtime/committer.ts. */
+/** All knobs of the storage room. Those of the group commit are in runtime/group-commit.ts. */
 export const STORAGE_KNOBS = {
   /**
    * One half of the journal. Default 1 MiB: some 80 groups of 32 writes. Raising it makes a start after a crash replay

@@ -1,13 +1,13 @@
 /** A whole node defers the commits of gossip (ADR 80). One module that waits for every commit would undo that. */
-import { CONTACT_DEFAULTS } from '../../node/protocol/contact/options.ts';
-import { DEFERRAL_DEFAULTS } from '../../node/runtime/deferral.ts';
+import { CONTACT_DEFAULTS } from '../../node/protocol/contact/knobs.ts';
+import { GROUP_COMMIT_DEFAULTS } from '../../node/runtime/group-commit.ts';
 import { useClosables } from '../support/closables.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { bytesOf, keyUrl, metricOf, talk } from '../support/talk.ts';
 
 const BUDGET_MS = 30_000;
 const WRITING_MS = 1_500;
-/** More than this many of the test's records fit into `bytesMax`. */
+/** More than this many of the test's records fit into `lazyBytesMax`. */
 const GROUP_RECORDS = 250;
 /** One at each end of the stream, and two for the members' own records. */
 const FURTHER_COMMITS_MAX = 4;
@@ -29,7 +29,7 @@ it(
 
     const { commits, writes, ms } = await until(() => stream(author.url, receiver.url), nodes, BUDGET_MS);
 
-    const due = ms / DEFERRAL_DEFAULTS.intervalMs + ms / CONTACT_DEFAULTS.beatMs + writes / GROUP_RECORDS;
+    const due = ms / GROUP_COMMIT_DEFAULTS.lazyMs + ms / CONTACT_DEFAULTS.beatMs + writes / GROUP_RECORDS;
     expect(commits).toBeGreaterThan(0);
     expect(commits).toBeLessThanOrEqual(due + FURTHER_COMMITS_MAX);
   },

@@ -74,9 +74,7 @@ describe('a state directory', () => {
 
   it('is refused with one line that says why where there are no locks either', async () => {
     const said = await refused(join(parent, 'state'), { ...AS_FAT, PLAIN_LOCKS: 'none' });
-    expect(said).toMatch(
-      /supports no file locks \(ENOTSUP\).*put AETHEL_STATE_DIR on/,
-    );
+    expect(said).toMatch(/supports no file locks \(ENOTSUP\).*put AETHEL_STATE_DIR on/);
     expect(said).not.toContain('    at ');
   });
 

@@ -1,20 +1,23 @@
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import type { Before } from '../protocol/state/pending-changes.ts';
-import { CommitGroup } from './commit-group.ts';
+import { Group } from './group-commit.ts';
 
 const step = { type: 'persist', before: [], commits: [], sequence: 1, wallMs: 1, counter: 0 } as const;
 
-it('names a record that it does not store, because members must not get it before the commit', () => {
+it('names a record that it does not store, because members must not get it before the flush', () => {
   const record = testRecord({ author: testIdentity(1) });
-  const group = new CommitGroup();
+  const group = new Group();
   group.add({ ...step, put: [{ slot: 1, record }], remove: [] });
   group.add({ ...step, put: [], remove: [1] });
-  expect([group.size, [...group.recordIds()]]).toEqual([0, [record.id]]);
+  expect([group.batch({ knowledge: new Uint8Array() }).put.size, [...group.recordIds()]]).toEqual([
+    0,
+    [record.id],
+  ]);
 });
 
 it('removes a repaired record from the store, which has its damaged bytes', () => {
   const record = testRecord({ author: testIdentity(1) });
-  const group = new CommitGroup();
+  const group = new Group();
   group.add({ ...step, put: [{ slot: 1, record, isRepair: true }], remove: [] });
   group.add({ ...step, put: [], remove: [1] });
   const { put, remove } = group.batch({ metadata: new Uint8Array() });
@@ -24,7 +27,7 @@ it('removes a repaired record from the store, which has its damaged bytes', () =
 it('knows a key as it was before its first change, whenever it is asked', () => {
   const first = [testRecord({ author: testIdentity(1) })];
   const second = [testRecord({ author: testIdentity(2) })];
-  const group = new CommitGroup();
+  const group = new Group();
   const change = (...before: Before[]): void => group.add({ ...step, put: [], remove: [], before });
   change(['a', []], ['a', first]);
   expect(group.before('a')).toEqual([]);
