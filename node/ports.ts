@@ -251,7 +251,7 @@ export interface Verifier {
    * Checks each record as `verifyRecord` does. A later call may be answered first. The caller limits how many records
    * wait.
    *
-   * @param told called once with a verdict per record, in order; for few records before `verify` returns
+   * @param told called once with a verdict per record, in order; possibly before `verify` returns
    */
   verify(
     records: readonly SignedRecord[],

@@ -32,11 +32,11 @@ import { auditEndIn, auditEndKey } from '../protocol/members/audit-end.ts';
 import { Api } from '../runtime/api.ts';
 import { ChangeLog } from '../runtime/change-log.ts';
 import { Driver, DRIVER_DEFAULTS } from '../runtime/driver.ts';
+import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from '../runtime/fair-scheduler.ts';
 import { Healing } from '../runtime/healing.ts';
 import { Intake } from '../runtime/intake.ts';
 import { Leaving } from '../runtime/leaving.ts';
 import { Lifecycle } from '../runtime/lifecycle.ts';
-import { Turns, TURNS_DEFAULTS } from '../runtime/turns.ts';
 import { VERIFICATION_DEFAULTS } from '../runtime/verification.ts';
 import { VERIFYING_DEFAULTS, VerifyingThreads } from '../signing/verifying-threads.ts';
 
@@ -157,8 +157,11 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
     logger,
   );
   const verifier = new VerifyingThreads({ logger }, { ...VERIFYING_DEFAULTS, threads: verifyingThreads() });
-  const turns = new Turns(clock, TURNS_DEFAULTS);
-  const intake = new Intake({ driver, core, verifier, emit, met, turns, logger }, VERIFICATION_DEFAULTS);
+  const scheduler = new FairScheduler({ clock }, FAIR_SCHEDULER_DEFAULTS);
+  const intake = new Intake(
+    { driver, core, verifier, emit, met, scheduler, clock, logger },
+    VERIFICATION_DEFAULTS,
+  );
   const leaving = new Leaving({ driver, core, clock, end });
 
   reserve.follow(driver);

@@ -39,9 +39,7 @@ export interface OpenState {
   /** the slot of a shared volume; null: the node has a directory of its own */
   readonly slot: number | null;
   readonly identity: Identity;
-  readonly storage: Storage &
-    Keeper &
-    Pick<LmdbStorage, 'commitLog' | 'settleLog' | 'journalFailure'>;
+  readonly storage: Storage & Keeper & Pick<LmdbStorage, 'commitLog' | 'settleLog' | 'journalFailure'>;
   readonly reserve: DiskReserve;
   readonly stateWatch: StateWatch;
   readonly core: Core;
@@ -60,10 +58,12 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
   // The members may return the lost records, or the operator has given them up.
   const maySalvage = !isAlone(config) || acceptsLoss;
   const identity = await loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
-  const storage = await LmdbStorage.open(
-    join(stateDir, STORE_DIR),
-    { salvage: maySalvage, isExpected: hadStore, hasJournal: true, logger },
-  );
+  const storage = await LmdbStorage.open(join(stateDir, STORE_DIR), {
+    salvage: maySalvage,
+    isExpected: hadStore,
+    hasJournal: true,
+    logger,
+  });
   for (const repair of storage.repairs)
     logger.error('the store was damaged', { tag: 'STARTUP', detail: repair });
   try {

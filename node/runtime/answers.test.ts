@@ -1,11 +1,12 @@
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
-import { runToEnd } from '../protocol/cooperative-task.ts';
 import { decodeReply } from '../protocol/sync/codec.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
+import { HandClock } from '../../test/support/hand-clock.ts';
 import { TEST_SALT, testIdentity } from '../../test/support/records.ts';
 import { Answers, type Question } from './answers.ts';
+import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from './fair-scheduler.ts';
 
 const RECORDS = 5_000;
 const peer = testIdentity(2).id;
@@ -49,6 +50,19 @@ describe('a question for many records', () => {
     const { reply, slices } = answerOf(core, delta, Infinity, 1);
     expect([reply, slices.length]).toEqual([null, 1]);
   });
+
+  it.each([
+    ['it reads one', ({ taken }: ReturnType<typeof make>) => taken[0]?.()],
+    ['15 s have passed', ({ clock }: ReturnType<typeof make>) => clock.pass(15_000)],
+  ])('is refused to a member with 32 MiB of unread answers, until %s', (_, act) => {
+    const made = make(coreWith(50, `"${'v'.repeat(60_000)}"`));
+    for (let n = 0; n < 11; n += 1) made.ask(delta);
+    expect(made.answers.isBehind(peer)).toBe(false);
+    made.ask(delta);
+    expect([peer, testIdentity(3).id].map((one) => made.answers.isBehind(one))).toEqual([true, false]);
+    act(made);
+    expect(made.answers.isBehind(peer)).toBe(false);
+  });
 });
 
 it('refuses a question that the core refuses', () => {
@@ -58,9 +72,17 @@ it('refuses a question that the core refuses', () => {
 
 /** @param answersMax after so many the driver refuses @param leavesAfter after so many nobody waits any more */
 function answerOf(core: Core, message: Question['message'], answersMax = Infinity, leavesAfter = Infinity) {
+  const { ask, slices } = make(core, answersMax, leavesAfter);
+  const bytes = ask(message);
+  return { reply: bytes === null ? null : decodeReply(bytes), bytes: bytes?.length ?? 0, slices };
+}
+
+function make(core: Core, answersMax = Infinity, leavesAfter = Infinity) {
+  const clock = new HandClock();
+  const scheduler = new FairScheduler({ clock, cpuMs: () => 0 }, FAIR_SCHEDULER_DEFAULTS);
+  const taken: (() => void)[] = [];
   const slices: number[] = [];
   let expected: (reply: SyncReply | null) => void = () => undefined;
-  let told: Uint8Array | null = null;
   const answers = new Answers({
     driver: {
       expectAnswer: (one) => {
@@ -76,29 +98,35 @@ function answerOf(core: Core, message: Question['message'], answersMax = Infinit
         }
       },
     },
-    turns: {
-      soon: (_payer, work) => work(),
-      inPieces: (_payer, pieces, done) => done(runToEnd(pieces)),
-      taken: () => undefined,
-    },
+    scheduler,
+    clock,
     logger: { error: () => undefined },
   });
-  const question = {
-    peer,
-    lung: 'p2p',
-    message,
-    isAwaited: () => slices.length < leavesAfter,
-  } as const;
-  answers.answer(question, (bytes) => (told = bytes));
-  const bytes = told as Uint8Array | null;
-  return { reply: bytes === null ? null : decodeReply(bytes), bytes: bytes?.length ?? 0, slices };
+  const ask = (message: Question['message']): Uint8Array | null => {
+    const told: (Uint8Array | null)[] = [];
+    const question: Question = {
+      peer,
+      lung: 'p2p',
+      message,
+      isAwaited: () => slices.length < leavesAfter,
+      answer: (bytes, read) => {
+        told.push(bytes);
+        if (read !== undefined) taken.push(read);
+      },
+    };
+    const handle = (cost: { weight: number }) => answers.answer(question, cost);
+    scheduler.submit(peer, { bytes: 1, waitMsMax: Infinity, handle, drop: () => undefined });
+    expect(told).toHaveLength(1);
+    return told[0] ?? null;
+  };
+  return { answers, ask, clock, slices, taken };
 }
 
 function keysOf(reply: SyncReply | null): readonly string[] {
   return reply === null ? [] : recordsOf(reply).map(({ key }) => key);
 }
 
-function coreWith(records: number): Core {
+function coreWith(records: number, value = '"value"'): Core {
   const author = testIdentity(1);
   const sign = (bytes: Uint8Array): Uint8Array => author.sign(bytes);
   const core = new Core({ self: author.id, sign, rng: () => 0.5, sketchSalt: TEST_SALT }, CORE_DEFAULTS);
@@ -106,7 +134,10 @@ function coreWith(records: number): Core {
   core.step({ type: 'start', loss: null }, now);
   core.step({ type: 'link', peer, lung: 'p2p', state: 'up', reason: 'test' }, now);
   for (let from = 0; from < records; from += 500) {
-    const entries = Array.from({ length: 500 }, (_, n) => ({ key: `k${from + n}`, value: '"value"' }));
+    const entries = Array.from({ length: Math.min(500, records) }, (_, n) => ({
+      key: `k${from + n}`,
+      value,
+    }));
     core.step({ type: 'write', writes: [{ request: 1, entries, precondition: null, acks: null }] }, now);
   }
   return core;

@@ -65,7 +65,10 @@ export interface DriverOptions {
   readonly groupCommit: GroupCommitOptions;
 }
 
-export const DRIVER_DEFAULTS: DriverOptions = { exchangeTimeoutMs: 2_000, groupCommit: GROUP_COMMIT_DEFAULTS };
+export const DRIVER_DEFAULTS: DriverOptions = {
+  exchangeTimeoutMs: 2_000,
+  groupCommit: GROUP_COMMIT_DEFAULTS,
+};
 
 type Acknowledging = Extract<HeldEffect, { readonly type: 'acknowledge' | 'relay' }>;
 
@@ -290,7 +293,9 @@ export class Driver {
           cause.type === 'gossip' && this.#modules.isWatched?.() !== true,
         );
       case 'reply':
-        return cause.type === 'write' ? this.#groupCommit.release(effect) : this.#groupCommit.releaseLate(effect);
+        return cause.type === 'write'
+          ? this.#groupCommit.release(effect)
+          : this.#groupCommit.releaseLate(effect);
       case 'publish':
       case 'acknowledge':
       case 'relay':

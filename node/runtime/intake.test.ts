@@ -3,24 +3,23 @@ import type { Input } from '../protocol/inputs-effects.ts';
 import type { LatticeEvent } from '../protocol/events.ts';
 import { encodeBatch } from '../protocol/gossip/batch.ts';
 import { decodeRecord, type Dot, type SignedRecord, type VerifiedRecord } from '../protocol/state/record.ts';
-import { runToEnd } from '../protocol/cooperative-task.ts';
+import { HandClock } from '../../test/support/hand-clock.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { encodeReply, encodeRequest } from '../protocol/sync/codec.ts';
 import type { SyncReply, SyncRequest } from '../protocol/sync/messages.ts';
+import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from './fair-scheduler.ts';
 import { Intake } from './intake.ts';
 
 const author = testIdentity(1);
 const peer = testIdentity(2).id;
 const root = '0'.repeat(64) as SyncRequest['root'];
 const OPTIONS = {
-  sliceSignatures: 4,
+  batchSignatures: 4,
+  batchesAhead: 5,
   partRecords: 8,
   unaskedPartRecords: 12,
-  waitingMax: 20,
-  waitingBytesMax: 1_000_000,
   backlogBytesMax: 1_000,
-  signatureMs: 0,
 };
 
 describe('the intake', () => {
@@ -30,8 +29,8 @@ describe('the intake', () => {
     made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
     await made.verifier.asked(3);
     expect(made.inputs).toEqual([]);
-    for (const at of [2, 0, 1]) made.verifier.tell(at);
-    expect(keysIn(made.inputs)).toEqual([records.map(({ key }) => key)]);
+    for (const at of [2, 0, 1]) await made.verifier.tell(at);
+    expect(keysIn(made.inputs).flat()).toEqual(records.map(({ key }) => key));
   });
 
   it('passes on a page in parts as it is verified, and says at once where the next page begins', async () => {
@@ -41,7 +40,7 @@ describe('the intake', () => {
     made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records, after), rttMs: 1 });
     expect(made.inputs).toMatchObject([{ type: 'arriving', exchange: 7, after, records: [] }]);
     await made.verifier.asked(5);
-    for (const at of [1, 0, 2, 3, 4]) made.verifier.tell(at);
+    for (const at of [1, 0, 2, 3, 4]) await made.verifier.tell(at);
     expect(made.inputs.map(({ type }) => type)).toEqual(['arriving', 'arriving', 'arriving', 'answered']);
     const keys = records.map(({ key }) => key);
     expect(keysIn(made.inputs)).toEqual([[], keys.slice(0, 8), keys.slice(8, 16), keys.slice(16)]);
@@ -52,18 +51,42 @@ describe('the intake', () => {
     const records = recordsOf(20);
     made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
     await made.verifier.asked(5);
-    for (const at of [1, 2, 3, 0, 4]) made.verifier.tell(at);
+    for (const at of [1, 2, 3, 0, 4]) await made.verifier.tell(at);
     expect(keysIn(made.inputs).flat()).toEqual(records.map(({ key }) => key));
   });
 
-  it('passes on pages in the order of arrival, whichever is verified first', async () => {
+  it('passes on pages in the order of arrival', async () => {
     const made = make();
-    for (const exchange of [7, 8])
-      made.sink({ type: 'answered', peer, exchange, bytes: reply(recordsOf(3)), rttMs: 1 });
-    made.verifier.tell(1);
+    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(recordsOf(3)), rttMs: 1 });
+    made.sink({ type: 'answered', peer, exchange: 8, bytes: reply([]), rttMs: 1 });
     expect(made.inputs).toEqual([]);
-    made.verifier.tell(0);
+    await made.verifier.tell(0);
     expect(made.inputs).toMatchObject([{ exchange: 7 }, { exchange: 8 }]);
+  });
+
+  it('lets a member’s gossip pass its page, and its heartbeats pass its gossip', async () => {
+    const made = make();
+    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(recordsOf(3)), rttMs: 1 });
+    made.sink({ type: 'gossip', peer, bytes: encodeBatch(recordsOf(1)) });
+    made.sink({ type: 'heard', peer, rttMs: 1, beacon: null });
+    await made.verifier.tell(1);
+    expect(made.inputs.map(({ type }) => type)).toEqual(['heard', 'gossip']);
+  });
+
+  it('takes a member’s next push while the last one waits for the disk', () => {
+    const records = recordsOf(1);
+    const made = make(records);
+    const bytes = encodeRequest({ type: 'transfer', root, want: [], wantShort: [], records });
+    for (let n = 0; n < 3; n += 1) made.sink({ type: 'asked', peer, bytes, answer: () => {} });
+    expect(made.inputs.map(({ type }) => type)).toEqual(['asked', 'asked', 'asked']);
+  });
+
+  it('gives the verifier only some batches of a message at a time', async () => {
+    const made = make();
+    made.sink({ type: 'gossip', peer, bytes: encodeBatch(recordsOf(100)) });
+    await made.verifier.asked(OPTIONS.batchesAhead);
+    await made.verifier.tell(0);
+    await made.verifier.asked(OPTIONS.batchesAhead + 1);
   });
 
   it('drops and reports each record whose signature is not its author’s, and accepts the others', async () => {
@@ -72,7 +95,7 @@ describe('the intake', () => {
     made.sink({ type: 'gossip', peer, bytes: encodeBatch(records) });
     await made.verifier.asked(3);
     const bad = new Set([records[0], records[5], records[8]].map((record) => record?.id));
-    for (const at of [0, 1, 2]) made.verifier.tell(at, (record) => !bad.has(record.id));
+    for (const at of [0, 1, 2]) await made.verifier.tell(at, (record) => !bad.has(record.id));
     expect(keysIn(made.inputs)).toEqual([records.filter(({ id }) => !bad.has(id)).map(({ key }) => key)]);
     const refusal = { type: 'refused', peer, lung: 'p2p', what: 'record', reason: 'bad_signature' };
     expect(made.events).toEqual([refusal, refusal, refusal]);
@@ -84,7 +107,7 @@ describe('the intake', () => {
     made.sink({ type: 'gossip', peer, bytes: encodeBatch(records) });
     await made.verifier.asked(2);
     expect(made.verifier.keys()).toEqual([['k0'], ['k5']]);
-    for (const at of [0, 1]) made.verifier.tell(at);
+    for (const at of [0, 1]) await made.verifier.tell(at);
     expect(keysIn(made.inputs)).toEqual([records.map(({ key }) => key)]);
   });
 
@@ -112,7 +135,7 @@ describe('the intake', () => {
     made.sink({ type: 'asked', peer, bytes: question(recordsOf(2)), answer: () => {} });
     await made.verifier.asked(1);
     expect(made.inputs.map(({ type }) => type)).toEqual(['asking']);
-    made.verifier.tell(0);
+    await made.verifier.tell(0);
     expect(made.inputs.map(({ type }) => type)).toEqual(['asking', 'asked']);
   });
 
@@ -122,7 +145,7 @@ describe('the intake', () => {
     let answered: Uint8Array | null | undefined;
     made.sink({ type: 'asked', peer, bytes: question(records), answer: (bytes) => (answered = bytes) });
     await made.verifier.asked(1);
-    made.verifier.tell(0, (record) => record.id !== records[1]?.id);
+    await made.verifier.tell(0, (record) => record.id !== records[1]?.id);
     expect(made.inputs.map(({ type }) => type)).toEqual(['asking']);
     expect(answered).toBeNull();
   });
@@ -147,32 +170,30 @@ describe('the intake', () => {
     expect(answered).toBeNull();
   });
 
-  it('lets members pay for their questions on both lungs', () => {
+  it('drops gossip and refuses questions, on both lungs, while their sender’s inbox is full', async () => {
     const made = make();
-    const asked = { type: 'asked', peer, bytes: question([]), answer: () => {} } as const;
-    made.sink(asked);
-    made.overHttp(asked);
-    expect(made.payers).toEqual([peer, peer]);
+    const gossip = { type: 'gossip', peer, bytes: encodeBatch(recordsOf(1)) } as const;
+    for (let n = 0; n < 3; n += 1) made.sink(gossip);
+    const answers: unknown[] = [];
+    for (const sink of [made.sink, made.overHttp])
+      sink({ type: 'asked', peer, bytes: question([]), answer: (bytes) => answers.push(bytes) });
+    made.sink({ ...gossip, peer: testIdentity(3).id });
+    expect(answers).toEqual([null, null]);
+    expect(made.events.map((event) => event.type === 'refused' && event.reason)).toEqual([
+      'too_much_gossip',
+      'too_many_questions',
+      'too_many_questions',
+    ]);
+    await made.verifier.tell(0);
+    made.sink(gossip);
+    expect(made.events).toHaveLength(3);
   });
 
-  it('limits how many records wait: then it drops gossip and answers, and refuses questions', async () => {
+  it('tells the core of a reply that it has no room for', () => {
     const made = make();
-    made.sink({ type: 'gossip', peer, bytes: encodeBatch(recordsOf(12)) });
-    let refused: Uint8Array | null | undefined;
-    made.sink({ type: 'gossip', peer, bytes: encodeBatch(recordsOf(9)) });
-    made.sink({ type: 'asked', peer, bytes: question(recordsOf(9)), answer: (bytes) => (refused = bytes) });
-    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(recordsOf(9)), rttMs: 1 });
-    expect(refused).toBeNull();
-    expect(made.inputs.map(({ type }) => type)).toEqual(['asking', 'unanswered']);
-    expect(made.events.map((event) => event.type === 'refused' && event.reason)).toEqual([
-      'too_many_records_waiting',
-      'too_many_records_waiting',
-      'too_many_records_waiting',
-    ]);
-    await made.verifier.asked(3);
-    made.verifier.tell(0);
-    made.sink({ type: 'gossip', peer, bytes: encodeBatch(recordsOf(9)) });
-    expect(made.events).toHaveLength(3);
+    for (const exchange of [7, 8, 9])
+      made.sink({ type: 'answered', peer, exchange, bytes: reply(recordsOf(1)), rttMs: 1 });
+    expect(made.inputs).toMatchObject([{ type: 'unanswered', exchange: 9 }]);
   });
 });
 
@@ -200,9 +221,10 @@ class HeldVerifier implements Verifier {
     return this.#batches.map(({ records }) => records.map(({ key }) => key));
   }
 
-  tell(at: number, isSound: (record: SignedRecord) => boolean = () => true): void {
+  async tell(at: number, isSound: (record: SignedRecord) => boolean = () => true): Promise<void> {
     const batch = this.#batches[at];
     batch?.told(batch.records.map((record) => (isSound(record) ? (record as VerifiedRecord) : null)));
+    await new Promise(setImmediate);
   }
 }
 
@@ -210,7 +232,8 @@ class HeldVerifier implements Verifier {
 function make(known: readonly SignedRecord[] = [], backlogBytes = 0) {
   const inputs: Input[] = [];
   const events: LatticeEvent[] = [];
-  const payers: string[] = [];
+  const clock = new HandClock();
+  const limits = { ...FAIR_SCHEDULER_DEFAULTS, inboxMessagesMax: 1 };
   const verifier = new HeldVerifier();
   const intake = new Intake(
     {
@@ -219,23 +242,13 @@ function make(known: readonly SignedRecord[] = [], backlogBytes = 0) {
       verifier,
       emit: (event) => events.push(event),
       met: () => {},
-      turns: {
-        take: (payer, { run }) => {
-          payers.push(payer);
-          run();
-        },
-        spend: (_payer, work) => work(),
-        soon: (_payer, work) => work(),
-        inPieces: (_payer, pieces, done) => done(runToEnd(pieces)),
-        taken: () => {},
-        charge: () => {},
-        mayBeHeard: () => true,
-      },
+      scheduler: new FairScheduler({ clock, cpuMs: () => 0 }, limits),
+      clock,
       logger: { error: () => {} },
     },
     OPTIONS,
   );
-  return { sink: intake.sinkOf('p2p'), overHttp: intake.sinkOf('http'), inputs, events, verifier, payers };
+  return { sink: intake.sinkOf('p2p'), overHttp: intake.sinkOf('http'), inputs, events, verifier };
 }
 
 function recordsOf(count: number): readonly SignedRecord[] {

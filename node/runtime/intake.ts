@@ -1,6 +1,7 @@
 /**
  * Turns what a lung delivers into inputs of the core: decodes it, has every signature verified, and refuses the rest.
- * The time spent on unsolicited messages is charged to their sender (turns.ts).
+ * Messages with records wait in their sender's inbox (fair-scheduler.ts). A peer's replies to our own questions have a
+ * second inbox, so that a long page does not delay its fresh records.
  */
 import type { LungEvent, LungSink } from '../ports.ts';
 import type { Input } from '../protocol/inputs-effects.ts';
@@ -13,35 +14,38 @@ import {
   decodingBatch,
 } from '../protocol/gossip/batch.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import type { CooperativeTask } from '../protocol/cooperative-task.ts';
+import { toEnd, type Pieces } from '../protocol/pieces.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { decodingReply, decodingRequest, versionRefusal } from '../protocol/sync/codec.ts';
 import { isPush, recordsOf } from '../protocol/sync/messages.ts';
 import { Answers, type AnswersModules } from './answers.ts';
 import type { Driver } from './driver.ts';
-import { InOrder } from './in-order.ts';
-import type { Turns } from './turns.ts';
+import type { Cost, FairScheduler, Task } from './fair-scheduler.ts';
 import { Verification, type VerificationModules, type VerificationOptions } from './verification.ts';
 
+/** An unsolicited message that has waited this long is dropped, in ms: whoever asked has given up by then. */
+const WAIT_MS_MAX = 2_000;
+
+/** What the intake needs. */
 export interface IntakeModules extends VerificationModules, AnswersModules {
   readonly driver: Pick<Driver, 'backlogBytes' | 'dispatch' | 'expectAnswer' | 'failure'>;
-  readonly turns: Pick<Turns, 'charge' | 'inPieces' | 'mayBeHeard' | 'soon' | 'spend' | 'take' | 'taken'>;
+  readonly scheduler: Pick<FairScheduler, 'submit' | 'tryNow'>;
   /** a member was met over this lung */
   readonly met: (peer: NodeId, lung: LungName) => void;
 }
 
+type EventOf<T extends LungEvent['type']> = Extract<LungEvent, { readonly type: T }>;
+
+/** The one way from the lungs into the core. */
 export class Intake {
   readonly #modules: IntakeModules;
   readonly #verification: Verification;
   readonly #answers: Answers;
-  /** the next page may have been asked for before this one was verified */
-  readonly #pages: InOrder<Input>;
 
   constructor(modules: IntakeModules, options: VerificationOptions) {
     this.#modules = modules;
     this.#verification = new Verification(modules, options);
     this.#answers = new Answers(modules);
-    this.#pages = new InOrder((input) => modules.turns.soon(null, () => modules.driver.dispatch(input)));
   }
 
   /** The sink to start a lung with. */
@@ -50,7 +54,7 @@ export class Intake {
   }
 
   #take(lung: LungName, event: LungEvent): void {
-    const { driver } = this.#modules;
+    const { driver, scheduler } = this.#modules;
     switch (event.type) {
       case 'link': {
         const reason = event.state === 'up' ? event.address : event.reason;
@@ -58,38 +62,44 @@ export class Intake {
         return driver.dispatch({ type: 'link', peer: event.peer, lung, state: event.state, reason });
       }
       case 'heard': {
-        const { peer } = event;
         const hear = (): void => driver.dispatch({ ...event, lung });
-        // Not charged over HTTP: the request itself costs more than this step.
-        return lung === 'http' ? hear() : this.#hear(peer, hear);
+        // Over HTTP the request itself costs more than this step. A dropped heartbeat follows one that was heard.
+        return lung === 'http' ? hear() : void scheduler.tryNow(event.peer, hear);
       }
       case 'silent':
         return driver.dispatch({ type: 'silent', peer: event.peer, lung, reason: event.reason });
       case 'gossip':
-        return this.#modules.turns.take(event.peer, {
+        return scheduler.submit(event.peer, {
           bytes: event.bytes.length,
-          isQuestion: false,
-          run: () => this.#gossip(lung, event.peer, event.bytes),
+          waitMsMax: WAIT_MS_MAX,
+          handle: () => this.#gossip(lung, event),
           // Anti-entropy brings its records later.
-          refuse: () => this.#refuse(lung, event.peer, 'too_much_gossip'),
+          drop: () => this.#refuse(lung, event.peer, 'too_much_gossip'),
         });
       case 'acknowledged':
-        return this.#hear(event.peer, () => {
-          const input = this.#decoded(lung, event.peer, () => acknowledgementsIn(event.bytes, event.peer));
-          if (input !== null) driver.dispatch(input);
+        // A client waits for it, so it goes ahead of the inbox if it can.
+        if (scheduler.tryNow(event.peer, () => toEnd(this.#acknowledged(lung, event)))) return;
+        return scheduler.submit(event.peer, {
+          bytes: event.bytes.length,
+          waitMsMax: WAIT_MS_MAX,
+          handle: () => this.#acknowledged(lung, event),
+          // The writer asks again for an acknowledgement that it misses.
+          drop: () => undefined,
         });
       case 'asked':
-        return this.#modules.turns.take(event.peer, {
+        return scheduler.submit(event.peer, {
           bytes: event.bytes.length,
-          isQuestion: true,
-          run: () => this.#asked(lung, event),
-          refuse: () => {
-            this.#refuse(lung, event.peer, 'too_many_questions');
-            event.answer(null);
-          },
+          waitMsMax: WAIT_MS_MAX,
+          handle: (cost) => this.#asked(lung, event, cost),
+          drop: () => this.#refuseQuestion(lung, event),
         });
       case 'answered':
-        return this.#answered(lung, event.peer, event.exchange, event.bytes);
+        return scheduler.submit(`${event.peer} replies`, {
+          bytes: event.bytes.length,
+          waitMsMax: Infinity,
+          handle: () => this.#answered(lung, event),
+          drop: () => this.#unanswered(lung, event, 'too_many_records_waiting'),
+        });
       case 'unanswered': {
         const { peer, exchange, reason, doubt = null } = event;
         return driver.dispatch({ type: 'unanswered', peer, lung, exchange, reason, doubt });
@@ -107,126 +117,98 @@ export class Intake {
     }
   }
 
-  /** Handles a small message now or drops it, because it would be useless later. */
-  #hear(peer: NodeId, take: () => void): void {
-    const { turns } = this.#modules;
-    if (turns.mayBeHeard(peer)) turns.spend(peer, take);
-  }
-
-  #gossip(lung: LungName, peer: NodeId, bytes: Uint8Array): void {
-    const { turns, driver } = this.#modules;
-    turns.inPieces(peer, this.#decoding(lung, peer, decodingBatch(bytes)), (batch) => {
-      if (batch === null) return;
-      const merge = (records: readonly VerifiedRecord[], awaited = batch.awaited): void =>
-        turns.soon(peer, () => driver.dispatch({ type: 'gossip', peer, records, awaited }));
-      const merged: VerifiedRecord[] = [];
-      const part = (records: readonly VerifiedRecord[]): void => {
-        merged.push(...records);
-        merge(records, null);
-      };
-      this.#verification.verify(
-        { lung, peer, payer: peer, records: batch.records },
-        (rest) => {
-          if (rest === null) return;
-          const isWhole = merged.length + rest.length === batch.records.length;
-          // An acknowledgement is about the whole batch.
-          if (isWhole && batch.awaited !== null) merge([...merged, ...rest]);
-          else if (rest.length > 0 || merged.length === 0) merge(rest, null);
-        },
-        part,
-      );
+  *#gossip(lung: LungName, { peer, bytes }: EventOf<'gossip'>): Task {
+    const batch = yield* this.#decoding(lung, peer, decodingBatch(bytes));
+    if (batch === null) return;
+    const merge = (records: readonly VerifiedRecord[], awaited = batch.awaited): void =>
+      this.#modules.driver.dispatch({ type: 'gossip', peer, records, awaited });
+    const merged: VerifiedRecord[] = [];
+    const received = { lung, peer, isRequested: false, records: batch.records };
+    const rest = yield* this.#verification.verify(received, (records) => {
+      merged.push(...records);
+      merge(records, null);
     });
+    if (rest === null) return;
+    const isWhole = merged.length + rest.length === batch.records.length;
+    // An acknowledgement is about the whole batch.
+    if (isWhole && batch.awaited !== null) merge([...merged, ...rest]);
+    else if (rest.length > 0 || merged.length === 0) merge(rest, null);
   }
 
-  #asked(lung: LungName, event: LungEvent & { readonly type: 'asked' }): void {
-    const { turns, driver } = this.#modules;
+  *#acknowledged(lung: LungName, { peer, bytes }: EventOf<'acknowledged'>): Pieces<void> {
+    const input = yield* this.#decoding(lung, peer, decodingAcknowledgements(bytes, peer));
+    if (input !== null) this.#modules.driver.dispatch(input);
+  }
+
+  *#asked(lung: LungName, event: EventOf<'asked'>, cost: Cost): Task {
+    const { driver } = this.#modules;
     const { peer, bytes, answer, isAwaited = () => true } = event;
-    turns.inPieces(peer, this.#decoding(lung, peer, decodingRequest(bytes)), (message) => {
-      if (message === null) return answer(versionRefusal(bytes));
-      const offered = recordsOf(message);
-      if (offered.length > 0 && !isPush(message)) driver.dispatch({ type: 'asking', peer, lung });
-      const merged: VerifiedRecord[] = [];
-      const part = (records: readonly VerifiedRecord[]): void => {
-        merged.push(...records);
-        turns.soon(peer, () => driver.dispatch({ type: 'asking', peer, lung, records }));
-      };
-      this.#verification.verify(
-        { lung, peer, payer: peer, records: offered },
-        (rest) => {
-          const records = [...merged, ...(rest ?? [])];
-          // The answer refers to records by position, and it would claim to have taken one that was refused.
-          if (rest === null || records.length < offered.length) return answer(null);
-          const verified = 'records' in message ? { ...message, records } : message;
-          this.#answers.answer({ peer, lung, message: verified, isAwaited }, answer);
-        },
-        part,
-      );
+    if (this.#answers.isBehind(peer)) return this.#refuseQuestion(lung, event);
+    const message = yield* this.#decoding(lung, peer, decodingRequest(bytes));
+    if (message === null) return answer(versionRefusal(bytes));
+    const offered = recordsOf(message);
+    if (offered.length > 0 && !isPush(message)) driver.dispatch({ type: 'asking', peer, lung });
+    const merged: VerifiedRecord[] = [];
+    const received = { lung, peer, isRequested: false, records: offered };
+    const rest = yield* this.#verification.verify(received, (records) => {
+      merged.push(...records);
+      driver.dispatch({ type: 'asking', peer, lung, records });
     });
+    const records = [...merged, ...(rest ?? [])];
+    // The answer refers to records by position, and it would claim to have taken one that was refused.
+    if (rest === null || records.length < offered.length) return answer(null);
+    const verified = 'records' in message ? { ...message, records } : message;
+    yield* this.#answers.answer({ peer, lung, message: verified, isAwaited, answer }, cost);
+  }
+
+  *#answered(lung: LungName, event: EventOf<'answered'>): Task {
+    const { driver } = this.#modules;
+    const { peer, exchange, bytes } = event;
+    const message = yield* this.#decoding(lung, peer, decodingReply(bytes));
+    if (message === null) return this.#unanswered(lung, event, 'broken_reply');
+    const page = message.type === 'missing' ? message : null;
+    const part = (records: readonly VerifiedRecord[]): void =>
+      driver.dispatch({ type: 'arriving', peer, lung, exchange, after: page?.after ?? null, records });
+    // The core asks for the next page while this one is verified.
+    if (page !== null && page.after !== null) part([]);
+    const received = { lung, peer, isRequested: true, records: recordsOf(message) };
+    const records = yield* this.#verification.verify(received, page === null ? undefined : part);
+    if (records === null) return this.#unanswered(lung, event, 'too_many_records_waiting');
+    const verified = 'records' in message ? { ...message, records } : message;
+    driver.dispatch({ type: 'answered', peer, lung, exchange, message: verified });
+  }
+
+  #unanswered(lung: LungName, { peer, exchange }: EventOf<'answered'>, reason: string): void {
+    this.#modules.driver.dispatch({ type: 'unanswered', peer, lung, exchange, reason });
+  }
+
+  #refuseQuestion(lung: LungName, { peer, answer }: EventOf<'asked'>): void {
+    this.#refuse(lung, peer, 'too_many_questions');
+    answer(null);
   }
 
   #refuse(lung: LungName, peer: NodeId, reason: string): void {
     this.#modules.emit({ type: 'refused', peer, lung, what: 'message', reason });
   }
 
-  #answered(lung: LungName, peer: NodeId, exchange: number, bytes: Uint8Array): void {
-    const { driver, turns } = this.#modules;
-    const pass = this.#pages.next();
-    const passNow = (input: Input): void => {
-      pass(null);
-      turns.soon(null, () => driver.dispatch(input));
-    };
-    turns.inPieces(null, this.#decoding(lung, peer, decodingReply(bytes)), (message) => {
-      if (message === null)
-        return passNow({ type: 'unanswered', peer, lung, exchange, reason: 'broken_reply' });
-      const page = message.type === 'missing' ? message : null;
-      const give = page === null ? passNow : pass;
-      const part = (records: readonly VerifiedRecord[]): void => {
-        if (page === null) return;
-        const { after } = page;
-        turns.soon(null, () => driver.dispatch({ type: 'arriving', peer, lung, exchange, after, records }));
-      };
-      const judged = (records: readonly VerifiedRecord[] | null): void => {
-        if (records === null) {
-          const reason = 'too_many_records_waiting';
-          return give({ type: 'unanswered', peer, lung, exchange, reason });
-        }
-        const verified = 'records' in message ? { ...message, records } : message;
-        give({ type: 'answered', peer, lung, exchange, message: verified });
-      };
-      const received = { lung, peer, payer: null, records: recordsOf(message) };
-      this.#verification.verify(received, judged, page === null ? undefined : part);
-      if (page !== null && page.after !== null) part([]);
-    });
-  }
-
-  /** As `#decoded`, for long messages. */
-  *#decoding<T>(lung: LungName, peer: NodeId, decoding: CooperativeTask<T>): CooperativeTask<T | null> {
+  /** @returns null when the message is broken, which is reported */
+  *#decoding<T>(lung: LungName, peer: NodeId, decoding: Pieces<T>): Pieces<T | null> {
     try {
       return yield* decoding;
     } catch (error) {
-      return this.#broken(lung, peer, error);
+      if (!(error instanceof CodecError)) throw error;
+      this.#refuse(lung, peer, error.reason);
+      return null;
     }
-  }
-
-  /** @returns null when the message is broken, which is reported */
-  #decoded<T>(lung: LungName, peer: NodeId, decode: () => T): T | null {
-    try {
-      return decode();
-    } catch (error) {
-      return this.#broken(lung, peer, error);
-    }
-  }
-
-  #broken(lung: LungName, peer: NodeId, error: unknown): null {
-    if (!(error instanceof CodecError)) throw error;
-    this.#refuse(lung, peer, error.reason);
-    return null;
   }
 }
 
 /** @throws CodecError */
-function acknowledgementsIn(bytes: Uint8Array, peer: NodeId): Input {
-  return bytes.length > ACKNOWLEDGEMENT_BYTES_MAX
-    ? { type: 'relayed', peer, ...decodeRelayed(bytes) }
-    : { type: 'acknowledged', peer, ...decodeAcknowledgement(bytes) };
+function* decodingAcknowledgements(bytes: Uint8Array, peer: NodeId): Pieces<Input> {
+  const input: Input =
+    bytes.length > ACKNOWLEDGEMENT_BYTES_MAX
+      ? { type: 'relayed', peer, ...decodeRelayed(bytes) }
+      : { type: 'acknowledged', peer, ...decodeAcknowledgement(bytes) };
+  yield;
+  return input;
 }

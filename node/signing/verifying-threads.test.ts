@@ -17,11 +17,6 @@ const DIES_WITH_THE_FIRST = new URL(
   'data:text/javascript,import{parentPort}from"node:worker_threads";' +
     'parentPort.on("message",()=>process.exit(3));parentPort.postMessage(null)',
 );
-/** Comes up, and never hands anything back. */
-const SITS_ON_THEM = new URL(
-  'data:text/javascript,import{parentPort}from"node:worker_threads";' +
-    'parentPort.on("message",()=>{});parentPort.postMessage(null)',
-);
 const CANNOT_START = new URL('data:text/javascript,throw new Error("no")');
 
 type Verdicts = readonly (VerifiedRecord | null)[];
@@ -69,9 +64,9 @@ function make(options: Partial<VerifyingThreadsOptions> = {}, program?: URL) {
   return { verifier, verify, warnings };
 }
 
-/** Asks until the records of one call are away for a turn of the event loop and more: then a thread has them. */
+/** Asks until a call is not answered at once: then a thread has its records. */
 async function untilAway({ verify }: ReturnType<typeof make>): Promise<void> {
-  const records = recordsOf(VERIFYING_DEFAULTS.slice);
+  const records = recordsOf(2 * VERIFYING_DEFAULTS.awayMin);
   for (const until = performance.now() + 20_000; performance.now() < until;) {
     let isTold = false;
     const telling = verify(records).then(() => {
@@ -94,7 +89,7 @@ it('returns the verdicts in order, before and after the thread is up', async () 
 });
 
 it('returns the verdicts of verifyRecord, whichever bits are flipped', async () => {
-  const made = make({ awayMin: 1, busyAwayMin: 1 });
+  const made = make({ awayMin: 1 });
   await untilAway(made);
   const [record] = recordsOf(1);
   if (record === undefined) throw new Error('no record');
@@ -109,7 +104,7 @@ it('returns the verdicts of verifyRecord, whichever bits are flipped', async () 
 });
 
 it('refuses another author’s signature', async () => {
-  const made = make({ awayMin: 1, busyAwayMin: 1 });
+  const made = make({ awayMin: 1 });
   await untilAway(made);
   const [one, other] = authors;
   if (one === undefined || other === undefined) throw new Error('no authors');
@@ -141,31 +136,9 @@ it('verifies a few records in place', () => {
   expect(told).toEqual(records);
 });
 
-it('verifies more records in place while the threads are busy', () => {
-  const { verifier } = make({}, SITS_ON_THEM);
-  verifier.verify(recordsOf(200), () => {});
-  let told: Verdicts = [];
-  const records = recordsOf(VERIFYING_DEFAULTS.busyAwayMin - 1);
-  verifier.verify(records, (verdicts) => (told = verdicts));
-  expect(told).toEqual(records);
-});
-
-it('lets the event loop continue when there is no thread', async () => {
-  const made = make({}, CANNOT_START);
-  let turns = 0;
-  let isOver = false;
-  const count = (): void => {
-    turns += 1;
-    if (!isOver) setImmediate(count);
-  };
-  setImmediate(count);
-  await made.verify(recordsOf(10 * VERIFYING_DEFAULTS.slice));
-  isOver = true;
-  expect(turns).toBeGreaterThanOrEqual(10);
-});
-
 it('answers every batch once with its own verdicts, with several threads', async () => {
   const made = make({ threads: 2 });
+  await untilAway(made);
   const records = recordsOf(60);
   const batches = Array.from({ length: 30 }, (_, n) =>
     records.map((record, i) => (i === n ? forged(record) : record)),
@@ -181,6 +154,7 @@ it('verifies in place what a dying thread had, warns once, and continues', async
   for (const until = performance.now() + 20_000; made.warnings.length === 0 && performance.now() < until;) {
     const told = await Promise.all([made.verify(records), made.verify(records)]);
     for (const verdicts of told) expect(verdicts.indexOf(null)).toBe(11);
+    await new Promise(setImmediate);
   }
   expect((await made.verify(records)).indexOf(null)).toBe(11);
   expect(made.warnings).toEqual(['a verifier thread died; other threads verify its records']);
@@ -199,7 +173,9 @@ it('starts no thread for the few hundred signatures of a short cut, but for a lo
 it('verifies in place when no thread can start', async () => {
   const made = make({ threads: 2 }, CANNOT_START);
   const records = recordsOf(50);
-  for (const until = performance.now() + 20_000; made.warnings.length < 2 && performance.now() < until;)
+  for (const until = performance.now() + 20_000; made.warnings.length < 2 && performance.now() < until;) {
     expect(await made.verify(records)).toEqual(records);
+    await new Promise(setImmediate);
+  }
   expect(made.warnings).toHaveLength(2);
 });

@@ -2,10 +2,8 @@
  * Verifies members' signatures in threads of their own. One signature takes 60 µs, and a page of anti-entropy may hold
  * thousands of commits with one record each. Sending a signature to a thread costs 2 µs.
  *
- * Few signatures are verified in place, which is faster. While the threads are busy the limit is higher, so that fresh
- * records do not wait for a snapshot. Without a thread everything is verified in place, in slices, so that heartbeats
- * are not delayed. The threads start only when there is more work than their start costs. The verdicts are the same
- * everywhere: one function, one library.
+ * Few signatures are verified in place, which is faster. So is everything while no thread is up. The threads start only
+ * when there is more work than their start costs. The verdicts are the same everywhere: one function, one library.
  */
 import type { Logger, Verifier } from '../ports.ts';
 import { sharedBy } from '../protocol/state/log/commit.ts';
@@ -27,10 +25,6 @@ export interface VerifyingThreadsOptions {
    * machine.
    */
   readonly awayMin: number;
-  /** Fewer signatures are verified in place while the threads are busy. Default 64: 4 ms. */
-  readonly busyAwayMin: number;
-  /** Signatures verified in place before the event loop continues. Default 32: 2–4 ms (measured). */
-  readonly slice: number;
   /**
    * This many signatures in large batches within a second start the threads. Default 1024: 60 ms of work, which is less
    * than the start of a thread costs. Healing a short partition brings a few hundred.
@@ -40,8 +34,6 @@ export interface VerifyingThreadsOptions {
 
 export const VERIFYING_DEFAULTS: Omit<VerifyingThreadsOptions, 'threads'> = {
   awayMin: 16,
-  busyAwayMin: 64,
-  slice: 32,
   wakePerSecond: 1_024,
 };
 
@@ -59,30 +51,18 @@ export interface VerifyingThreadsModules {
 
 type SignatureVerdict = VerifiedRecord | null;
 
-interface Batch {
-  readonly signed: readonly Signed[];
-  /** verdicts of the first signatures, which were verified in place */
-  readonly verdicts: boolean[];
-  readonly told: (verdicts: readonly boolean[]) => void;
-}
-
+/** The `Verifier` of a node. A call may block for 60 µs a signature, so the caller keeps its batches small. */
 export class VerifyingThreads implements Verifier {
   readonly #options: VerifyingThreadsOptions;
   readonly #threads: readonly BatchThread[];
-  /** batches that wait while no thread is up, oldest first */
-  readonly #waiting: Batch[] = [];
   readonly #genuine = new GenuineCommits();
-  #isSliceDue = false;
   /** signatures in large batches since this moment, monotonic ms */
   #recent = { since: -Infinity, signatures: 0 };
   #hasWoken = false;
 
   constructor({ logger, program = PROGRAM }: VerifyingThreadsModules, options: VerifyingThreadsOptions) {
     this.#options = options;
-    this.#threads = Array.from(
-      { length: options.threads },
-      () => new BatchThread({ logger, program }),
-    );
+    this.#threads = Array.from({ length: options.threads }, () => new BatchThread({ logger, program }));
   }
 
   /** Why a thread died; null: none did. */
@@ -111,11 +91,15 @@ export class VerifyingThreads implements Verifier {
   }
 
   #judge(signed: readonly Signed[], told: (verdicts: readonly boolean[]) => void): void {
-    const { awayMin, busyAwayMin } = this.#options;
-    if (signed.length < (this.#isBusy ? busyAwayMin : awayMin)) return told(signed.map(verifySigned));
+    if (signed.length < this.#options.awayMin) return told(signed.map(verifySigned));
     if (!this.#hasWoken && this.#isWorthThreads(signed.length)) this.#wake();
-    this.#waiting.push({ signed, verdicts: [], told });
-    this.#handOver();
+    const thread = this.#idlest();
+    if (thread === null) return told(signed.map(verifySigned));
+    const memory = thread.memoryOf(batchBytes(signed));
+    writeBatch(memory, signed);
+    thread.send(memory, (verified) =>
+      told(verified === null ? signed.map(verifySigned) : takeVerdicts(verified, signed)),
+    );
   }
 
   #isWorthThreads(signatures: number): boolean {
@@ -130,58 +114,12 @@ export class VerifyingThreads implements Verifier {
     for (const thread of this.#threads) thread.wake();
   }
 
-  get #isBusy(): boolean {
-    return this.#waiting.length > 0 || this.#threads.every(({ away }) => away > 0);
-  }
-
-  #handOver(): void {
-    const thread = this.#idlest();
-    if (thread !== null)
-      for (const batch of this.#waiting.splice(0)) this.#send(this.#idlest() ?? thread, batch);
-    else if (this.#waiting.length > 0) this.#sliceSoon();
-  }
-
-  /**
-   * The running thread with the fewest batches. All batches are sent at once, so no thread waits for the event loop.
-   */
+  /** The running thread with the fewest batches. */
   #idlest(): BatchThread | null {
     let idlest: BatchThread | null = null;
     for (const thread of this.#threads)
       if (thread.isUp && thread.away < (idlest?.away ?? Infinity)) idlest = thread;
     return idlest;
-  }
-
-  #send(thread: BatchThread, batch: Batch): void {
-    const left = batch.signed.slice(batch.verdicts.length);
-    const memory = thread.memoryOf(batchBytes(left));
-    writeBatch(memory, left);
-    thread.send(memory, (verified) => {
-      if (verified === null) this.#waiting.push(batch);
-      else batch.told([...batch.verdicts, ...takeVerdicts(verified, left)]);
-      this.#handOver();
-    });
-  }
-
-  #sliceSoon(): void {
-    if (this.#isSliceDue) return;
-    this.#isSliceDue = true;
-    setImmediate(() => {
-      this.#isSliceDue = false;
-      this.#verifySlice();
-      this.#handOver();
-    });
-  }
-
-  /** Verifies the next slice of the oldest batch. */
-  #verifySlice(): void {
-    const [batch] = this.#waiting;
-    if (batch === undefined) return;
-    const { signed, verdicts, told } = batch;
-    const from = verdicts.length;
-    verdicts.push(...signed.slice(from, from + this.#options.slice).map(verifySigned));
-    if (verdicts.length < signed.length) return;
-    this.#waiting.shift();
-    told(verdicts);
   }
 }
 

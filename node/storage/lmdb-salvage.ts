@@ -8,16 +8,7 @@
  * The log of commits ends with the damaged file, because its last entries may be among what was lost (ADR 73). If only
  * pages of that log are lost, the file is replaced without permission, and the log goes on if it has its newest page.
  */
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  linkSync,
-  openSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
+import { closeSync, existsSync, fsyncSync, linkSync, openSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import * as lmdb from 'lmdb';
 import { StorageCorruptError } from '../errors.ts';

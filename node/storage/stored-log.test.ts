@@ -48,31 +48,28 @@ describe('the stored log of commits', () => {
     await again.close();
   });
 
-  it.each(WRITERS)(
-    'shows only what survives a lost journal, while %s goes on writing',
-    async (writer) => {
-      const storage = await openStore(dir, writer);
-      let size = 0;
-      const write = async (): Promise<void> => {
-        await storage.commit(batch(testEntries(1, size)));
-        size += 1;
-      };
-      for (let n = 0; n < 3; n += 1) await write();
-      let isSettled: true | null = null;
-      void storage.settleLog().then(() => (isSettled = true));
-      // At this pace the journal is neither quiet nor due before the wait ends.
-      await poll(() => write().then(() => isSettled), { everyMs: 10, budgetMs: 10_000 });
-      const shown = storage.commitLog()?.size ?? 0;
-      const copy = `${dir}-copy`;
-      mkdirSync(copy);
-      copyFileSync(storage.file, join(copy, 'data.mdb'));
-      await storage.close();
-      const survivor = await LmdbStorage.open(copy, { salvage: true });
-      expect(shown).toBeGreaterThanOrEqual(3);
-      expect(survivor.commitLog()?.size).toBeGreaterThanOrEqual(shown);
-      await survivor.close();
-    },
-  );
+  it.each(WRITERS)('shows only what survives a lost journal, while %s goes on writing', async (writer) => {
+    const storage = await openStore(dir, writer);
+    let size = 0;
+    const write = async (): Promise<void> => {
+      await storage.commit(batch(testEntries(1, size)));
+      size += 1;
+    };
+    for (let n = 0; n < 3; n += 1) await write();
+    let isSettled: true | null = null;
+    void storage.settleLog().then(() => (isSettled = true));
+    // At this pace the journal is neither quiet nor due before the wait ends.
+    await poll(() => write().then(() => isSettled), { everyMs: 10, budgetMs: 10_000 });
+    const shown = storage.commitLog()?.size ?? 0;
+    const copy = `${dir}-copy`;
+    mkdirSync(copy);
+    copyFileSync(storage.file, join(copy, 'data.mdb'));
+    await storage.close();
+    const survivor = await LmdbStorage.open(copy, { salvage: true });
+    expect(shown).toBeGreaterThanOrEqual(3);
+    expect(survivor.commitLog()?.size).toBeGreaterThanOrEqual(shown);
+    await survivor.close();
+  });
 
   itInFull(
     'stays below 18 MiB, and proves the newest 262,144 commits',
