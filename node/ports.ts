@@ -159,7 +159,10 @@ export type TrafficKind = 'beat' | 'gossip' | 'exchange' | 'poll' | 'probe';
 /** Called for each message that a lung sends or receives, so it must be cheap. */
 export type CountBytes = (direction: 'in' | 'out', kind: TrafficKind, bytes: number) => void;
 
-/** What one commit changes, atomically. Slots are numbers chosen by the core and never reused within a process. */
+/**
+ * What one write to the store changes, atomically. Slots are numbers chosen by the core and never reused within a
+ * process.
+ */
 export interface StoreBatch {
   readonly put: readonly { readonly slot: number; readonly bytes: Uint8Array }[];
   readonly remove: readonly number[];
@@ -203,8 +206,8 @@ export interface Storage {
   /**
    * All sound records in slot order, for a start. A record's bytes are valid until the next one is read.
    *
-   * @param damaged called for damage while the records are read; each load reports it again until `mend`. Without it
-   *   the first damage throws StorageCorruptError. Damage to `meta` always throws.
+   * @param damaged called for damage while the records are read; each load reports it again until `clearDamage`.
+   *   Without it the first damage throws StorageCorruptError. Damage to `meta` always throws.
    */
   load(damaged?: (fault: StoreFault) => void): {
     readonly meta: StoreMeta | null;
@@ -214,19 +217,19 @@ export interface Storage {
    * Resolves when the batch is durable: it survives SIGKILL and power loss. Batches become durable in the order of the
    * calls.
    */
-  commit(batch: StoreBatch): Promise<void>;
+  write(batch: StoreBatch): Promise<void>;
   /**
-   * The sound bytes under a slot, valid until the next call. Null when there are none; what was committed a moment ago
+   * The sound bytes under a slot, valid until the next call. Null when there are none; what was written a moment ago
    * may not be there yet.
    */
   read(slot: number): Uint8Array | null;
   /** Forgets the damage that the last load reported, because the records are here again. Durable when it resolves. */
-  mend(): Promise<void>;
+  clearDamage(): Promise<void>;
   close(): Promise<void>;
 }
 
 /** A batch of records as the core has them. */
-export interface KeptBatch extends Omit<StoreBatch, 'put'> {
+export interface RecordBatch extends Omit<StoreBatch, 'put'> {
   /** by slot */
   readonly put: ReadonlyMap<number, SignedRecord>;
 }
@@ -240,9 +243,9 @@ export interface DiskSpace {
 }
 
 /** Stores batches for the group commit. */
-export interface Keeper {
-  /** Resolves when the batch is durable, as for `Storage.commit`. */
-  keep(batch: KeptBatch): Promise<void>;
+export interface BatchWriter {
+  /** Resolves when the batch is durable, as for `Storage.write`. */
+  writeRecords(batch: RecordBatch): Promise<void>;
 }
 
 /** Verifies the signatures of members' records. */
@@ -452,7 +455,7 @@ export interface OperatorAction {
 }
 
 /**
- * What the HTTP API asks of the node. Reads wait for the commit under way, so nothing is shown that a crash could undo.
+ * What the HTTP API asks of the node. Reads wait for the flush under way, so nothing is shown that a crash could undo.
  */
 export interface LatticeApi {
   /** Resolves when the records are durable here. Rejects with StorageFailedError or NodeStoppingError. */

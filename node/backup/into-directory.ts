@@ -12,7 +12,7 @@ import type { StoreMeta } from '../ports.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
-import { markStore, RESTORE_DRAFT, STORE_DIR } from '../storage/past.ts';
+import { markStore, RESTORE_DRAFT, STORE_DIR } from '../storage/state-directory.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
 /** The new node has written nothing. It learns the greatest stamp from the records. */
@@ -39,7 +39,7 @@ export async function restoreInto(stateDir: string, file: BackupFile): Promise<n
       if (part.type !== 'records') continue;
       const living = part.records.filter((record) => content.takeOut(record));
       const put = living.map((record) => ({ slot: (slot += 1), bytes: keptForm(record) }));
-      await storage.commit({ put, remove: [], meta: META });
+      await storage.write({ put, remove: [], meta: META });
     }
   } finally {
     await storage.close();

@@ -9,7 +9,7 @@ import { verifyBackup, type BackupFile } from '../backup/file.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import { BackupFormatError } from '../protocol/backup/format.ts';
 import { CodecError } from '../protocol/codec.ts';
-import { RESTORE_DRAFT, RESTORED_SLOT } from '../storage/past.ts';
+import { RESTORE_DRAFT, RESTORED_SLOT } from '../storage/state-directory.ts';
 import type { Call, Command } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
 import { shown } from './entries.ts';

@@ -25,7 +25,7 @@ import { EventLog } from '../observe/events.ts';
 import type { NodeLogger } from '../observe/logger.ts';
 import { meteredApi, NodeMetrics } from '../observe/metrics.ts';
 import type { Traces } from '../observe/traces.ts';
-import type { Keeper, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
+import type { BatchWriter, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
 import type { LatticeEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { auditEndIn, auditEndKey } from '../protocol/members/audit-end.ts';
@@ -114,21 +114,22 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
       p2p?.current.healed(event.peer);
   };
-  const keeper: Keeper = {
-    keep: (batch) => (stateWatch.failure === null ? storage.keep(batch) : Promise.reject(stateWatch.failure)),
+  const batchWriter: BatchWriter = {
+    writeRecords: (batch) =>
+      stateWatch.failure === null ? storage.writeRecords(batch) : Promise.reject(stateWatch.failure),
   };
   const driver = new Driver(
     {
       core,
-      keeper: traces?.around(keeper) ?? keeper,
+      batchWriter: traces?.around(batchWriter) ?? batchWriter,
       clock,
       logger,
       emit,
       crash: (error) => crash(logger, error),
       lungs: p2p === null ? { http } : { http, p2p },
       stepped: (seconds) => metrics.observeStep(seconds),
-      committed: (seconds) => metrics.observeCommit(seconds),
-      kept: (group) => changes.kept(group),
+      onFlushed: (seconds) => metrics.observeCommit(seconds),
+      onDurable: (group) => changes.onDurable(group),
       isWatched: (): boolean => changes.isWatched,
       seeds: (): number => (core.initialSync === 'done' ? 0 : seeds()),
     },
@@ -141,7 +142,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
       peers: () => core.peers(),
       others: () => core.members().counted - 1,
       settled: () => driver.settled(),
-      mend: () => storage.mend(),
+      clearDamage: () => storage.clearDamage(),
       healed: () => driver.dispatch({ type: 'healed' }),
       clock,
       logger,

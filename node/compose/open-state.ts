@@ -8,7 +8,7 @@ import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Config } from '../config/config.ts';
 import { scopedKeysOf } from '../config/scope.ts';
-import type { Identity, Keeper, Logger, Storage, StoreFault } from '../ports.ts';
+import type { Identity, BatchWriter, Logger, Storage, StoreFault } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import type { Loss } from '../protocol/state/loss.ts';
 import { DiskReserve } from '../runtime/disk-reserve.ts';
@@ -19,12 +19,12 @@ import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import {
   assertNoRestore,
   markStore,
-  readPast,
+  inspectStateDirectory,
   recordAcceptedLoss,
   RESTORED_SLOT,
   STORE_DIR,
   removeAcceptance,
-} from '../storage/past.ts';
+} from '../storage/state-directory.ts';
 import { logSlot } from '../storage/slot-report.ts';
 import { takeSlot } from '../storage/slots.ts';
 import { StateWatch } from '../storage/state-watch.ts';
@@ -39,7 +39,7 @@ export interface OpenState {
   /** the slot of a shared volume; null: the node has a directory of its own */
   readonly slot: number | null;
   readonly identity: Identity;
-  readonly storage: Storage & Keeper & Pick<LmdbStorage, 'commitLog' | 'settleLog' | 'journalFailure'>;
+  readonly storage: Storage & BatchWriter & Pick<LmdbStorage, 'commitLog' | 'awaitLog' | 'journalFailure'>;
   readonly reserve: DiskReserve;
   readonly stateWatch: StateWatch;
   readonly core: Core;
@@ -54,7 +54,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
   const { config, slot } = await takeDirectory(given, logger);
   const { stateDir } = config;
   assertFormat(stateDir);
-  const { hadStore, hadIdentity, acceptsLoss } = readPast(stateDir);
+  const { hadStore, hadIdentity, acceptsLoss } = inspectStateDirectory(stateDir);
   // The members may return the lost records, or the operator has given them up.
   const maySalvage = !isAlone(config) || acceptsLoss;
   const identity = await loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
@@ -144,7 +144,10 @@ function mark({ stateDir, storage, logger }: Ground): void {
  * The operator continues without the lost records. The loss is logged and recorded, and then the store counts as
  * complete.
  */
-async function giveUp({ faults, believed }: Restored, { stateDir, storage, logger }: Ground): Promise<void> {
+async function giveUp(
+  { faults, trustedMeta }: Restored,
+  { stateDir, storage, logger }: Ground,
+): Promise<void> {
   if (faults.length > 0) {
     const record = recordAcceptedLoss(stateDir, faults.map(describeLoss), new Date());
     logger.error('the operator accepted the loss of damaged records', {
@@ -154,8 +157,8 @@ async function giveUp({ faults, believed }: Restored, { stateDir, storage, logge
     });
     for (const fault of faults) logger.error('given up', { tag: 'STARTUP', ...describeFault(fault) });
     // Without this, the node would tell a member that returns with the lost records that they were replaced.
-    if (believed !== null) await storage.commit({ put: [], remove: [], meta: believed });
-    await storage.mend();
+    if (trustedMeta !== null) await storage.write({ put: [], remove: [], meta: trustedMeta });
+    await storage.clearDamage();
   }
   removeAcceptance(stateDir);
 }

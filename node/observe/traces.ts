@@ -31,7 +31,7 @@ import {
   TracerProvider,
   type SpanExporter,
 } from '@opentelemetry/sdk-trace';
-import type { Clock, Keeper, WriteAnswer } from '../ports.ts';
+import type { Clock, BatchWriter, WriteAnswer } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { VERSION } from '../version.ts';
 
@@ -109,12 +109,12 @@ export class Traces {
     this.#record('write', { ...span, links }, { parent: { ...parent, isRemote: true } });
   }
 
-  /** Wraps a keeper so that it adds a `store` span for each traced record. */
-  around(keeper: Keeper): Keeper {
+  /** Wraps a store so that it adds a `store` span for each traced record. */
+  around(batchWriter: BatchWriter): BatchWriter {
     return {
-      keep: async (batch) => {
+      writeRecords: async (batch) => {
         const startedAt = performance.now();
-        await keeper.keep(batch);
+        await batchWriter.writeRecords(batch);
         for (const { id, dot } of batch.put.values())
           if (this.#isTraced(id)) this.#stored(id, dot.author, startedAt);
       },

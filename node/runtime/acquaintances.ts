@@ -9,6 +9,7 @@
 import type { Clock, ToldMember } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
+/** Whom to ask, and where the addresses go. */
 export interface AcquaintancesModules {
   readonly clock: Clock;
   /** in [0, 1) */
@@ -25,6 +26,7 @@ export interface AcquaintancesModules {
   readonly introduce: (address: string, source: NodeId) => void;
 }
 
+/** How often members are asked, and how much of an answer is used. */
 export interface AcquaintancesOptions {
   /** Pause between two questions while a member is new or missing, in ms, ±25 %. Default 5000. */
   readonly askEveryMs: number;
@@ -45,6 +47,7 @@ export const ACQUAINTANCES_DEFAULTS: AcquaintancesOptions = {
   addressesPerMinuteMax: 64,
 };
 
+/** Finds members' addresses by asking other members. */
 export class Acquaintances {
   readonly #modules: AcquaintancesModules;
   readonly #options: AcquaintancesOptions;

@@ -1,6 +1,6 @@
 /**
  * Answers the HTTP API from the driver and the core. A read is taken at once but returned only when what it shows is
- * durable, so that no reader sees what a crash could undo. While the store refuses commits, reads show what the disk
+ * durable, so that no reader sees what a crash could undo. While the store refuses writes, reads show what the disk
  * has. A healing node answers neither reads nor writes. A node that is catching up answers nothing that depends on
  * having all records.
  */
@@ -58,6 +58,7 @@ interface Surroundings {
   readonly storeFailure: () => Error | null;
 }
 
+/** The parts of the node that the API reads and writes. */
 export interface ApiModules {
   readonly driver: Driver;
   readonly core: ReadView;
@@ -67,13 +68,14 @@ export interface ApiModules {
   readonly healing: Healing;
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
-  readonly storage: { settleLog(): Promise<void>; commitLog(): CommitLog | null };
+  readonly storage: { awaitLog(): Promise<void>; commitLog(): CommitLog | null };
   readonly clock: Pick<Clock, 'after'>;
 }
 
 /** A request waits this long for a catch-up: until a restarted node knows that it is alone, but below clients' 2 s. */
 const CATCH_UP_WAIT = { looks: 34, everyMs: 50 };
 
+/** The `LatticeApi` of a running node. That interface documents each call. */
 export class Api implements LatticeApi {
   readonly #modules: ApiModules;
   readonly #listing: Listing;
@@ -189,7 +191,7 @@ export class Api implements LatticeApi {
 
   async commitLog(): Promise<CommitLog | null> {
     const { storage } = this.#modules;
-    await storage.settleLog();
+    await storage.awaitLog();
     return storage.commitLog();
   }
 
@@ -217,7 +219,7 @@ export class Api implements LatticeApi {
 
   watch(prefix: string, cursor: string | null, wake: () => void): Watcher {
     this.#modules.healing.assertOver();
-    // A watcher sees only what is durable, so deferred records are committed now.
+    // A watcher sees only what is durable, so deferred records are flushed now.
     this.#modules.driver.hurry();
     return new Watcher({ changes: this.#modules.changes, listing: this.#listing }, prefix, cursor, wake);
   }

@@ -4,11 +4,11 @@ import { TEST_SALT, testIdentity } from '../../test/support/records.ts';
 import type { Clock } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
-import { BACKUP_KNOBS, writeBackup } from './backup.ts';
+import { BACKUP_OPTIONS, writeBackup } from './backup.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 
 const KNOBS = {
-  ...BACKUP_KNOBS,
+  ...BACKUP_OPTIONS,
   pageBytes: 2_000,
   lastKeys: 10,
   laterKeys: 20,
@@ -42,10 +42,10 @@ it.each([
 });
 
 it.each(['succeeds', 'fails'])('holds a record back during its commit, which %s', async (outcome) => {
-  const { keeper, backup, write } = await nodeWith(100);
+  const { batchWriter, backup, write } = await nodeWith(100);
   const commit = Promise.withResolvers<void>();
   await backup.next();
-  keeper.keep = () => commit.promise;
+  batchWriter.writeRecords = () => commit.promise;
   const writing = write(['unsafe']);
   await new Promise(setImmediate);
   let text = '';
@@ -82,8 +82,8 @@ async function nodeWith(keys: number) {
     after: (ms, run) => (ms < 10 ? soon(ms, run) : () => undefined),
   };
   const logger = { error() {}, warn() {}, info() {}, debug() {} };
-  const keeper = { keep: async (): Promise<void> => undefined };
-  const driver = new Driver({ core, keeper, clock, logger, emit() {}, lungs: {} }, DRIVER_DEFAULTS);
+  const batchWriter = { writeRecords: async (): Promise<void> => undefined };
+  const driver = new Driver({ core, batchWriter, clock, logger, emit() {}, lungs: {} }, DRIVER_DEFAULTS);
   const write = (names: readonly string[]): Promise<unknown> =>
     driver.write(
       names.map((key) => ({ key, value: '"a value"' })),
@@ -91,5 +91,5 @@ async function nodeWith(keys: number) {
     );
   for (let i = 0; i < keys; i += 100) await write(Array.from({ length: 100 }, (_, n) => `old/${i + n}`));
   const modules = { driver, state: core.state, identity, clock: { after: soon } };
-  return { core, keeper, write, backup: writeBackup(modules, new Map(), KNOBS) };
+  return { core, batchWriter, write, backup: writeBackup(modules, new Map(), KNOBS) };
 }

@@ -15,6 +15,7 @@ import type { Dot, SignedRecord } from '../protocol/state/record.ts';
 import { writeStateNote } from '../protocol/state/proof/state-note.ts';
 import type { Driver } from './driver.ts';
 
+/** What a backup reads, and the identity that signs its root. */
 export interface BackupModules {
   readonly driver: Pick<Driver, 'failure' | 'now' | 'onChange' | 'settled'>;
   readonly state: StateView;
@@ -22,7 +23,8 @@ export interface BackupModules {
   readonly clock: Pick<Clock, 'after'>;
 }
 
-export const BACKUP_KNOBS = {
+/** The sizes of a backup's pages, and the pauses between them. */
+export const BACKUP_OPTIONS = {
   /** Size of one page: 1 to 5 ms of work. A guess; raising it delays writes for longer at a time. */
   pageBytes: 131_072,
   /** The pause after a page, as a multiple of the page's time: with concurrent writes, and without (ADR 46). */
@@ -41,7 +43,7 @@ export const BACKUP_KNOBS = {
    * the same keys never reach `waitingKeys`. A guess; raising it lets a backup outlast longer bursts.
    */
   stalledPages: 2_000,
-  /** Pages that may wait for a commit, about 8 MB. A guess; with too few, a backup cannot overtake batch writers. */
+  /** Pages that may wait for a flush, about 8 MB. A guess; with too few, a backup cannot overtake batch writers. */
   heldPages: 64,
 };
 
@@ -54,7 +56,7 @@ export const BACKUP_KNOBS = {
 export async function* writeBackup(
   modules: BackupModules,
   held: Held,
-  knobs = BACKUP_KNOBS,
+  knobs = BACKUP_OPTIONS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { driver } = modules;
   // No record leaves before it is durable: after a crash, this node might sign another one with its sequence (ADR 2).
@@ -82,7 +84,7 @@ interface HeldPage {
 async function* pagesOf(
   { driver, state, identity, clock }: BackupModules,
   held: Held,
-  knobs: typeof BACKUP_KNOBS,
+  knobs: typeof BACKUP_OPTIONS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const writer = new BackupWriter();
   const changed = new Set<string>();

@@ -1,8 +1,8 @@
 /**
- * What the last commits changed, for watchers (ADR 48). The log is kept while there are watchers and for a while after
- * the last one leaves, up to a memory limit. Without watchers, a commit costs one comparison.
+ * What the last flushes changed, for watchers (ADR 48). The log is kept while there are watchers and for a while after
+ * the last one leaves, up to a memory limit. Without watchers, a flush costs one comparison.
  *
- * A change is the difference in a key's visible value from before a commit to after it. Writes to one key that become
+ * A change is the difference in a key's visible value from before a flush to after it. Writes to one key that become
  * durable together are one change.
  */
 import { randomBytes } from 'node:crypto';
@@ -16,6 +16,7 @@ import type { Seen } from './durable-view.ts';
 import { entryOf } from './entry.ts';
 import { bytesOf } from './page.ts';
 
+/** How much the log keeps, and for how long. */
 export interface ChangeLogOptions {
   /** counts keys and values, plus CHANGE_BYTES for each change */
   readonly bytesMax: number;
@@ -31,6 +32,7 @@ const CHANGE_LOG_DEFAULTS: ChangeLogOptions = { bytesMax: 8_388_608, lingerMs: 6
 /** Overhead of a change besides key and value, estimated from V8's object sizes. */
 const CHANGE_BYTES = 250;
 
+/** The new visible state of a key after a flush. */
 export interface Change {
   readonly key: string;
   /** null: the key has no value any more */
@@ -39,12 +41,14 @@ export interface Change {
   readonly isExpired: boolean;
 }
 
+/** What the log reads. */
 export interface ChangeLogModules {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** a key as the disk has it */
   readonly durable: (key: string) => Seen;
 }
 
+/** A bounded log of durable changes, which watchers read by position. */
 export class ChangeLog {
   readonly #modules: ChangeLogModules;
   readonly #options: ChangeLogOptions;
@@ -87,7 +91,7 @@ export class ChangeLog {
     return this.#changes[position - this.#first] ?? null;
   }
 
-  /** @param wake called after each commit that changed something. @returns a function that unsubscribes */
+  /** @param wake called after each flush that changed something. @returns a function that unsubscribes */
   join(wake: () => void): () => void {
     this.#wakes.add(wake);
     return () => {
@@ -96,8 +100,8 @@ export class ChangeLog {
     };
   }
 
-  /** Call it when a commit is on disk, before anything else changes. */
-  kept(group: Pick<Group, 'before' | 'changedKeys'>): void {
+  /** Call it when a flush is on disk, before anything else changes. */
+  onDurable(group: Pick<Group, 'before' | 'changedKeys'>): void {
     if (!this.isWatched && !this.#isAwaited()) return;
     const end = this.end;
     try {

@@ -7,6 +7,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import type { Clock, Logger } from '../ports.ts';
 
+/** The resolver, and where its addresses go. */
 export interface DiscoveryModules {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -19,6 +20,7 @@ export interface DiscoveryModules {
   readonly onlyIpv4: readonly string[];
 }
 
+/** The DNS name, and how often it is resolved. */
 export interface DiscoveryOptions {
   readonly name: string;
   /**
@@ -30,6 +32,7 @@ export interface DiscoveryOptions {
   readonly intervalMaxMs: number;
 }
 
+/** Resolves a DNS name again and again, and passes its addresses to the lungs. */
 export class Discovery {
   readonly #modules: DiscoveryModules;
   readonly #options: DiscoveryOptions;

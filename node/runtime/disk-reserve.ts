@@ -1,9 +1,9 @@
 /**
  * Refuses clients' writes and members' records shortly before the store fills its disk, so that deletes still have
- * space. A commit that finds no space is retried until it succeeds, and it blocks all later writes, deletes included
+ * space. A flush that finds no space is retried until it succeeds, and it blocks all later writes, deletes included
  * (group-commit.ts).
  *
- * LMDB's file never shrinks, and every commit needs space behind its last page (storage/preallocation.ts). Deletes
+ * LMDB's file never shrinks, and every transaction needs space behind its last page (storage/preallocation.ts). Deletes
  * only free pages inside the file. So the reserve shrinks with the pages in use, and later writes reuse the free pages.
  */
 import { StorageFailedError } from '../errors.ts';
@@ -17,6 +17,7 @@ import type { Driver } from './driver.ts';
 /** A member's record also has its encoded bytes, which include its context. */
 type Entry = WriteEntry & { readonly bytes?: Uint8Array };
 
+/** What the reserve measures. */
 export interface DiskReserveModules {
   /** null: unknown */
   readonly space: () => DiskSpace | null;
@@ -25,7 +26,7 @@ export interface DiskReserveModules {
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-type Commits = Pick<Driver, 'eventuallySettled' | 'settled'>;
+type Flushes = Pick<Driver, 'eventuallySettled' | 'settled'>;
 
 /** From this share of a quota or of the disk on, the node warns. A guess. */
 export const NEARLY_FULL = 0.85;
@@ -45,9 +46,9 @@ const RESERVE_SHARE = 1 / 4;
 const RESERVE_GROWTH_BYTES_MAX = 256 * MIB;
 /** A smaller store has no reserve. If its disk is full, somebody else filled it, and deletes would not help. */
 const GUARDED_BYTES_MIN = 4 * MIB;
-/** Deletes leave this much for the fixed part of a commit (`commitBytesMax`). */
-const COMMIT_BYTES = MIB / 4;
-/** Any commit may rewrite LMDB's lists of free pages: 8 bytes for each page of the file. */
+/** Deletes leave this much for the fixed part of a transaction (`transactionBytesMax`). */
+const TRANSACTION_BYTES = MIB / 4;
+/** Any transaction may rewrite LMDB's lists of free pages: 8 bytes for each page of the file. */
 const LISTS_SHARE = 8 / 4_096;
 /** Other programs and members' deletes also take space, so a measurement is used for this long at most. */
 const MEASUREMENT_MS_MAX = 100;
@@ -57,7 +58,8 @@ const RECORD_BYTES = 1_024;
 /** Refused records are requested again when `HEADROOM_SHARE` of the store fits, or this much. A guess. */
 const ROOMY_BYTES_MAX = 64 * MIB;
 
-export class DiskReserve implements DiskQuota {
+/** Refuses values before the disk is so full that deletes would fail too. */
+export class DiskReserve implements DiskRoom {
   readonly #modules: DiskReserveModules;
   #space: DiskSpace | null = null;
   #measuredAtMs = -Infinity;
@@ -67,7 +69,7 @@ export class DiskReserve implements DiskQuota {
   #takenBytes = 0;
   /** what the members' records of the current step may take */
   #stepBytes = 0;
-  #driver: Commits | null = null;
+  #driver: Flushes | null = null;
   /** the last entries were near the limit, where deferred records would hold room that others need */
   #isTight = false;
   /** the smallest kind of members' records that was refused and not requested again; see `spareBytesOf` */
@@ -98,7 +100,7 @@ export class DiskReserve implements DiskQuota {
   }
 
   /** The driver is made after the core, which needs this reserve. */
-  follow(driver: Commits): void {
+  follow(driver: Flushes): void {
     this.#driver = driver;
   }
 
@@ -160,10 +162,10 @@ export class DiskReserve implements DiskQuota {
     if (space.liveBytes + wantedBytes < GUARDED_BYTES_MIN) return bytes;
     if (!mayUseReserve && entries.some(({ value }) => value !== null))
       return wantedBytes <= spareBytesOf(space, entries.every(fitsInPage)) ? bytes : null;
-    // A commit also copies the branches above the leaves; they are at most a sixteenth of the file.
+    // A transaction also copies the branches above the leaves; they are at most a sixteenth of the file.
     const branchBytes = Math.min(2 * wantedBytes, space.usedBytes / 16);
     // Earlier deletes that are still in the journal may take half of the room.
-    return wantedBytes + branchBytes + COMMIT_BYTES <= usableBytesOf(space) / 2 ? bytes : null;
+    return wantedBytes + branchBytes + TRANSACTION_BYTES <= usableBytesOf(space) / 2 ? bytes : null;
   }
 
   #measure(): DiskSpace | null {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { HandClock } from '../../test/support/hand-clock.ts';
 import { MemoryStorage, newMemoryDisk } from '../../test/support/memory-storage.ts';
-import type { Clock, Keeper, KeptBatch, Lung, LungEffect, Storage } from '../ports.ts';
+import type { Clock, BatchWriter, RecordBatch, Lung, LungEffect, Storage } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import type { Digest } from '../protocol/ids.ts';
@@ -65,7 +65,7 @@ describe('the driver', () => {
     expect(core.state.tombstoneCount).toBe(collectMax);
   });
 
-  it('collects no tombstones while the store refuses commits, and goes on afterwards', async () => {
+  it('collects no tombstones while the store refuses writes, and goes on afterwards', async () => {
     const { clock, store, core } = await collecting();
     const { collectMax } = UPKEEP_DEFAULTS;
     for (let commit = 4; commit < 8; commit++) {
@@ -115,8 +115,8 @@ describe('the driver', () => {
     const bursts = fc.array(fc.nat(40), { minLength: 1, maxLength: 8 });
     await fc.assert(
       fc.asyncProperty(bursts, async (counts) => {
-        const disk = new LoggingKeeper();
-        const { driver } = make({ keeper: disk });
+        const disk = new LoggingStore();
+        const { driver } = make({ batchWriter: disk });
         const keys: string[] = [];
         const early: string[] = [];
         const writes: Promise<unknown>[] = [];
@@ -402,7 +402,7 @@ describe('the driver', () => {
   it('makes everything durable when it is stopped, and accepts no writes afterwards', async () => {
     const disk = newMemoryDisk();
     const storage = new MemoryStorage(disk);
-    const { driver, core } = make({ keeper: keeperOf(storage) });
+    const { driver, core } = make({ batchWriter: batchWriterOf(storage) });
     const writing = driver.write([{ key: 'k', value: '1' }], null);
     await driver.stop(1_000);
     expect((await writing).ok).toBe(true);
@@ -414,11 +414,11 @@ describe('the driver', () => {
   it('leaves the store of a large lattice knowing every replaced write, mostly by addenda', async () => {
     const storage = new MemoryStorage();
     let wholes = 0;
-    const keep: Keeper['keep'] = (batch) => {
+    const writeRecords: BatchWriter['writeRecords'] = (batch) => {
       wholes += Number(batch.meta.follows === undefined);
-      return keeperOf(storage).keep(batch);
+      return batchWriterOf(storage).writeRecords(batch);
     };
-    const { driver, core } = make({ keeper: { keep }, members: 40 });
+    const { driver, core } = make({ batchWriter: { writeRecords }, members: 40 });
     for (let n = 1; n <= 60; n += 1) {
       await driver.write([{ key: 'k', value: `${n}` }], null);
       const stored = decodeMetadata(storage.load().meta?.metadata ?? new Uint8Array());
@@ -449,7 +449,7 @@ describe('the driver', () => {
   });
 
   it('splits requests for acknowledgement into messages that a lung can carry', async () => {
-    const { driver, sent } = make({ keeper: keeperOf(new MemoryStorage(newMemoryDisk())) });
+    const { driver, sent } = make({ batchWriter: batchWriterOf(new MemoryStorage(newMemoryDisk())) });
     linkPeer(driver);
     const value = JSON.stringify('x'.repeat(60_000));
     const entries = Array.from({ length: 30 }, (_, n) => ({ key: `k${n}`, value }));
@@ -581,13 +581,13 @@ describe('gossiped records', () => {
 
   /** A node that has just committed k1, and has received k2 and k3 since. */
   async function deferring(options: MakeOptions = {}) {
-    const [keeper, clock] = [new LoggingKeeper(), new HandClock()];
-    const made = make({ keeper, clock, ...options });
+    const [batchWriter, clock] = [new LoggingStore(), new HandClock()];
+    const made = make({ batchWriter, clock, ...options });
     made.driver.dispatch({ type: 'lung', lung: 'p2p', state: 'up', reason: 'test' });
     made.driver.dispatch({ type: 'link', peer, lung: 'p2p', state: 'up', reason: 'test' });
     const stored = async (): Promise<readonly string[]> => {
       for (let turns = 0; turns < 10; turns += 1) await turn();
-      return keeper.keys;
+      return batchWriter.keys;
     };
     for (const sequence of [1, 2, 3]) {
       made.driver.dispatch({ type: 'gossip', peer, records: recordsOf(sequence) });
@@ -672,15 +672,15 @@ describe('gossiped records', () => {
   });
 });
 
-function keysOf({ put }: KeptBatch): readonly string[] {
+function keysOf({ put }: RecordBatch): readonly string[] {
   return Array.from(put.values(), ({ key }) => key);
 }
 
 /** A store that takes a turn for each commit, and remembers the keys in the order in which they became durable. */
-class LoggingKeeper implements Keeper {
+class LoggingStore implements BatchWriter {
   readonly keys: string[] = [];
 
-  async keep(batch: KeptBatch): Promise<void> {
+  async writeRecords(batch: RecordBatch): Promise<void> {
     await turn();
     this.keys.push(...keysOf(batch));
   }
@@ -689,11 +689,11 @@ class LoggingKeeper implements Keeper {
 const ASKED_BUDGET_MS = 5_000;
 
 /** A store whose commits end when the test says so. */
-class HeldKeeper implements Keeper {
-  readonly batches: KeptBatch[] = [];
+class HeldStore implements BatchWriter {
+  readonly batches: RecordBatch[] = [];
   #end: { resolve: () => void; reject: (error: Error) => void } | null = null;
 
-  async keep(batch: KeptBatch): Promise<void> {
+  async writeRecords(batch: RecordBatch): Promise<void> {
     this.batches.push(batch);
     await new Promise<void>((resolve, reject) => {
       this.#end = { resolve, reject };
@@ -743,7 +743,7 @@ async function collecting() {
 }
 
 interface MakeOptions {
-  readonly keeper?: Keeper;
+  readonly batchWriter?: BatchWriter;
   /** for monotonic time and timers. Default: time stands still, and `fire` runs timers */
   readonly clock?: Clock;
   readonly isWatched?: () => boolean;
@@ -753,7 +753,7 @@ interface MakeOptions {
 }
 
 function make(options: MakeOptions = {}) {
-  const { keeper = new HeldKeeper(), members = 1, stepped, isWatched = () => false } = options;
+  const { batchWriter = new HeldStore(), members = 1, stepped, isWatched = () => false } = options;
   const identity = testIdentity(1);
   const core = new Core(
     {
@@ -800,7 +800,7 @@ function make(options: MakeOptions = {}) {
   const driver = new Driver(
     {
       core,
-      keeper,
+      batchWriter,
       clock,
       logger: quiet,
       isWatched,
@@ -817,13 +817,13 @@ function make(options: MakeOptions = {}) {
     await turn();
     timers.find((timer) => timer.ms === ms)?.run();
   };
-  return { time, driver, core, sent, fire, steps: () => steps, store: keeper as HeldKeeper };
+  return { time, driver, core, sent, fire, steps: () => steps, store: batchWriter as HeldStore };
 }
 
-function keeperOf(storage: Storage): Keeper {
+function batchWriterOf(storage: Storage): BatchWriter {
   return {
-    keep: ({ put, ...batch }) =>
-      storage.commit({
+    writeRecords: ({ put, ...batch }) =>
+      storage.write({
         ...batch,
         put: Array.from(put, ([slot, record]) => ({ slot, bytes: keptForm(record) })),
       }),

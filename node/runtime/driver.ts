@@ -4,7 +4,7 @@
  * Effects that carry records or promises go through the group commit, which holds them until everything stepped before
  * them is durable. Heartbeats, polls, resets, timers and events carry no record and are performed at once.
  */
-import type { Clock, Keeper, Logger, Lung, LungEffect, WriteAnswer } from '../ports.ts';
+import type { Clock, BatchWriter, Logger, Lung, LungEffect, WriteAnswer } from '../ports.ts';
 import { NodeStoppingError } from '../errors.ts';
 import type {
   AckDemand,
@@ -24,7 +24,7 @@ import type { MemberVerdict } from '../protocol/members/certificate.ts';
 import type { ShutdownNotice } from '../protocol/members/shutdown.ts';
 import { encodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf, type SyncReply } from '../protocol/sync/messages.ts';
-import { seenOf, withoutUndurable, withRoot, type Seen, type Telling } from './durable-view.ts';
+import { seenOf, withoutUndurable, withRoot, type Seen, type RecordEffect } from './durable-view.ts';
 import {
   GROUP_COMMIT_DEFAULTS,
   GroupCommit,
@@ -34,9 +34,10 @@ import {
   type RootAndSize,
 } from './group-commit.ts';
 
+/** The core, and the ports on which its effects are performed. */
 export interface DriverModules {
   readonly core: Core;
-  readonly keeper: Keeper;
+  readonly batchWriter: BatchWriter;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly lungs: Readonly<Partial<Record<LungName, Lung>>>;
@@ -46,16 +47,17 @@ export interface DriverModules {
   readonly crash?: (error: unknown) => never;
   /** duration of a step */
   readonly stepped?: (seconds: number) => void;
-  /** duration of a commit */
-  readonly committed?: (seconds: number) => void;
+  /** duration of a flush */
+  readonly onFlushed?: (seconds: number) => void;
   /** see `GroupCommitModules` */
-  readonly kept?: GroupCommitModules['kept'] & {};
-  /** whether somebody follows the commits through `kept`, so that none may be deferred */
+  readonly onDurable?: GroupCommitModules['onDurable'] & {};
+  /** whether somebody follows the flushes through `onDurable`, so that none may be deferred */
   readonly isWatched?: () => boolean;
   /** see `Now` */
   readonly seeds?: () => number;
 }
 
+/** Time limits of the driver, and the options of its group commit. */
 export interface DriverOptions {
   /**
    * How long an exchange of anti-entropy may take. Default 2000 ms. Then the session ends and starts again with another
@@ -80,6 +82,7 @@ interface Write {
   readonly reject: (error: Error) => void;
 }
 
+/** The only caller of `Core.step` in a node. It owns the timers, and the writes and questions that await answers. */
 export class Driver {
   readonly #modules: DriverModules;
   readonly #options: DriverOptions;
@@ -117,7 +120,7 @@ export class Driver {
     return this.#takesWrites;
   }
 
-  /** Why the store refuses commits; null when it accepts them. Nothing was acknowledged since the failure. */
+  /** Why the store refuses writes; null when it accepts them. Nothing was acknowledged since the failure. */
   get failure(): Error | null {
     return this.#groupCommit.failure;
   }
@@ -303,10 +306,10 @@ export class Driver {
       case 'answer':
         return this.#groupCommit.release(effect);
       case 'beat': {
-        // Members take a heartbeat's root as stored, so it may be ahead of the disk by one commit only.
+        // Members take a heartbeat's root as stored, so it may be ahead of the disk by one flush only.
         this.#groupCommit.hurry();
         if (this.failure === null) return this.#lung('p2p', effect);
-        // While the store refuses commits we may not claim to have seen anything.
+        // While the store refuses writes we may not claim to have seen anything.
         const beacon = { ...effect.beacon, root: this.durableState.root, vector: null };
         return this.#lung('p2p', { ...effect, beacon });
       }
@@ -352,7 +355,7 @@ export class Driver {
   }
 
   /** Performs an effect without the records that are not durable. A member that offered records is refused. */
-  #tellDurable(effect: Telling | Acknowledging): void {
+  #tellDurable(effect: RecordEffect | Acknowledging): void {
     if (effect.type === 'acknowledge' || effect.type === 'relay') return;
     if (effect.type === 'answer' && this.#offers.has(effect.exchange))
       return this.#answer(effect.exchange, null);
@@ -400,7 +403,7 @@ export class Driver {
         this.#timers.delete(timer);
         this.dispatch({ type: 'timer', timer });
       };
-      // Otherwise collection outruns the disk, and clients' writes wait in commits of thousands of tombstones.
+      // Otherwise collection outruns the disk, and clients' writes wait in flushes of thousands of tombstones.
       const settled = timer === 'collect' ? this.settled() : true;
       if (typeof settled === 'boolean') fire();
       else void settled.then(() => setImmediate(fire));

@@ -1,5 +1,5 @@
 /**
- * What may be shown while the store refuses commits, so that nobody waits for a disk that may stay full for hours, and
+ * What may be shown while the store refuses writes, so that nobody waits for a disk that may stay full for hours, and
  * nobody sees what a crash could undo. Readers see each key as the disk has it. Members get no record that is not
  * durable, and no version vector: from a dot in the vector without its record they would conclude that the record was
  * replaced.
@@ -23,17 +23,20 @@ export function seenOf(key: string, live: readonly SignedRecord[]): Seen {
 }
 
 /** Effects that carry records, or wait for them. */
-export type Telling = Extract<Effect, { readonly type: 'publish' | 'ask' | 'answer' }>;
+export type RecordEffect = Extract<Effect, { readonly type: 'publish' | 'ask' | 'answer' }>;
 
 /** The effect with the root that the disk has. From an equal root, a member concludes that its records are stored. */
-export function withRoot(effect: Telling, root: Digest): Telling {
+export function withRoot(effect: RecordEffect, root: Digest): RecordEffect {
   if (effect.type === 'ask') return { ...effect, message: { ...effect.message, root } };
   if (effect.type === 'publish' || effect.message.type === 'refused') return effect;
   return { ...effect, message: { ...effect.message, root } };
 }
 
 /** The effect without the records that are not durable; null when nothing is left to tell. */
-export function withoutUndurable(effect: Telling, undurable: ReadonlySet<RecordId>): Telling | null {
+export function withoutUndurable(
+  effect: RecordEffect,
+  undurable: ReadonlySet<RecordId>,
+): RecordEffect | null {
   const durable = <R extends SignedRecord>(records: readonly R[]): readonly R[] =>
     records.filter(({ id }) => !undurable.has(id));
   switch (effect.type) {

@@ -15,6 +15,7 @@ export function entryIn(key: string, live: readonly SignedRecord[]): ReadEntry |
   return known ?? entryOf(seenOf(key, live));
 }
 
+/** A key as a client sees it; null: it has nothing to show. */
 export function entryOf({ view, version }: Seen): ReadEntry | null {
   if (view === null) return null;
   const { winner } = view;

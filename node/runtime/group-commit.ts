@@ -16,7 +16,7 @@
  * effect. A flush that takes too long counts as failed until it ends.
  */
 import { StorageFailedError } from '../errors.ts';
-import type { Clock, Keeper, KeptBatch, Logger, StoreMeta } from '../ports.ts';
+import type { Clock, BatchWriter, RecordBatch, Logger, StoreMeta } from '../ports.ts';
 import type { Effect, WriteRequest } from '../protocol/border.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
@@ -68,7 +68,7 @@ type Persist = Extract<Effect, { readonly type: 'persist' }>;
 /** What the group commit needs; the driver provides it. */
 export interface GroupCommitModules {
   readonly core: ReadView;
-  readonly keeper: Keeper;
+  readonly batchWriter: BatchWriter;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Steps the core with these writes, whose effects come back through `persist` and `release`. */
@@ -78,9 +78,9 @@ export interface GroupCommitModules {
   readonly performDurable: (effect: Exclude<HeldEffect, { readonly type: 'reply' }>) => void;
   readonly refuse: (request: number, failure: Error) => void;
   /** duration of a flush */
-  readonly committed?: (seconds: number) => void;
+  readonly onFlushed?: (seconds: number) => void;
   /** Called when a group is durable. Everything stepped since then is in the next group. */
-  readonly kept?: (group: Pick<Group, 'before' | 'changedKeys'>) => void;
+  readonly onDurable?: (group: Pick<Group, 'before' | 'changedKeys'>) => void;
 }
 
 /** A Merkle root, and the number of keys with a value under it. */
@@ -260,7 +260,7 @@ export class GroupCommit {
       if (!(await stored)) return this.#abandon();
       this.#durableState = state ?? (this.#open === null ? this.#state() : this.#durableState);
       this.#flushing = null;
-      this.#modules.kept?.(group);
+      this.#modules.onDurable?.(group);
       await this.#tell(group.held);
       for (const resolve of group.waiting) resolve(true);
     }
@@ -303,16 +303,16 @@ export class GroupCommit {
   }
 
   /** Tries until the store accepts the group. @returns false when the store refuses it and the node is stopping */
-  async #store(batch: KeptBatch): Promise<boolean> {
-    const { keeper, clock, logger, committed } = this.#modules;
+  async #store(batch: RecordBatch): Promise<boolean> {
+    const { batchWriter, clock, logger, onFlushed } = this.#modules;
     for (;;) {
       const startedAt = performance.now();
       try {
         this.#watchdog.begin();
-        await keeper.keep(batch);
+        await batchWriter.writeRecords(batch);
         this.#watchdog.end();
-        committed?.((performance.now() - startedAt) / 1000);
-        if (this.#failure !== null) logger.info('the store accepts commits again');
+        onFlushed?.((performance.now() - startedAt) / 1000);
+        if (this.#failure !== null) logger.info('the store accepts writes again');
         this.#failure = null;
         return true;
       } catch (error) {
@@ -330,7 +330,7 @@ export class GroupCommit {
    */
   #fail(failure: Error): void {
     if (this.#failure === null) {
-      this.#modules.logger.error('a commit failed, writes are refused until it succeeds', {
+      this.#modules.logger.error('a flush failed, writes are refused until it succeeds', {
         error: failure.message,
       });
     }
@@ -425,7 +425,7 @@ export class Group {
     }
   }
 
-  batch(knowledge: KnowledgePiece): KeptBatch {
+  batch(knowledge: KnowledgePiece): RecordBatch {
     const meta = { ...this.#meta, ...knowledge };
     return { put: this.#put, remove: [...this.#remove], meta, commits: this.#commits };
   }

@@ -126,7 +126,7 @@ function damaged(seen = vectorOf([LOST.dot.sequence])) {
     peers: () => peers,
     others: () => members.others,
     settled: () => true,
-    mend: async () => undefined,
+    clearDamage: async () => undefined,
     healed: ignore,
     clock,
     logger,

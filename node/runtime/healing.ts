@@ -48,6 +48,7 @@ interface Round {
   readonly unseen: VersionVector | null;
 }
 
+/** What healing compares, and what it calls when it ends. */
 export interface HealingModules {
   readonly state: StateView;
   readonly peers: () => readonly Member[];
@@ -56,12 +57,13 @@ export interface HealingModules {
   /** resolves with true once everything is durable */
   readonly settled: () => boolean | Promise<boolean>;
   /** makes the store forget the loss */
-  readonly mend: () => Promise<void>;
+  readonly clearDamage: () => Promise<void>;
   readonly healed: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
+/** Refuses clients while the store lacks records, and decides when it has them again. */
 export class Healing {
   readonly #modules: HealingModules;
   readonly #loss: Loss | null;
@@ -175,7 +177,7 @@ export class Healing {
     this.#isEnding = true;
     try {
       if (!(await this.#modules.settled())) return;
-      await this.#modules.mend();
+      await this.#modules.clearDamage();
       this.#reason = null;
       this.stop();
       this.#modules.healed();

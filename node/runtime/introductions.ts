@@ -8,6 +8,7 @@
 import { ADDRESS_FORGET_MS, type Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
+/** How a member is asked, and where its addresses go. */
 export interface IntroductionsModules {
   readonly clock: Clock;
   /** whether the other lung already knows an address of the member */
@@ -21,6 +22,7 @@ export interface IntroductionsModules {
   readonly reached?: () => readonly NodeId[];
 }
 
+/** When a member is asked, and how often. */
 export interface IntroductionsOptions {
   /** Pause before the first question, in ms, in which the other lung may meet the member by itself. Default 0. */
   readonly firstMs: number;
@@ -49,6 +51,7 @@ const ADDRESSES_PER_MEMBER_MAX = 32;
 /** Members that the other lung lacks are asked again this often, so before it forgets their addresses. */
 const REFRESH_MS = ADDRESS_FORGET_MS / 2;
 
+/** Asks a member that was met over one lung for its addresses on the other. */
 export class Introductions {
   readonly #modules: IntroductionsModules;
   readonly #options: IntroductionsOptions;

@@ -10,6 +10,7 @@ import type { NodeId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import type { Driver } from './driver.ts';
 
+/** What leaving needs; `end` ends the process. */
 export interface LeavingModules {
   readonly driver: Pick<Driver, 'part' | 'settled'>;
   readonly core: Pick<ReadView, 'members' | 'peers' | 'state'>;
@@ -26,6 +27,7 @@ const HAND_OVER_MS = 30_000;
 const TOLD_MS = 5_000;
 const UNCONFIRMED = 'Too few members confirm that its data is on their disks; see /ready on each node.';
 
+/** Removes this node from its cluster once most members have its data. */
 export class Leaving {
   readonly #modules: LeavingModules;
   #isUnderWay = false;
@@ -98,7 +100,7 @@ export class Leaving {
   }
 
   /**
-   * A member's root may be ahead of its disk. Its acknowledgement of one more write waits for all earlier commits.
+   * A member's root may be ahead of its disk. Its acknowledgement of one more write waits for all earlier flushes.
    *
    * @returns who signed; null: fewer than `others` did
    */

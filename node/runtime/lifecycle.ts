@@ -15,9 +15,10 @@ import type { Intake } from './intake.ts';
 const REST_TOLD_MS = 1_000;
 /** Longest wait for the acknowledgements of running writes, ms. It runs beside the wait above. */
 const WRITES_ANSWERED_MS = REST_TOLD_MS;
-/** Minimum time for the last commit, ms, even if members and clients used up `drainMs`. A commit takes a few ms. */
+/** Minimum time for the last flush, ms, even if members and clients used up `drainMs`. A flush takes a few ms. */
 const DRAIN_MS_MIN = 500;
 
+/** The parts that are started and stopped. */
 export interface LifecycleModules {
   readonly driver: Driver;
   readonly intake: Intake;
@@ -37,18 +38,20 @@ export interface LifecycleModules {
   readonly logger: Logger;
 }
 
+/** What the start logs, and how long a stop may take. */
 export interface LifecycleOptions {
   readonly peerId: string;
   /** HTTP peers by configuration */
   readonly httpPeers: number;
   readonly discoveryName: string | null;
   /**
-   * How long a stop waits for other members, commits, their effects and clients that still write, in ms. Default 2000,
+   * How long a stop waits for other members, flushes, their effects and clients that still write, in ms. Default 2000,
    * within the five seconds of the contract.
    */
   readonly drainMs: number;
 }
 
+/** Starts and stops the parts of a node in order. */
 export class Lifecycle {
   readonly #modules: LifecycleModules;
   readonly #options: LifecycleOptions;

@@ -12,11 +12,13 @@ import { seenOf } from './durable-view.ts';
 import { entryOf } from './entry.ts';
 import { compareBytes, keyPageOf, mergedKeys, pageOf, type Page, type PageLimits } from './page.ts';
 
+/** The state, and the driver that knows what is durable. */
 export interface ListingModules {
   readonly core: Pick<ReadView, 'state'>;
   readonly driver: Pick<Driver, 'durable' | 'settled' | 'unsettledKeys'>;
 }
 
+/** Lists keys and entries, and shows only what is durable. */
 export class Listing {
   readonly #modules: ListingModules;
 
@@ -46,8 +48,8 @@ export class Listing {
   }
 
   /**
-   * Like `durableEntries`, for callers that ask during a commit. The store drops a replaced large value a moment
-   * before it reports the commit, and meanwhile neither the old value nor the new one can be shown.
+   * Like `durableEntries`, for callers that ask during a flush. The store drops a replaced large value a moment
+   * before it reports the flush, and meanwhile neither the old value nor the new one can be shown.
    *
    * @returns null: ask again when `retry` is called
    */

@@ -7,11 +7,13 @@ import { entryIn, entryOf } from './entry.ts';
 /** When the waiting reads hold this much, further ones show what the disk has. Chosen for a container of 512 MB. */
 const WAITING_BYTES_MAX = 8_388_608;
 
+/** The state, and the driver that knows what is durable. */
 export interface ReadsModules {
   readonly driver: Driver;
   readonly core: ReadView;
 }
 
+/** Reads single keys, and shows only what is durable. */
 export class Reads {
   readonly #modules: ReadsModules;
   #waitingBytes = 0;

@@ -36,9 +36,9 @@ describe('a restore', () => {
     const vector = new VersionVector();
     vector.add(recordOf(1).dot);
     const members = [{ id: testIdentity(2).id, silentMs: 7, heardAtMs: 8 }];
-    const metadata = encodeMetadata({ head: new Uint8Array(32), forgottenMs: 0, vector, members });
-    const meta = { sequence: 1, wallMs: 0, counter: 0, metadata };
-    await storage.commit({ put: [{ slot: 1, bytes: keptForm(recordOf(1)) }], remove: [], meta });
+    const knowledge = encodeKnowledge({ head: new Uint8Array(32), forgottenMs: 0, vector, members });
+    const meta = { sequence: 1, wallMs: 0, counter: 0, knowledge };
+    await storage.write({ put: [{ slot: 1, bytes: keptForm(recordOf(1)) }], remove: [], meta });
     const { core } = await restoreDamaged(storage);
     expect(core.state.vector.count).toBe(0);
     expect(core.members()).toMatchObject({ counted: 2, absent: [{ silentMs: 7, heardAtMs: 8 }] });
@@ -62,8 +62,8 @@ describe('a restore', () => {
         .metadata;
     });
     const storage = new MemoryStorage();
-    const metadata = Buffer.concat(pieces.filter((_piece, n) => kept.includes(n)));
-    await storage.commit({ put: [], remove: [], meta: { sequence: 3, wallMs: 0, counter: 0, metadata } });
+    const knowledge = Buffer.concat(pieces.filter((_piece, n) => kept.includes(n)));
+    await storage.write({ put: [], remove: [], meta: { sequence: 3, wallMs: 0, counter: 0, knowledge } });
     const { loss } = await restoreDamaged(storage);
     expect(loss).not.toBeNull();
     expect(loss?.seen?.count).toBe(seen);
@@ -84,8 +84,8 @@ function restoreDamaged(storage: MemoryStorage): ReturnType<typeof restore> {
       return { meta: storage.load().meta, records: [] };
     },
     read: (slot) => storage.read(slot),
-    commit: (batch) => storage.commit(batch),
-    mend: () => storage.mend(),
+    write: (batch) => storage.write(batch),
+    clearDamage: () => storage.clearDamage(),
     close: () => storage.close(),
   };
   const modules = { storage: damaged, newCore, clock: clockOf(0), turn: async () => undefined };
@@ -95,7 +95,7 @@ function restoreDamaged(storage: MemoryStorage): ReturnType<typeof restore> {
 async function storageWith(count: number): Promise<MemoryStorage> {
   const storage = new MemoryStorage();
   const put = Array.from({ length: count }, (_, n) => ({ slot: n + 1, bytes: keptForm(recordOf(n + 1)) }));
-  await storage.commit({
+  await storage.write({
     put,
     remove: [],
     meta: { sequence: count, wallMs: 0, counter: 0, metadata: null },

@@ -27,6 +27,7 @@ const FAULTS_TOLD_MAX = 20;
  */
 const TURN_EVERY_MS = 2;
 
+/** The store to load, and how to make a core for it. */
 export interface RestoreModules {
   /** used by nobody else */
   readonly storage: Storage;
@@ -36,13 +37,14 @@ export interface RestoreModules {
   readonly turn: () => Promise<void>;
 }
 
+/** A core with the stored records, and what the store has lost. */
 export interface Restored {
   readonly core: Core;
   readonly faults: readonly StoreFault[];
   /** null: nothing was lost */
   readonly loss: Loss | null;
   /** the store's meta, without a version vector that is not to be trusted */
-  readonly believed: StoreMeta | null;
+  readonly trustedMeta: StoreMeta | null;
 }
 
 /** Rejects with NodeDamagedError, or with an error of the store's `load`. */
@@ -54,22 +56,22 @@ export async function restore(
   const faults: StoreFault[] = [];
   const { meta, records } = storage.load((fault) => faults.push(fault));
   const core = newCore();
-  await inTurns(core.loading(meta, records, modules.clock.wallMs()), modules);
-  if (faults.length === 0) return { core, faults, loss: null, believed: meta };
+  await runInPieces(core.loading(meta, records, modules.clock.wallMs()), modules);
+  if (faults.length === 0) return { core, faults, loss: null, trustedMeta: meta };
   if (options.isAlone) throw new NodeDamagedError(describeDamage(options.stateDir, faults));
   const again = storage.load(() => undefined);
-  const unknowing = newCore();
+  const withoutVector = newCore();
   const vital = again.meta && {
     ...again.meta,
     metadata: again.meta.metadata && membersOnly(again.meta.metadata),
   };
-  await inTurns(unknowing.loading(vital, again.records, modules.clock.wallMs()), modules);
-  const stored = again.meta?.metadata ? decodeMetadata(again.meta.metadata) : null;
+  await runInPieces(withoutVector.loading(vital, again.records, modules.clock.wallMs()), modules);
+  const stored = again.meta?.knowledge ? decodeKnowledge(again.meta.knowledge) : null;
   const seen = stored === null || stored.hasGap ? null : stored.vector;
   // Collected tombstones are kept only as evidence, and members have them too.
-  const lost = faults.filter(({ bytes }) => bytes === null || !isCollected(canonicalOf(bytes)));
-  const loss = new Loss({ seen, sound: unknowing.state.vector.clone(), ...extentOf(lost) });
-  return { core: unknowing, faults, loss, believed: vital };
+  const lost = faults.filter(({ bytes }) => bytes === null || !isBuried(canonicalOf(bytes)));
+  const loss = new Loss({ seen, sound: withoutVector.state.vector.clone(), ...extentOf(lost) });
+  return { core: withoutVector, faults, loss, trustedMeta: vital };
 }
 
 function describeDamage(stateDir: string, faults: readonly StoreFault[]): string {
@@ -90,7 +92,7 @@ function extentOf(faults: readonly StoreFault[]): { records: number | null; dots
   return { records, dots };
 }
 
-async function inTurns(pieces: CooperativeTask<void>, { clock, turn }: RestoreModules): Promise<void> {
+async function runInPieces(pieces: Pieces<void>, { clock, turn }: RestoreModules): Promise<void> {
   let since = clock.monotonicMs();
   while (pieces.next().done !== true) {
     if (clock.monotonicMs() - since < TURN_EVERY_MS) continue;

@@ -22,6 +22,7 @@ export interface RevivingOptions {
 
 const ADDRESSES_KEPT_MAX = 1_024;
 
+/** A lung that is made and started anew until a start succeeds. */
 export class RevivingLung<L extends Lung> implements Lung {
   readonly name: LungName;
   readonly #modules: RevivingModules<L>;

@@ -6,6 +6,7 @@ import type { Clock } from '../ports.ts';
 
 const CHECK_EVERY_MS = 1_000;
 
+/** Calls back when a task takes longer than its limit. */
 export class Watchdog {
   readonly #clock: Pick<Clock, 'after'>;
   readonly #limitMs: number;

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
 import { volume } from '../../test/support/volume.ts';
-import type { Clock, Keeper, Watched } from '../ports.ts';
+import type { Clock, BatchWriter, Watched } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
@@ -261,8 +261,8 @@ class World {
         return () => clearImmediate(soon);
       },
     };
-    const keeper: Keeper = {
-      keep: async ({ put, remove }) => {
+    const batchWriter: BatchWriter = {
+      writeRecords: async ({ put, remove }) => {
         await turn();
         if (this.refusals > 0) {
           this.refusals -= 1;
@@ -277,14 +277,14 @@ class World {
     this.driver = new Driver(
       {
         core: this.core,
-        keeper,
+        batchWriter,
         clock,
         logger: quiet,
         emit: () => undefined,
         lungs: {},
-        kept: (group) => {
+        onDurable: (group) => {
           for (const key of group.changedKeys()) this.history(key).push(this.driver.durable(key).version);
-          this.changes.kept(group);
+          this.changes.onDurable(group);
         },
       },
       DRIVER_DEFAULTS,

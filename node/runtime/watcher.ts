@@ -21,6 +21,7 @@ export interface WatcherModules {
 /** Entries of one page of a snapshot. */
 const PAGE_ENTRIES = 1_000;
 
+/** The `Watch` of one client: a snapshot if needed, then changes from the log. */
 export class Watcher implements Watch {
   readonly #modules: WatcherModules;
   readonly #prefix: string;

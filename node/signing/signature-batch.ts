@@ -12,6 +12,7 @@ import { SIGNATURE_BYTES } from '../protocol/state/signature.ts';
 const COUNT_BYTES = 4;
 const HEAD_BYTES = SIGNATURE_BYTES + 4;
 
+/** The size of the message for these signatures. */
 export function batchBytes(signed: readonly Signed[]): number {
   let bytes = COUNT_BYTES;
   for (const { message } of signed) bytes += HEAD_BYTES + message.length;

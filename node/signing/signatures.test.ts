@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 
 /** Prints whether the commit is still known after a garbage collection, and whether its memory was freed. */
 const PROGRAM = `
-import { GenuineCommits } from '${new URL('signatures.ts', import.meta.url).href}';
+import { VerifiedCommitCache } from '${new URL('signatures.ts', import.meta.url).href}';
 const signedIn = (memory) => ({ signature: Buffer.from(memory, 0, 64), message: Buffer.from(memory, 64, 123) });
-const commits = new GenuineCommits();
+const commits = new VerifiedCommitCache();
 function add() {
   const memory = new ArrayBuffer(65_536);
   commits.add(signedIn(memory));

@@ -8,6 +8,7 @@ import { signedOf, type Signed, type SignedRecord } from '../protocol/state/reco
 /** Commits remembered, half a MiB. A guess: what a busy cluster writes in some seconds. */
 const GENUINE_MAX = 1_024;
 
+/** The distinct signatures of a list of records. */
 export interface Signatures {
   /** without duplicates */
   readonly signed: readonly Signed[];
@@ -15,6 +16,7 @@ export interface Signatures {
   readonly of: readonly number[];
 }
 
+/** Finds the distinct signatures, so that each is verified once. */
 export function signaturesOf(records: readonly SignedRecord[]): Signatures {
   const signed: Signed[] = [];
   const positions = new Map<string, number>();
@@ -37,7 +39,8 @@ export function signaturesOf(records: readonly SignedRecord[]): Signatures {
   return { signed, of };
 }
 
-export class GenuineCommits {
+/** The commit signatures that were last found genuine, with their messages. */
+export class VerifiedCommitCache {
   /**
    * Messages by their signatures, oldest first. Both are texts, because a small buffer would keep alive the 64 KiB that
    * it shares with others.

@@ -15,8 +15,9 @@ import {
 } from '../protocol/state/record.ts';
 import { BatchThread } from './batch-thread.ts';
 import { batchBytes, takeVerdicts, writeBatch } from './signature-batch.ts';
-import { GenuineCommits, signaturesOf } from './signatures.ts';
+import { VerifiedCommitCache, signaturesOf } from './signatures.ts';
 
+/** How many threads there are, and when they are used. */
 export interface VerifyingThreadsOptions {
   /** At least 1. More help only when processors are idle. */
   readonly threads: number;
@@ -55,7 +56,7 @@ type SignatureVerdict = VerifiedRecord | null;
 export class VerifyingThreads implements Verifier {
   readonly #options: VerifyingThreadsOptions;
   readonly #threads: readonly BatchThread[];
-  readonly #genuine = new GenuineCommits();
+  readonly #genuine = new VerifiedCommitCache();
   /** signatures in large batches since this moment, monotonic ms */
   #recent = { since: -Infinity, signatures: 0 };
   #hasWoken = false;

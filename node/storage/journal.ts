@@ -1,7 +1,7 @@
 /**
  * The journal: a file of fixed size beside LMDB's. Appending a batch is one write that is durable when it returns; a
- * commit of LMDB writes twice as many pages and flushes twice (ADR 19). The journal has two halves: while one is being
- * written to LMDB (journaled-writer.ts), the other one fills.
+ * transaction of LMDB writes twice as many pages and flushes twice (ADR 19). The journal has two halves: while one is
+ * being written to LMDB (journaled-writer.ts), the other one fills.
  *
  *     frame   u32 0x314a4541, u32 CRC-32 of what follows, u64 name, u32 number, u32 length, content; zeros up to
  *             the next sector of 512 bytes
@@ -31,7 +31,7 @@ import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { flushDirectory } from '../system/files.ts';
 import { assertLinked } from './open-file.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
+import { STORAGE_OPTIONS } from './options.ts';
 
 /** In a store's directory. */
 export const JOURNAL_NAME = 'journal';
@@ -40,7 +40,7 @@ const SECTOR = 512;
 const HEAD_BYTES = 24;
 const NAME_BYTES = 8;
 const CHECKED_FROM = 8;
-const HALF_BYTES = STORAGE_KNOBS.journalHalfBytes;
+const HALF_BYTES = STORAGE_OPTIONS.journalHalfBytes;
 const FILE_BYTES = 2 * HALF_BYTES;
 
 /** The name of all frames of one round through a half. */
@@ -53,12 +53,14 @@ export interface JournalMark {
   readonly number: number;
 }
 
+/** A mark as LMDB stores it: 12 bytes. */
 export function encodeMark({ name, number }: JournalMark): Buffer {
   const bytes = Buffer.alloc(NAME_BYTES + 4);
   bytes.writeUInt32LE(number, bytes.writeBigUInt64LE(name, 0));
   return bytes;
 }
 
+/** The inverse of `encodeMark`. */
 export function decodeMark(bytes: Buffer): JournalMark {
   return { name: bytes.readBigUInt64LE(0), number: bytes.readUInt32LE(NAME_BYTES) };
 }
@@ -67,6 +69,7 @@ function startOf(name: JournalName): number {
   return name % 2n === 0n ? 0 : HALF_BYTES;
 }
 
+/** The open journal file, for appending. `readJournal` reads it. */
 export class Journal {
   readonly #descriptor: number;
   readonly #file: string;
@@ -168,6 +171,7 @@ export class Journal {
   }
 }
 
+/** What a journal holds from a mark on. */
 export interface JournalContent {
   readonly frames: readonly Buffer[];
   /** a frame that was fully written is now broken; the frames after it are in `frames` */

@@ -56,7 +56,7 @@ describe('a store with a journal', () => {
 
   it('has everything in LMDB once it is closed, and nothing in the journal', async () => {
     const storage = await openStore(dir, 'the journal');
-    for (let n = 1; n <= 300; n += 1) await storage.commit(batch(n));
+    for (let n = 1; n <= 300; n += 1) await storage.write(batch(n));
     await storage.close();
     await rm(join(dir, 'journal'));
     expect(await found()).toEqual({
@@ -109,7 +109,7 @@ describe('a store with a journal', () => {
 
   it('writes batches that are too large for the journal directly, in order', async () => {
     const storage = await openStore(dir, 'the journal');
-    await Promise.all([1, 2, 3].map((n) => storage.commit(batch(n, n === 2 ? 900_000 : 200))));
+    await Promise.all([1, 2, 3].map((n) => storage.write(batch(n, n === 2 ? 900_000 : 200))));
     await storage.close();
     expect(await found()).toEqual({ slots: [1, 2, 3], sequence: 3, faults: [] });
   });
@@ -118,9 +118,9 @@ describe('a store with a journal', () => {
     'brings a batch to LMDB within seconds, while it gets a trickle of small ones',
     async () => {
       const storage = await openStore(dir, 'the journal');
-      for (const n of [1, 2]) await storage.commit(batch(n));
+      for (const n of [1, 2]) await storage.write(batch(n));
       // At this pace the journal is neither quiet nor full before the wait ends.
-      const isStored = () => storage.commit(batch(3)).then(() => storage.read(2) !== null || null);
+      const isStored = () => storage.write(batch(3)).then(() => storage.read(2) !== null || null);
       await poll(isStored, { everyMs: 50, budgetMs: 15_000 }).catch(() => undefined);
       const stored = storage.read(2)?.length;
       await storage.close();
@@ -153,14 +153,14 @@ describe('a store with a journal', () => {
         await freed.promise;
         return commit(action);
       };
-      const settled = writer.settle();
+      const drained = writer.drain();
       await reached.promise;
       const { size } = await stat(join(dir, 'data.mdb'));
       // A write that waits for the commit never ends.
       await write();
       freed.resolve();
-      await settled;
-      await writer.settle();
+      await drained;
+      await writer.drain();
       expect((statsOf(db).lastPageNumber + 1) * statsOf(db).pageSize).toBeLessThanOrEqual(size);
     }
     await writer.close();
@@ -172,7 +172,7 @@ describe('a store with a journal', () => {
     await (await LmdbStorage.open(dir)).close();
     await mkdir(join(dir, 'journal'));
     const storage = await openStore(dir, 'the journal');
-    for (let n = 1; n <= 5; n += 1) await storage.commit(batch(n));
+    for (let n = 1; n <= 5; n += 1) await storage.write(batch(n));
     await storage.close();
     expect(storage.journalFailure).toContain('EISDIR');
     await rm(join(dir, 'journal'), { recursive: true });
@@ -183,7 +183,7 @@ describe('a store with a journal', () => {
     const storage = await openStore(dir, 'the journal');
     // In full, they are more than the journal holds.
     const commits = volume(300, 2_000);
-    for (let n = 1; n <= commits; n += 1) await storage.commit(batch(n, 1_500));
+    for (let n = 1; n <= commits; n += 1) await storage.write(batch(n, 1_500));
     await storage.close();
     const { size, mode } = await stat(join(dir, 'journal'));
     expect(size).toBe(2 * 1_048_576);

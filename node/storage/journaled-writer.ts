@@ -8,16 +8,16 @@ import { StorageCorruptError } from '../errors.ts';
 import { decodeMark, encodeMark, Journal, readJournal } from './journal.ts';
 import { JOURNAL_KEY, type Database } from './lmdb-environment.ts';
 import type { LmdbWriter } from './lmdb-writer.ts';
-import type { CommitSize } from './preallocation.ts';
+import type { TransactionSize } from './preallocation.ts';
 import { MISSING_UNKNOWN } from './tally.ts';
 import { decodeBatch, encodeBatch } from './batch-codec.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
+import { STORAGE_OPTIONS } from './options.ts';
 
-/** Maximum size of the store's description, without the caller's metadata. */
+/** Maximum size of the store's header, without the caller's knowledge. */
 const META_BYTES_MAX = 512;
-const SEAL_BYTES = 4;
+const CHECKSUM_BYTES = 4;
 
-/** The one writer of a running node's store. Its owner calls `settle` when that is due. */
+/** The one writer of a running node's store. Its owner calls `drain` when that is due. */
 export class JournaledWriter {
   readonly #writer: LmdbWriter;
   readonly #journal: Journal | null = null;
@@ -29,10 +29,10 @@ export class JournaledWriter {
   #leaving: StoreBatch[] = [];
   /** what they will change in LMDB, except those that it is writing now: `LmdbWriter` has set room aside for these */
   #size = new PendingSize();
-  #settling: Promise<void> | null = null;
+  #draining: Promise<void> | null = null;
   #isBegun = false;
   /** memory for the batch that is being written */
-  readonly #encoded = new ArrayBuffer(STORAGE_KNOBS.journalDueBytes);
+  readonly #encoded = new ArrayBuffer(STORAGE_OPTIONS.journalDueBytes);
 
   /** @param onNoJournal called when the journal does not open; the writer then works without one */
   constructor(writer: LmdbWriter, dir: string, onNoJournal: (error: unknown) => void) {
@@ -47,9 +47,9 @@ export class JournaledWriter {
 
   /** Whether the journal should be written to LMDB. */
   get isDue(): boolean {
-    const { journalDueBytes, journalDueMs } = STORAGE_KNOBS;
+    const { journalDueBytes, journalDueMs } = STORAGE_OPTIONS;
     const isOld = this.#filling.length > 0 && performance.now() - this.#fillingSince >= journalDueMs;
-    return this.#settling === null && (isOld || (this.#journal?.bytes ?? 0) >= journalDueBytes);
+    return this.#draining === null && (isOld || (this.#journal?.bytes ?? 0) >= journalDueBytes);
   }
 
   /**
@@ -64,13 +64,13 @@ export class JournaledWriter {
     const isForLmdb = !this.#isBegun || this.#writer.hasLoss;
     if (journal === null || batch === null || isForLmdb) return this.#writeThrough(batch);
     const content = encodeBatch(batch, this.#encoded);
-    if (content.length > STORAGE_KNOBS.journalDueBytes) return this.#writeThrough(batch);
-    while (!journal.hasRoomFor(content)) await this.settle();
+    if (content.length > STORAGE_OPTIONS.journalDueBytes) return this.#writeThrough(batch);
+    while (!journal.hasRoomFor(content)) await this.drain();
     let takeBack = this.#size.add(batch, this.#writer.slotMax);
-    if (this.#settling !== null && !this.#writer.hasRoomFor(this.#size)) {
+    if (this.#draining !== null && !this.#writer.hasRoomFor(this.#size)) {
       // LMDB's file may not be extended while LMDB writes to it.
       takeBack();
-      await this.#settling.catch(() => undefined);
+      await this.#draining.catch(() => undefined);
       takeBack = this.#size.add(batch, this.#writer.slotMax);
     }
     // Push before the next await: a write to LMDB that ends meanwhile recomputes `#size` from this list.
@@ -97,26 +97,26 @@ export class JournaledWriter {
    *
    * @throws what `failureOf` names; then it stays in the journal
    */
-  async settle(): Promise<void> {
-    if (this.#settling !== null) return this.#settling;
+  async drain(): Promise<void> {
+    if (this.#draining !== null) return this.#draining;
     if (this.#filling.length + this.#leaving.length === 0) return;
-    this.#settling = this.#settle().finally(() => {
-      this.#settling = null;
+    this.#draining = this.#drain().finally(() => {
+      this.#draining = null;
     });
-    await this.#settling;
+    await this.#draining;
   }
 
   /** Empties the journal into LMDB. If that fails, the next opening of the store does it. */
   async close(): Promise<void> {
     try {
-      await this.#settling?.catch(() => undefined);
+      await this.#draining?.catch(() => undefined);
       await this.#writer.write([...this.#leaving, ...this.#filling], { journal: null });
     } finally {
       this.#journal?.close();
     }
   }
 
-  async #settle(): Promise<void> {
+  async #drain(): Promise<void> {
     const journal = this.#journal;
     if (journal === null) return;
     // After a failure the other half is still full: it is written first, while this one continues to fill.
@@ -145,17 +145,17 @@ export class JournaledWriter {
   }
 
   /**
-   * Room is reserved for the most that LMDB may need for the whole journal. If that fails, the journal is emptied
+   * Space is reserved for the most that LMDB may need for the whole journal. If that fails, the journal is emptied
    * first. So a batch is refused only if it does not fit on its own, and a retry gets the same result.
    */
   async #writeAlone(batch: StoreBatch): Promise<void> {
-    while (this.#filling.length + this.#leaving.length > 0) await this.settle();
+    while (this.#filling.length + this.#leaving.length > 0) await this.drain();
     await this.#writeThrough(batch);
   }
 
   /** Writes the content of the journal and this batch to LMDB, in one transaction. */
   async #writeThrough(batch: StoreBatch | null): Promise<void> {
-    await this.#settling?.catch(() => undefined);
+    await this.#draining?.catch(() => undefined);
     const next = this.#journal?.nextMark ?? null;
     await this.#writer.write([...this.#leaving, ...this.#filling, batch], {
       journal: next === null ? null : encodeMark(next),
@@ -169,7 +169,7 @@ export class JournaledWriter {
 }
 
 /** An upper bound for what several batches change in LMDB when they are written in one transaction. */
-class PendingSize implements CommitSize {
+class PendingSize implements TransactionSize {
   readonly appended: number[] = [];
   readonly scattered: number[] = [];
   metaBytes = 0;
@@ -182,7 +182,7 @@ class PendingSize implements CommitSize {
     this.logEntries += commits.length;
     this.#slotMax = Math.max(this.#slotMax, slotMax);
     for (const { slot, bytes } of put) {
-      (slot > this.#slotMax ? this.appended : this.scattered).push(bytes.length + SEAL_BYTES);
+      (slot > this.#slotMax ? this.appended : this.scattered).push(bytes.length + CHECKSUM_BYTES);
       this.#slotMax = Math.max(this.#slotMax, slot);
     }
     for (const _slot of remove) this.scattered.push(0);

@@ -7,10 +7,11 @@ import { open, type RootDatabase } from 'lmdb';
 import { StorageCorruptError } from '../errors.ts';
 import { flushDirectory } from '../system/files.ts';
 import { failureOfSync } from './lmdb-failure.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
-import { seal, unseal } from './seal.ts';
-import { decodeDescribed, encodeDescribed, type Described } from './store-meta.ts';
+import { STORAGE_OPTIONS } from './options.ts';
+import { withChecksum, checkedContent } from './checksum.ts';
+import { decodeHeader, encodeHeader, type StoreHeader } from './store-meta.ts';
 
+/** An open LMDB environment: checksummed values under numbers. */
 export type Database = RootDatabase<Buffer, number>;
 
 /** Slots are ≥ 0. Entries that describe the store have negative keys, so that the rightmost page stays append-only. */
@@ -23,7 +24,7 @@ export const LOG_KEY = -5;
 export const LOG_RING_KEY = -(2 ** 30);
 
 export function isLogRingKey(key: number): boolean {
-  return key >= LOG_RING_KEY && key < LOG_RING_KEY + STORAGE_KNOBS.logPages;
+  return key >= LOG_RING_KEY && key < LOG_RING_KEY + STORAGE_OPTIONS.logPages;
 }
 
 /**
@@ -58,16 +59,18 @@ export function openDatabase(dir: string): Database {
   }
 }
 
-export function readDescribed(db: Database): Described | null {
-  const sealed = db.get(META_KEY);
-  if (sealed === undefined) return null;
-  const bytes = unseal(META_KEY, sealed);
+/** @returns null in a new store. @throws StorageCorruptError when its checksum is wrong */
+export function readHeader(db: Database): StoreHeader | null {
+  const stored = db.get(META_KEY);
+  if (stored === undefined) return null;
+  const bytes = checkedContent(META_KEY, stored);
   if (bytes === null) throw new StorageCorruptError({ slot: null, detail: 'checksum mismatch' });
-  return decodeDescribed(bytes);
+  return decodeHeader(bytes);
 }
 
-export function sealedMeta(described: Described): Buffer {
-  return seal(META_KEY, encodeDescribed(described));
+/** The header as the value under `META_KEY`. */
+export function storedHeader(header: StoreHeader): Buffer {
+  return withChecksum(META_KEY, encodeHeader(header));
 }
 
 /** The greatest slot in use; -1 when there is none. */

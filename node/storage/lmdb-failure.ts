@@ -8,7 +8,7 @@ import { StorageFailedError } from '../errors.ts';
 const ROOM_BYTES_MIN = 4_194_304;
 
 /**
- * lmdb hides the cause of a failed commit behind a promise, `commitError`, which ends the process unless somebody
+ * lmdb hides the cause of a failed transaction behind a promise, `commitError`, which ends the process unless somebody
  * awaits it. LMDB reports a write that a full disk cut short as EIO; here it becomes ENOSPC.
  */
 export async function failureOf(error: unknown, dir: string): Promise<StorageFailedError> {
@@ -35,6 +35,7 @@ const LMDB_CODES: Readonly<Record<number, string>> = {
   [-30792]: 'MDB_MAP_FULL',
 };
 
+/** As `failureOf`, for an error that hides no cause. A failed assertion is thrown again. */
 export function failureOfSync(error: unknown): StorageFailedError {
   if (error instanceof StorageFailedError) return error;
   if (error instanceof assert.AssertionError) throw error;

@@ -2,7 +2,7 @@
  * Reads an LMDB file page by page before LMDB opens it. On a damaged page lmdb 3.5 ends the process (a failed
  * assertion, SIGSEGV, or SIGBUS behind the end of a truncated file) or overwrites pages that are in use. Here the form
  * of every page in the newest snapshot is checked, so that damage can be reported and the rest saved. The content of
- * values is not checked; seal.ts does that.
+ * values is not checked; checksum.ts does that.
  *
  *   page     24 bytes: number (u64), transaction (u64), –, flags (u16), lower and upper (u16 each) or overflow pages
  *            (u32); from byte 24 on `lower` bytes of node offsets (u16 each); the nodes from `upper` on
@@ -82,6 +82,7 @@ interface Head {
   readonly main: Tree;
 }
 
+/** LMDB's file, read page by page without LMDB, which would crash on a damaged one. */
 export class LmdbFile {
   readonly #descriptor: number;
   readonly #bytes: number;
@@ -156,7 +157,7 @@ export class LmdbFile {
     if (isWhole) this.#checkFree(noted);
   }
 
-  /** A page that is both free and in use would be overwritten by the next commit. */
+  /** A page that is both free and in use would be overwritten by the next transaction. */
   #checkFree(fault: (fault: PageFault) => void): void {
     const { free } = this.#head;
     const inFree = ({ page, detail }: PageFault): void => bad(page, detail);

@@ -227,7 +227,7 @@ function slots([before, after]: PageFault['between']): string {
   return to === null ? `slots above ${from}` : `slots above ${from} and below ${to}`;
 }
 
-/** Keys are whole numbers as lmdb writes them: slots, and negative ones for the store's description. */
+/** Keys are whole numbers as lmdb writes them: slots, and negative ones for the store's header. */
 function isKey(key: Buffer): boolean {
   const room = key.length === 0 ? undefined : ROOMS[key.length];
   if (room === undefined) return false;

@@ -3,7 +3,7 @@ import { statfsSync, statSync } from 'node:fs';
 import type { DiskSpace } from '../ports.ts';
 import { statsOf, type Database } from './lmdb-environment.ts';
 
-/** @returns null when the file system has no size, or cannot be asked. The next commit reports a broken one. */
+/** @returns null when the file system has no size, or cannot be asked. The next transaction reports a broken one. */
 export function spaceOf(db: Database, file: string): DiskSpace | null {
   try {
     const { blocks, bavail, bsize } = statfsSync(file);

@@ -132,14 +132,14 @@ describe('LmdbStorage', () => {
   ])('reports no loss after it removed a value whose %s was damaged while it ran', async (_, offset) => {
     const bytes = Buffer.from(valueOf(1));
     const storage = await LmdbStorage.open(dir);
-    await storage.commit({ put: [{ slot: 1, bytes }], remove: [], meta: META });
+    await storage.write({ put: [{ slot: 1, bytes }], remove: [], meta: META });
     const content = await readFile(storage.file);
     const at = content.indexOf(bytes) + offset;
     const file = await openFile(storage.file, 'r+');
     await file.write(Buffer.of(content.readUInt8(at) ^ 1), 0, 1, at);
     await file.close();
     expect(storage.read(1)).toBeNull();
-    await storage.commit({ put: [{ slot: 2, bytes }], remove: [1], meta: META });
+    await storage.write({ put: [{ slot: 2, bytes }], remove: [1], meta: META });
     await storage.close();
 
     const again = await LmdbStorage.open(dir);
@@ -158,7 +158,7 @@ describe('LmdbStorage', () => {
       const storage = await LmdbStorage.open(dir);
       for (let from = 1; from <= SLOTS; from += 100) {
         const slots = Array.from({ length: 100 }, (_, i) => from + i);
-        await storage.commit({
+        await storage.write({
           put: slots.map((slot) => ({ slot, bytes: Buffer.from(valueOf(slot)) })),
           remove: [],
           meta: META,
@@ -175,7 +175,7 @@ describe('LmdbStorage', () => {
       const storage = await LmdbStorage.open(dir);
       expect(storage.repairs).toEqual([]);
       expect([...storage.load().records]).toHaveLength(SLOTS);
-      await storage.commit({
+      await storage.write({
         put: [{ slot: SLOTS + 1, bytes: Buffer.from('new') }],
         remove: [],
         meta: META,
@@ -241,10 +241,10 @@ describe('LmdbStorage', () => {
         const records = (): number => [...storage.load(({ slot }) => faults.push(slot ?? -1)).records].length;
         expect(records()).toBeLessThan(SLOTS);
         expect(faults).toEqual([-1]);
-        await storage.commit({ put: [{ slot: 9_999, bytes: Buffer.from('new') }], remove: [], meta: META });
+        await storage.write({ put: [{ slot: 9_999, bytes: Buffer.from('new') }], remove: [], meta: META });
         records();
         expect(faults).toEqual([-1, -1]);
-        await storage.mend();
+        await storage.clearDamage();
         expect(records()).toBeGreaterThan(0);
         expect(faults).toHaveLength(2);
         await storage.close();
@@ -311,7 +311,7 @@ describe('LmdbStorage', () => {
       const remove = n > 40 ? [n - 40, n - 20] : [];
       // every value of another size, some on pages of their own
       const bytes = Buffer.alloc((n * 1_237) % 9_000, n);
-      await storage.commit({ put: [{ slot: n, bytes }], remove, meta: { ...META, sequence: n } });
+      await storage.write({ put: [{ slot: n, bytes }], remove, meta: { ...META, sequence: n } });
       const file = LmdbFile.open(join(dir, 'data.mdb'));
       if (file === null || typeof file === 'string') throw new Error(String(file));
       const faults: PageFault[] = [];
@@ -357,7 +357,7 @@ describe('LmdbStorage', () => {
       for (const line of failed) expect(line).toBe(`failed EFBIG ${promised + 3}`);
       const storage = await LmdbStorage.open(dir);
       expect([...storage.load().records]).toHaveLength(promised + 3);
-      await storage.commit({ put: [{ slot: 5, bytes: Buffer.from('room again') }], remove: [], meta: META });
+      await storage.write({ put: [{ slot: 5, bytes: Buffer.from('room again') }], remove: [], meta: META });
       await storage.close();
     },
   );

@@ -1,22 +1,30 @@
 /**
  * The durable store: one LMDB environment per node, with the records under sequential slot numbers.
  *
- * Why commits are durable: `overlappingSync: false`. With lmdb's default a promise resolves once the transaction is
- * visible, before it is flushed. With `false` LMDB writes the data pages, calls fdatasync, writes the meta page through
- * a descriptor opened with O_DSYNC, and only then resolves the promise (seen with strace, in this order). A crash at
- * any point leaves the previous meta page, and so the previous state, whole.
+ * Why transactions are durable: `overlappingSync: false`. With lmdb's default a promise resolves once the transaction
+ * is visible, before it is flushed. With `false` LMDB writes the data pages, calls fdatasync, writes the meta page
+ * through a descriptor opened with O_DSYNC, and only then resolves the promise (seen with strace, in this order). A
+ * crash at any point leaves the previous meta page, and so the previous state, whole.
  *
- * `eventTurnBatching: false`, because with it a failed commit rejects a second promise that nobody can reach, which
- * ends the process. For the same reason the asynchronous `transaction()` is not used: after a failed commit it never
- * settles.
+ * `eventTurnBatching: false`, because with it a failed transaction rejects a second promise that nobody can reach,
+ * which ends the process. For the same reason the asynchronous `transaction()` is not used: after a failed transaction
+ * it never settles.
  *
- * No write blocks the event loop: the journal waits for the disk in libuv's threads, and LMDB in its own. So a node with
- * a stalled disk still answers.
+ * No write blocks the event loop: the journal waits for the disk in libuv's threads, and LMDB in its own. So a node
+ * with a stalled disk still answers.
  */
 import { existsSync } from 'node:fs';
 import { join, resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DiskSpace, KeptBatch, Keeper, Logger, Storage, StoreBatch, StoreFault } from '../ports.ts';
+import type {
+  DiskSpace,
+  RecordBatch,
+  BatchWriter,
+  Logger,
+  Storage,
+  StoreBatch,
+  StoreFault,
+} from '../ports.ts';
 import type { CommitLog } from '../protocol/state/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { messageOf, StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
@@ -26,8 +34,8 @@ import {
   FORMAT_KEY,
   META_KEY,
   openDatabase,
-  readDescribed,
-  sealedMeta,
+  readHeader,
+  storedHeader,
   type Database,
 } from './lmdb-environment.ts';
 import { JournaledWriter, recover } from './journaled-writer.ts';
@@ -35,11 +43,11 @@ import { failureOf } from './lmdb-failure.ts';
 import { examine, FILE_NAME } from './lmdb-salvage.ts';
 import { spaceOf } from './lmdb-space.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
-import { contentOf, sealOf, unseal } from './seal.ts';
+import { contentOf, storedChecksumOf, checkedContent } from './checksum.ts';
 import { FORMAT } from './store-format.ts';
 import { StoredLog } from './stored-log.ts';
 import { difference, faultOfTally, missingBy, RunningTally, TALLY_LOST, TALLY_ZERO } from './tally.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
+import { STORAGE_OPTIONS } from './options.ts';
 
 /**
  * The first entries of a store that has lost everything. Sequence and clock are those of a new node, which must not
@@ -47,7 +55,10 @@ import { STORAGE_KNOBS } from './knobs.ts';
  */
 const VITAL: ReadonlyMap<number, Buffer> = new Map([
   [FORMAT_KEY, Buffer.from(FORMAT)],
-  [META_KEY, sealedMeta({ meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null }, tally: TALLY_LOST })],
+  [
+    META_KEY,
+    storedHeader({ meta: { sequence: 0, wallMs: 0, counter: 0, knowledge: null }, tally: TALLY_LOST }),
+  ],
 ]);
 
 export interface LmdbStorageOptions {
@@ -68,7 +79,7 @@ export interface LmdbStorageOptions {
 }
 
 /** The store of one node. It takes one batch at a time, in the order of the calls. */
-export class LmdbStorage implements Storage, Keeper {
+export class LmdbStorage implements Storage, BatchWriter {
   readonly #db: Database;
   readonly #dir: string;
   readonly #unlock: Unlock;
@@ -84,7 +95,7 @@ export class LmdbStorage implements Storage, Keeper {
   #quiet: NodeJS.Timeout | null = null;
   /** a salvage ended the log, the journal was damaged, or a load found other records than were written last */
   #mayLackCommits: boolean;
-  /** the writer was asked to settle the journal, and is not asked again before this resolves */
+  /** the writer was asked to drain the journal, and is not asked again before this resolves */
   #hurrying: Promise<void> | null = null;
   #journalFailure: string | null = null;
   #closing: Promise<void> | null = null;
@@ -118,10 +129,7 @@ export class LmdbStorage implements Storage, Keeper {
    * @throws StorageLockedError when another process uses it; StorageFormatError when another version wrote it;
    *   StorageCorruptError when it is damaged; StorageFailedError when the disk refuses
    */
-  static async open(
-    dir: string,
-    options: LmdbStorageOptions = { salvage: false },
-  ): Promise<LmdbStorage> {
+  static async open(dir: string, options: LmdbStorageOptions = { salvage: false }): Promise<LmdbStorage> {
     const path = resolvePath(dir);
     const { salvage: maySalvage, isExpected = false, logger = null } = options;
     const check = () => examine(path, { maySalvage, isExpected, vital: VITAL });
@@ -156,13 +164,13 @@ export class LmdbStorage implements Storage, Keeper {
 
   load(damaged?: (fault: StoreFault) => void): ReturnType<Storage['load']> {
     this.#assertOpen();
-    return { meta: readDescribed(this.#db)?.meta ?? null, records: this.#records(damaged ?? raise) };
+    return { meta: readHeader(this.#db)?.meta ?? null, records: this.#records(damaged ?? raise) };
   }
 
   read(slot: number): Uint8Array | null {
     try {
-      const sealed = this.#closing === null ? this.#db.get(slot) : undefined;
-      return sealed === undefined ? null : unseal(slot, sealed);
+      const stored = this.#closing === null ? this.#db.get(slot) : undefined;
+      return stored === undefined ? null : checkedContent(slot, stored);
     } catch (error) {
       // After a damaged page of its tree, LMDB refuses every further read in this transaction.
       this.#db.resetReadTxn();
@@ -171,12 +179,12 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   /**
-   * Waits until `commitLog` has every commit that is durable now, but no longer than `logSettleMsMax`. Writes
+   * Waits until `commitLog` has every commit that is durable now, but no longer than `logWaitMsMax`. Writes
    * do not wait for it.
    */
-  async settleLog(): Promise<void> {
+  async awaitLog(): Promise<void> {
     const { durable } = this.#log;
-    const until = performance.now() + STORAGE_KNOBS.logSettleMsMax;
+    const until = performance.now() + STORAGE_OPTIONS.logWaitMsMax;
     while (this.#closing === null && !this.#log.has(durable) && performance.now() < until)
       await (this.#hurrying ??= this.#hurry());
   }
@@ -189,7 +197,7 @@ export class LmdbStorage implements Storage, Keeper {
 
   /**
    * Ends the log if the store may have lost commits. Otherwise the node could sign a second root for a size. To be
-   * called after `load`, and before the first commit or `mend`.
+   * called after `load`, and before the first write or `clearDamage`.
    */
   endLogAfterLoss(): void {
     if (this.#mayLackCommits) this.#log.end();
@@ -205,17 +213,17 @@ export class LmdbStorage implements Storage, Keeper {
     return this.#journalFailure;
   }
 
-  commit(batch: StoreBatch): Promise<void> {
+  write(batch: StoreBatch): Promise<void> {
     return this.#enqueue(batch);
   }
 
-  keep(batch: KeptBatch): Promise<void> {
+  writeRecords(batch: RecordBatch): Promise<void> {
     const put = Array.from(batch.put, ([slot, record]) => ({ slot, bytes: keptForm(record) }));
     // mutation point: keep-batch
     return this.#enqueue({ ...batch, put });
   }
 
-  mend(): Promise<void> {
+  clearDamage(): Promise<void> {
     return this.#enqueue(null);
   }
 
@@ -229,18 +237,18 @@ export class LmdbStorage implements Storage, Keeper {
   ): Iterable<{ readonly slot: number; readonly bytes: Uint8Array }> {
     // Tally and records are of one snapshot: the range begins in the same turn of the event loop and keeps its snapshot
     // to the end.
-    const claimed = readDescribed(this.#db)?.tally ?? TALLY_ZERO;
+    const claimed = readHeader(this.#db)?.tally ?? TALLY_ZERO;
     const bad = new Set<number>();
     const found = new RunningTally();
     // mutation point: read-records
     for (const { key: slot, value } of this.#db.getRange({ start: 0 })) {
-      const bytes = unseal(slot, value);
+      const bytes = checkedContent(slot, value);
       if (bytes === null) {
         bad.add(slot);
-        const start = Buffer.from(contentOf(value).subarray(0, STORAGE_KNOBS.faultBytesMax));
+        const start = Buffer.from(contentOf(value).subarray(0, STORAGE_OPTIONS.faultBytesMax));
         damaged({ slot, records: 1, detail: 'checksum mismatch', bytes: start });
       } else {
-        found.add(sealOf(value));
+        found.add(storedChecksumOf(value));
         yield { slot, bytes };
       }
     }
@@ -253,8 +261,8 @@ export class LmdbStorage implements Storage, Keeper {
   }
 
   async #hurry(): Promise<void> {
-    this.#settleSoon();
-    await sleep(STORAGE_KNOBS.logSettleMs);
+    this.#drainSoon();
+    await sleep(STORAGE_OPTIONS.logPollMs);
     this.#hurrying = null;
   }
 
@@ -270,10 +278,10 @@ export class LmdbStorage implements Storage, Keeper {
     const written = this.#tail.then(async () => {
       if (this.#lastFailure !== knownFailure) throw this.#lastFailure;
       try {
-        await this.#write(batch);
+        await this.#writeNow(batch);
       } catch (error) {
         // Readers of LMDB must find everything that was acknowledged.
-        await this.#settle();
+        await this.#drain();
         this.#lastFailure = await failureOf(error, this.#dir);
         throw this.#lastFailure;
       }
@@ -283,7 +291,7 @@ export class LmdbStorage implements Storage, Keeper {
     return written;
   }
 
-  async #write(batch: StoreBatch | null): Promise<void> {
+  async #writeNow(batch: StoreBatch | null): Promise<void> {
     if (this.#options.hasJournal !== true) return this.#writer.write([batch]);
     this.#journaled ??= new JournaledWriter(this.#writer, this.#dir, (error) => {
       this.#journalFailure = messageOf(error);
@@ -292,19 +300,19 @@ export class LmdbStorage implements Storage, Keeper {
       });
     });
     await this.#journaled.write(batch);
-    if (this.#journaled.isDue) void this.#settle();
-    this.#quiet ??= setTimeout(() => this.#settleSoon(), STORAGE_KNOBS.journalQuietMs).unref();
+    if (this.#journaled.isDue) void this.#drain();
+    this.#quiet ??= setTimeout(() => this.#drainSoon(), STORAGE_OPTIONS.journalQuietMs).unref();
     this.#quiet.refresh();
   }
 
   /** Begins to write the journal to LMDB between two batches. Later batches do not wait for it. */
-  #settleSoon(): void {
-    if (this.#closing === null) this.#tail = this.#tail.then(() => void this.#settle());
+  #drainSoon(): void {
+    if (this.#closing === null) this.#tail = this.#tail.then(() => void this.#drain());
   }
 
   /** Writes the journal to LMDB. If that fails, the next write that needs it reports the error. */
-  async #settle(): Promise<void> {
-    await this.#journaled?.settle().catch(() => undefined);
+  async #drain(): Promise<void> {
+    await this.#journaled?.drain().catch(() => undefined);
   }
 
   async #close(): Promise<void> {

@@ -1,30 +1,35 @@
 /**
- * Writes batches to LMDB, one transaction for a group of them, together with the description of the store: the caller's
+ * Writes batches to LMDB, one transaction for a group of them, together with the store's header: the caller's
  * meta and the tally of all records.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { StoreBatch } from '../ports.ts';
 import { StorageFailedError } from '../errors.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
+import { STORAGE_OPTIONS } from './options.ts';
 import {
   JOURNAL_KEY,
   META_KEY,
-  readDescribed,
-  sealedMeta,
+  readHeader,
+  storedHeader,
   slotMaxOf,
   statsOf,
   type Database,
 } from './lmdb-environment.ts';
 import { FILE_NAME } from './lmdb-salvage.ts';
 import { OpenFile } from './open-file.ts';
-import { Preallocation, commitBytesMax, type CommitSize, type Room } from './preallocation.ts';
-import { seal, sealOf, writtenSealOf } from './seal.ts';
-import { metaAfter, type Described } from './store-meta.ts';
+import {
+  Preallocation,
+  transactionBytesMax,
+  type TransactionSize,
+  type SpaceNeeded,
+} from './preallocation.ts';
+import { withChecksum, storedChecksumOf, originalChecksumOf } from './checksum.ts';
+import { metaAfter, type StoreHeader } from './store-meta.ts';
 import { logChanges } from './stored-log.ts';
 import { difference, TALLY_ZERO, withoutRecord, withRecord, type Tally } from './tally.ts';
 
-/** What a load found missing. It stays in the tally until `mend`. */
+/** What a load found missing. It stays in the tally until `clearDamage`. */
 interface Loss {
   /** slots that hold damaged bytes */
   readonly damaged: ReadonlySet<number>;
@@ -35,7 +40,7 @@ interface Loss {
 const NO_LOSS: Loss = { damaged: new Set(), tally: TALLY_ZERO };
 
 /** What a write does beside storing the batches. */
-interface Beside {
+interface WriteOptions {
   /** The mark of the journal's frames that LMDB lacks; null: it lacks none. Default unchanged. */
   readonly journal?: Buffer | null;
   /** Further records that are lost. Default 0. */
@@ -44,13 +49,14 @@ interface Beside {
   readonly growsAhead?: boolean;
 }
 
-/** The result of a group: each slot's last value (null: none), and the description of the store after it. */
+/** The result of a group: each slot's last value (null: none), and the store's header after it. */
 interface Plan {
   readonly slots: ReadonlyMap<number, Buffer | null>;
-  readonly described: Described | null;
+  readonly header: StoreHeader | null;
   readonly loss: Loss;
 }
 
+/** Turns batches into durable transactions of LMDB. */
 export class LmdbWriter {
   readonly #db: Database;
   readonly #preallocation: Preallocation;
@@ -58,8 +64,8 @@ export class LmdbWriter {
   /** what the last load missed */
   loss = NO_LOSS;
   #mustProbe = false;
-  /** the durable description of the store; undefined: not read yet */
-  #described: Described | null | undefined = undefined;
+  /** the store's header; undefined: not read yet */
+  #header: StoreHeader | null | undefined = undefined;
   /** the greatest slot in use */
   #slotMax = -1;
   /** an upper bound for the last page in use; asking LMDB costs as much as ten records */
@@ -83,12 +89,12 @@ export class LmdbWriter {
    * @param batches null: drop what the last load found damaged
    * @throws what `failureOf` names
    */
-  async write(batches: readonly (StoreBatch | null)[], beside: Beside = {}): Promise<void> {
-    const { journal, missing = 0, growsAhead = false } = beside;
-    const described = this.#begin();
+  async write(batches: readonly (StoreBatch | null)[], options: WriteOptions = {}): Promise<void> {
+    const { journal, missing = 0, growsAhead = false } = options;
+    const header = this.#begin();
     const slotMax = this.#slotMax;
-    const plan = this.#plan(batches, described, missing);
-    const meta = plan.described === null ? null : sealedMeta(plan.described);
+    const plan = this.#plan(batches, header, missing);
+    const meta = plan.header === null ? null : storedHeader(plan.header);
     const commits = batches.flatMap((batch) => batch?.commits ?? []);
     const others = new Map<number, Buffer | null>(logChanges(this.#db, commits));
     if (meta !== null) others.set(META_KEY, meta);
@@ -103,18 +109,18 @@ export class LmdbWriter {
       // Before the first await, so that `hasRoomFor` counts this write from its start.
       this.#usedBytesMax += room.needBytes;
       await this.#preallocation.extend(room);
-      await this.#commit(plan.slots, others);
+      await this.#transact(plan.slots, others);
       this.assertLinked();
     } catch (error) {
       this.#mustProbe = true;
       throw error;
     }
-    this.#described = plan.described;
+    this.#header = plan.header;
     this.loss = plan.loss;
   }
 
   /** Whether a write of this size fits into the file as it is, after the write under way. */
-  hasRoomFor(size: CommitSize): boolean {
+  hasRoomFor(size: TransactionSize): boolean {
     return this.#preallocation.has(this.#estimate(size, false));
   }
 
@@ -123,7 +129,7 @@ export class LmdbWriter {
    *
    * @throws what `failureOf` names
    */
-  async reserve(size: CommitSize): Promise<void> {
+  async reserve(size: TransactionSize): Promise<void> {
     this.#begin();
     await this.#preallocation.extend(this.#roomFor(size, false));
   }
@@ -138,21 +144,21 @@ export class LmdbWriter {
     this.#file.assertLinked();
   }
 
-  /** @returns the description of the store */
-  #begin(): Described | null {
+  /** @returns the store's header */
+  #begin(): StoreHeader | null {
     this.assertLinked();
     if (this.#mustProbe) {
       probe(this.#db);
-      // a commit that failed may still have reached the disk
-      this.#described = undefined;
+      // a transaction that failed may still have reached the disk
+      this.#header = undefined;
       this.#mustProbe = false;
     }
-    if (this.#described === undefined) {
-      this.#described = readDescribed(this.#db);
+    if (this.#header === undefined) {
+      this.#header = readHeader(this.#db);
       this.#slotMax = slotMaxOf(this.#db);
       this.#usedBytesMax = Infinity;
     }
-    return this.#described;
+    return this.#header;
   }
 
   async close(): Promise<void> {
@@ -160,8 +166,8 @@ export class LmdbWriter {
     await this.#preallocation.close();
   }
 
-  /** What the next commit needs of the file. LMDB is asked for its size only if the estimate does not fit. */
-  #roomFor(size: CommitSize, growsAhead: boolean): Room {
+  /** What the next transaction needs of the file. LMDB is asked for its size only if the estimate does not fit. */
+  #roomFor(size: TransactionSize, growsAhead: boolean): SpaceNeeded {
     const estimate = this.#estimate(size, growsAhead);
     if (this.#preallocation.has(estimate)) return estimate;
     const { lastPageNumber, pageSize } = statsOf(this.#db);
@@ -170,15 +176,15 @@ export class LmdbWriter {
     return this.#estimate(size, growsAhead);
   }
 
-  #estimate(size: CommitSize, growsAhead: boolean): Room {
+  #estimate(size: TransactionSize, growsAhead: boolean): SpaceNeeded {
     const usedBytes = this.#usedBytesMax;
-    const needBytes = commitBytesMax(size, { usedBytes, pageBytes: this.#pageBytes });
-    const spareBytes = growsAhead ? Math.min(2 * needBytes, STORAGE_KNOBS.spareBytesMax) : 0;
+    const needBytes = transactionBytesMax(size, { usedBytes, pageBytes: this.#pageBytes });
+    const spareBytes = growsAhead ? Math.min(2 * needBytes, STORAGE_OPTIONS.spareBytesMax) : 0;
     return { usedBytes, needBytes, spareBytes };
   }
 
   /** Resolves when all of it is durable. */
-  async #commit(...entries: readonly ReadonlyMap<number, Buffer | null>[]): Promise<void> {
+  async #transact(...entries: readonly ReadonlyMap<number, Buffer | null>[]): Promise<void> {
     const db = this.#db;
     await db.batch(() => {
       for (const list of entries) {
@@ -192,18 +198,18 @@ export class LmdbWriter {
     });
   }
 
-  #plan(batches: readonly (StoreBatch | null)[], before: Described | null, missing: number): Plan {
+  #plan(batches: readonly (StoreBatch | null)[], before: StoreHeader | null, missing: number): Plan {
     const slots = new Map<number, Buffer | null>();
     let { damaged, tally: lost } = this.loss;
     let meta = before?.meta ?? null;
     let tally = before?.tally ?? TALLY_ZERO;
-    const set = (slot: number, sealed: Buffer | null): void => {
-      const replaced = this.#sealed(slotKey(slot), slots);
+    const set = (slot: number, stored: Buffer | null): void => {
+      const replaced = this.#stored(slotKey(slot), slots);
       // damaged records stay in the tally until the loss is mended
       if (damaged.has(slot)) damaged = without(damaged, slot);
-      else if (replaced !== null) tally = withoutRecord(tally, writtenSealOf(slot, replaced));
-      if (sealed !== null) tally = withRecord(tally, sealOf(sealed));
-      slots.set(slot, sealed);
+      else if (replaced !== null) tally = withoutRecord(tally, originalChecksumOf(slot, replaced));
+      if (stored !== null) tally = withRecord(tally, storedChecksumOf(stored));
+      slots.set(slot, stored);
       this.#slotMax = Math.max(this.#slotMax, slot);
     };
     for (const batch of batches) {
@@ -213,16 +219,16 @@ export class LmdbWriter {
         lost = TALLY_ZERO;
         continue;
       }
-      for (const { slot, bytes } of batch.put) set(slot, seal(slot, bytes));
+      for (const { slot, bytes } of batch.put) set(slot, withChecksum(slot, bytes));
       for (const slot of batch.remove) set(slot, null);
       meta = metaAfter(meta, batch.meta);
     }
     tally = { ...tally, records: tally.records + missing };
-    if (missing > 0) meta ??= { sequence: 0, wallMs: 0, counter: 0, metadata: null };
-    return { slots, described: meta === null ? null : { meta, tally }, loss: { damaged, tally: lost } };
+    if (missing > 0) meta ??= { sequence: 0, wallMs: 0, counter: 0, knowledge: null };
+    return { slots, header: meta === null ? null : { meta, tally }, loss: { damaged, tally: lost } };
   }
 
-  #sealed(slot: number, planned: ReadonlyMap<number, Buffer | null>): Buffer | null {
+  #stored(slot: number, planned: ReadonlyMap<number, Buffer | null>): Buffer | null {
     const value = planned.get(slot);
     if (value !== undefined) return value;
     return slot > this.#slotMax ? null : (this.#db.get(slot) ?? null);
@@ -238,7 +244,7 @@ function without(slots: ReadonlySet<number>, slot: number): ReadonlySet<number> 
 function sizesOf(
   slots: ReadonlyMap<number, Buffer | null>,
   slotMax: number,
-): Pick<CommitSize, 'appended' | 'scattered'> {
+): Pick<TransactionSize, 'appended' | 'scattered'> {
   const appended: number[] = [];
   const scattered: number[] = [];
   for (const [slot, value] of slots) (slot > slotMax ? appended : scattered).push(value?.length ?? 0);

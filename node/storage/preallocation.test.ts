@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { open, type RootDatabase } from 'lmdb';
-import { Preallocation, commitBytesMax } from './preallocation.ts';
+import { Preallocation, transactionBytesMax } from './preallocation.ts';
 import { logChanges } from './stored-log.ts';
 import { testEntries } from '../../test/support/commit-log.ts';
 import { useDirectory } from '../../test/support/directory.ts';
@@ -98,7 +98,7 @@ describe('preallocated space', () => {
             for (const at of removed) if (!puts.has(at % slots)) gone.add(at % slots);
           }
           const before = statsOf(store);
-          const room = commitBytesMax(
+          const room = transactionBytesMax(
             { appended, scattered: [...puts.values(), ...[...gone].map(() => 0)], metaBytes, logEntries },
             { usedBytes: (before.lastPageNumber + 1) * before.pageSize, pageBytes: before.pageSize },
           );

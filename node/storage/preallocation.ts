@@ -1,34 +1,35 @@
 /**
- * Extends LMDB's file with zeros before a commit, by at least as much as the commit may need. Two reasons:
+ * Extends LMDB's file with zeros before a transaction, by at least as much as the transaction may need. Two reasons:
  *
- *   safety   LMDB 3.5 does not survive a disk that fills up during a commit: after 10 to 200 such failures its heap
- *            is corrupt and the process dies (`malloc(): invalid size`). Without enough space, the commit is refused
- *            before it reaches LMDB.
+ *   safety   LMDB 3.5 does not survive a disk that fills up during a transaction: after 10 to 200 such failures its
+ *            heap is corrupt and the process dies (`malloc(): invalid size`). Without enough space, the transaction is
+ *            refused before it reaches LMDB.
  *   speed    Flushing a file that grew also writes the file system's journal; flushing within the file does not. A
- *            commit of 32 records takes 0.69 instead of 0.93 ms (median, reference machine, in turns).
+ *            transaction of 32 records takes 0.69 instead of 0.93 ms (median, reference machine, in turns).
  *
- * Zeros are only written behind the end of the file, and only between commits, so they never hit a page of LMDB. LMDB
- * ignores pages that its tree does not name. A copy-on-write file system (btrfs, ZFS) can still fill up during a
- * commit.
+ * Zeros are only written behind the end of the file, and only between transactions, so they never hit a page of LMDB.
+ * LMDB ignores pages that its tree does not name. A copy-on-write file system (btrfs, ZFS) can still fill up during a
+ * transaction.
  */
 import { open, type FileHandle } from 'node:fs/promises';
-import { PAGE_ENTRIES } from '../protocol/state/log/log-page.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
+import { PAGE_ENTRIES } from '../protocol/state/log-page.ts';
+import { STORAGE_OPTIONS } from './options.ts';
 
-const { preallocatedBytes: GROWTH_BYTES, preallocatedBytesMin: LEFT_BYTES_MIN } = STORAGE_KNOBS;
+const { preallocatedBytes: GROWTH_BYTES, preallocatedBytesMin: LEFT_BYTES_MIN } = STORAGE_OPTIONS;
 /** Never written, so it takes no memory. A new buffer for each use would trigger full garbage collections. */
 const ZEROS = Buffer.alloc(GROWTH_BYTES);
 
-/** What a commit asks of the file. */
-export interface Room {
+/** What a transaction asks of the file. */
+export interface SpaceNeeded {
   /** end of the pages in use */
   readonly usedBytes: number;
-  /** what the commit may write behind them */
+  /** what the transaction may write behind them */
   readonly needBytes: number;
-  /** room for later commits, which is taken only if the disk has it */
+  /** room for later transactions, which is taken only if the disk has it */
   readonly spareBytes: number;
 }
 
+/** Keeps LMDB's file long enough for the next transaction. */
 export class Preallocation {
   readonly #file: string;
   #handle: FileHandle | null = null;
@@ -40,16 +41,16 @@ export class Preallocation {
   }
 
   /** Whether the file is long enough already. See `extend`. */
-  has(room: Room): boolean {
+  has(room: SpaceNeeded): boolean {
     return this.#endsAt >= wantedEnd(room);
   }
 
   /**
-   * Extends the file if necessary. No commit may be under way.
+   * Extends the file if necessary. No transaction may be under way.
    *
    * @throws the system's error (ENOSPC, EIO, …) when there is not enough space
    */
-  async extend(room: Room): Promise<void> {
+  async extend(room: SpaceNeeded): Promise<void> {
     if (this.has(room)) return;
     const wanted = wantedEnd(room);
     this.#handle ??= await open(this.#file, 'r+');
@@ -69,31 +70,31 @@ export class Preallocation {
   }
 }
 
-function wantedEnd({ usedBytes, needBytes, spareBytes }: Room): number {
+function wantedEnd({ usedBytes, needBytes, spareBytes }: SpaceNeeded): number {
   return usedBytes + Math.max(needBytes + spareBytes, LEFT_BYTES_MIN);
 }
 
-/** What a commit will change. */
-export interface CommitSize {
+/** What a transaction will change. */
+export interface TransactionSize {
   /** bytes of each value under a new greatest key */
   readonly appended: readonly number[];
   /** bytes of each value under an existing key; 0 for a key that is removed */
   readonly scattered: readonly number[];
-  /** bytes of the store's description */
+  /** bytes of the store's header */
   readonly metaBytes: number;
-  /** entries that are appended to the log of own commits */
+  /** entries that are appended to the log of own transactions */
   readonly logEntries: number;
 }
 
 /**
- * The most bytes that a commit may write behind the pages in use. LMDB copies every page that it changes, and has free
- * pages only sometimes. The bound counts leaves, which split in half; for each existing key one leaf and a neighbour;
- * the branches above them; and the lists of free pages, all of which may be rewritten.
+ * The most bytes that a transaction may write behind the pages in use. LMDB copies every page that it changes, and has
+ * free pages only sometimes. The bound counts leaves, which split in half; for each existing key one leaf and a
+ * neighbour; the branches above them; and the lists of free pages, all of which may be rewritten.
  *
  * @see lmdb dependencies/lmdb/libraries/liblmdb/mdb.c, mdb_page_touch, mdb_page_split, mdb_rebalance, mdb_freelist_save
  */
-export function commitBytesMax(
-  { appended, scattered, metaBytes, logEntries }: CommitSize,
+export function transactionBytesMax(
+  { appended, scattered, metaBytes, logEntries }: TransactionSize,
   { usedBytes, pageBytes }: { readonly usedBytes: number; readonly pageBytes: number },
 ): number {
   const usedPages = Math.ceil(usedBytes / pageBytes);

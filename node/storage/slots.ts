@@ -16,9 +16,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { StorageFailedError } from '../errors.ts';
 import { tryLock, type Unlock } from '../system/file-lock.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
+import { STORAGE_OPTIONS } from './options.ts';
 import { assertFormat } from './store-format.ts';
 
+/** A state directory on a shared volume, locked for this process. */
 export interface Slot {
   readonly number: number;
   /** the state directory */
@@ -31,6 +32,7 @@ export interface Slot {
   release(): void;
 }
 
+/** Where the slots are, and which one this replica prefers. */
 export interface SlotOptions {
   /** the directory of slots; created if necessary */
   readonly dir: string;
@@ -46,7 +48,11 @@ export interface SlotOptions {
 const SLOTS_MAX = 4096;
 /** A starter holds this byte while it chooses, so that its checks never keep another starter from taking a slot. */
 const CHOOSING = 1 << 20;
-const { slotPatienceMs: PATIENCE_MS, slotLookMs: LOOK_EVERY_MS, slotTurnMsMax: TURN_MAX_MS } = STORAGE_KNOBS;
+const {
+  slotPatienceMs: PATIENCE_MS,
+  slotLookMs: LOOK_EVERY_MS,
+  slotTurnMsMax: TURN_MAX_MS,
+} = STORAGE_OPTIONS;
 
 /** @throws StorageFailedError, StorageFormatError */
 export async function takeSlot({ dir, place, patienceMs = PATIENCE_MS }: SlotOptions): Promise<Slot> {

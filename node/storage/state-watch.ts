@@ -11,8 +11,9 @@ import { repeat } from '../system/timers.ts';
 import type { Clock, Logger } from '../ports.ts';
 import type { StorageFailedError } from '../errors.ts';
 import { goneError, OpenFile } from './open-file.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
+import { STORAGE_OPTIONS } from './options.ts';
 
+/** Notices that files of the state directory were removed, moved or replaced. */
 export class StateWatch {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -36,7 +37,7 @@ export class StateWatch {
   }
 
   start(): void {
-    this.#cancel = repeat(this.#clock, STORAGE_KNOBS.watchMs, () => this.#look());
+    this.#cancel = repeat(this.#clock, STORAGE_OPTIONS.watchMs, () => this.#look());
   }
 
   stop(): void {

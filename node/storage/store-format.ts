@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { StorageFormatError } from '../errors.ts';
 import { FORMAT_KEY } from './lmdb-environment.ts';
 import { peek } from './lmdb-salvage.ts';
-import { STORE_DIR } from './past.ts';
+import { STORE_DIR } from './state-directory.ts';
 
 export const FORMAT = 'aethel-store/10';
 

@@ -1,12 +1,13 @@
 /**
- * The description of a store, kept beside its records: the caller's meta, and the tally of all records.
+ * The header of a store, kept beside its records: the caller's meta, and the tally of all records.
  *
  *   length of the text (uint32 big-endian) ++ JSON text ++ the caller's metadata, opaque
  */
 import type { BatchMeta, StoreMeta } from '../ports.ts';
 import type { Tally } from './tally.ts';
 
-export interface Described {
+/** What a store keeps beside its records. */
+export interface StoreHeader {
   readonly meta: StoreMeta;
   readonly tally: Tally;
 }
@@ -28,9 +29,9 @@ export function metaAfter(before: StoreMeta | null, { follows, ...meta }: BatchM
   return { ...meta, metadata: stored && Buffer.concat([stored, meta.metadata ?? new Uint8Array(0)]) };
 }
 
-export function encodeDescribed({ meta, tally }: Described): Buffer {
-  const { sequence, wallMs, counter, metadata } = meta;
-  const text: Text = { sequence, wallMs, counter, ...tally, hasKnowledge: metadata !== null };
+export function encodeHeader({ meta, tally }: StoreHeader): Buffer {
+  const { sequence, wallMs, counter, knowledge } = meta;
+  const text: Text = { sequence, wallMs, counter, ...tally, hasKnowledge: knowledge !== null };
   const bytes = Buffer.from(JSON.stringify(text));
   const length = Buffer.alloc(4);
   length.writeUInt32BE(bytes.length);
@@ -38,7 +39,7 @@ export function encodeDescribed({ meta, tally }: Described): Buffer {
 }
 
 /** @param bytes as encoded; their checksum was verified */
-export function decodeDescribed(bytes: Uint8Array): Described {
+export function decodeHeader(bytes: Uint8Array): StoreHeader {
   const all = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const end = 4 + all.readUInt32BE(0);
   const text = JSON.parse(all.toString('utf8', 4, end)) as Text;

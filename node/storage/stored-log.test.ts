@@ -37,9 +37,9 @@ describe('the stored log of commits', () => {
     const storage = await openStore(dir, writer);
     expect(storage.commitLog()).toBeNull();
     for (let size = 50; size <= 600; size += 50) {
-      await storage.commit(batch(testEntries(50, size - 50)));
-      if (size === 200) await storage.commit(batch(testEntries(50, size - 50)));
-      await storage.settleLog();
+      await storage.write(batch(testEntries(50, size - 50)));
+      if (size === 200) await storage.write(batch(testEntries(50, size - 50)));
+      await storage.awaitLog();
       expect(proofIn(storage.commitLog(), 3)).toEqual(proofIn(logOf(testEntries(size)), 3));
     }
     await storage.close();
@@ -52,12 +52,12 @@ describe('the stored log of commits', () => {
     const storage = await openStore(dir, writer);
     let size = 0;
     const write = async (): Promise<void> => {
-      await storage.commit(batch(testEntries(1, size)));
+      await storage.write(batch(testEntries(1, size)));
       size += 1;
     };
     for (let n = 0; n < 3; n += 1) await write();
     let isSettled: true | null = null;
-    void storage.settleLog().then(() => (isSettled = true));
+    void storage.awaitLog().then(() => (isSettled = true));
     // At this pace the journal is neither quiet nor due before the wait ends.
     await poll(() => write().then(() => isSettled), { everyMs: 10, budgetMs: 10_000 });
     const shown = storage.commitLog()?.size ?? 0;
@@ -77,7 +77,7 @@ describe('the stored log of commits', () => {
       const storage = await LmdbStorage.open(dir);
       const entries = testEntries(300_000);
       for (let from = 0; from < entries.length; from += 20_000)
-        await storage.commit(batch(entries.slice(from, from + 20_000)));
+        await storage.write(batch(entries.slice(from, from + 20_000)));
       const from = entries.length - 262_144;
       expect(proofIn(storage.commitLog(), from)).toEqual(proofIn(logOf(entries), from));
       expect(storage.commitLog()?.consistency(from - 64, entries.length)).toBeNull();
@@ -89,14 +89,14 @@ describe('the stored log of commits', () => {
 
   it('begins a log with another name when its newest page is damaged', async () => {
     const storage = await LmdbStorage.open(dir);
-    await storage.commit(batch(testEntries(200)));
+    await storage.write(batch(testEntries(200)));
     await storage.close();
     const db = openDatabase(dir);
     await db.put(LOG_KEY, Buffer.alloc(100, 1));
     await db.close();
     const again = await LmdbStorage.open(dir);
     const later = testEntries(100, 200);
-    await again.commit(batch(later));
+    await again.write(batch(later));
     expect(again.commitLog()?.name).toBe(later[0]?.first);
     expect(proofIn(again.commitLog(), 3)).toEqual(proofIn(logOf(later), 3));
     await again.close();
@@ -121,7 +121,7 @@ describe('the stored log of commits', () => {
     again.endLogAfterLoss();
     expect(again.commitLog()).toBeNull();
     const later = testEntries(100, 250);
-    await again.commit(batch(later));
+    await again.write(batch(later));
     expect(proofIn(again.commitLog(), 3)).toEqual(proofIn(logOf(later), 3));
     await again.close();
   });
@@ -139,8 +139,8 @@ describe('the stored log of commits', () => {
     const { storage, lines } = await watched();
     expect(lines).toMatchObject([{ message: ENDED }]);
     expect(storage.commitLog()).toBeNull();
-    await storage.commit(batch(testEntries(300, 250)));
-    await storage.settleLog();
+    await storage.write(batch(testEntries(300, 250)));
+    await storage.awaitLog();
     expect([storage.commitLog()?.size, lines.length]).toEqual([300, 1]);
     await storage.close();
   });
@@ -151,7 +151,7 @@ describe('the stored log of commits', () => {
     const db = openDatabase(dir);
     await db.put(LOG_KEY, Buffer.alloc(100, 1));
     await db.close();
-    await storage.commit(batch(testEntries(1, 250)));
+    await storage.write(batch(testEntries(1, 250)));
     expect([storage.commitLog()?.size, storage.commitLog()?.size]).toEqual([1, 1]);
     expect(lines).toMatchObject([{ message: ENDED }]);
     await storage.close();
@@ -214,7 +214,7 @@ describe('the stored log of commits', () => {
       slot,
       bytes: Buffer.from(`record ${slot} `.padEnd(400)),
     }));
-    await storage.commit({ ...batch(testEntries(250)), put });
+    await storage.write({ ...batch(testEntries(250)), put });
     await storage.close();
     return storage;
   }

@@ -3,19 +3,13 @@
  * keys, where a new page replaces the oldest. They are written in the same transaction as the commits' records.
  */
 import type { Logger } from '../ports.ts';
-import { CommitLog } from '../protocol/state/log/commit-log.ts';
-import {
-  appended,
-  decodePage,
-  encodePage,
-  type LogEntry,
-  type LogPage,
-} from '../protocol/state/log/log-page.ts';
-import { STORAGE_KNOBS } from './knobs.ts';
+import { CommitLog } from '../protocol/state/commit-log.ts';
+import { appended, decodePage, encodePage, type LogEntry, type LogPage } from '../protocol/state/log-page.ts';
+import { STORAGE_OPTIONS } from './options.ts';
 import { LOG_KEY, LOG_RING_KEY, type Database } from './lmdb-environment.ts';
-import { seal, unseal } from './seal.ts';
+import { withChecksum, checkedContent } from './checksum.ts';
 
-const { logPages, logCheckEntries } = STORAGE_KNOBS;
+const { logPages, logCheckEntries } = STORAGE_OPTIONS;
 
 /** The values by key that append these entries to the log. */
 export function logChanges(db: Database, entries: readonly LogEntry[]): ReadonlyMap<number, Buffer> {
@@ -23,7 +17,7 @@ export function logChanges(db: Database, entries: readonly LogEntry[]): Readonly
   return new Map(
     pages.map((page, i) => {
       const key = i === pages.length - 1 ? LOG_KEY : ringKey(page.number);
-      return [key, seal(key, encodePage(page))];
+      return [key, withChecksum(key, encodePage(page))];
     }),
   );
 }
@@ -65,7 +59,7 @@ export class StoredLog {
     try {
       this.#newest();
     } catch {
-      // The entries are durable, so their commit must not fail. The next write reports a broken LMDB.
+      // The entries are durable, so their write must not fail. The next write reports a broken LMDB.
     }
   }
 
@@ -117,8 +111,8 @@ export class StoredLog {
 
 /** @returns null when there is none, or it is damaged */
 function readPage(db: Database, key: number): LogPage | null {
-  const sealed = db.get(key);
-  const bytes = sealed === undefined ? null : unseal(key, sealed);
+  const stored = db.get(key);
+  const bytes = stored === undefined ? null : checkedContent(key, stored);
   return bytes === null ? null : decodePage(Buffer.from(bytes));
 }
 

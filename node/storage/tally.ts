@@ -1,7 +1,7 @@
 /**
- * The number of records that a store should hold, and the sum of their checksums. Both are written in the same commits
- * as the records. So a missing record is noticed even when nothing of it is left, and an old copy of the store is not
- * mistaken for the newest.
+ * The number of records that a store should hold, and the sum of their checksums. Both are written in the same
+ * transactions as the records. So a missing record is noticed even when nothing of it is left, and an old copy of the
+ * store is not mistaken for the newest.
  */
 export interface Tally {
   readonly records: number;
@@ -13,7 +13,7 @@ const MODULUS = 2 ** 48;
 
 export const TALLY_ZERO: Tally = { records: 0, sum: 0 };
 
-/** The tally itself is lost: it differs from whatever is found, however much is committed. */
+/** The tally itself is lost: it differs from whatever is found, however much is written. */
 export const TALLY_LOST: Tally = { records: -(2 ** 40), sum: 0 };
 
 export function withRecord({ records, sum }: Tally, checksum: number): Tally {

@@ -38,8 +38,8 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     });
 
     it('gives back after a restart what was committed, in slot order', async () => {
-      await storage.commit(batch(1, { 7: 'seven', 300: 'three hundred', 0: 'zero' }));
-      await storage.commit(batch(2, { 65_536: 'big', 8: '' }));
+      await storage.write(batch(1, { 7: 'seven', 300: 'three hundred', 0: 'zero' }));
+      await storage.write(batch(2, { 65_536: 'big', 8: '' }));
       await reopen();
       expect(dump(storage)).toEqual({
         meta: { sequence: 2, wallMs: 1002, counter: 0, metadata: null },
@@ -54,8 +54,8 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     });
 
     it('replaces and removes', async () => {
-      await storage.commit(batch(1, { 1: 'one', 2: 'two', 3: 'three' }));
-      await storage.commit(batch(2, { 1: 'uno' }, [2, 999]));
+      await storage.write(batch(1, { 1: 'one', 2: 'two', 3: 'three' }));
+      await storage.write(batch(2, { 1: 'uno' }, [2, 999]));
       await reopen();
       expect(dump(storage).records).toEqual([
         [1, 'uno'],
@@ -70,19 +70,19 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
         return bytes === null ? null : Buffer.from(bytes).toString('utf8');
       };
       for (const [slot, text] of texts.entries()) {
-        await storage.commit(batch(slot, { [slot]: text }));
+        await storage.write(batch(slot, { [slot]: text }));
         for (const known of [0, slot >> 1, slot]) expect([null, texts[known]]).toContain(read(known));
       }
       expect(await poll(async () => read(39), { everyMs: 5, budgetMs: 5_000 })).toBe(texts[39]);
       expect(texts.map((_, slot) => read(slot))).toEqual(texts);
       expect(read(40)).toBeNull();
-      await storage.commit(batch(41, {}, [3]));
+      await storage.write(batch(41, {}, [3]));
       const isGone = async (): Promise<true | null> => (read(3) === null ? true : null);
       expect(await poll(isGone, { everyMs: 5, budgetMs: 5_000 })).toBe(true);
     });
 
     it('keeps the meta of a batch that changes no record', async () => {
-      await storage.commit(batch(41, {}));
+      await storage.write(batch(41, {}));
       await reopen();
       expect(dump(storage)).toEqual({
         meta: { sequence: 41, wallMs: 1041, counter: 0, metadata: null },
@@ -95,7 +95,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       const numbers = Array.from({ length: 200 }, (_, i) => i + 1);
       await Promise.all(
         numbers.map(async (n) => {
-          await storage.commit(batch(n, { [n]: `n${n}`, 0: `last ${n}` }, n > 1 ? [n - 1] : []));
+          await storage.write(batch(n, { [n]: `n${n}`, 0: `last ${n}` }, n > 1 ? [n - 1] : []));
           finished.push(n);
         }),
       );
@@ -116,7 +116,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
         Uint8Array.from({ length: 256 }, (_, i) => i),
         new Uint8Array(200_000).fill(255),
       ];
-      await storage.commit({
+      await storage.write({
         put: values.map((bytes, slot) => ({ slot, bytes })),
         remove: [],
         meta: { sequence: 1, wallMs: 1, counter: 65_535, metadata: null },
@@ -128,7 +128,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
 
     it('keeps what the caller gave, even when the caller reuses its buffer', async () => {
       const bytes = Buffer.from('first');
-      const done = storage.commit({
+      const done = storage.write({
         put: [{ slot: 1, bytes }],
         remove: [],
         meta: { sequence: 1, wallMs: 1, counter: 0, metadata: null },
@@ -140,9 +140,9 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     });
 
     it('finishes what was called before it closes, and refuses what is called after', async () => {
-      const before = storage.commit(batch(1, { 1: 'one' }));
+      const before = storage.write(batch(1, { 1: 'one' }));
       const closing = storage.close();
-      const after = storage.commit(batch(2, { 2: 'two' }));
+      const after = storage.write(batch(2, { 2: 'two' }));
       await expect(after).rejects.toMatchObject({ constructor: StorageFailedError, code: 'CLOSED' });
       await before;
       await closing;
@@ -154,7 +154,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
 
     it('names the slot whose bytes are not what was written', async () => {
       const value = 'a value that is long enough to be found in a file';
-      await storage.commit(batch(1, { 4: 'fine', 5: value, 6: 'fine too' }));
+      await storage.write(batch(1, { 4: 'fine', 5: value, 6: 'fine too' }));
       await storage.close();
       await world.damage(5, Buffer.from(value));
       storage = await world.open();
@@ -163,10 +163,10 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       );
     });
 
-    it('keeps its metadata, tells none from empty, and has none after the restart of a new store', async () => {
-      const samples = [null, new Uint8Array(0), Uint8Array.from({ length: 5_000 }, (_, i) => i % 251)];
-      for (const metadata of samples) {
-        await storage.commit({
+    it('keeps its knowledge, tells none from empty, and has none after the restart of a new store', async () => {
+      const knowledges = [null, new Uint8Array(0), Uint8Array.from({ length: 5_000 }, (_, i) => i % 251)];
+      for (const knowledge of knowledges) {
+        await storage.write({
           put: [],
           remove: [],
           meta: { sequence: 1, wallMs: 1, counter: 0, metadata },
@@ -178,8 +178,8 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
 
     it('appends metadata that follows, and replaces all with metadata that does not', async () => {
       const commit = (text: string, more: { readonly follows?: number } = {}): Promise<void> => {
-        const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: Buffer.from(text), ...more };
-        return storage.commit({ put: [], remove: [], meta });
+        const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: Buffer.from(text), ...more };
+        return storage.write({ put: [], remove: [], meta });
       };
       const stored = async (): Promise<string> => {
         await reopen();
@@ -199,7 +199,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     describe('of which a record is damaged and another one lost', () => {
       const value = 'a value that is long enough to be found in a file';
       beforeEach(async () => {
-        await storage.commit(batch(1, { 4: 'fine', 5: value, 6: 'fine too', 7: 'gone' }));
+        await storage.write(batch(1, { 4: 'fine', 5: value, 6: 'fine too', 7: 'gone' }));
         await storage.close();
         await world.damage(5, Buffer.from(value));
         await world.lose(7);
@@ -223,10 +223,10 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
 
       it('reports them at every start until they are mended, whatever is committed', async () => {
         survey(storage);
-        await storage.commit(batch(2, { 8: 'new' }, [4]));
+        await storage.write(batch(2, { 8: 'new' }, [4]));
         await reopen();
         expect(survey(storage).faults.map(({ slot }) => slot)).toEqual([5, null]);
-        await storage.commit(batch(3, { 5: 'another one in its place' }));
+        await storage.write(batch(3, { 5: 'another one in its place' }));
         await reopen();
         expect(survey(storage).faults.map(({ slot }) => slot)).toEqual([null]);
       });
@@ -234,9 +234,9 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       it('reports nothing more once they are mended, together with what is committed meanwhile', async () => {
         survey(storage);
         await Promise.all([
-          storage.commit(batch(2, { 8: 'new' })),
-          storage.mend(),
-          storage.commit(batch(3, { 9: 'newer' }, [6])),
+          storage.write(batch(2, { 8: 'new' })),
+          storage.clearDamage(),
+          storage.write(batch(3, { 9: 'newer' }, [6])),
         ]);
         await reopen();
         expect(survey(storage)).toEqual({
@@ -252,7 +252,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     });
 
     it('misses a lost record even when all of them are', async () => {
-      await storage.commit(batch(1, { 4: 'only' }));
+      await storage.write(batch(1, { 4: 'only' }));
       await storage.close();
       await world.lose(4);
       storage = await world.open();

@@ -112,7 +112,7 @@ async function heal(host: Host, write: (n: number) => void): Promise<string | nu
       peers: () => host.core.peers(),
       others: () => 2,
       settled: () => true,
-      mend: async () => undefined,
+      clearDamage: async () => undefined,
       healed() {},
       clock,
       logger: { error() {}, warn() {}, info() {}, debug() {} },

@@ -36,7 +36,7 @@ describe('a node that is killed', () => {
       );
       const lost = slots.get(certain[0] ?? '');
       if (meta === null || lost === undefined) throw new Error('no acknowledged write after a round');
-      await storage.commit({ put: [], remove: [lost], meta });
+      await storage.write({ put: [], remove: [lost], meta });
       await storage.close();
     };
     const report = await killRounds({ ...ONE_FULL_ROUND, whileDead: loseOne });
@@ -55,7 +55,7 @@ describe('a node that is killed', () => {
         const twin = signRecord({ ...decodeRecord(canonicalOf(first.bytes)), value: '-1' }, (bytes) =>
           identity.sign(bytes),
         );
-        await storage.commit({ put: [{ slot: first.slot, bytes: keptForm(twin) }], remove: [], meta });
+        await storage.write({ put: [{ slot: first.slot, bytes: keptForm(twin) }], remove: [], meta });
         await storage.close();
       };
       const report = await killRounds({ ...ONE_FULL_ROUND, whileDead: useTwice });

@@ -84,7 +84,7 @@ async function stored(authors: number) {
   };
   const meta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
   for (let from = 0; from < RECORDS; from += BATCH)
-    await storage.commit({
+    await storage.write({
       put: Array.from({ length: BATCH }, (_, i) => keptOf(from + i)),
       remove: [],
       meta,

@@ -175,10 +175,7 @@ function bytesOf(hex: string): Buffer {
 }
 
 /** Lets the power go at many instants. @returns what was wrong, and when; some of it is enough */
-async function faultsAfter(
-  steps: readonly Step[],
-  directory: string,
-): Promise<readonly string[]> {
+async function faultsAfter(steps: readonly Step[], directory: string): Promise<readonly string[]> {
   const faults: string[] = [];
   const random = rngOf(1);
   const disks = { 'data.mdb': new Disk(), journal: new Disk() };

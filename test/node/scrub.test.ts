@@ -152,8 +152,8 @@ describe('the scrub', () => {
       });
     const commit = async (): Promise<void> => {
       const { put = [], remove = [] } = replica.takeChanges() ?? {};
-      const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
-      await storage.commit({
+      const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
+      await storage.write({
         put: put.map(({ slot, record }) => ({ slot, bytes: keptForm(record) })),
         remove,
         meta,

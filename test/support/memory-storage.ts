@@ -4,7 +4,7 @@
  */
 import type { Storage, StoreBatch, StoreFault, StoreMeta } from '../../node/ports.ts';
 import { StorageCorruptError, StorageFailedError } from '../../node/errors.ts';
-import { contentOf, seal, sealOf, unseal } from '../../node/storage/seal.ts';
+import { contentOf, withChecksum, storedChecksumOf, checkedContent } from '../../node/storage/checksum.ts';
 import { metaAfter } from '../../node/storage/store-meta.ts';
 import {
   difference,
@@ -19,7 +19,7 @@ import {
 export interface MemoryDisk {
   meta: StoreMeta | null;
   tally: Tally;
-  /** sealed values by slot */
+  /** stored values by slot */
   readonly records: Map<number, Uint8Array>;
 }
 
@@ -45,20 +45,20 @@ export class MemoryStorage implements Storage {
   }
 
   read(slot: number): Uint8Array | null {
-    const sealed = this.#isClosed ? undefined : this.#disk.records.get(slot);
-    return sealed === undefined ? null : unseal(slot, sealed);
+    const stored = this.#isClosed ? undefined : this.#disk.records.get(slot);
+    return stored === undefined ? null : checkedContent(slot, stored);
   }
 
-  async commit(batch: StoreBatch): Promise<void> {
+  async write(batch: StoreBatch): Promise<void> {
     if (this.#isClosed) throw closed();
-    for (const { slot, bytes } of batch.put) this.#set(slot, seal(slot, bytes));
+    for (const { slot, bytes } of batch.put) this.#set(slot, withChecksum(slot, bytes));
     for (const slot of batch.remove) this.#set(slot, null);
     this.#disk.meta = metaAfter(this.#disk.meta, batch.meta);
     // a disk takes a while: no caller may rely on continuing in the same turn
     await Promise.resolve();
   }
 
-  async mend(): Promise<void> {
+  async clearDamage(): Promise<void> {
     if (this.#isClosed) throw closed();
     for (const slot of this.#damaged) this.#set(slot, null);
     this.#disk.tally = difference(this.#disk.tally, this.#loss);
@@ -71,16 +71,16 @@ export class MemoryStorage implements Storage {
     await Promise.resolve();
   }
 
-  #set(slot: number, sealed: Uint8Array | null): void {
+  #set(slot: number, stored: Uint8Array | null): void {
     const disk = this.#disk;
     const before = disk.records.get(slot);
     // damaged records stay in the tally until the loss is mended
     if (!this.#damaged.delete(slot) && before !== undefined)
-      disk.tally = withoutRecord(disk.tally, sealOf(before));
-    if (sealed === null) disk.records.delete(slot);
+      disk.tally = withoutRecord(disk.tally, storedChecksumOf(before));
+    if (stored === null) disk.records.delete(slot);
     else {
-      disk.tally = withRecord(disk.tally, sealOf(sealed));
-      disk.records.set(slot, sealed);
+      disk.tally = withRecord(disk.tally, storedChecksumOf(stored));
+      disk.records.set(slot, stored);
     }
   }
 
@@ -91,13 +91,13 @@ export class MemoryStorage implements Storage {
     const bad = new Set<number>();
     let found = TALLY_ZERO;
     const snapshot = [...this.#disk.records].toSorted(([a], [b]) => a - b);
-    for (const [slot, sealed] of snapshot) {
-      const bytes = unseal(slot, sealed);
+    for (const [slot, stored] of snapshot) {
+      const bytes = checkedContent(slot, stored);
       if (bytes === null) {
         bad.add(slot);
-        damaged({ slot, records: 1, detail: 'checksum mismatch', bytes: contentOf(sealed) });
+        damaged({ slot, records: 1, detail: 'checksum mismatch', bytes: contentOf(stored) });
       } else {
-        found = withRecord(found, sealOf(sealed));
+        found = withRecord(found, storedChecksumOf(stored));
         yield { slot, bytes };
       }
     }

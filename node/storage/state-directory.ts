@@ -33,7 +33,8 @@ const MARK_TEXT =
   'If one of them is missing or empty, data was lost. The node then reports the loss and does not start empty.\n' +
   `To start without the lost data, stop the node and create an empty file ${ACCEPT_LOSS_FILE} beside this one.\n`;
 
-export interface Past {
+/** What the files of a state directory show. */
+export interface StateDirectory {
   /** a store was created here once */
   readonly hadStore: boolean;
   /** a key was here, because it is created before the store */
@@ -42,17 +43,18 @@ export interface Past {
   readonly acceptsLoss: boolean;
 }
 
-export function readPast(stateDir: string): Past {
-  const isThere = (...path: readonly string[]): boolean => existsSync(join(stateDir, ...path));
-  const hadStore = isThere(MARK_FILE);
-  const hadIdentity = hadStore || isThere(STORE_DIR, FILE_NAME);
-  return { hadStore, hadIdentity, acceptsLoss: isThere(ACCEPT_LOSS_FILE) };
+/** Changes nothing. A missing directory counts as empty. */
+export function inspectStateDirectory(stateDir: string): StateDirectory {
+  const exists = (...path: readonly string[]): boolean => existsSync(join(stateDir, ...path));
+  const hadStore = exists(MARK_FILE);
+  const hadIdentity = hadStore || exists(STORE_DIR, FILE_NAME);
+  return { hadStore, hadIdentity, acceptsLoss: exists(ACCEPT_LOSS_FILE) };
 }
 
 /** @throws BackupError if a restore into this directory has begun and not ended: the node would start empty */
 export function assertNoRestore(stateDir: string): void {
   const draft = join(stateDir, RESTORE_DRAFT);
-  if (!existsSync(draft) || readPast(stateDir).hadIdentity) return;
+  if (!existsSync(draft) || inspectStateDirectory(stateDir).hadIdentity) return;
   throw new BackupError(`a restore has not finished; run it again, or remove ${draft} to start without data`);
 }
 
@@ -69,6 +71,7 @@ export function recordAcceptedLoss(stateDir: string, lost: readonly string[], at
   return join(stateDir, name);
 }
 
+/** Removes the file `accept-loss`, if it is there. */
 export function removeAcceptance(stateDir: string): void {
   rmSync(join(stateDir, ACCEPT_LOSS_FILE), { force: true });
 }

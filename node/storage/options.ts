@@ -1,5 +1,5 @@
-/** All knobs of the storage room. Those of the group commit are in runtime/group-commit.ts. */
-export const STORAGE_KNOBS = {
+/** The options of the store. Those of the group commit are in runtime/group-commit.ts. */
+export const STORAGE_OPTIONS = {
   /**
    * One half of the journal. Default 1 MiB: some 80 groups of 32 writes. Raising it makes a start after a crash replay
    * more.
@@ -16,7 +16,7 @@ export const STORAGE_KNOBS = {
   journalDueMs: 5_000,
   /**
    * The journal is also written to LMDB when no batch has come for this long. Default 250 ms, well above the time
-   * between two commits of gossip: each write to LMDB costs as much as two batches in the journal.
+   * between two flushes of gossip: each write to LMDB costs as much as two batches in the journal.
    */
   journalQuietMs: 250,
 
@@ -31,16 +31,16 @@ export const STORAGE_KNOBS = {
    * A checkpoint that waits for LMDB asks the writer for it this often. Default 50 ms, a guess. So readers cause at
    * most 20 transactions a second. Raising it delays a checkpoint that follows a write.
    */
-  logSettleMs: 50,
+  logPollMs: 50,
   /** It waits no longer than this, and then covers fewer commits. Default 2 s, a guess for a failing disk. */
-  logSettleMsMax: 2_000,
+  logWaitMsMax: 2_000,
 
   /**
-   * LMDB's file grows by this much at once (preallocation.ts). Default 1 MiB: some 90 commits of 32 records, little for
-   * a small store.
+   * LMDB's file grows by this much at once (preallocation.ts). Default 1 MiB: some 90 transactions of 32 records,
+   * little for a small store.
    */
   preallocatedBytes: 1_048_576,
-  /** It grows when less than this is free for the next commit. Default 256 KiB. Below `preallocatedBytes`. */
+  /** It grows when less than this is free for the next transaction. Default 256 KiB. Below `preallocatedBytes`. */
   preallocatedBytesMin: 262_144,
   /**
    * Before the journal is written to LMDB, the file gets room for two more such writes, but at most this much. Then
