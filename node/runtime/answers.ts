@@ -8,7 +8,7 @@ import type { Clock, Logger } from '../ports.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { toEnd, type Pieces } from '../protocol/pieces.ts';
+import { runToEnd, type CooperativeTask } from '../protocol/cooperative-task.ts';
 import { listBytes, WRITTEN_MAX } from '../protocol/record-list.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { encodingReply } from '../protocol/sync/codec.ts';
@@ -71,7 +71,7 @@ export class Answers {
     cost.weight = ANSWER_WEIGHT;
     if (!isPush(question.message)) return yield* this.#send(question, yield* this.#find(question));
     this.#ask(question, (reply) => {
-      if (reply === null || recordsOf(reply).length === 0) return toEnd(this.#send(question, reply));
+      if (reply === null || recordsOf(reply).length === 0) return runToEnd(this.#send(question, reply));
       this.#modules.scheduler.submit(question.peer, {
         bytes: listBytes(recordsOf(reply)),
         waitMsMax: Infinity,
@@ -105,7 +105,7 @@ export class Answers {
     driver.dispatch({ type: 'asked', peer, lung, exchange, message, recordsMax: SLICE_RECORDS });
   }
 
-  *#send({ peer, isAwaited, answer }: Question, reply: SyncReply | null): Pieces<void> {
+  *#send({ peer, isAwaited, answer }: Question, reply: SyncReply | null): CooperativeTask<void> {
     yield;
     const bytes = reply === null || !isAwaited() ? null : yield* this.#encoding(reply);
     if (bytes === null || bytes.length < UNREAD_BYTES_MIN) return answer(bytes);

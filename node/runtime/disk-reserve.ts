@@ -59,7 +59,7 @@ const RECORD_BYTES = 1_024;
 const ROOMY_BYTES_MAX = 64 * MIB;
 
 /** Refuses values before the disk is so full that deletes would fail too. */
-export class DiskReserve implements DiskRoom {
+export class DiskReserve implements DiskQuota {
   readonly #modules: DiskReserveModules;
   #space: DiskSpace | null = null;
   #measuredAtMs = -Infinity;

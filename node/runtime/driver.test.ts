@@ -15,7 +15,7 @@ import { CONTACT_DEFAULTS } from '../protocol/contact/options.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { decodeRequest } from '../protocol/sync/codec.ts';
 import { recordsOf as offeredIn, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
-import { UPKEEP_DEFAULTS } from '../protocol/upkeep/knobs.ts';
+import { UPKEEP_DEFAULTS } from '../protocol/upkeep/options.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 import { GROUP_COMMIT_DEFAULTS } from './group-commit.ts';
 import { Listing } from './listing.ts';

@@ -9,7 +9,7 @@ it('names a record that it does not store, because members must not get it befor
   const group = new Group();
   group.add({ ...step, put: [{ slot: 1, record }], remove: [] });
   group.add({ ...step, put: [], remove: [1] });
-  expect([group.batch({ knowledge: new Uint8Array() }).put.size, [...group.recordIds()]]).toEqual([
+  expect([group.batch({ metadata: new Uint8Array() }).put.size, [...group.recordIds()]]).toEqual([
     0,
     [record.id],
   ]);

@@ -17,12 +17,12 @@
  */
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, BatchWriter, RecordBatch, Logger, StoreMeta } from '../ports.ts';
-import type { Effect, WriteRequest } from '../protocol/border.ts';
+import type { Effect, WriteRequest } from '../protocol/inputs-effects.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import { recalled, type FormerRecord } from '../protocol/state/former-record.ts';
-import { KnowledgeLog, type KnowledgePiece } from '../protocol/state/knowledge-log.ts';
-import type { LogEntry } from '../protocol/state/log-page.ts';
+import { MetadataLog, type MetadataUpdate } from '../protocol/state/metadata-log.ts';
+import type { LogEntry } from '../protocol/state/log/log-page.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { Watchdog } from './watchdog.ts';
 
@@ -94,7 +94,7 @@ export class GroupCommit {
   readonly #modules: GroupCommitModules;
   readonly #options: GroupCommitOptions;
   readonly #watchdog: Watchdog;
-  readonly #knowledge = new KnowledgeLog();
+  readonly #metadata = new MetadataLog();
   /** writes that were not stepped yet, and how many entries they have */
   #writes: WriteRequest[] = [];
   #entries = 0;
@@ -253,7 +253,7 @@ export class GroupCommit {
       this.#lastFlushAt = this.#modules.clock.monotonicMs();
       const hasWriters = group.requests.size > 0 || group.held.some(({ type }) => type === 'reply');
       // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
-      const stored = this.#store(group.batch(this.#knowledge.next(this.#modules.core.knowledge())));
+      const stored = this.#store(group.batch(this.#metadata.next(this.#modules.core.metadata())));
       // Only writers need this root. In back-to-back flushes, as during a snapshot, computing it would take longer
       // than storing the records.
       const state = hasWriters ? this.#state() : null;
@@ -390,7 +390,7 @@ export class Group {
   /** of the steps that are not in that map yet */
   readonly #unread: Persist['before'][] = [];
   readonly #commits: LogEntry[] = [];
-  #meta: Omit<StoreMeta, 'knowledge'> = { sequence: 0, wallMs: 0, counter: 0 };
+  #meta: Omit<StoreMeta, 'metadata'> = { sequence: 0, wallMs: 0, counter: 0 };
   #bytes = 0;
   /** somebody waits for it, or it is large */
   isUrgent = false;
@@ -425,8 +425,8 @@ export class Group {
     }
   }
 
-  batch(knowledge: KnowledgePiece): RecordBatch {
-    const meta = { ...this.#meta, ...knowledge };
+  batch(metadata: MetadataUpdate): RecordBatch {
+    const meta = { ...this.#meta, ...metadata };
     return { put: this.#put, remove: [...this.#remove], meta, commits: this.#commits };
   }
 

@@ -14,7 +14,7 @@ import {
   decodingBatch,
 } from '../protocol/gossip/batch.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { toEnd, type Pieces } from '../protocol/pieces.ts';
+import { runToEnd, type CooperativeTask } from '../protocol/cooperative-task.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { decodingReply, decodingRequest, versionRefusal } from '../protocol/sync/codec.ts';
 import { isPush, recordsOf } from '../protocol/sync/messages.ts';
@@ -78,7 +78,7 @@ export class Intake {
         });
       case 'acknowledged':
         // A client waits for it, so it goes ahead of the inbox if it can.
-        if (scheduler.tryNow(event.peer, () => toEnd(this.#acknowledged(lung, event)))) return;
+        if (scheduler.tryNow(event.peer, () => runToEnd(this.#acknowledged(lung, event)))) return;
         return scheduler.submit(event.peer, {
           bytes: event.bytes.length,
           waitMsMax: WAIT_MS_MAX,
@@ -135,7 +135,7 @@ export class Intake {
     else if (rest.length > 0 || merged.length === 0) merge(rest, null);
   }
 
-  *#acknowledged(lung: LungName, { peer, bytes }: EventOf<'acknowledged'>): Pieces<void> {
+  *#acknowledged(lung: LungName, { peer, bytes }: EventOf<'acknowledged'>): CooperativeTask<void> {
     const input = yield* this.#decoding(lung, peer, decodingAcknowledgements(bytes, peer));
     if (input !== null) this.#modules.driver.dispatch(input);
   }
@@ -192,7 +192,7 @@ export class Intake {
   }
 
   /** @returns null when the message is broken, which is reported */
-  *#decoding<T>(lung: LungName, peer: NodeId, decoding: Pieces<T>): Pieces<T | null> {
+  *#decoding<T>(lung: LungName, peer: NodeId, decoding: CooperativeTask<T>): CooperativeTask<T | null> {
     try {
       return yield* decoding;
     } catch (error) {
@@ -204,7 +204,7 @@ export class Intake {
 }
 
 /** @throws CodecError */
-function* decodingAcknowledgements(bytes: Uint8Array, peer: NodeId): Pieces<Input> {
+function* decodingAcknowledgements(bytes: Uint8Array, peer: NodeId): CooperativeTask<Input> {
   const input: Input =
     bytes.length > ACKNOWLEDGEMENT_BYTES_MAX
       ? { type: 'relayed', peer, ...decodeRelayed(bytes) }

@@ -36,8 +36,8 @@ describe('a restore', () => {
     const vector = new VersionVector();
     vector.add(recordOf(1).dot);
     const members = [{ id: testIdentity(2).id, silentMs: 7, heardAtMs: 8 }];
-    const knowledge = encodeKnowledge({ head: new Uint8Array(32), forgottenMs: 0, vector, members });
-    const meta = { sequence: 1, wallMs: 0, counter: 0, knowledge };
+    const metadata = encodeMetadata({ head: new Uint8Array(32), forgottenMs: 0, vector, members });
+    const meta = { sequence: 1, wallMs: 0, counter: 0, metadata };
     await storage.write({ put: [{ slot: 1, bytes: keptForm(recordOf(1)) }], remove: [], meta });
     const { core } = await restoreDamaged(storage);
     expect(core.state.vector.count).toBe(0);
@@ -62,8 +62,8 @@ describe('a restore', () => {
         .metadata;
     });
     const storage = new MemoryStorage();
-    const knowledge = Buffer.concat(pieces.filter((_piece, n) => kept.includes(n)));
-    await storage.write({ put: [], remove: [], meta: { sequence: 3, wallMs: 0, counter: 0, knowledge } });
+    const metadata = Buffer.concat(pieces.filter((_piece, n) => kept.includes(n)));
+    await storage.write({ put: [], remove: [], meta: { sequence: 3, wallMs: 0, counter: 0, metadata } });
     const { loss } = await restoreDamaged(storage);
     expect(loss).not.toBeNull();
     expect(loss?.seen?.count).toBe(seen);

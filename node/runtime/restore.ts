@@ -66,10 +66,10 @@ export async function restore(
     metadata: again.meta.metadata && membersOnly(again.meta.metadata),
   };
   await runInPieces(withoutVector.loading(vital, again.records, modules.clock.wallMs()), modules);
-  const stored = again.meta?.knowledge ? decodeKnowledge(again.meta.knowledge) : null;
+  const stored = again.meta?.metadata ? decodeMetadata(again.meta.metadata) : null;
   const seen = stored === null || stored.hasGap ? null : stored.vector;
   // Collected tombstones are kept only as evidence, and members have them too.
-  const lost = faults.filter(({ bytes }) => bytes === null || !isBuried(canonicalOf(bytes)));
+  const lost = faults.filter(({ bytes }) => bytes === null || !isCollected(canonicalOf(bytes)));
   const loss = new Loss({ seen, sound: withoutVector.state.vector.clone(), ...extentOf(lost) });
   return { core: withoutVector, faults, loss, trustedMeta: vital };
 }
@@ -92,7 +92,7 @@ function extentOf(faults: readonly StoreFault[]): { records: number | null; dots
   return { records, dots };
 }
 
-async function runInPieces(pieces: Pieces<void>, { clock, turn }: RestoreModules): Promise<void> {
+async function runInPieces(pieces: CooperativeTask<void>, { clock, turn }: RestoreModules): Promise<void> {
   let since = clock.monotonicMs();
   while (pieces.next().done !== true) {
     if (clock.monotonicMs() - since < TURN_EVERY_MS) continue;

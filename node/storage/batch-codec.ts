@@ -10,7 +10,7 @@
  *     u32 commits, commits × (f64 first, u32 leaves, 32 hash)
  */
 import type { BatchMeta, StoreBatch } from '../ports.ts';
-import { HASH_BYTES } from '../protocol/state/commit-tree.ts';
+import { HASH_BYTES } from '../protocol/state/log/commit-tree.ts';
 
 const VERSION = 1;
 const RESERVED = 0;
@@ -21,17 +21,17 @@ const COMMIT_BYTES = 8 + 4 + HASH_BYTES;
 /** @param memory holds the result, if it fits */
 export function encodeBatch(batch: StoreBatch, memory = new ArrayBuffer(0)): Uint8Array {
   const { put, remove, meta, commits = [] } = batch;
-  const knowledge = meta.knowledge ?? NO_BYTES;
-  let length = HEAD_BYTES + 8 * remove.length + knowledge.length + 4 + commits.length * COMMIT_BYTES;
+  const metadata = meta.metadata ?? NO_BYTES;
+  let length = HEAD_BYTES + 8 * remove.length + metadata.length + 4 + commits.length * COMMIT_BYTES;
   for (const { bytes } of put) length += ENTRY_HEAD_BYTES + bytes.length;
   const frame = new Writer(length <= memory.byteLength ? memory : new ArrayBuffer(length));
   for (const number of [VERSION, RESERVED, meta.follows ?? 0, RESERVED, put.length, remove.length])
     frame.u32(number);
-  frame.u32(meta.knowledge === null ? 0 : knowledge.length + 1);
+  frame.u32(meta.metadata === null ? 0 : metadata.length + 1);
   for (const number of [meta.sequence, meta.wallMs, meta.counter]) frame.f64(number);
   for (const { slot, bytes } of put) frame.entry(slot, bytes);
   for (const slot of remove) frame.f64(slot);
-  frame.bytes(knowledge);
+  frame.bytes(metadata);
   frame.u32(commits.length);
   for (const { first, leaves, hash } of commits) {
     frame.f64(first);
@@ -46,12 +46,12 @@ export function decodeBatch(bytes: Uint8Array): StoreBatch {
   const frame = new Reader(new Uint8Array(bytes).buffer);
   const [version, , follows = 0] = times(3, () => frame.u32());
   if (version !== VERSION) throw new Error('the frame is not a batch');
-  const [, values = 0, removes = 0, knowledgeBytes = 0] = times(4, () => frame.u32());
+  const [, values = 0, removes = 0, metadataBytes = 0] = times(4, () => frame.u32());
   const [sequence = 0, wallMs = 0, counter = 0] = times(3, () => frame.f64());
   const put = times(values, () => frame.entry());
   const remove = times(removes, () => frame.f64());
-  const knowledge = knowledgeBytes === 0 ? null : frame.bytes(knowledgeBytes - 1);
-  const meta: BatchMeta = { sequence, wallMs, counter, knowledge, ...(follows > 0 && { follows }) };
+  const metadata = metadataBytes === 0 ? null : frame.bytes(metadataBytes - 1);
+  const meta: BatchMeta = { sequence, wallMs, counter, metadata, ...(follows > 0 && { follows }) };
   const commits = times(frame.u32(), () => ({
     first: frame.f64(),
     leaves: frame.u32(),

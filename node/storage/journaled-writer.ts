@@ -13,7 +13,7 @@ import { MISSING_UNKNOWN } from './tally.ts';
 import { decodeBatch, encodeBatch } from './batch-codec.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
-/** Maximum size of the store's header, without the caller's knowledge. */
+/** Maximum size of the store's header, without the caller's metadata. */
 const META_BYTES_MAX = 512;
 const CHECKSUM_BYTES = 4;
 

@@ -25,7 +25,7 @@ import type {
   StoreBatch,
   StoreFault,
 } from '../ports.ts';
-import type { CommitLog } from '../protocol/state/commit-log.ts';
+import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { messageOf, StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
 import type { Unlock } from '../system/file-lock.ts';
@@ -57,7 +57,7 @@ const VITAL: ReadonlyMap<number, Buffer> = new Map([
   [FORMAT_KEY, Buffer.from(FORMAT)],
   [
     META_KEY,
-    storedHeader({ meta: { sequence: 0, wallMs: 0, counter: 0, knowledge: null }, tally: TALLY_LOST }),
+    storedHeader({ meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null }, tally: TALLY_LOST }),
   ],
 ]);
 

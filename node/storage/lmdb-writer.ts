@@ -224,7 +224,7 @@ export class LmdbWriter {
       meta = metaAfter(meta, batch.meta);
     }
     tally = { ...tally, records: tally.records + missing };
-    if (missing > 0) meta ??= { sequence: 0, wallMs: 0, counter: 0, knowledge: null };
+    if (missing > 0) meta ??= { sequence: 0, wallMs: 0, counter: 0, metadata: null };
     return { slots, header: meta === null ? null : { meta, tally }, loss: { damaged, tally: lost } };
   }
 

@@ -12,7 +12,7 @@
  * transaction.
  */
 import { open, type FileHandle } from 'node:fs/promises';
-import { PAGE_ENTRIES } from '../protocol/state/log-page.ts';
+import { PAGE_ENTRIES } from '../protocol/state/log/log-page.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
 const { preallocatedBytes: GROWTH_BYTES, preallocatedBytesMin: LEFT_BYTES_MIN } = STORAGE_OPTIONS;

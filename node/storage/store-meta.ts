@@ -30,8 +30,8 @@ export function metaAfter(before: StoreMeta | null, { follows, ...meta }: BatchM
 }
 
 export function encodeHeader({ meta, tally }: StoreHeader): Buffer {
-  const { sequence, wallMs, counter, knowledge } = meta;
-  const text: Text = { sequence, wallMs, counter, ...tally, hasKnowledge: knowledge !== null };
+  const { sequence, wallMs, counter, metadata } = meta;
+  const text: Text = { sequence, wallMs, counter, ...tally, hasKnowledge: metadata !== null };
   const bytes = Buffer.from(JSON.stringify(text));
   const length = Buffer.alloc(4);
   length.writeUInt32BE(bytes.length);

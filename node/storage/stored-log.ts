@@ -3,8 +3,8 @@
  * keys, where a new page replaces the oldest. They are written in the same transaction as the commits' records.
  */
 import type { Logger } from '../ports.ts';
-import { CommitLog } from '../protocol/state/commit-log.ts';
-import { appended, decodePage, encodePage, type LogEntry, type LogPage } from '../protocol/state/log-page.ts';
+import { CommitLog } from '../protocol/state/log/commit-log.ts';
+import { appended, decodePage, encodePage, type LogEntry, type LogPage } from '../protocol/state/log/log-page.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 import { LOG_KEY, LOG_RING_KEY, type Database } from './lmdb-environment.ts';
 import { withChecksum, checkedContent } from './checksum.ts';

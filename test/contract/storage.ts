@@ -163,9 +163,9 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       );
     });
 
-    it('keeps its knowledge, tells none from empty, and has none after the restart of a new store', async () => {
-      const knowledges = [null, new Uint8Array(0), Uint8Array.from({ length: 5_000 }, (_, i) => i % 251)];
-      for (const knowledge of knowledges) {
+    it('keeps its metadata, tells none from empty, and has none after the restart of a new store', async () => {
+      const samples = [null, new Uint8Array(0), Uint8Array.from({ length: 5_000 }, (_, i) => i % 251)];
+      for (const metadata of samples) {
         await storage.write({
           put: [],
           remove: [],
@@ -178,7 +178,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
 
     it('appends metadata that follows, and replaces all with metadata that does not', async () => {
       const commit = (text: string, more: { readonly follows?: number } = {}): Promise<void> => {
-        const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: Buffer.from(text), ...more };
+        const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: Buffer.from(text), ...more };
         return storage.write({ put: [], remove: [], meta });
       };
       const stored = async (): Promise<string> => {

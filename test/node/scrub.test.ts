@@ -152,7 +152,7 @@ describe('the scrub', () => {
       });
     const commit = async (): Promise<void> => {
       const { put = [], remove = [] } = replica.takeChanges() ?? {};
-      const meta = { sequence: 1, wallMs: 1, counter: 0, knowledge: null };
+      const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
       await storage.write({
         put: put.map(({ slot, record }) => ({ slot, bytes: keptForm(record) })),
         remove,
