@@ -38,7 +38,7 @@ function parseJson(text: string): unknown {
 const nodeId = z.string().transform((text) => text as NodeId);
 const digest = z.string().transform((text) => text as Digest);
 const count = z.number().int().nonnegative();
-const StrategySchema = z.enum(['equal', 'delta', 'snapshot', 'sketch', 'descent']);
+const StrategySchema = z.enum(['equal', 'delta', 'snapshot', 'descent']);
 
 const LinkSchema = z.object({ state: LinkStateSchema });
 const SnapshotSchema: z.ZodType<StatusSnapshot> = z.object({

@@ -2,17 +2,15 @@
  * Checks the promises from outside, during a run and after it has settled. The first broken promise halts the world,
  * because what follows proves nothing.
  */
-import { isDeepStrictEqual } from 'node:util';
 import type { Input, WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { NodeId, RecordId } from '../node/protocol/ids.ts';
 import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';
-import { Sketch } from '../node/protocol/state/sketch/sketch.ts';
 import { CausalHistory } from './causal-history.ts';
 import type { DiskImage } from './disk.ts';
 import { ModeChecker } from './mode-checker.ts';
-import { EPOCH_MS, SKETCH_SALT, type Host, type HostWatch } from './host.ts';
+import { EPOCH_MS, type Host, type HostWatch } from './host.ts';
 import { compareShown, covers, mustLive, RecordLog } from './record-log.ts';
 import type { Wait } from './schedule.ts';
 import type { World } from './world.ts';
@@ -35,13 +33,6 @@ export interface CheckOptions {
   readonly core: CoreOptions;
   /** whether everyone knows everyone */
   readonly isFullMesh: boolean;
-}
-
-/** A set of records and their expected sketch. */
-interface SketchOf {
-  readonly ids: ReadonlySet<RecordId>;
-  readonly estimator: Uint8Array;
-  readonly symbols: Int32Array;
 }
 
 /** A grace period this long outlasts any run, in ms. */
@@ -220,8 +211,7 @@ export class Checks implements HostWatch {
     this.checkRoots(hosts);
     const [first] = hosts;
     if (first === undefined || this.violations.length > 0) return;
-    let of: SketchOf | null = null;
-    for (const host of hosts) of = this.#checkSketch(host, of);
+    for (const host of hosts) this.#checkDisk(host);
     for (const key of this.#log.keys) {
       this.#checkKey(first, key);
       // The other hosts have the same records, but each resolves conflicts on its own.
@@ -382,38 +372,10 @@ export class Checks implements HostWatch {
     return wait.need === 'all' ? nodes : Math.floor(nodes / 2) + 1;
   }
 
-  /**
-   * A host estimates differences by its sketch, so the sketch must match its records.
-   *
-   * @param known the expected sketch of the previous host
-   * @returns the expected sketch of this host
-   */
-  #checkSketch(host: Host, known: SketchOf | null): SketchOf | null {
-    if (!host.disk.isIdle) return known;
-    if (host.disk.size !== host.core.state.recordCount() || host.disk.size !== host.disk.idCount) {
-      this.fail(
-        'safety',
-        'P8',
-        `host ${host.number} has ${host.disk.size} records on disk and others in memory`,
-      );
-      return known;
-    }
-    const { ids, estimator, symbols } = this.#sketchOf(host, known);
-    const own = host.core.state.sketch;
-    const isOwn =
-      isDeepStrictEqual(estimator, own.estimator.encode()) && isDeepStrictEqual(symbols, own.symbols.copy());
-    if (!isOwn) this.fail('safety', 'P2', `host ${host.number} has a sketch of other records than its own`);
-    return { ids, estimator, symbols };
-  }
-
-  /** Settled hosts usually have the same records: their sketch is computed only once. */
-  #sketchOf({ disk }: Host, known: SketchOf | null): SketchOf {
-    const ids = new Set(disk.ids());
-    if (known !== null && ids.size === known.ids.size && [...ids].every((id) => known.ids.has(id)))
-      return known;
-    const sketch = new Sketch(SKETCH_SALT, this.#options.core.sketch);
-    for (const id of ids) sketch.add(id);
-    return { ids, estimator: sketch.estimator.encode(), symbols: sketch.symbols.copy() };
+  /** An idle disk has each live record once, and no other. */
+  #checkDisk({ disk, core, number }: Host): void {
+    if (!disk.isIdle || (disk.size === core.state.recordCount() && disk.size === disk.idCount)) return;
+    this.fail('safety', 'P8', `host ${number} has ${disk.size} records on disk and others in memory`);
   }
 
   /** Whether the record is on this host's disk, or was replaced there before or after it arrived. */

@@ -21,7 +21,7 @@ it('keeps a tombstone while the value that lost against it is on its way', () =>
   // The link returns for a moment, and loses what `b` pushes.
   const [askOfA, askOfB] = [a.exchanges.ask.bind(a.exchanges), b.exchanges.ask.bind(b.exchanges)];
   a.exchanges.ask = (peer, lung, exchange, message) => {
-    if (message.type === 'sketch') isolate(b);
+    if (message.type === 'compare') isolate(b);
     a.later(200, () => askOfA(peer, lung, exchange, message));
   };
   b.exchanges.ask = (peer, lung, exchange, message) => {

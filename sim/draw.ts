@@ -96,8 +96,8 @@ function drawOptions(rng: Rng, seed: number, nodes: number, wishes: Wishes): Sch
     degree,
     wire: wishes.wire ?? (!isLarge && chance(rng, 0.15)),
     hosts,
-    knobs: {
-      ...drawKnobs(rng, nodes, wishes.beatMs),
+    overrides: {
+      ...drawOverrides(rng, nodes, wishes.beatMs),
       ...(wishes.fullMeshMax !== null && { fullMeshMax: wishes.fullMeshMax }),
     },
     core:
@@ -108,12 +108,11 @@ function drawOptions(rng: Rng, seed: number, nodes: number, wishes: Wishes): Sch
   };
 }
 
-function drawKnobs(rng: Rng, nodes: number, wishedMs: number | null): ScheduleOptions['knobs'] {
-  // The default of 16,384 cells takes 200 KB per node, which would dominate the setup time of a small cluster.
-  const cellsMax = nodes > FULL_MESH_MAX ? 1_024 : pick(rng, [16, 128, 1_024, 1_024, 16_384]);
+function drawOverrides(rng: Rng, nodes: number, wishedMs: number | null): ScheduleOptions['overrides'] {
+  // An unused draw: without it, the seeds that tests and docs/FINDINGS.md name would get other schedules.
+  if (nodes <= FULL_MESH_MAX) rng();
   const beatMs = wishedMs ?? (nodes > HUGE ? 1_000 : null);
   return {
-    cellsMax,
     // As on real nodes. In a large cluster, certificates would dominate the run time.
     ...(nodes > FULL_MESH_MAX ? {} : { admission: 'key' as const }),
     ...(beatMs === null ? {} : { beatMs }),

@@ -94,9 +94,6 @@ export interface Tally {
 /** 2026-01-01, so that stamps look like stamps */
 export const EPOCH_MS = 1_767_225_600_000;
 
-/** the same in all simulated clusters */
-export const SKETCH_SALT = Buffer.from('sim/sketch-salt/1');
-
 const INPUT_CODES: Readonly<Record<Input['type'], number>> = {
   start: 1,
   timer: 2,
@@ -346,7 +343,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     const sign = (bytes: Uint8Array): Uint8Array => this.#identity.sign(bytes);
     const { sharedRecords } = this.#modules;
     const shared = sharedRecords === null ? {} : { sharedRecords: sharedRecords.find };
-    return new Core({ self: this.id, sign, rng, sketchSalt: SKETCH_SALT, ...shared }, core);
+    return new Core({ self: this.id, sign, rng, ...shared }, core);
   }
 
   #take(effect: Effect): void {

@@ -37,7 +37,6 @@ export function startLattice(seed: number, nodes: number, policy: Partial<Policy
     core: {
       ...CORE_DEFAULTS,
       policy: { ...CORE_DEFAULTS.policy, fullMeshMax: FULL_MESH_MAX, ...policy },
-      sketch: { cellsMax: 2_048 },
     },
     sabotage: {},
     watch: null,

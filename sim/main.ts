@@ -153,10 +153,10 @@ function save(file: string, schedule: Schedule): boolean {
 }
 
 function printSchedule({ seed, options, steps }: Schedule): void {
-  const { nodes, faultsMs, core, others, quality, degree, wire, knobs } = options;
+  const { nodes, faultsMs, core, others, quality, degree, wire, overrides } = options;
   console.log(`schedule of seed ${seed}: ${nodes} nodes, ${faultsMs / 1_000} s, ${steps.length} steps`);
   console.log(`  core ${core.join(' ')}, others ${others}, wire ${wire}, degree ${JSON.stringify(degree)}`);
-  console.log(`  quality ${JSON.stringify(quality)} knobs ${JSON.stringify(knobs)}`);
+  console.log(`  quality ${JSON.stringify(quality)} overrides ${JSON.stringify(overrides)}`);
   for (const step of steps) console.log(describeStep(step));
 }
 

@@ -25,7 +25,7 @@ it('members keep missing a refused value while one member has it', () => {
 
 it('members keep missing a refused value if their comparisons are cut short', () => {
   const { world, hosts } = refusing();
-  // The passes of the delta and one sketch, but no transfer.
+  // The passes of the delta and one step of a descent, but no transfer.
   const limit = import.meta.jest.replaceProperty(
     SESSION_DEFAULTS,
     'roundTripsMax',

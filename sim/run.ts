@@ -8,7 +8,7 @@ import { allIn, haveEqualRoots, makeHosts } from './cluster.ts';
 import { ScheduleRunner } from './schedule-runner.ts';
 import { Faults } from './faults.ts';
 import type { Host, Sabotage } from './host.ts';
-import type { Knobs, Schedule } from './schedule.ts';
+import type { Overrides, Schedule } from './schedule.ts';
 import { statsOf, type RunStats } from './stats.ts';
 import { topologyOf } from './topology.ts';
 import { World } from './world.ts';
@@ -72,7 +72,7 @@ class Run {
     this.#schedule = schedule;
     this.#onProgress = onProgress;
     const { seed, options } = schedule;
-    const core = coreOptions(options.knobs);
+    const core = coreOptions(options.overrides);
     this.#world = new World({ seed, quality: options.quality });
     this.#checks = new Checks(this.#world, () => this.#hosts, { core, isFullMesh: options.degree === null });
     const { hosts, degree, wire, nodes } = options;
@@ -212,19 +212,18 @@ class Run {
 }
 
 /** The failure detector's time limits scale with the heartbeat interval. */
-function coreOptions({ cellsMax, ...knobs }: Knobs): CoreOptions {
-  const { policy, detector, sketch } = CORE_DEFAULTS;
-  const pace = (knobs.beatMs ?? policy.beatMs) / policy.beatMs;
+function coreOptions(overrides: Overrides): CoreOptions {
+  const { policy, detector } = CORE_DEFAULTS;
+  const pace = (overrides.beatMs ?? policy.beatMs) / policy.beatMs;
   return {
     ...CORE_DEFAULTS,
-    policy: { ...policy, restBeatMs: policy.restBeatMs * pace, ...knobs },
-    sketch: { ...sketch, cellsMax: cellsMax ?? sketch.cellsMax },
+    policy: { ...policy, restBeatMs: policy.restBeatMs * pace, ...overrides },
     detector: {
       ...detector,
       suspicionMs: detector.suspicionMs * pace,
       suspectMs: detector.suspectMs * pace,
       restingSuspectMs: detector.restingSuspectMs * pace,
-      attentiveStepMs: Math.max(detector.attentiveStepMs * Math.max(1, pace), 4 * (knobs.tickMs ?? 0)),
+      attentiveStepMs: Math.max(detector.attentiveStepMs * Math.max(1, pace), 4 * (overrides.tickMs ?? 0)),
     },
   };
 }

@@ -53,11 +53,6 @@ export interface Findings {
   readonly tookMs: number;
 }
 
-/**
- * Thousands of hosts with few records each: 24 KB of coded symbols are enough, although a real node keeps eight times
- * as many.
- */
-const CELLS_MAX = 2_048;
 /** How long a write waits for a majority. */
 const MAJORITY_MS = 1_000;
 const FLUSH_MS = 1;
@@ -152,7 +147,7 @@ function start(world: World, topology: Topology, seed: number): readonly Host[] 
     hosts: topology.p2p.map(() => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
     topology,
     wire: false,
-    core: { ...CORE_DEFAULTS, sketch: { cellsMax: CELLS_MAX } },
+    core: CORE_DEFAULTS,
     sabotage: {},
     watch: null,
     keepsEvents: false,

@@ -86,13 +86,12 @@ const schedule = z.strictObject({
         }),
       )
       .max(HOSTS_MAX),
-    knobs: z.strictObject({
+    overrides: z.strictObject({
       beatMs: ms.optional(),
       tickMs: ms.optional(),
       forgetMs: ms.optional(),
       graceMs: ms.optional(),
       collectAfterMs: ms.optional(),
-      cellsMax: z.int().min(1).max(1_000_000).optional(),
       admission: z.enum(['key', 'open']).optional(),
       fullMeshMax: z.int().min(2).optional(),
     }),
@@ -121,7 +120,7 @@ export function readSchedule(text: string): Schedule | string {
     const [issue] = parsed.error.issues;
     return `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'not a schedule'}`;
   }
-  // The schema matches the type except for `exactOptionalPropertyTypes`: a knob that is absent is not undefined.
+  // The schema matches the type except for `exactOptionalPropertyTypes`: an override that is absent is not undefined.
   const read = parsed.data as Schedule;
   const numbered = [...read.options.core, ...read.steps.flatMap(hostsIn)];
   if (read.options.hosts.length !== read.options.nodes) return 'options.hosts: not one for each node';

@@ -34,15 +34,15 @@ export interface ScheduleOptions {
     readonly driftPpm: number;
     readonly offsetMs: number;
   }[];
-  /** knobs of the core that this run sets; else its defaults */
-  readonly knobs: Knobs;
+  /** options of the core that this run changes */
+  readonly overrides: Overrides;
   /** the hosts that are healed first, and must converge while the others stay away */
   readonly core: readonly number[];
   /** how the others stay away */
   readonly others: 'cut' | 'dead';
 }
 
-export interface Knobs {
+export interface Overrides {
   readonly beatMs?: number;
   readonly tickMs?: number;
   readonly forgetMs?: number;
@@ -52,8 +52,6 @@ export interface Knobs {
   readonly admission?: 'key' | 'open';
   /** larger clusters keep bounded views */
   readonly fullMeshMax?: number;
-  /** size of the sketch; with few cells it cannot decode large differences */
-  readonly cellsMax?: number;
 }
 
 /** How many members a write waits for, and for how long. */

@@ -182,7 +182,7 @@ function simplify(current: () => Schedule, accept: Accept): void {
   const changes: readonly Partial<Schedule['options']>[] = [
     { wire: false },
     { quality: WORLD_DEFAULTS.quality },
-    { knobs: {} },
+    { overrides: {} },
     { hosts: plain },
     { hosts: quick },
     { others: 'cut' },

@@ -3,11 +3,9 @@
  * the store lost are healed from the members, unless the operator gives them up. A node without members refuses to
  * start after a loss.
  */
-import { hkdfSync } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Config } from '../config/config.ts';
-import { scopedKeysOf } from '../config/scope.ts';
 import type { Identity, BatchWriter, Logger, Storage, StoreFault } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import type { Loss } from '../protocol/state/loss.ts';
@@ -172,13 +170,7 @@ function newCore(config: Config, identity: Identity, bodies: Storage, disk: Disk
       rng: Math.random,
       bodies,
       disk,
-      sketchSalt: sketchSaltOf(scopedKeysOf(config).own),
     },
     coreOptionsOf(config),
   );
-}
-
-/** All members derive the same salt, and nobody else can (see `ShortIds`). */
-function sketchSaltOf(clusterKey: Uint8Array): Uint8Array {
-  return new Uint8Array(hkdfSync('sha256', clusterKey, new Uint8Array(0), 'aethel/sketch/v1', 32));
 }

@@ -5,7 +5,7 @@ import { CORE_DEFAULTS, type Policy } from './defaults.ts';
 import type { LungName } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
 import { NEIGHBOURS_MAX } from './contact/neighbours.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../test/support/records.ts';
 
 const { policy, detector } = CORE_DEFAULTS;
 const MINUTE_MS = 60_000;
@@ -372,7 +372,7 @@ class Node {
     const self = testIdentity(1);
     this.#peers = Array.from({ length: members }, (_, i) => testIdentity(i + 2).id);
     this.core = new Core(
-      { self: self.id, sign: (bytes) => self.sign(bytes), rng: () => 0.5, sketchSalt: TEST_SALT },
+      { self: self.id, sign: (bytes) => self.sign(bytes), rng: () => 0.5 },
       { ...CORE_DEFAULTS, policy: { ...policy, ...more }, storeBytesMax },
     );
     this.step({ type: 'start', loss: null });

@@ -11,7 +11,6 @@ import { AHEAD_MAX_MS } from './state/options.ts';
 import type { BodyReader } from './state/memory/bodies.ts';
 import type { FindShared } from './state/memory/packed-records.ts';
 import type { DiskQuota } from './state/quotas.ts';
-import { SKETCH_DEFAULTS, type SketchOptions } from './state/sketch/sketch.ts';
 import { GOSSIP_DEFAULTS, type GossipOptions } from './gossip/options.ts';
 import { MEMBERS_DEFAULTS, type MembershipOptions } from './members/options.ts';
 import { SYNC_DEFAULTS, type SyncOptions } from './sync/options.ts';
@@ -34,8 +33,6 @@ export interface CoreModules {
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   /** uniform in [0, 1) */
   readonly rng: () => number;
-  /** specific to the cluster, at least 16 bytes; see `Sketch` */
-  readonly sketchSalt: Uint8Array;
   /** Records that exist as objects already, where many cores share a process; see `RecordStore`. Default none. */
   readonly sharedRecords?: FindShared;
   /** Reads the bytes of large records from the store. Default none: all records are held in memory. */
@@ -50,7 +47,6 @@ export interface CoreOptions {
   readonly mode: ModeOptions;
   /** See `AHEAD_MAX_MS`. */
   readonly aheadMaxMs: number;
-  readonly sketch: SketchOptions;
   /** What the records may take in memory, in bytes. Default: no limit. */
   readonly stateBytesMax?: number;
   /** What the records may take in the store, in bytes. Default: no limit. */
@@ -70,5 +66,4 @@ export const CORE_DEFAULTS: CoreOptions = {
   detector: DETECTOR_DEFAULTS,
   mode: MODE_DEFAULTS,
   aheadMaxMs: AHEAD_MAX_MS,
-  sketch: SKETCH_DEFAULTS,
 };

@@ -13,10 +13,10 @@ export type LinkState = 'unknown' | 'alive' | 'suspect' | 'dead';
 export type Cause = 'write' | 'gossip' | 'push' | 'sync';
 
 /**
- * The ways to reconcile replicas, cheapest first: version vectors; a snapshot (the same, for most of the state); coded
- * symbols; a descent of the Merkle tries.
+ * The ways to reconcile replicas, cheapest first: version vectors; a snapshot (the same, for most of the state); a
+ * descent of the Merkle tries.
  */
-export type SyncStrategy = 'equal' | 'delta' | 'snapshot' | 'sketch' | 'descent';
+export type SyncStrategy = 'equal' | 'delta' | 'snapshot' | 'descent';
 
 /**
  * `met`: heard or admitted; `silent`: for too long; `resting`: stopped on purpose, and silent since; `left`: for good;

@@ -60,7 +60,6 @@ export type StateView = Pick<
   | 'root'
   | 'siblingCount'
   | 'size'
-  | 'sketch'
   | 'tombstoneCount'
   | 'trie'
   | 'vector'

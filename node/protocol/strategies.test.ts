@@ -72,8 +72,6 @@ describe('a member that answers wrongly', () => {
       switch (request.type) {
         case 'delta':
           return missing();
-        case 'sketch':
-          return { type: 'cells', root, from: request.from, cells: new Uint8Array() };
         case 'compare':
           return { type: 'differences', root, answered: 1, differences: [] };
         case 'transfer':
@@ -91,27 +89,6 @@ describe('a member that answers wrongly', () => {
     pair.run(60_000);
     expect(pair.events(0, 'reconciliation').every(({ outcome }) => outcome !== 'equal')).toBe(true);
     expect(pair.events(0, 'reconciliation').length).toBeLessThan(40);
-  });
-
-  it('is walked down to the tries in the next session when symbols led nowhere', () => {
-    const pair = new Pair();
-    pair.mute = 1;
-    pair.write(0, 'a');
-    pair.link();
-    pair.answerOf = (request) => {
-      switch (request.type) {
-        case 'delta':
-          return { ...missing(), root: pair.rootOf(1) };
-        case 'sketch':
-          return { type: 'refused', reason: 'not_today' };
-        case 'compare':
-        case 'transfer':
-          return null;
-      }
-    };
-    pair.run(5_000);
-    expect(pair.events(0, 'strategy').map(({ strategy }) => strategy)).toContain('sketch');
-    expect(pair.events(0, 'strategy').at(-1)).toMatchObject({ strategy: 'descent', reason: 'stuck_before' });
   });
 
   it('is asked for less at a time when an exchange took too long', () => {
@@ -158,11 +135,11 @@ describe('a member whose clock is five minutes ahead', () => {
     expect(carried(pair).records).toBeLessThanOrEqual(102);
   });
 
-  it('is asked for them once by the other strategies too', () => {
+  it('is asked for them once by a descent too', () => {
     const pair = new Pair();
     pair.ahead[1] = AHEAD_MS;
     for (let n = 0; n < 50; n += 1) pair.write(1, `k${n}`);
-    // Vectors are not told: symbols and the descent alone find what is unlike.
+    // Vectors are not told: the descent alone finds what is unlike.
     pair.answerOf = (request) => (request.type === 'delta' ? { ...missing(), root: pair.rootOf(1) } : null);
     pair.write(0, 'own');
     pair.link();
@@ -234,12 +211,8 @@ class Pair {
   constructor() {
     this.#cores = [FIRST, SECOND].map((identity) => {
       if (identity === undefined) throw new Error('two identities');
-      const sketchSalt = new Uint8Array(16);
       const { id } = identity;
-      return new Core(
-        { self: id, sign: (bytes) => identity.sign(bytes), rng: () => 0.5, sketchSalt },
-        CORE_DEFAULTS,
-      );
+      return new Core({ self: id, sign: (bytes) => identity.sign(bytes), rng: () => 0.5 }, CORE_DEFAULTS);
     });
     for (const core of [0, 1]) {
       this.step(core, { type: 'start', loss: null });

@@ -63,20 +63,14 @@ export interface Modules {
 /** Creates all modules. Each gets only the functions of the others that it declares. */
 export function wireModules(modules: CoreModules, options: CoreOptions): Modules {
   const { self, rng } = modules;
-  const {
-    policy,
-    aheadMaxMs,
-    sketch,
-    stateBytesMax: bytesMax = Infinity,
-    storeBytesMax = Infinity,
-  } = options;
+  const { policy, aheadMaxMs, stateBytesMax: bytesMax = Infinity, storeBytesMax = Infinity } = options;
   const step = new Step(policy.usualLagMs);
   const bodies = new Bodies(modules.bodies ?? null);
   const knowsOwnPast = (): boolean =>
     members.size > 0 && members.every((id) => reconciler.stableSlotOf(id) > 0);
   const replica: Replica = new Replica(
     { ...modules, bodies, knowsOwnPast },
-    { aheadMaxMs, sketch, bytesMax, storeBytesMax, disk: modules.disk ?? null },
+    { aheadMaxMs, bytesMax, storeBytesMax, disk: modules.disk ?? null },
   );
   const refusals = new Refusals(aheadMaxMs);
   const twin = new DuplicateIdGuard(step, self);

@@ -4,7 +4,7 @@ import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import { decodeReply } from '../protocol/sync/codec.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';
-import { TEST_SALT, testIdentity } from '../../test/support/records.ts';
+import { testIdentity } from '../../test/support/records.ts';
 import { Answers, type Question } from './answers.ts';
 import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from './fair-scheduler.ts';
 
@@ -66,7 +66,7 @@ describe('a question for many records', () => {
 });
 
 it('refuses a question that the core refuses', () => {
-  const message = { type: 'transfer', root: '0'.repeat(64), want: [], wantShort: [], records: [] } as const;
+  const message = { type: 'transfer', root: '0'.repeat(64), want: [], records: [] } as const;
   expect(answerOf(coreWith(0), message as unknown as Question['message'], 0).reply).toBeNull();
 });
 
@@ -129,7 +129,7 @@ function keysOf(reply: SyncReply | null): readonly string[] {
 function coreWith(records: number, value = '"value"'): Core {
   const author = testIdentity(1);
   const sign = (bytes: Uint8Array): Uint8Array => author.sign(bytes);
-  const core = new Core({ self: author.id, sign, rng: () => 0.5, sketchSalt: TEST_SALT }, CORE_DEFAULTS);
+  const core = new Core({ self: author.id, sign, rng: () => 0.5 }, CORE_DEFAULTS);
   const now = { wallMs: 0, monotonicMs: 0 };
   core.step({ type: 'start', loss: null }, now);
   core.step({ type: 'link', peer, lung: 'p2p', state: 'up', reason: 'test' }, now);

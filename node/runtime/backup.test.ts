@@ -1,6 +1,6 @@
 /** Backups of a real core and driver, with limits so small that a few hundred keys reach them. */
 import { readBackup } from '../../test/support/backup.ts';
-import { TEST_SALT, testIdentity } from '../../test/support/records.ts';
+import { testIdentity } from '../../test/support/records.ts';
 import type { Clock } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
@@ -67,7 +67,7 @@ it.each(['succeeds', 'fails'])('holds a record back during its commit, which %s'
 async function nodeWith(keys: number) {
   const identity = testIdentity(1);
   const core = new Core(
-    { self: identity.id, sign: (bytes) => identity.sign(bytes), rng: () => 0.5, sketchSalt: TEST_SALT },
+    { self: identity.id, sign: (bytes) => identity.sign(bytes), rng: () => 0.5 },
     CORE_DEFAULTS,
   );
   core.load(null, [], 0);

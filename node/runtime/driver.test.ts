@@ -10,7 +10,7 @@ import { decodeMetadata, encodeMetadata } from '../protocol/state/metadata.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { ALL_KEYS } from '../protocol/state/key-range.ts';
 import { sealOf, verifyRecord, type VerifiedRecord } from '../protocol/state/record.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { CONTACT_DEFAULTS } from '../protocol/contact/options.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { decodeRequest } from '../protocol/sync/codec.ts';
@@ -352,7 +352,7 @@ describe('the driver', () => {
         driver.dispatch({ type: 'asked', peer: testIdentity(2).id, lung: 'http', exchange, message });
       };
       const root = core.state.root();
-      ask({ type: 'transfer', root, want: [k.id, l.id], wantShort: [], records: [] });
+      ask({ type: 'transfer', root, want: [k.id, l.id], records: [] });
       ask({ type: 'compare', root, subtrees: [{ prefix: '', digest: '0'.repeat(64) as Digest }] });
       ask({ type: 'delta', root, vector: new VersionVector(), after: null, bytesMax: 1_000, records: [] });
       expect(answers).toMatchObject([
@@ -382,7 +382,7 @@ describe('the driver', () => {
         peer: testIdentity(2).id,
         lung: 'http',
         exchange,
-        message: { type: 'transfer', root: core.state.root(), want: [], wantShort: [], records: [offered] },
+        message: { type: 'transfer', root: core.state.root(), want: [], records: [offered] },
       });
       expect(answers).toEqual([null]);
     });
@@ -760,7 +760,6 @@ function make(options: MakeOptions = {}) {
       self: identity.id,
       sign: (bytes) => identity.sign(bytes),
       rng: () => 0.5,
-      sketchSalt: TEST_SALT,
     },
     CORE_DEFAULTS,
   );

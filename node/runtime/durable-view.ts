@@ -62,7 +62,6 @@ export function withoutUndurable(
         case 'transferred':
           return { ...effect, message: { ...message, records: durable(message.records) } };
         // From our live records the member would conclude that everything else was replaced.
-        case 'cells':
         case 'differences':
           return { ...effect, message: { type: 'refused', reason: 'not_durable' } };
         case 'refused':

@@ -3,7 +3,7 @@ import { Loss } from '../protocol/state/loss.ts';
 import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { Healing, type HealingModules } from './healing.ts';
 
 const LOST = testRecord({ author: testIdentity(1) });
@@ -106,7 +106,7 @@ function damaged(seen = vectorOf([LOST.dot.sequence])) {
   const identity = testIdentity(9);
   const self = identity.id;
   const sign = (bytes: Uint8Array): Uint8Array => identity.sign(bytes);
-  const replica = new Replica({ self, sign, sketchSalt: TEST_SALT }, REPLICA_DEFAULTS);
+  const replica = new Replica({ self, sign }, REPLICA_DEFAULTS);
   const loss = new Loss({ seen, sound: new VersionVector(), records: 1, dots: [] });
   const link = { state: 'alive', lastHeardMs: 0, rttMs: 1 } as const;
   const peers = ids.map((id) => ({

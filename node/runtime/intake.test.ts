@@ -76,7 +76,7 @@ describe('the intake', () => {
   it('takes a member’s next push while the last one waits for the disk', () => {
     const records = recordsOf(1);
     const made = make(records);
-    const bytes = encodeRequest({ type: 'transfer', root, want: [], wantShort: [], records });
+    const bytes = encodeRequest({ type: 'transfer', root, want: [], records });
     for (let n = 0; n < 3; n += 1) made.sink({ type: 'asked', peer, bytes, answer: () => {} });
     expect(made.inputs.map(({ type }) => type)).toEqual(['asked', 'asked', 'asked']);
   });

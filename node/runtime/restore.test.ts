@@ -3,7 +3,7 @@ import type { Clock, Storage } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { MetadataLog } from '../protocol/state/metadata-log.ts';
 import { encodeMetadata } from '../protocol/state/metadata.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
@@ -108,10 +108,7 @@ function recordOf(n: number) {
 }
 
 function newCore(): Core {
-  return new Core(
-    { self: ada.id, sign: (bytes) => ada.sign(bytes), rng: () => 0.5, sketchSalt: TEST_SALT },
-    CORE_DEFAULTS,
-  );
+  return new Core({ self: ada.id, sign: (bytes) => ada.sign(bytes), rng: () => 0.5 }, CORE_DEFAULTS);
 }
 
 /** Every look at it takes so long. */

@@ -1,6 +1,6 @@
 /** Watchers of a real core and driver, whose store is slow and sometimes refuses a commit. */
 import fc from 'fast-check';
-import { TEST_SALT, testIdentity, testRecord } from '../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { volume } from '../../test/support/volume.ts';
 import type { Clock, BatchWriter, Watched } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
@@ -245,7 +245,6 @@ class World {
         self: identity.id,
         sign: (bytes) => identity.sign(bytes),
         rng: () => 0.5,
-        sketchSalt: TEST_SALT,
         bodies,
       },
       CORE_DEFAULTS,

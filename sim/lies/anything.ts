@@ -83,9 +83,6 @@ class Storyteller {
           vector: this.#vector(truth.vector),
           records: this.#mayLie() ? [] : truth.records,
         };
-      case 'cells':
-        // Send the cells of an empty state, so that the requester offers all its records.
-        return { ...truth, root, cells: this.#mayLie() ? new Uint8Array(truth.cells.length) : truth.cells };
       case 'differences':
         return { ...truth, root, ...(this.#mayLie() && nothingBelow(question)) };
       case 'transferred':

@@ -20,8 +20,6 @@ export function coversAll(): Lies {
       switch (truth.type) {
         case 'missing':
           return { ...truth, root, vector: new VersionVector(), after: null, left: 0, records: [] };
-        case 'cells':
-          return { ...truth, root, cells: new Uint8Array(truth.cells.length) };
         case 'differences':
           return { ...truth, root, ...nothingBelow(question) };
         case 'transferred': {
@@ -60,7 +58,6 @@ export function echoes({ rng, members, wallMs }: LiarModules): Lies {
           return { ...truth, root, vector: everything(), after: null, left: 0, records: [] };
         case 'transferred':
           return { ...truth, root, records: [] };
-        case 'cells':
         case 'differences':
           return { ...truth, root };
       }

@@ -122,20 +122,12 @@ function describeMessage(message: SyncRequest | SyncReply): string {
       return `delta, "this is what I have seen", with ${records}`;
     case 'missing':
       return `missing, ${records} that it had not seen`;
-    case 'sketch':
-      return message.count === 0
-        ? 'sketch, as many symbols as needed'
-        : `sketch, ${message.count} more symbols`;
-    case 'cells':
-      return message.cells.length === 0
-        ? 'cells, none: too many differences'
-        : 'cells, coded symbols of its state';
     case 'compare':
       return `compare, ${count(message.subtrees.length, 'subtree')}`;
     case 'differences':
       return `differences in ${count(message.differences.length, 'subtree')}`;
     case 'transfer': {
-      const wanted = message.want.length + message.wantShort.length;
+      const wanted = message.want.length;
       return wanted === 0 ? `transfer, ${records}` : `transfer, ${records}; ${wanted} wanted`;
     }
     case 'transferred':

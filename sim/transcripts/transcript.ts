@@ -103,8 +103,6 @@ class Cluster {
 
   /** Starts the nodes and lets them meet. */
   #start(nodes: number, options: readonly string[]): void {
-    const cells = options.find((option) => option.startsWith('cells='))?.slice('cells='.length);
-    const sketch = cells === undefined ? CORE_DEFAULTS.sketch : { cellsMax: Number(cells) };
     this.#faults = new Faults(nodes);
     this.#world.rule = this.#faults.rule;
     const nameOf = (id: NodeId): string => NAMES.charAt(this.#hosts.findIndex((host) => host.id === id));
@@ -114,7 +112,7 @@ class Cluster {
       hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
       topology: topologyOf(SEED, nodes, null),
       wire: false,
-      core: { ...CORE_DEFAULTS, sketch },
+      core: CORE_DEFAULTS,
       sabotage: {},
       watch: {
         // A host reports a step after its events, and readers want the cause first.

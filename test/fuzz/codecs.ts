@@ -79,7 +79,6 @@ const SEEDS: readonly (readonly [Uint8Array, RoundTrip])[] = [
       type: 'transfer',
       root: ROOT,
       want: RECORDS.map(({ id }) => id),
-      wantShort: [5],
       records: [],
     }),
     requestAgain,

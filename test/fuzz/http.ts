@@ -231,7 +231,7 @@ function forged(transfer: Uint8Array, rng: Rng): Uint8Array {
 }
 
 function transferOf(records: readonly SignedRecord[]): Uint8Array {
-  return encodeRequest({ type: 'transfer', root: ROOT, want: [], wantShort: [], records });
+  return encodeRequest({ type: 'transfer', root: ROOT, want: [], records });
 }
 
 /** A commit of one record. It expires, so that its time is forged too. */

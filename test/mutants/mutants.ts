@@ -121,13 +121,6 @@ export const MUTANTS: readonly Mutant[] = [
     broken: ['P2'],
   },
   {
-    name: 'loads without symbols',
-    point: 'load-symbols',
-    code: omitted,
-    seedsMax: 10,
-    broken: ['P2', 'P8'],
-  },
-  {
     name: 'never returns to P2P',
     point: 'wait-before-return',
     code: () => "if (isReturning) return 'HTTP';",
@@ -200,13 +193,6 @@ export const MUTANTS: readonly Mutant[] = [
     code: () => 'this.#attentiveMs += Math.max(0, now - this.#lastNow);',
     seedsMax: 10,
     broken: ['P3'],
-  },
-  {
-    name: 'leaves what was replaced in its symbols',
-    point: 'remove-symbols',
-    code: omitted,
-    seedsMax: 10,
-    broken: ['P2', 'P8'],
   },
   {
     name: 'stamps by the wall clock alone',

@@ -72,7 +72,7 @@ async function withLiar(
     const liar = await HttpMember.meet(arena.honest[0].url, memberKeyOf(key).psk, author);
     await attack(arena, async (records) => {
       const root = 'f'.repeat(64) as Digest;
-      const message = encodeRequest({ type: 'transfer', root, want: [], wantShort: [], records });
+      const message = encodeRequest({ type: 'transfer', root, want: [], records });
       expect(await liar.send(liar.exchange(message))).toBe(200);
     });
     await arena.demandUnharmed();

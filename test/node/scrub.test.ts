@@ -9,7 +9,7 @@ import { UPKEEP_DEFAULTS } from '../../node/protocol/upkeep/options.ts';
 import { Scrub } from '../../node/protocol/upkeep/scrub.ts';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { useDirectory } from '../support/directory.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../support/records.ts';
+import { testIdentity, testRecord } from '../support/records.ts';
 
 const NOW = 1_767_225_600_000;
 const TICK_MS = 500;
@@ -126,7 +126,7 @@ describe('the scrub', () => {
     const bodies = new Bodies({ read }, { packedBytesMax: 1_024, youngBytesMax });
     const [self, author] = [testIdentity(1), testIdentity(2)];
     const replica = new Replica(
-      { self: self.id, sign: (bytes) => self.sign(bytes), sketchSalt: TEST_SALT, bodies },
+      { self: self.id, sign: (bytes) => self.sign(bytes), bodies },
       REPLICA_DEFAULTS,
     );
     const records: Replica['large'] = {

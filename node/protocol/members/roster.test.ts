@@ -1,5 +1,5 @@
 /** Whom a member admits, how fast, and whose certificates it believes. */
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { Effect, Input } from '../inputs-effects.ts';
 import { Members } from '../contact/members.ts';
 import type { NodeId } from '../ids.ts';
@@ -246,7 +246,7 @@ class Node {
     const { id } = identity;
     const sign = (bytes: Uint8Array): Uint8Array => identity.sign(bytes);
     this.id = id;
-    this.replica = new Replica({ self: id, sign, sketchSalt: TEST_SALT }, REPLICA_DEFAULTS);
+    this.replica = new Replica({ self: id, sign }, REPLICA_DEFAULTS);
     const view = {
       active: null,
       urls: new Set<NodeId>(),

@@ -11,7 +11,7 @@ import { trustStored, type Dot } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { partOf } from './reserved.ts';
 import { Tombstones } from './tombstones.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 
@@ -140,8 +140,7 @@ describe('a key that a liar crowds', () => {
 
 describe('tombstones', () => {
   it('are forgotten by their bytes too, once they are collected', () => {
-    const shortOf = (id: string): number => Number.parseInt(id.slice(0, 12), 16);
-    const collected = new CollectedTombstones({ secret: TEST_SALT, shortOf }, 11);
+    const collected = new CollectedTombstones(Uint8Array.of(1), 11);
     for (let n = 1; n <= 8; n += 1)
       collected.add(
         n,
@@ -151,10 +150,7 @@ describe('tombstones', () => {
   });
 
   it('are forgotten a few at a time, oldest first, except one that was collected again meanwhile', () => {
-    const collected = new CollectedTombstones(
-      { secret: TEST_SALT, shortOf: (id) => Number.parseInt(id.slice(0, 12), 16) },
-      80,
-    );
+    const collected = new CollectedTombstones(Uint8Array.of(1), 80);
     const tombstone = (n: number) => testRecord({ author: bob, key: `k${n}`, value: null, sequence: n });
     for (let n = 1; n <= 81; n += 1) collected.add(n, tombstone(n));
     expect(collected.forget()).toEqual([1, 2, 3, 4]);
@@ -338,8 +334,5 @@ function inventedContext(): readonly Dot[] {
 }
 
 function replicaOf(identity: typeof ada): Replica {
-  return new Replica(
-    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT },
-    REPLICA_DEFAULTS,
-  );
+  return new Replica({ self: identity.id, sign: (bytes) => identity.sign(bytes) }, REPLICA_DEFAULTS);
 }

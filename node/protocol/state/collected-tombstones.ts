@@ -18,19 +18,12 @@ import {
 import { RecordStore } from './memory/record-store.ts';
 import { TombstoneList } from './memory/tombstone-list.ts';
 import type { SignedRecord } from './record.ts';
-import type { ShortId } from './sketch/short-id.ts';
 
 const NONE: readonly SignedRecord[] = [];
 
-export interface GravesModules {
-  /** known only to this node; see `Fingerprinter` */
-  readonly secret: Uint8Array;
-  readonly shortOf: (id: RecordId) => ShortId;
-}
-
 /** A bounded store of collected tombstones, by key. */
 export class CollectedTombstones {
-  readonly #modules: GravesModules;
+  readonly #secret: Uint8Array;
   readonly #max: number;
   /** null until the first tombstone is added */
   #store: RecordStore | null = null;
@@ -40,8 +33,9 @@ export class CollectedTombstones {
   /** Stamp of the newest forgotten tombstone, ms since the epoch; 0: none was. */
   forgottenMs = 0;
 
-  constructor(modules: GravesModules, max: number = COLLECTED_MAX) {
-    this.#modules = modules;
+  /** @param secret known only to this node; see `Fingerprinter` */
+  constructor(secret: Uint8Array, max: number = COLLECTED_MAX) {
+    this.#secret = secret;
     this.#max = max;
   }
 
@@ -56,8 +50,7 @@ export class CollectedTombstones {
 
   /** @param slot its number in the store */
   add(slot: number, tombstone: SignedRecord): void {
-    const { secret, shortOf } = this.#modules;
-    this.#store ??= new RecordStore(secret, shortOf);
+    this.#store ??= new RecordStore(this.#secret);
     if (this.#store.has(tombstone.id)) return;
     this.#store.put(slot, tombstone);
     this.#bySlot.add(slot, tombstone.stamp.wallMs, tombstone.id);

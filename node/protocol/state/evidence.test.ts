@@ -3,7 +3,7 @@ import { keptForm } from './kept-record.ts';
 import type { StoredRecord } from './write.ts';
 import { trustStored } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
 const [ada, bob] = [testIdentity(1), testIdentity(2)];
 const NOW = 5_000;
@@ -146,7 +146,7 @@ describe('a value that others say was deleted, without a proof', () => {
 
 function replicaOf(collectedMax?: number, author = bob): Replica {
   const sign = (bytes: Uint8Array): Uint8Array => author.sign(bytes);
-  const modules = { self: author.id, sign, sketchSalt: TEST_SALT };
+  const modules = { self: author.id, sign };
   return new Replica(collectedMax === undefined ? modules : { ...modules, collectedMax }, REPLICA_DEFAULTS);
 }
 

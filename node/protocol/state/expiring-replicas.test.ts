@@ -1,5 +1,5 @@
 /** The tombstone of an expiry has a dot like any write, although it replaces only one record (ADR 59). */
-import { TEST_SALT, testIdentity } from '../../../test/support/records.ts';
+import { testIdentity } from '../../../test/support/records.ts';
 import { trustStored, type SignedRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 
@@ -67,8 +67,5 @@ function valuesOf(replica: Replica): readonly (string | null)[] {
 
 function replicaOf(number: number): Replica {
   const identity = testIdentity(number);
-  return new Replica(
-    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT },
-    REPLICA_DEFAULTS,
-  );
+  return new Replica({ self: identity.id, sign: (bytes) => identity.sign(bytes) }, REPLICA_DEFAULTS);
 }

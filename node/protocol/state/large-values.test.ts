@@ -1,5 +1,5 @@
 /** A replica whose large values lie in the store: what it holds of them, and what it does when they are lost. */
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { runToEnd } from '../cooperative-task.ts';
 import { keptForm } from './kept-record.ts';
 import { Bodies } from './memory/bodies.ts';
@@ -159,7 +159,7 @@ function make(quotas: QuotaOptions = {}) {
   };
   const bodies = new Bodies(reader, { packedBytesMax: 1_024, youngBytesMax: 0 });
   const replica = new Replica(
-    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT, bodies },
+    { self: identity.id, sign: (bytes) => identity.sign(bytes), bodies },
     { ...REPLICA_DEFAULTS, ...quotas },
   );
   const commit = (): void => {

@@ -1,7 +1,7 @@
 /**
- * The live records of a replica and everything that follows from them: the Merkle trie, the sketch, the number of keys,
- * the tombstones, the deadlines, and what the store must be told. The replica decides which records are live; this
- * class keeps all indexes consistent.
+ * The live records of a replica and everything that follows from them: the Merkle trie, the number of keys, the
+ * tombstones, the deadlines, and what the store must be told. The replica decides which records are live; this class
+ * keeps all indexes consistent.
  */
 import type { CooperativeTask } from '../cooperative-task.ts';
 import type { NodeId, RecordId } from '../ids.ts';
@@ -10,7 +10,7 @@ import { isExpiry } from './expiry.ts';
 import { withoutBody } from './former-record.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
 import { surplusOf } from './incidents.ts';
-import { collectedForm, ID_AT, KeptRecord, PATH_AT } from './kept-record.ts';
+import { collectedForm, KeptRecord, PATH_AT } from './kept-record.ts';
 import { hasValue } from './key-view.ts';
 import { LOADED_PIECE_RECORDS } from './options.ts';
 import type { Bodies } from './memory/bodies.ts';
@@ -24,7 +24,6 @@ import { PendingChanges, type RecordChanges } from './pending-changes.ts';
 import type { ReceivedRecord } from './received-record.ts';
 import type { DraftRecord, SignedRecord } from './record.ts';
 import { isReserved, ReservedKeys } from './reserved.ts';
-import { Sketch, type SketchOptions, type SketchView } from './sketch/sketch.ts';
 import { Tombstones, type CollectLimits } from './tombstones.ts';
 import type { StoredDraft, StoredRecord } from './write.ts';
 
@@ -39,8 +38,6 @@ export interface LiveRecordsModules {
   readonly self: NodeId;
   /** known only to this node; see `Fingerprinter` */
   readonly secret: Uint8Array;
-  /** specific to the cluster, at least 16 bytes; see `Sketch` */
-  readonly sketchSalt: Uint8Array;
   readonly sharedRecords: FindShared | null;
   readonly bodies: Bodies;
   /** Collected tombstones that are kept at most. Default: see `CollectedTombstones`. */
@@ -67,7 +64,6 @@ type Records = Pick<
   | 'largeFrom'
   | 'live'
   | 'ofDot'
-  | 'ofShort'
   | 'record'
   | 'recordOrStub'
   | 'reservedBytes'
@@ -81,7 +77,6 @@ export class LiveRecords {
   readonly #self: NodeId;
   readonly #bodies: Bodies;
   readonly #store: RecordStore;
-  readonly #sketch: Sketch;
   readonly #trie = new MerkleTrie();
   readonly #tombstones = new Tombstones();
   readonly #changes = new PendingChanges();
@@ -93,16 +88,12 @@ export class LiveRecords {
   #keyCount = 0;
   #lastSlot = 0;
 
-  constructor(modules: LiveRecordsModules, sketch: SketchOptions) {
-    const { secret, sketchSalt, sharedRecords, bodies, collectedMax } = modules;
+  constructor(modules: LiveRecordsModules) {
+    const { secret, sharedRecords, bodies, collectedMax } = modules;
     this.#self = modules.self;
     this.#bodies = bodies;
-    this.#sketch = new Sketch(sketchSalt, sketch);
-    this.#store = new RecordStore(secret, (id) => this.#sketch.shortOf(id), sharedRecords, bodies);
-    this.collected = new CollectedTombstones(
-      { secret, shortOf: (id) => this.#sketch.shortOf(id) },
-      collectedMax,
-    );
+    this.#store = new RecordStore(secret, sharedRecords, bodies);
+    this.collected = new CollectedTombstones(secret, collectedMax);
   }
 
   get records(): Records {
@@ -111,10 +102,6 @@ export class LiveRecords {
 
   get trie(): TrieView {
     return this.#trie;
-  }
-
-  get sketch(): SketchView {
-    return this.#sketch;
   }
 
   get tombstoneCount(): number {
@@ -154,11 +141,9 @@ export class LiveRecords {
     const { kept, key, value } = record;
     this.#lastSlot += 1;
     const slot = this.#lastSlot;
-    const short = this.#sketch.shortIn(kept, ID_AT);
     this.#changes.noteBefore(key, NO_RECORDS);
     this.#dropCollectedOf(record);
-    this.#sketch.addShort(short);
-    this.#store.putFirst(slot, record, short);
+    this.#store.putFirst(slot, record);
     this.#trie.setIn(kept, PATH_AT);
     if (value === null) this.#tombstones.add(slot, record);
     else this.#noteDeadline(record);
@@ -295,7 +280,6 @@ export class LiveRecords {
     const { slot, record } = stored;
     this.#tombstones.removed(slot);
     this.#dropDeadline(record.id);
-    this.#sketch.remove(record.id);
     this.#keyCount -= Number(record.value !== null);
     if (removed === null) return this.#changes.remove(slot);
     this.#put(stored, removed, null);
@@ -313,10 +297,7 @@ export class LiveRecords {
     else this.#noteDeadline(kept);
     this.#count(kept.reservedKey, false, !kept.isTombstone);
     trie.add(kept.bytes, PATH_AT);
-    const short = this.#sketch.shortIn(kept.bytes, ID_AT);
-    // mutation point: load-symbols
-    this.#sketch.addShort(short);
-    this.#store.load(slot, kept, short);
+    this.#store.load(slot, kept);
   }
 
   #add(stored: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
@@ -331,7 +312,6 @@ export class LiveRecords {
     const before = this.#store.beforeChange(record.key);
     this.#noteBefore(record.key, before);
     this.#lastSlot = Math.max(this.#lastSlot, slot);
-    this.#sketch.add(record.id);
     const only = before.length === 1 ? removed[0] : undefined;
     if (only === undefined) this.#store.put(slot, record);
     else this.#forgetSlot(only.id, this.#store.replace(only, stored));
@@ -361,8 +341,6 @@ export class LiveRecords {
 
   /** A record has left the `RecordStore`. */
   #forgetSlot(id: RecordId, slot: number): void {
-    // mutation point: remove-symbols
-    this.#sketch.remove(id);
     this.#tombstones.removed(slot);
     this.#dropDeadline(id);
     this.#changes.remove(slot);

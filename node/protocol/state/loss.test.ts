@@ -1,7 +1,7 @@
 import { Loss } from './loss.ts';
 import { contextOf } from './context.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { VersionVector } from './version-vector.ts';
 
 const author = testIdentity(1);
@@ -102,7 +102,7 @@ function damaged(facts: {
   lost?: readonly number[];
 }) {
   const replica = new Replica(
-    { self: testIdentity(2).id, sign: (bytes) => testIdentity(2).sign(bytes), sketchSalt: TEST_SALT },
+    { self: testIdentity(2).id, sign: (bytes) => testIdentity(2).sign(bytes) },
     REPLICA_DEFAULTS,
   );
   for (const sequence of facts.sound) replica.merge(record(sequence), NOW);

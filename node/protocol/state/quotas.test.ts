@@ -1,4 +1,4 @@
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { DEADLINE_BYTES, REPLACING_SHARE, RESERVED_SHARE } from './options.ts';
 import type { QuotaOptions } from './quotas.ts';
 import { trustStored } from './record.ts';
@@ -123,7 +123,7 @@ function pass(from: Replica, to: Replica, entries: readonly WriteEntry[]): reado
 
 function replicaOf(identity: typeof ada, limits: QuotaOptions = { bytesMax: BYTES_MAX }): Replica {
   return new Replica(
-    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT },
+    { self: identity.id, sign: (bytes) => identity.sign(bytes) },
     { ...REPLICA_DEFAULTS, ...limits },
   );
 }

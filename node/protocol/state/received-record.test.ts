@@ -1,6 +1,5 @@
-import { hash } from 'node:crypto';
 import fc from 'fast-check';
-import { TEST_SALT, testCommits, testIdentity } from '../../../test/support/records.ts';
+import { testCommits, testIdentity } from '../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../codec.ts';
 import { readRecords, writeRecords } from '../record-list.ts';
 import { keptForm } from './kept-record.ts';
@@ -68,7 +67,7 @@ function received(records: readonly SignedRecord[]): readonly SignedRecord[] {
 
 function replicaOf(author: ReturnType<typeof testIdentity>): Replica {
   const sign = (bytes: Uint8Array): Uint8Array => author.sign(bytes);
-  return new Replica({ self: author.id, sign, sketchSalt: TEST_SALT }, REPLICA_DEFAULTS);
+  return new Replica({ self: author.id, sign }, REPLICA_DEFAULTS);
 }
 
 /** All that follows from the records, and what the store is told. */
@@ -81,7 +80,6 @@ function seenOf(replica: Replica) {
     records: replica.recordCount(),
     tombstones: replica.tombstoneCount,
     vector: [...replica.vector.dots(null)],
-    cells: hash('sha256', replica.sketch.symbols.slice(0, Infinity)),
     live: [...replica.keysIn()].map((key) => replica.live(key).map(({ id }) => id)),
     put: changes?.put.map(({ slot, record }) => [slot, Buffer.from(keptForm(record)).toString('hex')]),
     remove: changes?.remove,

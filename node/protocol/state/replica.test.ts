@@ -7,8 +7,7 @@ import { canonicalOf, keptForm } from './kept-record.ts';
 import { doContradict, evidenceOf, storyOfRecord } from './log/contradiction.ts';
 import { Replica, REPLICA_DEFAULTS, type WriteResult } from './replica.ts';
 import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './record.ts';
-import { Sketch } from './sketch/sketch.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { volume } from '../../../test/support/volume.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
@@ -50,7 +49,7 @@ describe('replica', () => {
     );
   });
 
-  it('keeps its sketch equal to its live records, whatever happens', () => {
+  it('keeps its trie equal to its live records, whatever happens', () => {
     fc.assert(
       fc.property(steps(), fc.nat(10), fc.nat(60), (script, dropAt, collectAt) => {
         const [replica, ...others] = [ada, bob, eve].map(replicaOf);
@@ -64,15 +63,15 @@ describe('replica', () => {
           if (at === collectAt) replica.collect(replica.lastSlot, Infinity, 3);
           if (at % 7 === 0) store.commit(replica);
         });
-        expectSketchOfLive(replica);
+        expectTrieOfLive(replica);
         store.commit(replica);
-        expectSketchOfLive(store.load(replicaOf(ada)));
+        expectTrieOfLive(store.load(replicaOf(ada)));
       }),
       { numRuns: volume(50, 200) },
     );
   });
 
-  it('keeps its sketch equal to its live records when the store held replaced ones', () => {
+  it('keeps its trie equal to its live records when the store held replaced ones', () => {
     const replaced = testRecord({ author: ada });
     const newer = testRecord({
       author: ada,
@@ -88,16 +87,7 @@ describe('replica', () => {
     const replica = replicaOf(ada);
     runToEnd(replica.loading(null, records, null, 0));
     expect(replica.recordCount()).toBe(2);
-    expectSketchOfLive(replica);
-  });
-
-  it('finds live records by short id', () => {
-    const replica = replicaOf(ada);
-    const [record] = recordsOf(replica.write([{ key: 'a', value: '1' }], null, 10));
-    const short = record === undefined ? 0 : replica.sketch.shortOf(record.id);
-    expect(replica.ofShort(short)).toEqual([record]);
-    replica.write([{ key: 'a', value: '2' }], null, 10);
-    expect(replica.ofShort(short)).toEqual([]);
+    expectTrieOfLive(replica);
   });
 
   it('counts keys with a value, and records', () => {
@@ -393,17 +383,10 @@ function play(
   return records;
 }
 
-/** That its sketch is the one of its live records, made anew. */
-function expectSketchOfLive(replica: Replica): void {
-  const anew = new Sketch(TEST_SALT, REPLICA_DEFAULTS.sketch);
+function expectTrieOfLive(replica: Replica): void {
   const ids = replica.trie.ids('', 1000);
   expect(ids).toHaveLength(replica.recordCount());
-  for (const id of ids) anew.add(id);
-  const { symbols, estimator } = replica.sketch;
-  expect(Buffer.from(symbols.slice(0, symbols.cells)).equals(anew.symbols.slice(0, symbols.cells))).toBe(
-    true,
-  );
-  expect(estimator.encode()).toEqual(anew.estimator.encode());
+  expect(ids.map((id) => replica.record(id)?.id)).toEqual(ids);
 }
 
 /** All that a reader can see of a replica. */
@@ -619,8 +602,5 @@ function recordsOf(result: WriteResult): readonly VerifiedRecord[] {
 }
 
 function replicaOf(identity: typeof ada): Replica {
-  return new Replica(
-    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT },
-    REPLICA_DEFAULTS,
-  );
+  return new Replica({ self: identity.id, sign: (bytes) => identity.sign(bytes) }, REPLICA_DEFAULTS);
 }

@@ -36,8 +36,6 @@ import type { Dot, DotRange, DraftRecord, SignedRecord, VerifiedRecord } from '.
 import { toRestamp } from './restamp.ts';
 import { Quotas, type QuotaOptions, type Full } from './quotas.ts';
 import { isReserved, RESERVED, type ReservedKeys } from './reserved.ts';
-import type { ShortId } from './sketch/short-id.ts';
-import { SKETCH_DEFAULTS, type SketchView, type SketchOptions } from './sketch/sketch.ts';
 import { VersionVector } from './version-vector.ts';
 import { lastOfEach, type Precondition, type WriteEntry, type Written, type Mismatch } from './write.ts';
 import { AHEAD_MAX_MS } from './options.ts';
@@ -74,8 +72,6 @@ export interface ReplicaModules {
   readonly knowsOwnPast?: () => boolean;
   /** Ed25519 of `self` */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
-  /** specific to the cluster, at least 16 bytes; see `Sketch` */
-  readonly sketchSalt: Uint8Array;
   /** Records that already exist as objects, where many replicas share a process. Default none. */
   readonly sharedRecords?: FindShared;
   /** The bodies of large records. By default all records are held in memory. */
@@ -87,10 +83,9 @@ export interface ReplicaModules {
 export interface ReplicaOptions extends QuotaOptions {
   /** See `AHEAD_MAX_MS`. */
   readonly aheadMaxMs: number;
-  readonly sketch: SketchOptions;
 }
 
-export const REPLICA_DEFAULTS: ReplicaOptions = { aheadMaxMs: AHEAD_MAX_MS, sketch: SKETCH_DEFAULTS };
+export const REPLICA_DEFAULTS: ReplicaOptions = { aheadMaxMs: AHEAD_MAX_MS };
 
 /** What a store kept beside the records. */
 interface LoadedClock {
@@ -121,7 +116,7 @@ export class Replica {
   #sequenceTaken = 0;
 
   constructor(modules: ReplicaModules, options: ReplicaOptions) {
-    const { self, sketchSalt, sharedRecords = null, bodies = new Bodies(null), collectedMax } = modules;
+    const { self, sharedRecords = null, bodies = new Bodies(null), collectedMax } = modules;
     this.#self = self;
     this.#options = options;
     this.#author = new Author(self, this.#vector, modules.knowsOwnPast);
@@ -130,10 +125,7 @@ export class Replica {
     // A signature that never leaves the process is a secret.
     const secret = modules.sign(FINGERPRINT_DOMAIN);
     const kept = collectedMax === undefined ? {} : { collectedMax };
-    this.#live = new LiveRecords(
-      { self, secret, sketchSalt, sharedRecords, bodies, ...kept },
-      options.sketch,
-    );
+    this.#live = new LiveRecords({ self, secret, sharedRecords, bodies, ...kept });
     this.evidence = new Evidence(this.#live, this.#vector);
     this.quotas = new Quotas(this.#live, options);
   }
@@ -379,11 +371,6 @@ export class Replica {
     return this.#live.trie;
   }
 
-  /** Of the ids of all live records. */
-  get sketch(): SketchView {
-    return this.#live.sketch;
-  }
-
   root(): Digest {
     return this.#live.trie.root();
   }
@@ -428,11 +415,6 @@ export class Replica {
 
   record(id: RecordId, form: Form = 'whole'): SignedRecord | null {
     return form === 'stub' ? this.#live.records.recordOrStub(id, 'stub') : this.#live.records.record(id);
-  }
-
-  /** Live records with this short id: one, none, or several that share it by chance. */
-  ofShort(short: ShortId, form?: Form): readonly SignedRecord[] {
-    return this.#live.records.ofShort(short, form);
   }
 
   /** Those of the vector's dots that have a live record, in its order. @param after continue after this dot */

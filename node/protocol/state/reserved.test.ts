@@ -1,5 +1,5 @@
 /** Keys of the cluster itself are in the root and on the disk, and clients neither see nor write them. */
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { CodecError } from '../codec.ts';
 import { runToEnd } from '../cooperative-task.ts';
 import { keptForm } from './kept-record.ts';
@@ -46,5 +46,5 @@ describe('a reserved key', () => {
 
 function replicaOf(): Replica {
   const sign = (bytes: Uint8Array): Uint8Array => ada.sign(bytes);
-  return new Replica({ self: ada.id, sign, sketchSalt: TEST_SALT }, REPLICA_DEFAULTS);
+  return new Replica({ self: ada.id, sign }, REPLICA_DEFAULTS);
 }

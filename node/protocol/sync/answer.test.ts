@@ -1,4 +1,4 @@
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { keptForm } from '../state/kept-record.ts';
 import { Bodies } from '../state/memory/bodies.ts';
 import { trustStored } from '../state/record.ts';
@@ -88,8 +88,5 @@ function withConflictAt(conflict: number) {
 
 function replicaOf(n: number, bodies: Bodies): Replica {
   const identity = testIdentity(n);
-  return new Replica(
-    { self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt: TEST_SALT, bodies },
-    REPLICA_DEFAULTS,
-  );
+  return new Replica({ self: identity.id, sign: (bytes) => identity.sign(bytes), bodies }, REPLICA_DEFAULTS);
 }

@@ -4,9 +4,6 @@ import { ListBytes, WRITTEN_MAX } from '../record-list.ts';
 import { NOT_ACKNOWLEDGED, type Acknowledge } from '../state/acknowledgement.ts';
 import type { Replica } from '../state/replica.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { DifferenceEstimator } from '../state/sketch/estimator.ts';
-import type { ShortId } from '../state/sketch/short-id.ts';
-import { Sketch } from '../state/sketch/sketch.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { pageOf } from './delta.ts';
 import type { AnswerOptions } from './options.ts';
@@ -27,13 +24,10 @@ export function answer(
   switch (request.type) {
     case 'delta':
       return missing(request, onTheirWay, replica, options);
-    case 'sketch':
-      return cells(request, replica);
     case 'compare':
       return compare(request, replica, options);
     case 'transfer': {
-      const { want, wantShort } = request;
-      const wanted = wantedRecords(want, wantShort, replica);
+      const wanted = wantedRecords(request.want, replica);
       const { taken, answered } = takeRecords(wanted, options.recordBytesMax, options.recordsMax);
       const acknowledgement = acknowledge(isPush(request) ? request.records : [], offered.refused);
       return {
@@ -50,11 +44,9 @@ export function answer(
 
 function* wantedRecords(
   ids: readonly RecordId[],
-  shorts: readonly ShortId[],
   replica: Replica,
 ): Generator<SignedRecord | null, void, undefined> {
   for (const id of ids) yield replica.record(id);
-  for (const short of shorts) yield replica.ofShort(short)[0] ?? null;
 }
 
 function missing(
@@ -78,16 +70,6 @@ function missing(
   // So a page that leaves out an unreadable record states no vector.
   const seen = own.size <= options.rangesMax && !isWithheld ? own : new VersionVector();
   return { type: 'missing', root: replica.root(), vector: seen, after: end, left, records };
-}
-
-/** As many cells as were asked for, or as the estimated difference needs; none if there are not that many. */
-function cells({ estimator, from, count }: SyncRequest & { type: 'sketch' }, replica: Replica): SyncReply {
-  const { symbols, estimator: own } = replica.sketch;
-  const theirs = count === 0 ? DifferenceEstimator.decode(estimator) : null;
-  const asked = theirs === null ? count : Sketch.cellsFor(own.estimate(theirs));
-  const isTooMany = from + asked > symbols.cells;
-  const taken = isTooMany ? new Uint8Array() : symbols.slice(from, asked);
-  return { type: 'cells', root: replica.root(), from, cells: taken };
 }
 
 function compare(

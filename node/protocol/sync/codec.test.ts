@@ -37,20 +37,6 @@ const request: fc.Arbitrary<SyncRequest> = fc.oneof(
     records,
   }),
   fc.record({
-    type: fc.constant('sketch' as const),
-    root: digest,
-    estimator: fc.uint8Array({ minLength: 192, maxLength: 192 }),
-    from: number,
-    count: fc.constant(0),
-  }),
-  fc.record({
-    type: fc.constant('sketch' as const),
-    root: digest,
-    estimator: fc.constant(new Uint8Array()),
-    from: number,
-    count: fc.integer({ min: 1, max: 40_000 }),
-  }),
-  fc.record({
     type: fc.constant('compare' as const),
     root: digest,
     subtrees: fc.array(fc.record({ prefix, digest }), { maxLength: 5 }),
@@ -59,7 +45,6 @@ const request: fc.Arbitrary<SyncRequest> = fc.oneof(
     type: fc.constant('transfer' as const),
     root: digest,
     want: fc.array(id, { maxLength: 5 }),
-    wantShort: fc.array(fc.integer({ min: 0, max: 2 ** 48 - 1 }), { maxLength: 5 }),
     records,
   }),
 );
@@ -83,12 +68,6 @@ const reply: fc.Arbitrary<SyncReply> = fc.oneof(
     after: dot,
     left: number,
     records,
-  }),
-  fc.record({
-    type: fc.constant('cells' as const),
-    root: digest,
-    from: number,
-    cells: fc.array(fc.uint8Array({ minLength: 10, maxLength: 10 }), { maxLength: 5 }).map(flat),
   }),
   fc.record({
     type: fc.constant('differences' as const),
@@ -161,10 +140,6 @@ describe('gossip batches', () => {
     );
   });
 });
-
-function flat(cells: readonly Uint8Array[]): Uint8Array {
-  return new Uint8Array(Buffer.concat(cells));
-}
 
 function onlyCodecErrors(run: () => unknown): void {
   try {

@@ -4,11 +4,9 @@
  *
  *     u8 version = 4, u8 kind, 32 root, then by kind
  *     1 delta        vector;  dot or none;  bytesMax;  records
- *     2 sketch       from, count;  block estimator
  *     3 compare      n × subtree: u8 nibbles, prefix; 32 digest
- *     4 transfer     n × 32 id;  n × u48 short id;  records
+ *     4 transfer     n × 32 id;  u8 0;  records
  *     5 missing      vector;  dot or none;  left;  records
- *     6 cells        from;  block cells
  *     7 differences  answered;  n × (u8 nibbles, prefix; u8 0: 16 × 32 digest | 1: k × 32 id)
  *     8 transferred  answered, refused;  n × distance of a covered position from the one before;
  *                    block acknowledgement: 64 bytes or none;  records
@@ -17,6 +15,7 @@
  *     records        see record-list.ts;   dot or none: u8 0 | u8 1, 32 key, sequence
  *     vector         see VersionVector.write
  *
+ * The kinds 2 and 6 and the zero in a transfer are reserved.
  * A refusal looks the same in every version since 2, so that a node of another version learns why it is refused.
  */
 import { ByteCounter, ByteReader, ByteWriter, CodecError } from '../codec.ts';
@@ -25,9 +24,6 @@ import { runToEnd, type CooperativeTask } from '../cooperative-task.ts';
 import { readingRecords, writeRecords, writingRecords, WRITTEN_MAX } from '../record-list.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { SIGNATURE_BYTES } from '../state/signature.ts';
-import { CELLS_MAX } from '../state/sketch/cell-walk.ts';
-import { CELL_BYTES } from '../state/sketch/coded-symbols.ts';
-import { ESTIMATOR_BYTES } from '../state/sketch/estimator.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import {
   EXCHANGE_BYTES_MAX,
@@ -42,16 +38,13 @@ const VERSION = 4;
 const VERSION_MAX = 15;
 const KIND = {
   delta: 1,
-  sketch: 2,
   compare: 3,
   transfer: 4,
   missing: 5,
-  cells: 6,
   differences: 7,
   transferred: 8,
   refused: 9,
 } as const;
-const CELLS_BYTES_MAX = CELL_BYTES * CELLS_MAX;
 /** Length limits of the lists in a message: nobody needs longer ones, and each item takes time. */
 const SUBTREES_MAX = 4_096;
 const WANTED_MAX = 8_192;
@@ -81,9 +74,6 @@ function writeRequest(to: ByteWriter, request: SyncRequest): ByteWriter {
       writeDot(writer, request.after).varint(request.bytesMax);
       writeRecords(writer, request.records);
       break;
-    case 'sketch':
-      writer.varint(request.from).varint(request.count).block(request.estimator);
-      break;
     case 'compare':
       writer.varint(request.subtrees.length);
       for (const { prefix, digest } of request.subtrees) writePrefix(writer, prefix).hex32(digest);
@@ -91,9 +81,7 @@ function writeRequest(to: ByteWriter, request: SyncRequest): ByteWriter {
     case 'transfer':
       writer.varint(request.want.length);
       for (const id of request.want) writer.hex32(id);
-      writer.varint(request.wantShort.length);
-      for (const short of request.wantShort) writer.u48(short);
-      writeRecords(writer, request.records);
+      writeRecords(writer.u8(0), request.records);
       break;
   }
   return writer;
@@ -125,9 +113,6 @@ function* writingReply(to: ByteWriter, reply: SyncReply): CooperativeTask<void> 
       reply.vector.write(writer);
       writeDot(writer, reply.after).varint(reply.left);
       yield* writingRecords(writer, reply.records);
-      break;
-    case 'cells':
-      writer.varint(reply.from).block(reply.cells);
       break;
     case 'differences':
       writer.varint(reply.answered).varint(reply.differences.length);
@@ -193,15 +178,6 @@ function* readingRequest(reader: ByteReader, kind: number, root: Digest): Cooper
         records: yield* readingOffered(reader),
       };
     }
-    case KIND.sketch: {
-      const from = reader.varint();
-      const count = reader.varint();
-      const estimator = reader.block(ESTIMATOR_BYTES);
-      const isFirst = count === 0;
-      if (estimator.length !== (isFirst ? ESTIMATOR_BYTES : 0))
-        throw new CodecError(`estimator of ${estimator.length} bytes`);
-      return { type: 'sketch', root, estimator, from, count };
-    }
     case KIND.compare: {
       const subtrees = times(reader, SUBTREES_MAX, (): Subtree => ({
         prefix: readPrefix(reader),
@@ -211,8 +187,8 @@ function* readingRequest(reader: ByteReader, kind: number, root: Digest): Cooper
     }
     case KIND.transfer: {
       const want = times(reader, WANTED_MAX, () => reader.hex32() as RecordId);
-      const wantShort = times(reader, WANTED_MAX, () => reader.u48());
-      return { type: 'transfer', root, want, wantShort, records: yield* readingOffered(reader) };
+      if (reader.u8() !== 0) throw new CodecError('reserved byte is not zero');
+      return { type: 'transfer', root, want, records: yield* readingOffered(reader) };
     }
     default:
       throw new CodecError(`request kind ${kind}`);
@@ -232,12 +208,6 @@ function* readingReply(reader: ByteReader, kind: number, root: Digest): Cooperat
       const left = reader.varint();
       const records = yield* readingRecords(reader, EXCHANGE_BYTES_MAX);
       return { type: 'missing', root, vector, after, left, records };
-    }
-    case KIND.cells: {
-      const from = reader.varint();
-      const cells = reader.block(CELLS_BYTES_MAX);
-      if (cells.length % CELL_BYTES !== 0) throw new CodecError(`cells of ${cells.length} bytes`);
-      return { type: 'cells', root, from, cells };
     }
     case KIND.differences: {
       const answered = reader.varint();

@@ -1,4 +1,4 @@
-import { TEST_SALT, testIdentity, testRecord } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { Digest, RecordId } from '../ids.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { Descent } from './descent.ts';
@@ -35,12 +35,11 @@ it('does not fetch listed records that gossip has brought meanwhile', () => {
   const replica = newReplica();
   const recordOf = (sequence: number) =>
     testRecord({ author: testIdentity(2), key: `k${sequence}`, sequence });
-  const [byId, byShort, lacking] = [recordOf(1), recordOf(2), recordOf(3)];
+  const [arrived, lacking] = [recordOf(1), recordOf(2)];
   const transfers = new Transfers(SESSION_DEFAULTS, NO_TRANSFER_LIMITS);
-  for (const { id } of [byId, lacking]) transfers.listTheirs(id);
-  transfers.listTheirsShort(replica.sketch.shortOf(byShort.id));
-  for (const record of [byId, byShort]) replica.merge(record, record.stamp.wallMs);
-  expect(transfers.next(replica)).toMatchObject({ want: [lacking.id], wantShort: [] });
+  for (const { id } of [arrived, lacking]) transfers.listTheirs(id);
+  replica.merge(arrived, arrived.stamp.wallMs);
+  expect(transfers.next(replica)).toMatchObject({ want: [lacking.id] });
 });
 
 it('lists all records for an empty peer, but not in one step', () => {
@@ -69,8 +68,5 @@ it('lists all records for an empty peer, but not in one step', () => {
 
 function newReplica(): Replica {
   const self = testIdentity(1);
-  return new Replica(
-    { self: self.id, sign: (bytes) => self.sign(bytes), sketchSalt: TEST_SALT },
-    REPLICA_DEFAULTS,
-  );
+  return new Replica({ self: self.id, sign: (bytes) => self.sign(bytes) }, REPLICA_DEFAULTS);
 }

@@ -1,6 +1,7 @@
 /**
- * The last strategy, which always succeeds: walks both Merkle tries down to where they differ. Its cost is proportional
- * to the difference times the depth of the trie, whatever the version vectors say.
+ * The strategy for what version vectors cannot explain: a hole, a restored backup, a damaged disk, an equivocating
+ * author. It walks both Merkle tries down to where they differ. Its cost is proportional to the difference times
+ * the depth of the trie.
  *
  *     compare '' → children that differ → … → ids in buckets that differ
  */

@@ -61,13 +61,13 @@ export class Exchanges {
   /** Sends records in a transfer that requests none. */
   offer(peer: NodeId, lung: LungName, records: readonly SignedRecord[], kind: 'push' | 'ack'): void {
     const root = this.#modules.state.root();
-    this.ask(peer, lung, { type: 'transfer', root, want: [], wantShort: [], records }, { kind });
+    this.ask(peer, lung, { type: 'transfer', root, want: [], records }, { kind });
   }
 
   /** Asks for records whose bytes the store lost. */
   fetch(peer: NodeId, lung: LungName, want: readonly RecordId[]): void {
     const root = this.#modules.state.root();
-    this.ask(peer, lung, { type: 'transfer', root, want, wantShort: [], records: [] }, { kind: 'repair' });
+    this.ask(peer, lung, { type: 'transfer', root, want, records: [] }, { kind: 'repair' });
   }
 
   get(exchange: number): UnderWay | null {
@@ -127,7 +127,6 @@ export class Exchanges {
       },
       mayPush: (record) => load.mayCarry(listBytes([record])) && isTaken(id, record),
       isUnwanted: (record) => unwanted.has(record),
-      isUnwantedShort: (short) => unwanted.hasShort(short),
     };
   }
 

@@ -1,6 +1,6 @@
 /**
  * Notices that this node or a member is collecting many tombstones. Each does so at its own speed, and their roots
- * differ until both are done. A sketch or a descent would list and send the tombstones that are about to go, so
+ * differ until both are done. A descent would list and send the tombstones that are about to go, so
  * sessions use only version vectors meanwhile.
  */
 import type { Replica } from '../state/replica.ts';

@@ -1,16 +1,14 @@
 /**
  * The one exchange of anti-entropy, carried alike by a libp2p stream and by HTTP. The asker keeps the session; the
  * answerer is stateless: every request is answered from the state of that moment. One request and one reply for each
- * strategy, and a transfer for what the last two found.
+ * strategy, and a transfer for what a descent found.
  *
  *     delta    → missing       what you have seen and I have not, and the other way round (version vectors)
- *     sketch   → cells         coded symbols of your set of records, as many as my estimate of the difference asks for
  *     compare  → differences   what differs below these subtrees
  *     transfer → transferred   these records, please; here are yours
  */
 import type { Digest, RecordId } from '../ids.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
-import type { ShortId } from '../state/sketch/short-id.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 
 /** One message, in bytes; every lung carries this much. 4 MiB: 10,000 records in one round trip. */
@@ -50,16 +48,6 @@ export type SyncRequest<R extends SignedRecord = SignedRecord> =
       readonly bytesMax: number;
       readonly records: readonly R[];
     }
-  /** send me coded symbols of your set */
-  | {
-      readonly type: 'sketch';
-      readonly root: Digest;
-      /** of the asker's set; the answerer compares it with its own to estimate the difference */
-      readonly estimator: Uint8Array;
-      readonly from: number;
-      /** how many cells; 0 leaves it to the answerer's estimate */
-      readonly count: number;
-    }
   /** which of these subtrees differ from yours? */
   | { readonly type: 'compare'; readonly root: Digest; readonly subtrees: readonly Subtree[] }
   /** here are records that you lack, send me those that I lack; with nothing wanted it is a push of fresh records */
@@ -67,8 +55,6 @@ export type SyncRequest<R extends SignedRecord = SignedRecord> =
       readonly type: 'transfer';
       readonly root: Digest;
       readonly want: readonly RecordId[];
-      /** wanted as well, known by short id only */
-      readonly wantShort: readonly ShortId[];
       readonly records: readonly R[];
     };
 
@@ -87,8 +73,6 @@ export type SyncReply<R extends SignedRecord = SignedRecord> =
       readonly left: number;
       readonly records: readonly R[];
     }
-  /** `count` cells from `from` on; empty if the difference needs more cells than the answerer has */
-  | { readonly type: 'cells'; readonly root: Digest; readonly from: number; readonly cells: Uint8Array }
   /**
    * `answered`: how many of the subtrees asked about, from the first, this reply covers; those without a difference are
    * alike
@@ -130,5 +114,5 @@ export function recordsOf<R extends SignedRecord>(message: SyncRequest<R> | Sync
 
 /** A transfer that requests nothing is a push of fresh records. */
 export function isPush(message: SyncRequest): boolean {
-  return message.type === 'transfer' && message.want.length + message.wantShort.length === 0;
+  return message.type === 'transfer' && message.want.length === 0;
 }

@@ -125,7 +125,7 @@ export const PRUNED_MAX = 500;
 
 /** A state that loses this many records between two heartbeats is being collected. A guess. */
 export const SHRINK_RECORDS_MIN = 250;
-/** Sketches and descents wait this long afterwards. As `collectEveryMs`: the collection pauses for half a round. */
+/** Descents wait this long afterwards. As `collectEveryMs`: the collection pauses for half a round. */
 export const SHRINK_HOLD_MS = 4_000;
 /** They wait no longer in all. A guess. Raising it delays the repair of what version vectors do not show. */
 export const SHRINK_HOLD_MAX_MS = 60_000;
@@ -252,13 +252,6 @@ export const DESCENT_LISTED_MAX = 100_000;
 export const DESCENT_STEP_KEYS = 16_384;
 /** What the answer about one subtree takes, unless its keys have siblings: up to `idsBelowKeys` ids. */
 export const SUBTREE_BYTES = 32 * ANSWER_DEFAULTS.idsBelowKeys;
-
-// ── symbols.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** If the first cells do not decode, half as many again are asked for, at least this many. */
-export const MORE_MIN = 16;
-/** Cells of the first request while replies must be short. They fit `LOAD_MIN`, and decode about 250 differences. */
-export const FIRST_CELLS = 400;
 
 // ── page-size.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 

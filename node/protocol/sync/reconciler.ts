@@ -464,7 +464,7 @@ export class Reconciler {
     this.#modules.announce(session.learnt, id);
     const peer = this.#peers.get(id);
     if (peer !== undefined) {
-      if (failure === null && ['sketch', 'descent'].includes(session.strategy)) this.#compared(peer, session);
+      if (failure === null && session.strategy === 'descent') this.#compared(peer, session);
       peer.isUnfinished = failure !== null;
       peer.stability.noteSession(step.now);
       // What this session has pushed is no sign of another donor.
@@ -488,7 +488,7 @@ export class Reconciler {
     });
   }
 
-  /** The session has ended with a sketch or a descent. */
+  /** The session has ended with a descent. */
   #compared(
     { id, full, stability }: PeerSyncState,
     { start, transfers, comparison, isCutShort }: Session,

@@ -32,20 +32,19 @@ describe('a session between two replicas', () => {
 
   it('makes them equal as well where vectors explain nothing', () => {
     fc.assert(
-      fc.property(keys(), keys(), keys(), fc.boolean(), (onlyOurs, onlyTheirs, shared, isStuck) => {
+      fc.property(keys(), keys(), keys(), (onlyOurs, onlyTheirs, shared) => {
         const [ours, theirs] = twoReplicas(onlyOurs, onlyTheirs, shared);
-        const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs), isStuck } });
+        const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
         expect(end.wrong).toBeNull();
         expect(ours.root()).toBe(theirs.root());
-        const strategy = isStuck ? 'descent' : 'sketch';
-        if (onlyOurs.length + onlyTheirs.length > 0) expect(end.strategies).toContain(strategy);
+        if (onlyOurs.length + onlyTheirs.length > 0) expect(end.strategies).toContain('descent');
       }),
       { numRuns: 60 },
     );
   });
 
   it('makes them equal however small the messages may be', () => {
-    for (const isStuck of [false, true]) {
+    for (const isUnexplained of [false, true]) {
       const [ours, theirs] = twoReplicas(range('a', 90), range('b', 120), range('c', 200));
       const tight: AnswerOptions = {
         ...ANSWER_DEFAULTS,
@@ -54,14 +53,14 @@ describe('a session between two replicas', () => {
         recordBytesMax: 600,
       };
       const narrow: SessionOptions = { ...SESSION_DEFAULTS, subtreesMax: 3, wantMax: 5, pushBytesMax: 700 };
-      const settled = isStuck ? unexplained(ours, theirs) : new Settled();
-      const end = reconcile(ours, theirs, { options: narrow, answering: tight, start: { settled, isStuck } });
+      const settled = isUnexplained ? unexplained(ours, theirs) : new Settled();
+      const end = reconcile(ours, theirs, { options: narrow, answering: tight, start: { settled } });
       expect(end.wrong).toBeNull();
       expect(ours.root()).toBe(theirs.root());
     }
   });
 
-  it.each(['delta', 'sketch', 'descent'])(
+  it.each(['delta', 'descent'])(
     'pushes few values to a full member, but every delete and overwrite: %s',
     (strategy) => {
       const [ours] = twoReplicas([], [], []);
@@ -78,7 +77,7 @@ describe('a session between two replicas', () => {
       ours.seal();
       const settled = strategy === 'delta' ? new Settled() : unexplained(ours, full);
 
-      const end = reconcile(ours, full, { start: { settled, isStuck: strategy === 'descent' } });
+      const end = reconcile(ours, full, { start: { settled } });
 
       expect([end.wrong, end.strategies[0]]).toEqual([null, strategy]);
       expect(small.map((key) => full.versionOf(key))).toEqual(small.map((key) => ours.versionOf(key)));
@@ -163,7 +162,7 @@ describe('a page asked ahead', () => {
   });
 });
 
-describe('the strategy of version vectors', () => {
+describe('a delta of version vectors', () => {
   it('pulls any number of records in one round trip', () => {
     const [ours, theirs] = twoReplicas([], range('b', 2_000), range('c', 100));
     const end = reconcile(ours, theirs);
@@ -216,7 +215,7 @@ describe('the strategy of version vectors', () => {
     expect(theirs.vector.without(ours.vector).without(settled.pulled).size).toBe(0);
   });
 
-  it('goes on to the symbols when what comes is known, or not taken', () => {
+  it('goes on to a descent when what comes is known, or not taken', () => {
     const [ours, theirs] = twoReplicas([], [], ['c']);
     const [ahead] = write(theirs, 'ahead', '1');
     if (ahead === undefined) throw new Error('it was written');
@@ -229,7 +228,7 @@ describe('the strategy of version vectors', () => {
       if (recordsOf(reply).length > 0) session.noteGap();
       expect(session.take(reply, ours)).toBeNull();
     }
-    expect(strategies).toContain('sketch');
+    expect(strategies).toContain('descent');
   });
 
   it.each([false, true])('counts a refused record as pulled unless it is wanted again (%s)', (isWanted) => {
@@ -262,40 +261,23 @@ describe('the strategy of version vectors', () => {
     const [ours, theirs] = twoReplicas(range('a', 5), [], ['c']);
     const mute: AnswerOptions = { ...ANSWER_DEFAULTS, rangesMax: -1 };
     const end = reconcile(ours, theirs, { answering: mute });
-    expect(end.strategies).toEqual(['delta', 'sketch']);
+    expect(end.strategies).toEqual(['delta', 'descent']);
     expect(ours.root()).toBe(theirs.root());
   });
 });
 
-describe('the strategy of coded symbols', () => {
-  it('finds a hundred differences among 5000 records in two round trips', () => {
+describe('a descent of the Merkle tries', () => {
+  it('finds a hundred differences among 5000 records in a handful of round trips', () => {
     const [ours, theirs] = twoReplicas(range('a', 50), range('b', 50), range('c', 5_000));
     const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
     expect(ours.root()).toBe(theirs.root());
-    expect(end).toMatchObject({ pulled: 50, pushed: 50, strategies: ['sketch'] });
-    expect(end.roundTrips).toBeLessThanOrEqual(3);
+    expect(end).toMatchObject({ pulled: 50, pushed: 50, strategies: ['descent'] });
+    expect(end.roundTrips).toBeLessThanOrEqual(5);
   });
 
-  it('leaves it to the descent when there are more differences than symbols', () => {
-    const few: ReplicaOptions = { ...REPLICA_DEFAULTS, sketch: { cellsMax: 64 } };
-    const [ours, theirs] = twoReplicas(range('a', 80), range('b', 80), range('c', 100), few);
-    const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
-    expect(ours.root()).toBe(theirs.root());
-    expect(end.strategies).toEqual(['sketch', 'descent']);
-  });
-
-  it('finds the way as well when the symbols are another salt’s', () => {
-    const [ours, theirs] = twoReplicas(range('a', 8), range('b', 8), range('c', 100), REPLICA_DEFAULTS, 2);
-    const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
-    expect(end.wrong).toBeNull();
-    expect(ours.root()).toBe(theirs.root());
-  });
-});
-
-describe('the strategy of the Merkle tries', () => {
   it('finds one difference in 5000 keys in a handful of round trips', () => {
     const [ours, theirs] = twoReplicas(['one'], [], range('c', 5_000));
-    const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs), isStuck: true } });
+    const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
     expect(ours.root()).toBe(theirs.root());
     expect(end.roundTrips).toBeLessThanOrEqual(5);
     expect(end.pushed).toBe(1);
@@ -331,7 +313,6 @@ describe('a session with a lying or broken peer', () => {
       },
     ],
     ['wrong_reply_type', { type: 'differences', root: ROOT, answered: 1, differences: [] }],
-    ['wrong_reply_type', { type: 'cells', root: ROOT, from: 0, cells: new Uint8Array(10) }],
     ['refused_busy', { type: 'refused', reason: 'busy' }],
   ];
 
@@ -376,17 +357,14 @@ describe('a session with a lying or broken peer', () => {
 
   it.each(lies)('ends a descent with %s', (reason, reply) => {
     const [ours, theirs] = twoReplicas(['a'], [], []);
-    const session = new Session(
-      startOf({ settled: unexplained(ours, theirs), isStuck: true }),
-      SESSION_DEFAULTS,
-    );
+    const session = new Session(startOf({ settled: unexplained(ours, theirs) }), SESSION_DEFAULTS);
     session.next(ours);
     expect(session.take(reply, ours)).toBe(reason);
   });
 
   it('ends a descent that never ends', () => {
     const [ours, theirs] = twoReplicas(range('a', 100), [], []);
-    const start = startOf({ settled: unexplained(ours, theirs), isStuck: true });
+    const start = startOf({ settled: unexplained(ours, theirs) });
     const session = new Session(start, { ...SESSION_DEFAULTS, roundTripsMax: 50 });
     let rounds = 0;
     for (let question = session.next(ours); question?.type === 'compare'; question = session.next(ours)) {
@@ -399,27 +377,6 @@ describe('a session with a lying or broken peer', () => {
       if (session.take(reply, ours) !== null) break;
     }
     expect(rounds).toBeLessThanOrEqual(50);
-  });
-
-  it('goes down to the tries when cells are garbage, and never hangs', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ minLength: 10, maxLength: 400 }), (bytes) => {
-        const [ours, theirs] = twoReplicas(range('a', 10), [], []);
-        const start = startOf({ settled: unexplained(ours, theirs) });
-        const session = new Session(start, { ...SESSION_DEFAULTS, roundTripsMax: 40 });
-        const cells = bytes.subarray(0, bytes.length - (bytes.length % 10));
-        for (let question = session.next(ours); question !== null; question = session.next(ours)) {
-          const from = question.type === 'sketch' ? question.from : 0;
-          const reply: SyncReply =
-            question.type === 'sketch'
-              ? { type: 'cells', root: ROOT, from, cells }
-              : answer(question, { refused: 0, covered: [] }, VECTOR, theirs, ANSWER_DEFAULTS);
-          if (session.take(reply, ours) !== null) break;
-        }
-        expect(session.roundTrips).toBeLessThanOrEqual(40);
-      }),
-      { numRuns: 30 },
-    );
   });
 });
 
@@ -447,7 +404,7 @@ function startOf(start: Partial<SessionStart>): SessionStart {
   };
 }
 
-/** Both have settled all that their vectors say: what differs is for the other strategies. */
+/** Both have settled all that their vectors say: what differs is for a descent. */
 function unexplained(ours: Replica, theirs: Replica): Settled {
   const settled = new Settled();
   settled.hear(theirs.vector.clone(), theirs.root());
@@ -496,12 +453,10 @@ function twoReplicas(
   onlyTheirs: readonly string[],
   shared: readonly string[],
   options: ReplicaOptions = REPLICA_DEFAULTS,
-  theirSalt = 1,
 ) {
   const [ours, theirs] = [1, 2].map((n) => {
     const identity = testIdentity(n);
-    const sketchSalt = new Uint8Array(16).fill(n === 1 ? 1 : theirSalt);
-    return new Replica({ self: identity.id, sign: (bytes) => identity.sign(bytes), sketchSalt }, options);
+    return new Replica({ self: identity.id, sign: (bytes) => identity.sign(bytes) }, options);
   });
   if (ours === undefined || theirs === undefined) throw new Error('two replicas');
   for (const key of shared) for (const record of write(ours, key, '"shared"')) theirs.merge(record, NOW);

@@ -4,11 +4,9 @@
  *
  *     delta ──▶ what the version vectors say, both ways, page by page (a snapshot, where that is most of the state)
  *       │ nothing moved, roots still differ: vectors do not explain it
- *     sketch ─▶ coded symbols, then a transfer
- *       │ too many differences, or they do not decode
  *     descent ▶ the Merkle tries, then a transfer
  *
- * Under steady writes the delta always moves something, so a full comparison takes the next strategy regardless.
+ * Under steady writes the delta always moves something, so a full comparison descends regardless.
  *
  * A session may end with roots that differ: the caller compares them.
  */
@@ -25,7 +23,6 @@ import { LEARNT_MAX, SUBTREE_BYTES, type SessionOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Replacements } from './replacements.ts';
 import type { Comparison } from './stability.ts';
-import { Symbols } from './symbols.ts';
 import { Transfers } from './transfers.ts';
 
 /** What is known of the peer before the first question. */
@@ -39,7 +36,7 @@ export interface SessionStart {
   readonly settled: Settled;
   readonly limits: TransferLimits;
   readonly share: Share;
-  /** the last session moved nothing between the same two roots: neither vectors nor symbols explain the difference */
+  /** the last session moved nothing between the same two roots */
   readonly isStuck: boolean;
   /** A full comparison is due (full-comparison.ts). It skips the delta if gossip is bringing those records. */
   readonly full?: 'at_once' | 'after_delta';
@@ -67,7 +64,6 @@ export class Session {
   readonly #options: SessionOptions;
   readonly #delta: Delta;
   readonly #replacements: Replacements;
-  #symbols: Symbols | null = null;
   #descent: Descent | null = null;
   #step: Step = { strategy: 'equal', reason: 'roots_equal' };
   readonly #steps: Step[] = [];
@@ -78,7 +74,7 @@ export class Session {
   #learnt = 0;
   /** our last slot when the session began */
   #slot = 0;
-  /** set when a sketch or a descent has ended, and its transfers have left nothing out */
+  /** set when a descent has ended, and its transfers have left nothing out */
   comparison: Comparison | null = null;
   /** the peer cannot ask us, so one more question must show it that the roots have become equal */
   mustTellRoot = false;
@@ -118,7 +114,7 @@ export class Session {
 
   /** Dots that the peer is bringing; null while we do not know what it has. */
   get coming(): VersionVector | null {
-    return this.#symbols === null && this.#descent === null ? this.#delta.coming : NO_DOTS;
+    return this.#descent === null ? this.#delta.coming : NO_DOTS;
   }
 
   /** Whether this session left records to other sessions, so that the roots may still differ. */
@@ -197,7 +193,7 @@ export class Session {
    * @returns null if such a request is already pending, or if a different request must come next
    */
   nextAhead(after: Dot, replica: Replica): SyncRequest | null {
-    const isPaging = this.#asked === 1 && this.#symbols === null && this.#descent === null;
+    const isPaging = this.#asked === 1 && this.#descent === null;
     if (!isPaging || this.roundTrips + 2 > this.#options.roundTripsMax) return null;
     const request = this.#delta.nextAhead(after, replica);
     if (request !== null) this.#asked += 1;
@@ -220,9 +216,8 @@ export class Session {
     if (reply.type === 'refused') return `refused_${reply.reason}`;
     this.peerRoot = reply.root;
     if (this.#replacements.isAsking) return this.#replacements.take(reply);
-    if (this.transfers.isAsking) return this.transfers.take(reply, replica);
+    if (this.transfers.isAsking) return this.transfers.take(reply);
     if (this.#descent !== null) return this.#descent.take(reply, replica);
-    if (this.#symbols !== null) return this.#symbols.take(reply, replica);
     if (reply.type === 'missing' && this.#step.strategy === 'delta') {
       const came = reply.records.length + this.#arrived;
       const lacking = came + reply.left;
@@ -234,21 +229,17 @@ export class Session {
 
   #nextRequest(replica: Replica): SyncRequest | null {
     if (this.#step.strategy === 'equal') this.#begin(replica);
-    if (this.#symbols === null && this.#descent === null) {
+    if (this.#descent === null) {
       const question = this.#delta.next(replica);
       if (question !== null) return question;
       if (this.start.isMassCollecting?.() === true) return null;
       // If the peer states no vector, a delta pushes nothing, and does not show what the peer has (stability.ts).
       const isFull = this.start.full !== undefined || this.start.settled.seen === null;
-      if (this.#delta.isExhausted(replica)) this.#explain('vectors_do_not_explain');
-      else if (isFull && !this.hasLeft(replica)) this.#explain('full_comparison');
+      if (this.#delta.isExhausted(replica)) this.#descend('vectors_do_not_explain');
+      else if (isFull && !this.hasLeft(replica)) this.#descend('full_comparison');
       // Records moved and the roots still differ: most likely both sides wrote meanwhile.
       else return null;
     }
-    const question = this.#symbols?.next(replica) ?? null;
-    if (question !== null) return question;
-    const failure = this.#symbols?.failure ?? null;
-    if (failure !== null && this.#descent === null) this.#descend(failure);
     return this.#descent?.next(replica) ?? this.transfers.next(replica) ?? this.#conclude(replica);
   }
 
@@ -264,17 +255,10 @@ export class Session {
   #begin(replica: Replica): void {
     this.#slot = replica.lastSlot;
     if (this.#delta.isSettled(replica) && this.start.isMassCollecting?.() !== true)
-      this.#explain('vectors_settled');
-    else if (this.#delta.isTooLong(replica)) this.#explain('vector_too_long');
-    else if (this.start.full === 'at_once') this.#explain('full_comparison');
+      this.#descend('vectors_settled');
+    else if (this.#delta.isTooLong(replica)) this.#descend('vector_too_long');
+    else if (this.start.full === 'at_once') this.#descend('full_comparison');
     else this.#take('delta', 'roots_unlike');
-  }
-
-  /** Version vectors explain nothing more. */
-  #explain(reason: string): void {
-    if (this.start.isStuck) return this.#descend('stuck_before');
-    this.#take('sketch', reason);
-    this.#symbols = new Symbols(this.transfers, this.start.limits.pull);
   }
 
   #descend(reason: string): void {

@@ -1,6 +1,6 @@
+import { testId } from '../../../test/support/record-ids.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import type { Digest } from '../ids.ts';
-import type { ShortId } from '../state/sketch/short-id.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { Settled } from './delta.ts';
 import { Stability } from './stability.ts';
@@ -28,7 +28,9 @@ it.each([
 ])('counts full comparisons: %s', (_what, misses, slots) => {
   const stability = new Stability();
   const after = misses.map((missed, at) => {
-    stability.noteComparison(missed && { slot: at + 1, missed: new Set(missed as ShortId[]) });
+    stability.noteComparison(
+      missed && { slot: at + 1, missed: new Set(missed.map((n) => testId('missed', n))) },
+    );
     return stability.slot;
   });
   expect(after).toEqual(slots);

@@ -10,8 +10,8 @@
  *
  * @see Baquero, Almeida, Shoker, "Pure Operation-Based Replicated Data Types", 2017: causal stability
  */
+import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
-import type { ShortId } from '../state/sketch/short-id.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
 import { STABILITY_OVERDUE_MS } from './options.ts';
@@ -31,7 +31,7 @@ export interface Comparison {
   /** our last slot when it began */
   readonly slot: number;
   /** records that the member listed but did not send */
-  readonly missed: ReadonlySet<ShortId>;
+  readonly missed: ReadonlySet<RecordId>;
 }
 
 /** Tracks how much of our store one member certainly has. */

@@ -1,5 +1,5 @@
 /**
- * `test/vectors/sync-v4.json`: the messages of three sessions, one for each way to find a difference, from fixed
+ * `test/vectors/sync-v4.json`: the messages of two sessions, one for each way to find a difference, from fixed
  * states. Another implementation that starts from the same records must send these bytes. `UPDATE_VECTORS=1` writes the
  * file anew.
  */
@@ -20,8 +20,6 @@ import { Session } from './session.ts';
 
 interface Transcript {
   readonly name: string;
-  /** hex */
-  readonly salt: string;
   /** canonical records in hex */
   readonly asker: readonly string[];
   readonly answerer: readonly string[];
@@ -32,7 +30,6 @@ interface Transcript {
 
 const FILE = fileURLToPath(new URL('../../../test/vectors/sync-v4.json', import.meta.url));
 const NOW = 1_767_225_600_000;
-const SALT = new Uint8Array(16).fill(7);
 
 const [shared, onlyAsker, onlyAnswerer] = [
   testCommits(testIdentity(1), [40], 'shared/').flat(),
@@ -42,9 +39,8 @@ const [shared, onlyAsker, onlyAnswerer] = [
 
 describe('transcripts of anti-entropy', () => {
   const made = [
-    transcript('version vectors', { isExplained: true, isStuck: false }),
-    transcript('coded symbols', { isExplained: false, isStuck: false }),
-    transcript('descent', { isExplained: false, isStuck: true }),
+    transcript('version vectors', { isExplained: true }),
+    transcript('descent', { isExplained: false }),
   ];
   if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
   const kept = JSON.parse(readFileSync(FILE, 'utf8')) as readonly Transcript[];
@@ -65,22 +61,17 @@ describe('transcripts of anti-entropy', () => {
   it('covers every kind of message but the refusal', () => {
     const kinds = new Set(kept.flatMap(({ messages }) => messages.map(([kind]) => kind)));
     expect([...kinds].toSorted()).toEqual([
-      'cells',
       'compare',
       'delta',
       'differences',
       'missing',
-      'sketch',
       'transfer',
       'transferred',
     ]);
   });
 });
 
-function transcript(
-  name: string,
-  { isExplained, isStuck }: { readonly isExplained: boolean; readonly isStuck: boolean },
-): Transcript {
+function transcript(name: string, { isExplained }: { readonly isExplained: boolean }): Transcript {
   const [asker, answerer] = [replica(4, onlyAsker), replica(5, onlyAnswerer)];
   const settled = new Settled();
   if (!isExplained) {
@@ -98,7 +89,7 @@ function transcript(
       settled,
       limits: NO_TRANSFER_LIMITS,
       share: WHOLE_SHARE,
-      isStuck,
+      isStuck: false,
     },
     SESSION_DEFAULTS,
   );
@@ -119,7 +110,6 @@ function transcript(
   expect(asker.root()).toBe(answerer.root());
   return {
     name,
-    salt: hexOf(SALT),
     asker: [...shared, ...onlyAsker].map(({ bytes }) => hexOf(bytes)),
     answerer: [...shared, ...onlyAnswerer].map(({ bytes }) => hexOf(bytes)),
     messages,
@@ -129,7 +119,7 @@ function transcript(
 
 function replica(n: number, own: readonly VerifiedRecord[]): Replica {
   const identity = testIdentity(n);
-  const modules = { self: identity.id, sign: (bytes: Uint8Array) => identity.sign(bytes), sketchSalt: SALT };
+  const modules = { self: identity.id, sign: (bytes: Uint8Array) => identity.sign(bytes) };
   const made = new Replica(modules, REPLICA_DEFAULTS);
   for (const record of [...shared, ...own]) made.merge(record, NOW);
   return made;

@@ -4,7 +4,6 @@
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import type { ShortId } from '../state/sketch/short-id.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
 
@@ -18,14 +17,12 @@ export interface TransferLimits {
   /** dots of records that would be refused here */
   readonly unwanted: VersionVector;
   readonly isUnwanted: (id: RecordId) => boolean;
-  readonly isUnwantedShort: (short: ShortId) => boolean;
 }
 
 /** Records that are refused here for now: asking for them would be a waste. */
 export interface Unwanted {
   readonly dots: VersionVector;
   has(id: RecordId): boolean;
-  hasShort(short: ShortId): boolean;
 }
 
 /** No limits beyond those of a lung. */
@@ -35,5 +32,4 @@ export const NO_TRANSFER_LIMITS: TransferLimits = {
   mayPush: () => true,
   unwanted: new VersionVector(),
   isUnwanted: () => false,
-  isUnwantedShort: () => false,
 };

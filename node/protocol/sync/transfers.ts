@@ -1,5 +1,5 @@
 /**
- * Moves the records that a strategy found on one side only: asks for the peer's and pushes ours, as many at a time as
+ * Moves the records that a descent found on one side only: asks for the peer's and pushes ours, as many at a time as
  * the limits allow.
  *
  * The peer may answer that it had already replaced a record of ours (`covered`), by one that it lists or by a tombstone
@@ -10,7 +10,6 @@ import { ListBytes } from '../record-list.ts';
 import { isWhole } from '../state/memory/bodies.ts';
 import type { Replica } from '../state/replica.ts';
 import { RECORD_LIMITS, type SignedRecord } from '../state/record.ts';
-import type { ShortId } from '../state/sketch/short-id.ts';
 import { takeRecords } from './answer.ts';
 import { NO_TRANSFER_LIMITS, type TransferLimits } from './transfer-limits.ts';
 import { LINE_MIN, type TransferOptions } from './options.ts';
@@ -24,14 +23,12 @@ export class Transfers {
   /** Sizes do not grow during a session: they would grow until a request fails, and the lists would be lost. */
   readonly #first: Pick<TransferLimits, 'pull' | 'push'>;
   #want: RecordId[] = [];
-  #wantShort: ShortId[] = [];
   #push: RecordId[] = [];
   readonly #rejections = new PushRejections();
   readonly #listed = new Set<RecordId>();
   /** what the transfer under way asks for; its reply removes that from the lists */
   #asking: {
     readonly want: number;
-    readonly short: number;
     readonly push: number;
     readonly records: readonly SignedRecord[];
   } | null = null;
@@ -40,7 +37,7 @@ export class Transfers {
   /** a record was left out, or refused on either side */
   hasGaps = false;
   /** records that the peer listed but did not send: it has replaced them since, or cannot read them */
-  readonly missed = new Set<ShortId>();
+  readonly missed = new Set<RecordId>();
   /** the peer has a record that is refused here */
   hasRefused = false;
   /** live here, seen by the peer and replaced there */
@@ -59,11 +56,6 @@ export class Transfers {
     if (this.#isNew(id)) this.#want.push(id);
   }
 
-  /** The peer has a record of which only the short id is known. */
-  listTheirsShort(short: ShortId): void {
-    this.#wantShort.push(short);
-  }
-
   /** The peer does not list a record that we have. */
   listOurs(id: RecordId): void {
     if (this.#isNew(id)) this.#push.push(id);
@@ -75,7 +67,7 @@ export class Transfers {
   }
 
   get #isEmpty(): boolean {
-    return this.#want.length + this.#wantShort.length + this.#push.length === 0;
+    return this.#want.length + this.#push.length === 0;
   }
 
   /** @returns null when nothing is left to ask for or to send */
@@ -85,28 +77,24 @@ export class Transfers {
     if (this.#isEmpty) return null;
     const wantMax = Math.min(this.#options.wantMax, this.#fitting());
     const want = this.#want.slice(0, wantMax);
-    const wantShort = this.#wantShort.slice(0, wantMax - want.length);
     const bytesMax = Math.min(this.#options.pushBytesMax, this.#limits.push, this.#first.push);
     const { taken: records, answered: push } = takeRecords(this.#toPush(replica), bytesMax);
     if (this.hasGaps && records.length === 0 && push === this.#push.length) this.#push = [];
     if (this.#isEmpty) return null;
-    this.#asking = { want: want.length, short: wantShort.length, push, records };
-    return { type: 'transfer', root: replica.root(), want, wantShort, records };
+    this.#asking = { want: want.length, push, records };
+    return { type: 'transfer', root: replica.root(), want, records };
   }
 
   /** @returns what is wrong with the reply; null when nothing is */
-  take(reply: SyncReply, { sketch }: Replica): string | null {
+  take(reply: SyncReply): string | null {
     const asking = this.#asking;
     this.#asking = null;
     if (asking === null || reply.type !== 'transferred') return 'wrong_reply_type';
     const { answered, records, covered } = reply;
-    const wanted = asking.want + asking.short;
-    if (answered > wanted || records.length > answered) return 'wrong_answered_count';
-    if (wanted > 0 && answered === 0) return 'no_progress';
-    const ofIds = Math.min(answered, asking.want);
-    for (const id of this.#want.splice(0, ofIds)) this.missed.add(sketch.shortOf(id));
-    for (const short of this.#wantShort.splice(0, answered - ofIds)) this.missed.add(short);
-    for (const { id } of records) this.missed.delete(sketch.shortOf(id));
+    if (answered > asking.want || records.length > answered) return 'wrong_answered_count';
+    if (asking.want > 0 && answered === 0) return 'no_progress';
+    for (const id of this.#want.splice(0, answered)) this.missed.add(id);
+    for (const { id } of records) this.missed.delete(id);
     this.#push.splice(0, asking.push);
     const list = new ListBytes();
     this.#last = { answered, bytes: records.reduce((sum, record) => sum + list.add(record), 0) };
@@ -140,17 +128,13 @@ export class Transfers {
   #dropArrived(replica: Replica): void {
     const { wantMax } = this.#options;
     this.#want = this.#want.filter((id, i) => i >= wantMax || replica.record(id, 'stub') === null);
-    this.#wantShort = this.#wantShort.filter(
-      (short, i) => i >= wantMax || replica.ofShort(short, 'stub').length === 0,
-    );
   }
 
   /** Leaves records that would be refused here to another session. */
   #dropUnwanted(): void {
-    const { isUnwanted, isUnwantedShort } = this.#limits;
-    if (!this.#want.some(isUnwanted) && !this.#wantShort.some(isUnwantedShort)) return;
+    const { isUnwanted } = this.#limits;
+    if (!this.#want.some(isUnwanted)) return;
     this.#want = this.#want.filter((id) => !isUnwanted(id));
-    this.#wantShort = this.#wantShort.filter((short) => !isUnwantedShort(short));
     this.hasRefused = true;
     this.hasGaps = true;
   }

@@ -61,8 +61,7 @@ export class RecordFilter {
     for (const [position, record] of records.entries()) {
       if (!isInPlace(record)) {
         refused += 1;
-        if (this.#refusals.noteOutOfPlace(record, this.#replica.sketch.shortOf(record.id)))
-          this.#tell(from, lung, 'reserved_key');
+        if (this.#refusals.noteOutOfPlace(record)) this.#tell(from, lung, 'reserved_key');
         continue;
       }
       const outcome = this.#isOneTooMany(record.dot.author)
@@ -75,8 +74,7 @@ export class RecordFilter {
           break;
         case 'ahead':
           refused += 1;
-          if (this.#refusals.note(record, this.#replica.sketch.shortOf(record.id)))
-            this.#tell(from, lung, 'stamp_too_far_ahead');
+          if (this.#refusals.note(record)) this.#tell(from, lung, 'stamp_too_far_ahead');
           break;
         case 'full':
         case 'crowded':
@@ -84,7 +82,7 @@ export class RecordFilter {
           // The key may have been crowded since before the start.
           if (outcome === 'crowded')
             this.siblingLimiter.note(record.key, this.#replica.live(record.key, 'stub').length);
-          if (this.#refusals.noteNoSpace(record, this.#replica.sketch.shortOf(record.id)))
+          if (this.#refusals.noteNoSpace(record))
             this.#tell(from, lung, outcome === 'full' ? 'state_full' : 'too_many_siblings');
           break;
         case 'covered':

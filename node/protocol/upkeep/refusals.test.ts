@@ -1,6 +1,5 @@
 import { testIdentity } from '../../../test/support/records.ts';
 import type { SignedRecord } from '../state/record.ts';
-import type { ShortId } from '../state/sketch/short-id.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { Refusals } from './refusals.ts';
 
@@ -12,27 +11,27 @@ describe('forgetting a refused record', () => {
     ['there is room again', (refusals) => refusals.forgetNoSpace()],
   ])('does not add the dots of all others anew when %s', (_, forget) => {
     const refusals = new Refusals(0);
-    for (let n = 1; n <= 1_000; n += 1) refusals.note(recordOf(2 * n, n), shortOf(n));
-    refusals.noteNoSpace(recordOf(5_000, 0), shortOf(0));
+    for (let n = 1; n <= 1_000; n += 1) refusals.note(recordOf(2 * n, n));
+    refusals.noteNoSpace(recordOf(5_000, 0));
     expect(dotsAddedBy(() => forget(refusals))).toBeLessThan(10);
     expect(refusals.dots.count).toBe(1_000);
   });
 
-  it('keeps a dot and a short id that another refused record has too', () => {
+  it('keeps a dot that another refused record has too', () => {
     const refusals = new Refusals(0);
-    refusals.note(recordOf(1, 10), shortOf(1));
-    refusals.note(recordOf(1, 20), shortOf(1));
+    refusals.note(recordOf(1, 10));
+    refusals.note(recordOf(1, 20));
     expect(refusals.expire(10)).toBe(true);
-    expect([refusals.dots.count, refusals.hasShort(shortOf(1))]).toEqual([1, true]);
+    expect(refusals.dots.count).toBe(1);
     expect(refusals.expire(19)).toBe(false);
     expect(refusals.expire(20)).toBe(true);
-    expect([refusals.dots.count, refusals.hasShort(shortOf(1))]).toEqual([0, false]);
+    expect(refusals.dots.count).toBe(0);
   });
 
   it('keeps a dot until there is room if its record was also crowded out', () => {
     const refusals = new Refusals(0);
-    refusals.note(recordOf(1, 10), shortOf(1));
-    refusals.noteNoSpace(recordOf(1, 10), shortOf(1));
+    refusals.note(recordOf(1, 10));
+    refusals.noteNoSpace(recordOf(1, 10));
     refusals.expire(10);
     expect(refusals.dots.count).toBe(1);
     refusals.forgetNoSpace();
@@ -61,8 +60,4 @@ function dotsAddedBy(action: () => unknown): number {
 function recordOf(sequence: number, wallMs: number): SignedRecord {
   const dot = { author: AUTHOR, sequence };
   return { id: `${sequence}/${wallMs}`, dot, stamp: { wallMs, counter: 0 } } as SignedRecord;
-}
-
-function shortOf(n: number): ShortId {
-  return n as unknown as ShortId;
 }

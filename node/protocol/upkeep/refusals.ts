@@ -5,13 +5,11 @@
  */
 import type { NodeId, RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import type { ShortId } from '../state/sketch/short-id.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { REFUSED_AUTHORS_MAX, REFUSED_MAX } from './options.ts';
 
 interface Refused {
   readonly record: Pick<SignedRecord, 'dot'>;
-  readonly short: ShortId;
   /** wall clock, ms, from which it may be taken; Infinity: when there is room */
   readonly from: number;
 }
@@ -20,7 +18,6 @@ interface Refused {
 export class Refusals {
   readonly #aheadMaxMs: number;
   readonly #refused = new Map<RecordId, Refused>();
-  readonly #shorts = new Set<ShortId>();
   #dots = new VersionVector();
   /** dots for which there was no room, including records that are not remembered */
   #noSpace = new VersionVector();
@@ -43,22 +40,18 @@ export class Refusals {
     return this.#refused.has(id);
   }
 
-  hasShort(short: ShortId): boolean {
-    return this.#shorts.has(short);
-  }
-
   /** Notes a record whose stamp is too far ahead. @returns whether it is new */
-  note(record: SignedRecord, short: ShortId): boolean {
-    return this.#note(record, short, record.stamp.wallMs - this.#aheadMaxMs);
+  note(record: SignedRecord): boolean {
+    return this.#note(record, record.stamp.wallMs - this.#aheadMaxMs);
   }
 
   /** Notes a record whose author may never write its key. @returns whether it is new */
-  noteOutOfPlace(record: SignedRecord, short: ShortId): boolean {
-    return this.#note(record, short, Number.MAX_SAFE_INTEGER);
+  noteOutOfPlace(record: SignedRecord): boolean {
+    return this.#note(record, Number.MAX_SAFE_INTEGER);
   }
 
   /** Notes a record that there is no room for. @returns whether it is new */
-  noteNoSpace(record: SignedRecord, short: ShortId): boolean {
+  noteNoSpace(record: SignedRecord): boolean {
     this.#cleared.clear();
     const isNew = !this.#noSpace.has(record.dot);
     const { authorCount, size } = this.#noSpace;
@@ -67,7 +60,7 @@ export class Refusals {
       this.#noSpace.add(record.dot);
       this.#dots.add(record.dot);
     }
-    this.#note(record, short, Infinity);
+    this.#note(record, Infinity);
     return isNew;
   }
 
@@ -93,11 +86,10 @@ export class Refusals {
     this.#forget((from) => from === Infinity, freed);
   }
 
-  #note({ id, dot }: SignedRecord, short: ShortId, from: number): boolean {
+  #note({ id, dot }: SignedRecord, from: number): boolean {
     if (this.#refused.has(id)) return false;
     if (this.#refused.size >= REFUSED_MAX) return true;
-    this.#refused.set(id, { record: { dot }, short, from });
-    this.#shorts.add(short);
+    this.#refused.set(id, { record: { dot }, from });
     this.#dots.add(dot);
     this.#nextFrom = Math.min(this.#nextFrom, from);
     return true;
@@ -123,15 +115,12 @@ export class Refusals {
     // A vector grows fastest in ascending order.
     for (const { record } of over.sort((a, b) => a.record.dot.sequence - b.record.dot.sequence))
       freed.add(record.dot);
-    const freedShorts = new Set(over.map(({ short }) => short));
     this.#dots = this.#dots.without(freed.without(this.#noSpace));
     this.#nextFrom = Infinity;
-    for (const { record, short, from } of this.#refused.values()) {
-      // Two records may share a dot or a short id.
+    for (const { record, from } of this.#refused.values()) {
+      // Two records may share a dot.
       if (freed.has(record.dot)) this.#dots.add(record.dot);
-      freedShorts.delete(short);
       this.#nextFrom = Math.min(this.#nextFrom, from);
     }
-    for (const short of freedShorts) this.#shorts.delete(short);
   }
 }

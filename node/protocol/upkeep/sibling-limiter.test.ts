@@ -1,4 +1,4 @@
-import { testIdentity, testRecord, TEST_SALT } from '../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { SIBLINGS_MAX } from '../state/merge.ts';
 import { trustStored } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
@@ -27,10 +27,7 @@ describe('a crowded key', () => {
 
 function nodeOf(n: number, random: number, mayWrite = true) {
   const self = testIdentity(n);
-  const replica = new Replica(
-    { self: self.id, sign: (bytes) => self.sign(bytes), sketchSalt: TEST_SALT },
-    REPLICA_DEFAULTS,
-  );
+  const replica = new Replica({ self: self.id, sign: (bytes) => self.sign(bytes) }, REPLICA_DEFAULTS);
   const step = new Step(0);
   const siblingLimiter = new SiblingLimiter({ step, replica, rng: () => random, mayWrite: () => mayWrite });
   return {

@@ -1,4 +1,4 @@
-import { TEST_SALT, testIdentity } from '../../../test/support/records.ts';
+import { testIdentity } from '../../../test/support/records.ts';
 import type { Input, TimerName } from '../inputs-effects.ts';
 import { Core } from '../core.ts';
 import { CORE_DEFAULTS } from '../defaults.ts';
@@ -21,7 +21,7 @@ it('collects a backlog of 100 steps in one round, and then sets no further timer
 function loneNode() {
   const self = testIdentity(1);
   const core = new Core(
-    { self: self.id, sign: (bytes) => self.sign(bytes), rng: () => 0.5, sketchSalt: TEST_SALT },
+    { self: self.id, sign: (bytes) => self.sign(bytes), rng: () => 0.5 },
     { ...CORE_DEFAULTS, policy },
   );
   const alarms = new Map<TimerName, number>();

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { TEST_SALT, testCommits, testIdentity } from '../../../../test/support/records.ts';
+import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../../codec.ts';
 import { readRecords, writeRecords } from '../../record-list.ts';
 import { doContradict, storyOfStatement } from './contradiction.ts';
@@ -74,10 +74,7 @@ it.each([
 });
 
 function newReplica(): Replica {
-  return new Replica(
-    { self: ada.id, sign: (bytes) => ada.sign(bytes), sketchSalt: TEST_SALT },
-    REPLICA_DEFAULTS,
-  );
+  return new Replica({ self: ada.id, sign: (bytes) => ada.sign(bytes) }, REPLICA_DEFAULTS);
 }
 
 /** Sends the records in one message. */

@@ -4,15 +4,12 @@ import { keptForm, KeptRecord } from '../kept-record.ts';
 import { contextOf } from '../context.ts';
 import { mergeKey } from '../merge.ts';
 import type { SignedRecord } from '../record.ts';
-import { ShortIds, type ShortId } from '../sketch/short-id.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../../test/support/records.ts';
 import { volume } from '../../../../test/support/volume.ts';
 import { Bodies, isWhole, type BodyReader } from './bodies.ts';
 import { RecordStore } from './record-store.ts';
 
 const SECRET = Uint8Array.of(1, 2, 3);
-const SHORT_IDS = new ShortIds(TEST_SALT);
-const shortOf = (id: SignedRecord['id']): ShortId => SHORT_IDS.of(id);
 const AUTHOR = testIdentity(1);
 const OPTIONS = { packedBytesMax: 400, youngBytesMax: 3_000 };
 
@@ -26,7 +23,7 @@ describe('a record store with the bodies of large records elsewhere', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const disk = new LazyDisk();
-        const whole = new RecordStore(SECRET, shortOf);
+        const whole = new RecordStore(SECRET);
         let store = storeOn(disk);
         const remove = (id: SignedRecord['id']): void => {
           const slot = whole.remove(id);
@@ -53,7 +50,6 @@ describe('a record store with the bodies of large records elsewhere', () => {
           expect(store.holds(record)).toBe(true);
           expect(store.slotOf(record.id)).toBe(slot);
           expect(store.ofDot(record.dot)).toEqual([record]);
-          expect(store.ofShort(shortOf(record.id))).toEqual([record]);
         }
       }),
       { numRuns: volume(60, 400) },
@@ -63,7 +59,7 @@ describe('a record store with the bodies of large records elsewhere', () => {
   it('holds little of large records once the disk has them, and everything before', () => {
     const disk = new LazyDisk();
     const bodies = new Bodies(disk, OPTIONS);
-    const store = new RecordStore(SECRET, shortOf, null, bodies);
+    const store = new RecordStore(SECRET, null, bodies);
     for (let at = 0; at < 100; at += 1) {
       const record = recordOf({ key: `k${at}`, at: at + 1, size: 2_000, seen: [] });
       store.put(at, record);
@@ -104,7 +100,6 @@ describe('a record store with the bodies of large records elsewhere', () => {
     expect(live === undefined || isWhole(live)).toBe(false);
     expect([store.has(record.id), store.holds(record)]).toEqual([true, true]);
     expect(store.record(record.id)).toBeNull();
-    expect(store.ofShort(shortOf(record.id))).toEqual([]);
     expect(store.remove(record.id)).toBe(0);
     expect(store.count).toBe(0);
   });
@@ -115,8 +110,8 @@ describe('a record store with the bodies of large records elsewhere', () => {
     disk.put(7, record);
     disk.flush();
     const bodies = new Bodies(disk, OPTIONS);
-    const store = new RecordStore(SECRET, shortOf, null, bodies);
-    store.load(7, new KeptRecord(keptForm(record)), shortOf(record.id));
+    const store = new RecordStore(SECRET, null, bodies);
+    store.load(7, new KeptRecord(keptForm(record)));
     runToEnd(store.loaded());
     disk.remove(7);
     disk.flush();
@@ -167,7 +162,7 @@ class LazyDisk implements BodyReader {
 }
 
 function storeOn(disk: LazyDisk): RecordStore {
-  return new RecordStore(SECRET, shortOf, null, new Bodies(disk, OPTIONS));
+  return new RecordStore(SECRET, null, new Bodies(disk, OPTIONS));
 }
 
 function restarted(disk: LazyDisk): RecordStore {
@@ -175,7 +170,7 @@ function restarted(disk: LazyDisk): RecordStore {
   const store = storeOn(disk);
   for (const [slot, bytes] of disk.records()) {
     const kept = new KeptRecord(bytes);
-    store.load(slot, kept, shortOf(kept.id));
+    store.load(slot, kept);
   }
   for (const { slot, record } of runToEnd(store.loaded())) store.put(slot, record);
   return store;

@@ -9,14 +9,10 @@
 import { hash } from 'node:crypto';
 import type { NodeId } from '../../ids.ts';
 import type { Dot } from '../record.ts';
-import type { ShortId } from '../sketch/short-id.ts';
 
-const SPAN = 2 ** 32;
 /** of a digest */
 const FINGERPRINTED_BYTES = 8;
 const DIGITS = 2 * FINGERPRINTED_BYTES;
-/** hex digits of a short id */
-const SHORT_DIGITS = 12;
 /** hex digits of a sequence below 2^53 */
 const SEQUENCE_DIGITS = 14;
 const WORDS = 16 * (DIGITS + SEQUENCE_DIGITS);
@@ -56,19 +52,6 @@ export class Fingerprinter {
     for (let i = 0; i < FINGERPRINTED_BYTES; i++) {
       const byte = bytes[from + i] ?? 0;
       fingerprint ^= (words[32 * i + (byte >>> 4)] ?? 0) ^ (words[32 * i + 16 + (byte & 15)] ?? 0);
-    }
-    return fingerprint >>> 0;
-  }
-
-  ofShort(short: ShortId): number {
-    const words = this.#words;
-    let fingerprint = 0;
-    let low = short | 0;
-    let high = (short / SPAN) | 0;
-    for (let at = 0; at < 16 * SHORT_DIGITS; at += 16) {
-      fingerprint ^= words[at + (low & 15)] ?? 0;
-      low = (low >>> 4) | (high << 28);
-      high >>>= 4;
     }
     return fingerprint >>> 0;
   }

@@ -4,9 +4,8 @@
  */
 import type { RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
-import { PATH_AT, type KeptRecord } from '../kept-record.ts';
+import { ID_AT, PATH_AT, type KeptRecord } from '../kept-record.ts';
 import type { Dot, SignedRecord } from '../record.ts';
-import type { ShortId } from '../sketch/short-id.ts';
 import { FingerprintList, FingerprintMap } from './fingerprint-map.ts';
 import { Fingerprinter } from './fingerprinter.ts';
 import { LiveDots } from './live-dots.ts';
@@ -14,10 +13,9 @@ import { LiveDots } from './live-dots.ts';
 /** The three hash tables of a `RecordStore`, and its live dots. */
 export class RecordIndex {
   readonly #fingerprinter: Fingerprinter;
-  readonly #shortOf: (id: RecordId) => ShortId;
   /** one entry per key */
   readonly byPath = new FingerprintMap();
-  /** one entry per record, by the fingerprint of its short id */
+  /** one entry per record */
   readonly byId = new FingerprintMap();
   /** one entry per record, although an equivocating author has several with one dot */
   readonly byDot = new FingerprintMap();
@@ -30,9 +28,8 @@ export class RecordIndex {
   };
 
   /** @param secret known only to this node; see `Fingerprinter` */
-  constructor(secret: Uint8Array, shortOf: (id: RecordId) => ShortId) {
+  constructor(secret: Uint8Array) {
     this.#fingerprinter = new Fingerprinter(secret);
-    this.#shortOf = shortOf;
   }
 
   /** Memory held. */
@@ -46,11 +43,7 @@ export class RecordIndex {
   }
 
   ofId(id: RecordId): number {
-    return this.#fingerprinter.ofShort(this.#shortOf(id));
-  }
-
-  ofShort(short: ShortId): number {
-    return this.#fingerprinter.ofShort(short);
+    return this.#fingerprinter.of(id);
   }
 
   ofDot(dot: Dot): number {
@@ -75,15 +68,15 @@ export class RecordIndex {
     if (this.byDot.first(print) < 0) this.dots.remove(dot);
   }
 
-  /** @param digests has the key's path at `at` */
-  ofPathIn(digests: Buffer, at: number): number {
+  /** @param digests has a key's path or a record's id at `at` */
+  ofDigestIn(digests: Buffer, at: number): number {
     return this.#fingerprinter.in(digests, at);
   }
 
   /** Like `add`, for a stored record; also indexes its path. Lookups find it only after `loaded`. */
-  load(kept: KeptRecord, short: ShortId, cell: number): void {
+  load(kept: KeptRecord, cell: number): void {
     this.#loading.byPath.add(this.#fingerprinter.in(kept.bytes, PATH_AT), cell);
-    this.#loading.byId.add(this.#fingerprinter.ofShort(short), cell);
+    this.#loading.byId.add(this.#fingerprinter.in(kept.bytes, ID_AT), cell);
     this.#loading.byDot.add(this.#fingerprinter.ofDot(kept.dot), cell);
     this.dots.add(kept.dot);
   }

@@ -1,7 +1,6 @@
 import { runToEnd } from '../../cooperative-task.ts';
 import fc from 'fast-check';
 import { countCalls } from '../../../../test/support/count-calls.ts';
-import type { RecordId } from '../../ids.ts';
 import { keptForm, KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, keysBehind, keysWithPrefix, type KeyRange } from '../key-range.ts';
 import { contextOf } from '../context.ts';
@@ -9,15 +8,13 @@ import { mergeKey } from '../merge.ts';
 
 import { decodeRecord, signRecord, type SignedRecord, type VerifiedRecord } from '../record.ts';
 import { FingerprintMap } from './fingerprint-map.ts';
+import { RecordIndex } from './record-index.ts';
 import { RecordStore } from './record-store.ts';
-import { ShortIds, type ShortId } from '../sketch/short-id.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../../test/support/records.ts';
 import { itInFull, volume } from '../../../../test/support/volume.ts';
 
 const AUTHORS = [1, 2, 3].map(testIdentity);
 const SECRET = Uint8Array.of(1, 2, 3);
-const SHORT_IDS = new ShortIds(TEST_SALT);
-const shortOf = (id: RecordId): ShortId => SHORT_IDS.of(id);
 /** Keys whose bytes order differs from their UTF-16 order, prefixes of one another, NULs, and shared beginnings. */
 const KEYS = [
   'a',
@@ -36,7 +33,7 @@ const KEYS = [
 
 describe('record store', () => {
   it.each([0, 1_800_000_000_000, 2 ** 48 - 1])('keeps the expiry time %d', (expiresAt) => {
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     const author = testIdentity(1);
     const record = testRecord({ author, expiresAt });
     store.put(1, record);
@@ -46,7 +43,7 @@ describe('record store', () => {
   });
 
   it('caches no record that lies in shared memory', () => {
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     for (const [at, key] of ['a', 'b'].entries()) {
       const author = testIdentity(1);
       const dot = { author: author.id, sequence: at + 1 };
@@ -61,7 +58,7 @@ describe('record store', () => {
   });
 
   it.each([2, 3])('caches no shared memory for a conflict of %i records', (count) => {
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     const records = AUTHORS.slice(0, count).map((author) => testRecord({ author, key: 'a' }));
     for (const [at, record] of records.entries()) {
       const kept = Buffer.from(keptForm(record));
@@ -74,7 +71,7 @@ describe('record store', () => {
   });
 
   it('searches the index once for a key that exists', () => {
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     store.put(1, testRecord({ author: testIdentity(1), key: 'a' }));
     store.hasKey('another');
     const askTwice = (): boolean => store.hasKey('a') && store.hasValue('a');
@@ -84,7 +81,7 @@ describe('record store', () => {
   it('answers as a map of plain objects does, whatever comes and goes', () => {
     fc.assert(
       fc.property(fc.array(step(), { maxLength: 120 }), (steps) => {
-        const store = new RecordStore(SECRET, shortOf);
+        const store = new RecordStore(SECRET);
         const model = new Model();
         for (const [at, { key, author, kind, size }] of steps.entries()) {
           const live = model.live(key);
@@ -138,9 +135,8 @@ describe('record store', () => {
         const model = new Model();
         for (const { slot, record } of stored.filter((_, at) => isFirst[at])) model.put(slot, record);
 
-        const store = new RecordStore(SECRET, shortOf);
-        for (const { slot, record } of stored)
-          store.load(slot, new KeptRecord(keptForm(record)), shortOf(record.id));
+        const store = new RecordStore(SECRET);
+        for (const { slot, record } of stored) store.load(slot, new KeptRecord(keptForm(record)));
         const left = [...runToEnd(store.loaded())];
         expect(left.map(({ slot }) => slot)).toEqual(
           stored.flatMap(({ slot }, at) => (isFirst[at] ? [] : [slot])),
@@ -174,7 +170,7 @@ describe('record store', () => {
       testRecord({ author, key: '𝒳é\0', value: '"𝒳é\\u0000"', sequence: 3 }),
       testRecord({ author, key: 'k'.repeat(512), value: JSON.stringify('v'.repeat(65_534)), sequence: 4 }),
     ];
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     for (const [slot, record] of records.entries()) store.put(Number.MAX_SAFE_INTEGER - slot, record);
     for (const [slot, record] of records.entries()) {
       expect(store.record(record.id)).toStrictEqual(record);
@@ -184,7 +180,7 @@ describe('record store', () => {
   });
 
   it('returns all records of one dot, on one key or on several', () => {
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     const [author, other] = AUTHORS;
     if (author === undefined || other === undefined) return;
     const twins = ['a', 'a', 'b'].map((key, at) =>
@@ -205,7 +201,7 @@ describe('record store', () => {
   });
 
   it('does not confuse a lone surrogate with its replacement character', () => {
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     const record = nextRecord(0, 'a\ufffd', [], 1, 1);
     store.put(1, record);
     expect(store.live('a\ud800')).toEqual([]);
@@ -213,7 +209,7 @@ describe('record store', () => {
   });
 
   it('recognises a record by its bytes, and the same fact with another signature', () => {
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     const held = testRecord({ author: testIdentity(1), value: `"${'x'.repeat(2_000)}"` });
     const bytes = Uint8Array.from(held.bytes);
     bytes[bytes.length - 1] = (bytes.at(-1) ?? 0) ^ 1;
@@ -251,7 +247,7 @@ describe('record store', () => {
     ];
     const twin = structuredClone(held) as SignedRecord;
     for (const sharedRecords of [twin, ...impostors]) {
-      const store = new RecordStore(SECRET, shortOf, () => sharedRecords);
+      const store = new RecordStore(SECRET, () => sharedRecords);
       store.put(1, held);
       // What was put last is shown as it is; this is put after it.
       const next = testRecord({ author: testIdentity(4), key: 'next' });
@@ -264,7 +260,7 @@ describe('record store', () => {
 
   it('wastes at most a twelfth and one and a half slabs, through any churn', () => {
     const slabBytes = 1_048_576;
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     const model = new Model();
     const values = [10, 100, 3_000, 40_000];
     const random = generator(7);
@@ -295,7 +291,7 @@ describe('record store', () => {
     });
     fc.assert(
       fc.property(fc.array(step, { minLength: 40, maxLength: 120 }), (steps) => {
-        const store = new RecordStore(SECRET, shortOf);
+        const store = new RecordStore(SECRET);
         const model = new Model();
         for (const [slot, { key, sequence, size, gone }] of steps.entries()) {
           const value = JSON.stringify(`${slot}`.padEnd(size));
@@ -319,23 +315,25 @@ describe('record store', () => {
     );
   });
 
-  it('finds records by short id, even when ids share it', () => {
-    // Two short ids for all there are.
-    const store = new RecordStore(SECRET, (id) => (id < '8' ? 7 : 2 ** 48 - 1));
-    const records = KEYS.flatMap((key, at) => [0, 1].map((author) => nextRecord(author, key, [], at + 1, 1)));
-    for (const [slot, record] of records.entries()) store.put(slot, record);
-    const idsOf = (list: readonly SignedRecord[]): readonly string[] => list.map(({ id }) => id).toSorted();
-    const low = records.filter(({ id }) => id < '8');
-    expect(idsOf(store.ofShort(7))).toEqual(idsOf(low));
-    expect(idsOf(store.ofShort(2 ** 48 - 1))).toEqual(idsOf(records.filter(({ id }) => id >= '8')));
-    expect(store.ofShort(8)).toEqual([]);
-    for (const { id } of records) expect(store.record(id)?.id).toBe(id);
-    for (const { id } of low) store.remove(id);
-    expect(store.ofShort(7)).toEqual([]);
+  it('finds and removes records whose ids have the same fingerprint', () => {
+    const ofId = import.meta.jest.spyOn(RecordIndex.prototype, 'ofId');
+    ofId.mockImplementation((id) => (id < '8' ? 7 : 2 ** 32 - 1));
+    try {
+      const store = new RecordStore(SECRET);
+      const records = KEYS.flatMap((key, at) =>
+        [0, 1].map((author) => nextRecord(author, key, [], at + 1, 1)),
+      );
+      for (const [slot, record] of records.entries()) store.put(slot, record);
+      for (const { id } of records) expect(store.record(id)?.id).toBe(id);
+      for (const { id } of records) if (id < '8') store.remove(id);
+      expect(records.map(({ id }) => store.has(id))).toEqual(records.map(({ id }) => id >= '8'));
+    } finally {
+      ofId.mockRestore();
+    }
   });
 
   itInFull('lists in order while keys come and go between the pages, few or many', () => {
-    const store = new RecordStore(SECRET, shortOf);
+    const store = new RecordStore(SECRET);
     const model = new Model();
     const random = generator(11);
     const add = (slot: number): void => {

@@ -8,7 +8,7 @@
 import type { RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
 import type { Form } from '../former-record.ts';
-import { DIGEST_BYTES, PATH_AT, type KeptRecord } from '../kept-record.ts';
+import { DIGEST_BYTES, ID_AT, PATH_AT, type KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, type KeyRange } from '../key-range.ts';
 import { hasValue } from '../key-view.ts';
 import { LOADED_PIECE_RECORDS } from '../options.ts';
@@ -16,7 +16,6 @@ import { greatestFirst } from '../merge.ts';
 import { pathOf } from '../merkle.ts';
 import type { ReceivedRecord } from '../received-record.ts';
 import type { Dot, SignedRecord } from '../record.ts';
-import type { ShortId } from '../sketch/short-id.ts';
 import type { StoredDraft, StoredRecord } from '../write.ts';
 import type { Position } from './blocks.ts';
 import { Bodies, isWhole } from './bodies.ts';
@@ -63,7 +62,6 @@ interface KeyLookup {
 export class RecordStore {
   readonly #packed: PackedRecords;
   readonly #index: RecordIndex;
-  readonly #shortOf: (id: RecordId) => ShortId;
   readonly #cells = new KeyCells();
   readonly #order: KeyOrder;
   readonly #unsealed = new UnsealedRecords();
@@ -80,13 +78,11 @@ export class RecordStore {
    */
   constructor(
     secret: Uint8Array,
-    shortOf: (id: RecordId) => ShortId,
     sharedRecords: FindShared | null = null,
     bodies: Bodies = new Bodies(null),
   ) {
     this.#packed = new PackedRecords((to, from, dot) => this.#moved(to, from, dot), sharedRecords, bodies);
-    this.#index = new RecordIndex(secret, shortOf);
-    this.#shortOf = shortOf;
+    this.#index = new RecordIndex(secret);
     this.#order = new KeyOrder({
       cells: () => this.#index.byPath.numbers(),
       keyOf: (cell) => this.#keyOf(cell),
@@ -157,14 +153,14 @@ export class RecordStore {
 
   /** Whether this key certainly has no record here. @param path its 32 bytes, at `at` */
   lacks(path: Buffer, at: number): boolean {
-    return this.#index.byPath.first(this.#index.ofPathIn(path, at)) < 0;
+    return this.#index.byPath.first(this.#index.ofDigestIn(path, at)) < 0;
   }
 
   /** Like `put`, for a record whose key passed `lacks`: nothing is looked up. */
-  putFirst(slot: number, record: ReceivedRecord, short: ShortId): void {
+  putFirst(slot: number, record: ReceivedRecord): void {
     const cell = this.#cells.add(this.#packed.add(slot, record));
-    this.#index.byPath.add(this.#index.ofPathIn(record.kept, PATH_AT), cell);
-    this.#index.byId.add(this.#index.ofShort(short), cell);
+    this.#index.byPath.add(this.#index.ofDigestIn(record.kept, PATH_AT), cell);
+    this.#index.byId.add(this.#index.ofDigestIn(record.kept, ID_AT), cell);
     this.#index.addDot(record.dot, cell);
     this.#order.add(cell);
     this.#cache.keep(record.key, [record]);
@@ -195,9 +191,9 @@ export class RecordStore {
    * Adds a record from the local store, twice as fast as `put`. Call it before any `put`. Lookups find the record only
    * after `loaded`.
    */
-  load(slot: number, kept: KeptRecord, short: ShortId): void {
+  load(slot: number, kept: KeptRecord): void {
     const cell = this.#cells.add(this.#packed.load(slot, kept));
-    this.#index.load(kept, short, cell);
+    this.#index.load(kept, cell);
   }
 
   /**
@@ -320,17 +316,6 @@ export class RecordStore {
   /** See `LiveDots`. */
   get dots(): Pick<LiveDots, 'among' | 'countOf' | 'first'> {
     return this.#index.dots;
-  }
-
-  /** The records with this short id, except lost ones of the form `whole`: several only when ids collide. */
-  ofShort(short: ShortId, form: Form = 'whole'): readonly SignedRecord[] {
-    const { byId } = this.#index;
-    const cells = new Set<number>();
-    for (let at = byId.first(this.#index.ofShort(short)); at >= 0; at = byId.next(at)) cells.add(byId.at(at));
-    return [...cells]
-      .flatMap((cell) => this.#cells.all(cell))
-      .map((position) => this.#readAs(form, position))
-      .filter((record) => this.#shortOf(record.id) === short && (form === 'stub' || isWhole(record)));
   }
 
   slotOf(id: RecordId): number | null {

@@ -1,6 +1,6 @@
 /** Liars sign records with any context. The proofs of an honest node must stay valid, and say what it serves. */
 import fc from 'fast-check';
-import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../../test/support/records.ts';
 import { volume } from '../../../../test/support/volume.ts';
 import { proofDocument, signRoot, verifyDocument } from './proof-document.ts';
 import type { VerifiedRecord } from '../record.ts';
@@ -56,10 +56,7 @@ it('proves a key after any records, claims and collections', () => {
 
 /** Checks the proof after each step. */
 function playAndProve(script: readonly Step[]): Replica {
-  const replica = new Replica(
-    { self: ada.id, sign: (bytes) => ada.sign(bytes), sketchSalt: TEST_SALT },
-    REPLICA_DEFAULTS,
-  );
+  const replica = new Replica({ self: ada.id, sign: (bytes) => ada.sign(bytes) }, REPLICA_DEFAULTS);
   for (const [action, record] of script) {
     if (action === 'merge') replica.merge(record, NOW);
     else if (action === 'concede') replica.evidence.concede(record.id);

@@ -16,7 +16,7 @@ import {
 } from './proof-document.ts';
 import type { SignedRecord } from '../record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../replica.ts';
-import { TEST_SALT, testIdentity, testRecord } from '../../../../test/support/records.ts';
+import { testIdentity, testRecord } from '../../../../test/support/records.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 const NOW = 1_700_000_000_000;
@@ -54,10 +54,7 @@ describe('proof document', () => {
   });
 
   it('can be made from a replica', () => {
-    const replica = new Replica(
-      { self: ada.id, sign: (bytes) => ada.sign(bytes), sketchSalt: TEST_SALT },
-      REPLICA_DEFAULTS,
-    );
+    const replica = new Replica({ self: ada.id, sign: (bytes) => ada.sign(bytes) }, REPLICA_DEFAULTS);
     for (let i = 0; i < 40; i++) replica.write([{ key: `key ${i}`, value: String(i) }], null, NOW);
     replica.write([{ key: 'key 7', value: null }], null, NOW);
     replica.seal();
