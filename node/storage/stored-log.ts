@@ -4,7 +4,13 @@
  */
 import type { Logger } from '../ports.ts';
 import { CommitLog } from '../protocol/state/log/commit-log.ts';
-import { appended, decodePage, encodePage, type LogEntry, type LogPage } from '../protocol/state/log/log-page.ts';
+import {
+  appended,
+  decodePage,
+  encodePage,
+  type LogEntry,
+  type LogPage,
+} from '../protocol/state/log/log-page.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 import { LOG_KEY, LOG_RING_KEY, type Database } from './lmdb-environment.ts';
 import { withChecksum, checkedContent } from './checksum.ts';

@@ -68,9 +68,9 @@ export class Contact {
   constructor(modules: ContactModules, options: ContactOptions & MembersOptions, detection: DetectorOptions) {
     const { step, self, rng, mode, root, zoneOf } = modules;
     const peers = this.#peers;
-    const detector = new FailureDetector(peers, detection);
+    const detector = new FailureDetector(peers, { ...options, ...detection });
     const members = new Members(options);
-    const reach = new Reachability({ step, peers, detector, mode }, options);
+    const reach = new Reachability({ step, peers, detector, mode });
     const view = new PartialView(
       { ...modules, members, reach, hasP2pLink: (id) => peers.isUp(id, 'p2p') },
       options,
@@ -300,7 +300,7 @@ export class Contact {
   /** Looks after one member's links and polls. @returns false: it is gone, and forgotten */
   lookAt(id: NodeId): boolean {
     const { step } = this.#modules;
-    if (this.#peers.isUp(id, 'p2p') && this.#isMute(id)) this.#reset(id);
+    if (this.#detector.isMute(id, step.now, step.slownessMs)) this.#reset(id);
     this.#polls.replaceLost(id);
     // A lung does not report a member twice, so a member that still has a link must not be forgotten. The view
     // remembers the URL of a guest.
@@ -416,15 +416,5 @@ export class Contact {
     this.#peers.down(id, 'p2p');
     this.view.noteChange();
     this.#modules.step.output({ type: 'reset', peer: id, lung: 'p2p' });
-  }
-
-  /** Whether this neighbour's P2P link has been up for longer than the silence limit without any message. */
-  #isMute(id: NodeId): boolean {
-    if (!this.#detector.isWatched(id)) return false;
-    const { state } = this.#detector.health(id, 'p2p');
-    const { now, slownessMs } = this.#modules.step;
-    const patienceMs = this.#options.muteBeats * (this.#options.beatMs + slownessMs);
-    const isHeard = state === 'alive' || state === 'suspect';
-    return !isHeard && this.#peers.p2pAgeMs(id, now) > patienceMs;
   }
 }

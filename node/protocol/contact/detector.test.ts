@@ -10,6 +10,10 @@ const OPTIONS = {
   httpFreshMs: 3_000,
   httpWarmMs: 25_000,
   attentiveStepMs: 400,
+  beatMs: 250,
+  restBeatMs: 500,
+  overdueBeats: 1.5,
+  muteBeats: 8,
 };
 
 describe('the detector over P2P', () => {
@@ -28,6 +32,24 @@ describe('the detector over P2P', () => {
       { at: 1_000, to: 'dead' },
     ]);
     expect(detector.reached('p2p')).toBe(0);
+  });
+
+  it('calls a heartbeat overdue after one and a half of its intervals', () => {
+    const detector = heardAt(0);
+    expect([375, 376].map((now) => detector.isOverdue(PEER, now))).toEqual([false, true]);
+    detector.setResting(PEER, true);
+    expect([750, 751].map((now) => detector.isOverdue(PEER, now))).toEqual([false, true]);
+  });
+
+  it('calls a connection mute that carries nothing for eight heartbeats', () => {
+    const peers = new Peers();
+    peers.meet(PEER, 0);
+    peers.up(PEER, 'p2p', 0);
+    const detector = new FailureDetector(peers, OPTIONS);
+    expect([2_000, 2_001].map((now) => detector.isMute(PEER, now, 0))).toEqual([false, true]);
+    expect(detector.isMute(PEER, 2_001, 100)).toBe(false);
+    detector.heard(PEER, 'p2p', 2_001, null);
+    expect(detector.isMute(PEER, 2_002, 0)).toBe(false);
   });
 
   it('counts a suspect as reached, and any word clears the suspicion', () => {

@@ -1,6 +1,9 @@
 /**
  * Turns evidence into health: for each (peer, lung) `unknown → alive → suspect → dead`, by what was heard and when.
  *
+ * It is the only module that judges silence on a link. Others ask it: which lung serves a member (reach.ts), which
+ * connection to reset (contact.ts), and whom to accuse in a large cluster (members/suspicions.ts).
+ *
  * Silence is measured in *attentive* time, which stands still while this process is stalled (a garbage collection, a
  * saturated machine, SIGSTOP). So our own slowness never makes a peer suspect. This is Lifeguard's local health
  * awareness, reduced to the one signal that a single-threaded process has: how late its own tick came.
@@ -16,6 +19,7 @@ import {
   ROUND_TRIPS_FOR_AN_ANSWER,
   ROUND_TRIPS_KEPT,
   USUALLY_LATE_MS,
+  type ContactOptions,
   type DetectorOptions,
 } from './options.ts';
 import type { Link, Peer, Peers } from './peers.ts';
@@ -41,12 +45,15 @@ export interface NonNeighbourPatience {
   readonly http: number;
 }
 
+/** The detector's own options, and the pace of the heartbeats that it expects. */
+type Options = DetectorOptions & Pick<ContactOptions, 'beatMs' | 'restBeatMs' | 'overdueBeats' | 'muteBeats'>;
+
 const LUNGS = ['p2p', 'http'] as const;
 const NEVER: LinkHealth = { state: 'unknown', heardAt: null, rttMs: null };
 
 /** Judges each (peer, lung) as alive, suspect or dead. Methods return the transitions; times are ms. */
 export class FailureDetector {
-  readonly #options: DetectorOptions;
+  readonly #options: Options;
   readonly #peers: Peers;
   readonly #reached: Record<LungName, number> = { p2p: 0, http: 0 };
   #linkCount = 0;
@@ -59,7 +66,7 @@ export class FailureDetector {
   #grantMs = 0;
 
   /** @param peers evidence about a peer that is not in this table is ignored */
-  constructor(peers: Peers, options: DetectorOptions) {
+  constructor(peers: Peers, options: Options) {
     this.#peers = peers;
     // mutation point: suspicion-time
     this.#options = options;
@@ -199,10 +206,6 @@ export class FailureDetector {
     return this.#peers.get(id)?.isWatched ?? true;
   }
 
-  isResting(id: NodeId): boolean {
-    return this.#peers.get(id)?.isResting ?? false;
-  }
-
   /** Whether this peer says that it rests: its heartbeats are further apart. */
   setResting(id: NodeId, isResting: boolean): void {
     const peer = this.#peers.get(id);
@@ -221,6 +224,31 @@ export class FailureDetector {
 
   health(id: NodeId, lung: LungName): LinkHealth {
     return this.#peers.get(id)?.links[lung] ?? NEVER;
+  }
+
+  /** Whether this member is alive or suspect on either lung. */
+  isHeard(id: NodeId): boolean {
+    return LUNGS.some((lung) => isJudged(this.health(id, lung)));
+  }
+
+  /** Whether this neighbour's heartbeat is late, although it may not be suspect yet. @param now ms, monotonic */
+  isOverdue(id: NodeId, now: number): boolean {
+    if (!this.isWatched(id)) return false;
+    const { heardAt } = this.health(id, 'p2p');
+    const { overdueBeats, restBeatMs, beatMs } = this.#options;
+    const intervalMs = this.#peers.get(id)?.isResting === true ? restBeatMs : beatMs;
+    return heardAt === null || now - heardAt > overdueBeats * intervalMs;
+  }
+
+  /**
+   * Whether this neighbour's P2P connection has been open for `muteBeats` without carrying any message.
+   *
+   * @param now ms, monotonic
+   * @param slownessMs how late this process's timers are
+   */
+  isMute(id: NodeId, now: number, slownessMs: number): boolean {
+    if (!this.#peers.isUp(id, 'p2p') || !this.isWatched(id) || isJudged(this.health(id, 'p2p'))) return false;
+    return this.#peers.p2pAgeMs(id, now) > this.#options.muteBeats * (this.#options.beatMs + slownessMs);
   }
 
   /**
@@ -332,7 +360,7 @@ export class FailureDetector {
   }
 }
 
-function isJudged({ state }: Link): boolean {
+function isJudged({ state }: LinkHealth): boolean {
   return state === 'alive' || state === 'suspect';
 }
 

@@ -3,7 +3,6 @@ import type { LinkState, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import type { FailureDetector } from './detector.ts';
-import type { ContactOptions } from './options.ts';
 import type { Peers } from './peers.ts';
 
 export interface ReachModules {
@@ -16,12 +15,10 @@ export interface ReachModules {
 /** Answers which lung to use for a member, from the failure detector's verdicts and the mode. */
 export class Reachability {
   readonly #modules: ReachModules;
-  readonly #options: ContactOptions;
   readonly #isLungUp: Record<LungName, boolean> = { p2p: false, http: false };
 
-  constructor(modules: ReachModules, options: ContactOptions) {
+  constructor(modules: ReachModules) {
     this.#modules = modules;
-    this.#options = options;
   }
 
   setLung(lung: LungName, isUp: boolean): void {
@@ -64,7 +61,7 @@ export class Reachability {
   lungFor(id: NodeId): LungName | null {
     const isP2pUp = this.isLinked(id);
     const isHttpUp = this.mayUse('http') && this.httpAnswers(id);
-    if (isP2pUp && !(isHttpUp && this.#isOverdue(id))) return 'p2p';
+    if (isP2pUp && !(isHttpUp && this.#modules.detector.isOverdue(id, this.#modules.step.now))) return 'p2p';
     return isHttpUp ? 'http' : null;
   }
 
@@ -79,22 +76,13 @@ export class Reachability {
 
   /** Whether this member was heard lately. */
   isHeard(id: NodeId): boolean {
-    return (['p2p', 'http'] as const).some((lung) => ['alive', 'suspect'].includes(this.#state(id, lung)));
+    return this.#modules.detector.isHeard(id);
   }
 
   /** Whether gossip reaches anybody but this member. */
   reachesOthers(than: NodeId | null): boolean {
     const state = than === null ? 'unknown' : this.#state(than, 'p2p');
     return this.#modules.detector.reached('p2p') > Number(state === 'alive' || state === 'suspect');
-  }
-
-  #isOverdue(id: NodeId): boolean {
-    const { detector, step } = this.#modules;
-    if (!detector.isWatched(id)) return false;
-    const { heardAt } = detector.health(id, 'p2p');
-    const { overdueBeats, restBeatMs, beatMs } = this.#options;
-    const limitMs = overdueBeats * (detector.isResting(id) ? restBeatMs : beatMs);
-    return heardAt === null || step.now - heardAt > limitMs;
   }
 
   #state(id: NodeId, lung: LungName): LinkState {
