@@ -301,7 +301,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
         duplicateIds,
         sign: (bytes) => identity.sign(bytes),
       }),
-      isExtensions: isSync,
+      claimsMember: isSync,
       isForMember: (response) => askerOf(response) !== null,
       audit: (action) => audit.note(action),
       ...(traces !== null && { began: (request) => traces.began(request) }),

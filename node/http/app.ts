@@ -38,7 +38,7 @@ export interface AppModules {
   /** mounted before the routes, after the security headers */
   readonly extensions?: readonly RequestHandler[];
   /** tells which requests claim to come from a member. An extension must refuse false claims. Default: none */
-  readonly isExtensions?: (request: IncomingMessage) => boolean;
+  readonly claimsMember?: (request: IncomingMessage) => boolean;
   /** tells which answers go to a member that an extension has authenticated; default: none */
   readonly isForMember?: (response: Response) => boolean;
   /** called before each request is answered, except for those of members; default: none */
@@ -144,5 +144,5 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
   app.use(docRoutes(), swaggerUi(context));
   app.use(unknownRoute);
   app.use(problemHandler(modules.logger));
-  return Object.assign(app, { isMembers: modules.isExtensions ?? (() => false) });
+  return Object.assign(app, { claimsMember: modules.claimsMember ?? (() => false) });
 }

@@ -151,7 +151,7 @@ async function start({ connectionsMax = Infinity, requests = 0 }) {
           next();
         },
       ],
-      isExtensions: ({ headers }) => headers['x-member'] !== undefined,
+      claimsMember: ({ headers }) => headers['x-member'] !== undefined,
     },
     { insecure: true, drainMs: 50, connectionsMax, pools },
   );

@@ -5,8 +5,8 @@
  *
  * This file is loaded before the rest of the node, so it imports nothing heavy.
  */
-import { createServer } from 'node:http';
-import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import { createServer, ServerResponse } from 'node:http';
+import type { IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
@@ -20,9 +20,9 @@ import { rawProblem, sendProblem } from '../middleware/problems.ts';
 import { answerStarting } from './starting.ts';
 import type { TlsListener, TlsOptions } from './tls-listener.ts';
 
-/** An Express app. `isMembers` tells which requests claim to come from a member. */
+/** An Express app. `claimsMember` tells which requests claim to come from a member. */
 export type ServedApp = Express & {
-  readonly isMembers?: (request: IncomingMessage) => boolean;
+  readonly claimsMember?: (request: IncomingMessage) => boolean;
 };
 
 /** Where to listen, and how much to take from clients. */
@@ -58,11 +58,14 @@ export class HttpServer {
   /** The app takes further leases from it. */
   readonly admission: Admission;
   readonly #options: HttpServerOptions;
+  /** The classes of this server's messages. `serve` gives them the methods of its app. */
+  readonly #Request = class extends CoalescingRequest {};
+  readonly #Response = class<R extends IncomingMessage> extends ServerResponse<R> {};
   readonly #server: Server;
   readonly #drainTimer = new DrainTimer();
   #tls: TlsListener | null = null;
   #app: ServedApp | null = null;
-  readonly #isMembers = (request: IncomingMessage): boolean => this.#app?.isMembers?.(request) ?? false;
+  readonly #claimsMember = (request: IncomingMessage): boolean => this.#app?.claimsMember?.(request) ?? false;
   #port = 0;
   /** called at most once a minute, with the number of connections that the system refused since the last call */
   onRefused: (error: Error, connections: number) => void = () => undefined;
@@ -75,7 +78,8 @@ export class HttpServer {
     const requestTimeout = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
     this.#server = createServer(
       {
-        IncomingMessage: CoalescingRequest,
+        IncomingMessage: this.#Request,
+        ServerResponse: this.#Response,
         requestTimeout,
         headersTimeout: requestTimeout / 3,
         keepAliveTimeout: KEEP_ALIVE_MS,
@@ -106,7 +110,7 @@ export class HttpServer {
 
   /** @param refusal the answer, if it is known already */
   #receive(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
-    const claimsMember = this.#isMembers(request);
+    const claimsMember = this.#claimsMember(request);
     this.admission.admit(response, claimsMember, (overload) => {
       if (isWrite(request) && !claimsMember) this.#drainTimer.noteWrite(performance.now());
       if (this.#closing !== null) response.setHeader('Connection', 'close');
@@ -131,7 +135,7 @@ export class HttpServer {
     return (
       headersProblem(request) ??
       hostProblem(request) ??
-      this.#tls?.problemOf(request, this.#isMembers) ??
+      this.#tls?.problemOf(request, this.#claimsMember) ??
       null
     );
   }
@@ -159,6 +163,10 @@ export class HttpServer {
 
   /** Hands over to the app from the next request on. Call it once. */
   serve(app: ServedApp): void {
+    // Express replaces the prototype of each message unless it is `app.request` or `app.response` already. That makes
+    // all of Node's HTTP code slow. See "Overriding the Express API" in its guide.
+    app.request = Object.setPrototypeOf(this.#Request.prototype, app.request) as Express['request'];
+    app.response = Object.setPrototypeOf(this.#Response.prototype, app.response) as Express['response'];
     this.#app = app;
   }
 

@@ -112,12 +112,12 @@ export class TlsListener {
 /** @returns the problem for a plain request that needs TLS; null if it needs none or came over TLS */
 function plainnessProblem(
   request: IncomingMessage,
-  isMembers: (request: IncomingMessage) => boolean,
+  claimsMember: (request: IncomingMessage) => boolean,
 ): HttpProblem | null {
   const { socket, url = '' } = request;
   if ((socket as Partial<TLSSocket>).encrypted === true || isLoopbackAddress(socket.remoteAddress))
     return null;
-  if (PROBES.has(url) || isMembers(request)) return null;
+  if (PROBES.has(url) || claimsMember(request)) return null;
   return new HttpProblem('bad-request', 'This node speaks TLS. Use https:// instead of http://.', {
     headers: { Connection: 'close' },
   });
