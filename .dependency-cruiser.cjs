@@ -1,6 +1,6 @@
 /** The arrows of docs/ARCHITECTURE.md: who may import whom. Run by `npm run check:arrows`. */
 const TESTS = '\\.test\\.ts$';
-const room = (name) => `^node/${name}/`;
+const folder = (name) => `^node/${name}/`;
 /** The layers of the lab, from the ground up: each imports only what stands before it. */
 const LAB = [
   'kernel',
@@ -36,10 +36,10 @@ module.exports = {
       name: 'protocol-is-pure',
       comment: 'protocol imports itself and synchronous pure functions: a hash, a signature, a codec',
       severity: 'error',
-      from: { path: room('protocol'), pathNot: TESTS },
+      from: { path: folder('protocol'), pathNot: TESTS },
       to: {
         pathNot: [
-          room('protocol'),
+          folder('protocol'),
           '^node:crypto$',
           '^crypto$',
           '^sodium-native$',
@@ -51,21 +51,24 @@ module.exports = {
     {
       name: 'state-knows-no-other-module',
       severity: 'error',
-      from: { path: room('protocol/state') },
-      to: { path: room('protocol/(contact|gossip|members|sync|upkeep|mode)') },
+      from: { path: folder('protocol/state') },
+      to: { path: folder('protocol/(contact|gossip|members|sync|upkeep|mode)') },
     },
     {
       name: 'protocol-modules-are-independent',
       comment: 'wiring.ts tells each module whom it may ask; what they share stands in state/ or above them',
       severity: 'error',
-      from: { path: room('protocol/(contact|gossip|members|sync|upkeep|mode)'), pathNot: TESTS },
-      to: { path: room('protocol/(contact|gossip|members|sync|upkeep|mode)'), pathNot: '^node/protocol/$1/' },
+      from: { path: folder('protocol/(contact|gossip|members|sync|upkeep|mode)'), pathNot: TESTS },
+      to: {
+        path: folder('protocol/(contact|gossip|members|sync|upkeep|mode)'),
+        pathNot: '^node/protocol/$1/',
+      },
     },
     {
       name: 'contact-and-mode-know-no-records',
       severity: 'error',
-      from: { path: room('protocol/(contact|mode)') },
-      to: { path: room('protocol/state') },
+      from: { path: folder('protocol/(contact|mode)') },
+      to: { path: folder('protocol/state') },
     },
     {
       name: 'adapters-do-not-know-each-other',
@@ -91,7 +94,7 @@ module.exports = {
       name: 'sim-imports-protocol',
       severity: 'error',
       from: { path: '^sim/' },
-      to: { path: '^(node|chaos|dashboard|bench|scripts)/', pathNot: room('protocol') },
+      to: { path: '^(node|chaos|dashboard|bench|scripts)/', pathNot: folder('protocol') },
     },
     {
       name: 'chaos-sees-the-contract-only',
@@ -101,7 +104,7 @@ module.exports = {
       from: { path: '^chaos/' },
       to: {
         path: '^(node|bench|test)/',
-        pathNot: ['^node/http/schemas', room('protocol'), '^test/support/'],
+        pathNot: ['^node/http/schemas', folder('protocol'), '^test/support/'],
       },
     },
     ...layers,
@@ -123,7 +126,7 @@ module.exports = {
       name: 'dashboard-imports-types-and-schemas',
       severity: 'error',
       from: { path: '^dashboard/' },
-      to: { path: '^(node|chaos|sim|bench|scripts)/', pathNot: ['^node/http/schemas', room('protocol')] },
+      to: { path: '^(node|chaos|sim|bench|scripts)/', pathNot: ['^node/http/schemas', folder('protocol')] },
     },
     {
       name: 'the-client-stands-alone',
@@ -139,7 +142,7 @@ module.exports = {
       to: { path: '^(bench|test)/' },
     },
     {
-      name: 'libp2p-lives-in-one-room',
+      name: 'libp2p-lives-in-one-module',
       severity: 'error',
       from: { pathNot: ['^node/lungs/p2p/', '^test/'] },
       to: { path: 'node_modules/(@libp2p|libp2p|@chainsafe|@multiformats)/' },

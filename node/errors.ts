@@ -130,19 +130,19 @@ export class StorageFailedError extends StartError {
   }
 }
 
-/** The disk returned other bytes than were written. `slot` is null when the damage is not in a single record. */
+/** The disk returned other bytes than were written. `serial` is null when the damage is not in a single record. */
 export class StorageCorruptError extends StartError {
   override readonly name = 'StorageCorruptError';
   readonly code = 'CORRUPT';
   readonly exitCode = EXIT.store;
-  readonly slot: number | null;
+  readonly serial: number | null;
 
-  constructor(facts: { readonly slot: number | null; readonly detail: string }, options?: ErrorOptions) {
+  constructor(facts: { readonly serial: number | null; readonly detail: string }, options?: ErrorOptions) {
     super(
-      `the store is corrupt${facts.slot === null ? '' : ` at slot ${facts.slot}`}: ${facts.detail}`,
+      `the store is corrupt${facts.serial === null ? '' : ` at serial ${facts.serial}`}: ${facts.detail}`,
       options,
     );
-    this.slot = facts.slot;
+    this.serial = facts.serial;
   }
 }
 
@@ -294,6 +294,7 @@ export type ProblemSlug = keyof typeof PROBLEMS;
 
 export const PROBLEM_SLUGS = Object.keys(PROBLEMS) as readonly ProblemSlug[];
 
+/** Whether `PROBLEMS` has this slug, the last part of a problem’s `type` (RFC 9457). Inherited names do not count. */
 export function isProblem(name: string): name is ProblemSlug {
   return Object.hasOwn(PROBLEMS, name);
 }

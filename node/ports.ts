@@ -13,8 +13,8 @@ import type { CommitLog } from './protocol/state/log/commit-log.ts';
 import type { KeyRange, Walk } from './protocol/state/key-range.ts';
 import type { LogEntry } from './protocol/state/log/log-page.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './protocol/state/record.ts';
-import type { Use } from './protocol/state/write.ts';
-import type { SizeDoubt } from './protocol/sync/page-size.ts';
+import type { Usage } from './protocol/state/write.ts';
+import type { SizeFailure } from './protocol/sync/page-size.ts';
 
 /** Reaches the other members: a transport with its exchange discipline. It carries bytes and knows no records. */
 export interface Lung {
@@ -132,7 +132,7 @@ export type LungEvent =
       readonly exchange: number;
       readonly reason: string;
       /** whether the size of the message may be the reason; absent: no sign of it */
-      readonly doubt?: SizeDoubt;
+      readonly doubt?: SizeFailure;
     }
   /** another live process has the identity of this member, or our own: its messages are signed with that key */
   | {
@@ -160,17 +160,18 @@ export type TrafficKind = 'beat' | 'gossip' | 'exchange' | 'poll' | 'probe';
 export type CountBytes = (direction: 'in' | 'out', kind: TrafficKind, bytes: number) => void;
 
 /**
- * What one write to the store changes, atomically. Slots are numbers chosen by the core and never reused within a
+ * What one write to the store changes, atomically. Serials are numbers chosen by the core and never reused within a
  * process.
  */
 export interface StoreBatch {
-  readonly put: readonly { readonly slot: number; readonly bytes: Uint8Array }[];
+  readonly put: readonly { readonly serial: number; readonly bytes: Uint8Array }[];
   readonly remove: readonly number[];
   readonly meta: BatchMeta;
   /** what this node signed, for its log of commits; absent: nothing */
   readonly commits?: readonly LogEntry[];
 }
 
+/** The meta that one write stores. Its metadata may be only an addendum to the stored one (metadata-log.ts). */
 export interface BatchMeta extends StoreMeta {
   /** Size in bytes of the stored metadata to which this metadata is appended. Absent: it replaces the stored one. */
   readonly follows?: number;
@@ -189,8 +190,8 @@ export interface StoreMeta {
 
 /** Damage in the store. */
 export interface StoreFault {
-  /** the damaged record's slot; null: records are missing altogether */
-  readonly slot: number | null;
+  /** the damaged record's serial; null: records are missing altogether */
+  readonly serial: number | null;
   /** how many records are lost by it; null: unknown */
   readonly records: number | null;
   readonly detail: string;
@@ -204,14 +205,14 @@ export const ACCEPT_LOSS_FILE = 'accept-loss';
 /** The node's durable store of records and metadata. */
 export interface Storage {
   /**
-   * All sound records in slot order, for a start. A record's bytes are valid until the next one is read.
+   * All sound records in serial order, for a start. A record's bytes are valid until the next one is read.
    *
    * @param damaged called for damage while the records are read; each load reports it again until `clearDamage`.
    *   Without it the first damage throws StorageCorruptError. Damage to `meta` always throws.
    */
   load(damaged?: (fault: StoreFault) => void): {
     readonly meta: StoreMeta | null;
-    readonly records: Iterable<{ readonly slot: number; readonly bytes: Uint8Array }>;
+    readonly records: Iterable<{ readonly serial: number; readonly bytes: Uint8Array }>;
   };
   /**
    * Resolves when the batch is durable: it survives SIGKILL and power loss. Batches become durable in the order of the
@@ -219,10 +220,10 @@ export interface Storage {
    */
   write(batch: StoreBatch): Promise<void>;
   /**
-   * The sound bytes under a slot, valid until the next call. Null when there are none; what was written a moment ago
+   * The sound bytes under a serial, valid until the next call. Null when there are none; what was written a moment ago
    * may not be there yet.
    */
-  read(slot: number): Uint8Array | null;
+  read(serial: number): Uint8Array | null;
   /** Forgets the damage that the last load reported, because the records are here again. Durable when it resolves. */
   clearDamage(): Promise<void>;
   close(): Promise<void>;
@@ -230,7 +231,7 @@ export interface Storage {
 
 /** A batch of records as the core has them. */
 export interface RecordBatch extends Omit<StoreBatch, 'put'> {
-  /** by slot */
+  /** by serial */
   readonly put: ReadonlyMap<number, SignedRecord>;
 }
 
@@ -313,7 +314,7 @@ export interface PeerStatus {
   readonly http: LinkStatus;
   readonly root: Digest | null;
   /** see `PeerReport` */
-  readonly stableSlot: number;
+  readonly stableSerial: number;
 }
 
 /** A snapshot of the node, for `/api/lattice/p2p/status` and the metrics. */
@@ -350,7 +351,7 @@ export interface NodeStatus {
   /** deletes that are not collected yet */
   readonly tombstones: number;
   /** approximate space that the records take, and its limit; Infinity: no limit */
-  readonly room: { readonly memory: Use; readonly store: Use };
+  readonly usage: { readonly memory: Usage; readonly store: Usage };
   readonly peers: readonly PeerStatus[];
   /** the members that count for `w=` */
   readonly members: Omit<MembersReport, 'reachable' | 'suspects'>;

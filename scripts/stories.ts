@@ -4,10 +4,10 @@ import type { NodeId } from '../node/protocol/ids.ts';
 import {
   doContradict,
   isOutOfOrder,
-  storyOfNote,
-  storyOfRecord,
-  storyOfStatement,
-  type Story,
+  claimOfNote,
+  claimOfRecord,
+  claimOfStatement,
+  type CommitClaim,
 } from '../node/protocol/state/log/contradiction.ts';
 import { decodeRecord, verifyRecord } from '../node/protocol/state/record.ts';
 import { readStateNote } from '../node/protocol/state/proof/state-note.ts';
@@ -17,7 +17,7 @@ interface Told {
   readonly text: string;
   readonly signer: NodeId;
   /** null: it says nothing of a log */
-  readonly story: Story | null;
+  readonly story: CommitClaim | null;
 }
 
 export type StoriesVerdict =
@@ -65,7 +65,7 @@ export function judgeStories(texts: readonly string[], signer: NodeId | null): S
 function tellOf(text: string): Told {
   if (/^[0-9a-f]+\s*$/.test(text)) {
     const bytes = Buffer.from(text.trim(), 'hex');
-    const story = storyOfStatement(bytes);
+    const story = claimOfStatement(bytes);
     if (story !== null) {
       const { author, first, last } = story;
       return { text: `commit of records ${first} to ${last} of ${author}`, signer: author, story };
@@ -73,7 +73,7 @@ function tellOf(text: string): Told {
     const record = verifyRecord(decodeRecord(bytes));
     if (record === null) throw new CodecError('record that its author did not sign');
     const { author, sequence } = record.dot;
-    return { text: `record ${sequence} of ${author}`, signer: author, story: storyOfRecord(record) };
+    return { text: `record ${sequence} of ${author}`, signer: author, story: claimOfRecord(record) };
   }
   const note = readStateNote(text);
   const { peerId, root, size, timestamp, log } = note;
@@ -81,6 +81,6 @@ function tellOf(text: string): Told {
   return {
     text: `note of ${peerId} at ${timestamp}: root ${root}, ${size} keys, ${end}`,
     signer: peerId,
-    story: storyOfNote(note),
+    story: claimOfNote(note),
   };
 }

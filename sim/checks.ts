@@ -16,12 +16,12 @@ import type { Wait } from './schedule.ts';
 import type { World } from './world.ts';
 
 /** DESIGN section 1. */
-export type Promised = 'P1' | 'P2' | 'P3' | 'P4' | 'P5' | 'P6' | 'P8';
+export type PromiseId = 'P1' | 'P2' | 'P3' | 'P4' | 'P5' | 'P6' | 'P8';
 
 export interface Violation {
   readonly kind: 'liveness' | 'safety' | 'broken';
   /** null: the core or the simulator itself failed */
-  readonly promise: Promised | null;
+  readonly promise: PromiseId | null;
   /** virtual ms */
   readonly at: number;
   readonly text: string;
@@ -80,7 +80,7 @@ export class Checks implements HostWatch {
     return this.#restores;
   }
 
-  fail(kind: Violation['kind'], promise: Promised | null, text: string): void {
+  fail(kind: Violation['kind'], promise: PromiseId | null, text: string): void {
     this.violations.push({ kind, promise, at: this.#world.now, text });
     this.#world.halt();
   }

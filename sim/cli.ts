@@ -1,7 +1,7 @@
 /** Parses the simulator's command line into a command, or into a one-line error. */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import type { Wishes } from './draw.ts';
+import type { DrawOptions } from './draw.ts';
 import { UsageError } from './usage-error.ts';
 
 export const HELP = `Usage: npm run sim -- [run] [--seed S] [options]        play one seed and print a report
@@ -47,7 +47,7 @@ dishonest mode …), 3 bad arguments, 4 the core or the simulator itself failed.
 code counts.`;
 
 interface Common {
-  readonly wishes: Wishes;
+  readonly wishes: DrawOptions;
   readonly schedule: string | null;
   readonly save: string | null;
   /** the options as text, for the replay command */
@@ -60,7 +60,7 @@ export type Command =
   | (Common & { readonly do: 'shrink'; readonly seed: number; readonly runsMax: number })
   | {
       readonly do: 'swarm';
-      readonly wishes: Wishes;
+      readonly wishes: DrawOptions;
       readonly again: string;
       readonly from: number;
       readonly seeds: number;
@@ -124,7 +124,7 @@ function commandOf(args: readonly string[]): Command {
     throw new UsageError(`--schedule and --${drawing} cannot be combined`);
   const minutes = integer('--minutes', values.minutes, 1, 60);
   const seconds = integer('--seconds', values.seconds, 5, 3_600) ?? (minutes === null ? null : minutes * 60);
-  const wishes: Wishes = {
+  const wishes: DrawOptions = {
     nodes: integer('--nodes', values.nodes, 2, 10_000),
     faultsMs: seconds === null ? null : seconds * 1_000,
     writesPerSecond: integer('--writes', values.writes, 1, 1_000),
@@ -198,7 +198,7 @@ function integer(name: string, text: string | undefined, min: number, max: numbe
   return value;
 }
 
-function optionsOf({ nodes, faultsMs, writesPerSecond, beatMs, wire, fullMeshMax }: Wishes): string {
+function optionsOf({ nodes, faultsMs, writesPerSecond, beatMs, wire, fullMeshMax }: DrawOptions): string {
   return [
     nodes === null ? '' : ` --nodes ${nodes}`,
     faultsMs === null ? '' : ` --seconds ${faultsMs / 1_000}`,

@@ -3,7 +3,7 @@ import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import type { SyncMode } from '../node/protocol/events.ts';
 import { SharedRecords } from './shared-records.ts';
 import { Batches } from './batches.ts';
-import { Host, type HostOptions, type HostWatch, type Sabotage } from './host.ts';
+import { Host, type HostOptions, type HostWatch, type PlantedBugs } from './host.ts';
 import type { ScheduleOptions } from './schedule.ts';
 import { topologyOf, type Topology } from './topology.ts';
 import { Wire } from './wire.ts';
@@ -17,7 +17,7 @@ export interface ClusterPlan {
   readonly core: CoreOptions;
   /** by host; hosts beyond the end of the list have no zone */
   readonly zones?: readonly string[];
-  readonly sabotage: Sabotage;
+  readonly sabotage: PlantedBugs;
   readonly watch: HostWatch | null;
   readonly keepsEvents: boolean;
 }
@@ -67,7 +67,7 @@ export function startHosts(
   world: World,
   seed: number,
   nodes: number,
-  sabotage: Sabotage & { readonly flushMs: number } = { flushMs: 1 },
+  sabotage: PlantedBugs & { readonly flushMs: number } = { flushMs: 1 },
 ): readonly Host[] {
   const { flushMs } = sabotage;
   const hosts = makeHosts(world, {

@@ -148,11 +148,11 @@ it('does not count a record as handed over to a member that was restored and has
   b.start();
   isolate(null);
   run(1_000, b, { other: '1' });
-  const { lastSlot } = a.core.state;
+  const { lastSerial } = a.core.state;
   for (let second = 0; second < 30; second += 1) run(1_000, b, { other: '1' });
   expect(b.core.state.live('k')).toEqual([]);
-  // A later slot would let `a` leave (runtime/leaving.ts).
-  expect(a.core.peers()[0]?.stableSlot).toBeLessThanOrEqual(lastSlot);
+  // A later serial would let `a` leave (runtime/leaving.ts).
+  expect(a.core.peers()[0]?.stableSerial).toBeLessThanOrEqual(lastSerial);
 });
 
 it('collects although one member takes no requests, and has collected first', () => {

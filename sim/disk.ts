@@ -50,7 +50,7 @@ export class Disk {
   /** encoded only when somebody reads it */
   #meta: (Omit<Kept, 'metadata'> & { readonly metadata: ReplicaMetadata | null }) | null = null;
   #gathering: Group | null = null;
-  #committing: Group | null = null;
+  #flushing: Group | null = null;
 
   constructor(modules: DiskModules) {
     this.#modules = modules;
@@ -62,7 +62,7 @@ export class Disk {
 
   /** Whether no write is waiting to become durable. */
   get isIdle(): boolean {
-    return this.#committing === null && this.#gathering === null;
+    return this.#flushing === null && this.#gathering === null;
   }
 
   /** Whether this record is durable and live. */
@@ -91,8 +91,8 @@ export class Disk {
   }
 
   record(id: RecordId): VerifiedRecord | null {
-    const slot = this.#ids.get(id);
-    return slot === undefined ? null : (this.#records.get(slot) ?? null);
+    const serial = this.#ids.get(id);
+    return serial === undefined ? null : (this.#records.get(serial) ?? null);
   }
 
   persist(effect: Persist): void {
@@ -103,7 +103,7 @@ export class Disk {
 
   /** Performs an effect once everything that came before it is durable: at once when nothing waits. */
   afterDurable(effect: Effect): void {
-    const group = this.#gathering ?? this.#committing;
+    const group = this.#gathering ?? this.#flushing;
     if (group === null) this.#modules.perform(effect);
     else group.waiting.push(effect);
   }
@@ -113,8 +113,8 @@ export class Disk {
    * @returns the records that this sync added and removed
    */
   crash(keepsSyncing: boolean): Applied {
-    const group = this.#committing;
-    this.#committing = null;
+    const group = this.#flushing;
+    this.#flushing = null;
     this.#gathering = null;
     return group !== null && keepsSyncing ? this.#apply(group) : { put: [], removed: [] };
   }
@@ -127,7 +127,7 @@ export class Disk {
     const all = [...records];
     this.#records = new Map(all.filter(([, { bytes }]) => !isCollected(bytes)));
     this.#collected = new Map(all.filter(([, { bytes }]) => isCollected(bytes)));
-    this.#ids = new Map([...this.#records].map(([slot, { id }]) => [id, slot]));
+    this.#ids = new Map([...this.#records].map(([serial, { id }]) => [id, serial]));
     const metadata = meta?.metadata ?? null;
     this.#meta = meta && { ...meta, metadata: metadata && decodeMetadata(metadata) };
   }
@@ -139,14 +139,14 @@ export class Disk {
 
   #begin(): void {
     const group = this.#gathering;
-    if (group === null || this.#committing !== null) return;
+    if (group === null || this.#flushing !== null) return;
     this.#gathering = null;
-    this.#committing = group;
+    this.#flushing = group;
     group.metadata = this.#modules.metadata();
     this.#modules.sync(() => {
-      if (this.#committing !== group) return;
+      if (this.#flushing !== group) return;
       const { put, removed } = this.#apply(group);
-      this.#committing = null;
+      this.#flushing = null;
       this.#modules.durable(put, removed);
       for (const effect of group.waiting) this.#modules.perform(effect);
       this.#begin();
@@ -157,19 +157,19 @@ export class Disk {
     const all: VerifiedRecord[] = [];
     const removed: VerifiedRecord[] = [];
     for (const { put, remove, sequence, wallMs, counter } of persists) {
-      for (const { slot, record } of put) {
+      for (const { serial, record } of put) {
         // The core persists only records that were verified on arrival.
         const own = record as VerifiedRecord;
         if (isCollected(own.bytes)) {
-          this.#collected.set(slot, own);
+          this.#collected.set(serial, own);
           continue;
         }
-        this.#records.set(slot, own);
-        this.#ids.set(own.id, slot);
+        this.#records.set(serial, own);
+        this.#ids.set(own.id, serial);
         all.push(own);
       }
-      for (const slot of remove) {
-        const gone = this.#remove(slot);
+      for (const serial of remove) {
+        const gone = this.#remove(serial);
         if (gone !== null) removed.push(gone);
       }
       this.#meta = { sequence, wallMs, counter, metadata };
@@ -177,12 +177,12 @@ export class Disk {
     return { put: all, removed };
   }
 
-  #remove(slot: number): VerifiedRecord | null {
-    const record = this.#records.get(slot);
-    this.#collected.delete(slot);
+  #remove(serial: number): VerifiedRecord | null {
+    const record = this.#records.get(serial);
+    this.#collected.delete(serial);
     if (record === undefined) return null;
-    this.#records.delete(slot);
-    if (this.#ids.get(record.id) === slot) this.#ids.delete(record.id);
+    this.#records.delete(serial);
+    if (this.#ids.get(record.id) === serial) this.#ids.delete(record.id);
     return record;
   }
 }

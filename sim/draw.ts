@@ -10,7 +10,7 @@ import { neighbourhood, topologyOf } from './topology.ts';
 import { WORLD_DEFAULTS, type Quality } from './world.ts';
 
 /** Values set by the caller; a null value is drawn from the seed. */
-export interface Wishes {
+export interface DrawOptions {
   readonly nodes: number | null;
   readonly faultsMs: number | null;
   readonly writesPerSecond: number | null;
@@ -20,7 +20,7 @@ export interface Wishes {
   readonly fullMeshMax: number | null;
 }
 
-export const NO_WISHES: Wishes = {
+export const NO_WISHES: DrawOptions = {
   nodes: null,
   faultsMs: null,
   writesPerSecond: null,
@@ -57,7 +57,7 @@ const IMPOSTOR_MS = 4_000;
 const FAR_MS = 60_000;
 
 /** A random schedule. The same seed and wishes give the same schedule. */
-export function draw(seed: number, wishes: Wishes = NO_WISHES): Schedule {
+export function draw(seed: number, wishes: DrawOptions = NO_WISHES): Schedule {
   // The world uses the same seed. Use a separate random stream, so that the schedule and the jitter are independent.
   const rng = rngOf(seed * 4 + 3);
   const nodes = wishes.nodes ?? 5 + below(rng, 5);
@@ -76,7 +76,7 @@ const BUDGET_MS = 30_000;
 /** Stamps of a clock that was ahead are refused for a minute (aheadMaxMs), and a session may wait for half of one. */
 const SLOW_BUDGET_MS = 120_000;
 
-function drawOptions(rng: Rng, seed: number, nodes: number, wishes: Wishes): ScheduleOptions {
+function drawOptions(rng: Rng, seed: number, nodes: number, wishes: DrawOptions): ScheduleOptions {
   const isLarge = nodes > FULL_MESH_MAX;
   const isDrifting = chance(rng, 0.1);
   const isSkewed = chance(rng, 0.15);

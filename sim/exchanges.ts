@@ -69,8 +69,8 @@ export class Exchanges {
   ask(peer: ExchangeMachine, lung: LungName, exchange: number, message: SyncRequest): void {
     const { world, wire } = this.#modules;
     const self = this.#self;
-    const parcel = wire.request(message);
-    world.traffic.sent('ask', parcel.bytes, self.number, peer.number, lung);
+    const packet = wire.request(message);
+    world.traffic.sent('ask', packet.bytes, self.number, peer.number, lung);
     const timeout = self.later(this.#options.timeoutMs, () => this.#fail(exchange, 'timeout'));
     this.#asked.set(exchange, { peer: peer.id, lung, timeout });
     const { life } = self;
@@ -83,8 +83,8 @@ export class Exchanges {
       if (lung === 'p2p') peer.p2p.send(self, arrive);
       else world.send(peer.number, self.number, 'http', () => self.receive(arrive));
     };
-    const serve = (): void => peer.exchanges.#serve(self.id, lung, parcel.open(), answer);
-    const arrive = (): void => peer.exchanges.#carry(parcel.bytes, serve);
+    const serve = (): void => peer.exchanges.#serve(self.id, lung, packet.open(), answer);
+    const arrive = (): void => peer.exchanges.#carry(packet.bytes, serve);
     switch (lung) {
       case 'p2p':
         if (self.p2p.isLinked(peer.number)) return self.p2p.send(peer, arrive);

@@ -47,10 +47,10 @@ it('is ended only once, with few exceptions, when members help with a backlog', 
       ({ ok }) => expect(ok).toBe(true),
     );
   pass(world, 2_000);
-  const slotBefore = a.core.state.lastSlot;
+  const serialBefore = a.core.state.lastSerial;
   expect(world.runUntil(() => a.core.state.size() === 0, world.now + BUDGET_MS)).toBe(true);
   settle(world, hosts);
-  expect((a.core.state.lastSlot - slotBefore) / keys.length).toBeLessThan(1.25);
+  expect((a.core.state.lastSerial - serialBefore) / keys.length).toBeLessThan(1.25);
 });
 
 it('is ended after all nodes were down at its time', () => {

@@ -3,7 +3,7 @@
  * closed it has ended.
  */
 import type { LungName } from '../node/protocol/events.ts';
-import type { Fate, Rule } from './world.ts';
+import type { Delivery, Rule } from './world.ts';
 
 /** A set of paths: from each of these to each of those, and back unless it is one-way. */
 export interface Paths {
@@ -22,7 +22,7 @@ interface Cut {
 
 interface Delay {
   readonly paths: Paths;
-  readonly fate: Fate;
+  readonly fate: Delivery;
 }
 
 /** The network faults in force, as a rule for the world's packets. */

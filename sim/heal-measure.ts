@@ -185,7 +185,7 @@ function carried({ traffic: { counts } }: World): number {
 }
 
 function sessionsOf(hosts: readonly Host[]): number {
-  return sum(hosts.map(({ tally }) => tally.sessions));
+  return sum(hosts.map(({ counters }) => counters.sessions));
 }
 
 function sum(values: readonly number[]): number {

@@ -59,7 +59,7 @@ export interface HostModules {
   readonly watch: HostWatch | null;
 }
 
-export interface Sabotage {
+export interface PlantedBugs {
   /** acknowledges a write before the disk has it */
   readonly repliesEarly?: boolean;
   /** a kill loses the newest half of the records on disk */
@@ -73,7 +73,7 @@ export interface HostOptions {
   /** a disk sync, in ms */
   readonly flushMs: number;
   /** planted bugs, so that the checks can be seen failing */
-  readonly sabotage: Sabotage;
+  readonly sabotage: PlantedBugs;
   /** how often the P2P lung dials a lost peer, in ms */
   readonly redialMs: number;
   /** time limit of an exchange or a poll, in ms */
@@ -85,7 +85,7 @@ export interface HostOptions {
 }
 
 /** How many of each kind of event, and the round trips of its sessions. */
-export interface Tally {
+export interface HostCounters {
   readonly events: Map<LatticeEvent['type'], number>;
   sessions: number;
   roundTrips: number;
@@ -129,7 +129,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   readonly events: { readonly at: number; readonly event: LatticeEvent }[] = [];
   /** alters this machine's outgoing messages; null: it is honest */
   liar: Liar | null = null;
-  readonly tally: Tally = { events: new Map(), sessions: 0, roundTrips: 0 };
+  readonly counters: HostCounters = { events: new Map(), sessions: 0, roundTrips: 0 };
   readonly #modules: HostModules;
   readonly #options: HostOptions;
   readonly #identity: SigningIdentity;
@@ -207,7 +207,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     this.#isUp = true;
     this.#core = this.#newCore();
     const { records, meta } = this.disk.image;
-    const kept = [...records].map(([slot, record]) => ({ slot, bytes: keptForm(record) }));
+    const kept = [...records].map(([serial, record]) => ({ serial, bytes: keptForm(record) }));
     this.#core.load(meta, kept, this.wallMs());
     this.step({ type: 'start', loss });
     this.step({ type: 'lung', lung: 'http', state: 'up', reason: 'simulated' });
@@ -243,11 +243,11 @@ export class Host implements ExchangeMachine, HttpMachine {
   /**
    * SIGTERM: the host signs a record that it is stopping. It exits once all reachable members have it, or after 1 s.
    */
-  stop(parting: ShutdownState = 'rests'): void {
+  stop(shutdown: ShutdownState = 'rests'): void {
     const request = this.#next++;
     this.#writes.set(request, () => void this.later(0, () => this.kill()));
     const acks: AckDemand = { need: Math.max(2, this.#core.members().reachable), timeoutMs: 1_000 };
-    const writes = [{ request, entries: [], precondition: null, acks, parting }];
+    const writes = [{ request, entries: [], precondition: null, acks, shutdown }];
     this.receive(() => this.step({ type: 'write', writes }));
   }
 
@@ -412,11 +412,11 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   #note(event: LatticeEvent): void {
-    const { events } = this.tally;
+    const { events } = this.counters;
     events.set(event.type, (events.get(event.type) ?? 0) + 1);
     if (event.type === 'reconciliation') {
-      this.tally.sessions += 1;
-      this.tally.roundTrips += event.roundTrips;
+      this.counters.sessions += 1;
+      this.counters.roundTrips += event.roundTrips;
     }
     this.#modules.watch?.emitted(this, event);
     if (this.#options.keepsEvents) this.events.push({ at: this.#modules.world.now, event });
@@ -450,9 +450,9 @@ export class Host implements ExchangeMachine, HttpMachine {
 
   #forgetHalf(): void {
     const { records, meta } = this.disk.backup();
-    const slots = [...records.keys()].toSorted((a, b) => a - b);
-    const kept = new Set(slots.slice(0, slots.length / 2));
-    this.disk.restore({ records: new Map([...records].filter(([slot]) => kept.has(slot))), meta });
+    const serials = [...records.keys()].toSorted((a, b) => a - b);
+    const kept = new Set(serials.slice(0, serials.length / 2));
+    this.disk.restore({ records: new Map([...records].filter(([serial]) => kept.has(serial))), meta });
   }
 
   #host(id: NodeId): Host {

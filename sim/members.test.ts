@@ -1,7 +1,7 @@
 /** Members admit each other (ADR 35): in the end one list, the same on all nodes, whatever happened at the start. */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
-import { signCertificate, type Word } from '../node/protocol/members/certificate.ts';
+import { signCertificate, type MemberAction } from '../node/protocol/members/certificate.ts';
 import { testIdentity } from '../test/support/records.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -92,7 +92,7 @@ describe('a member that the operator revokes', () => {
     expect(world.runUntil(() => areOne(hosts, 4), BUDGET_MS)).toBe(true);
     return { world, hosts: hosts as unknown as readonly [Host, Host, Host, Host] };
   }
-  function says(at: Host | undefined, word: Word, about: readonly Host[]): void {
+  function says(at: Host | undefined, word: MemberAction, about: readonly Host[]): void {
     const records = about.map(({ id }, i) => signCertificate(operator, id, word, at?.wallMs() ?? 0, i));
     at?.receive(() => at.step({ type: 'certified', records }));
   }

@@ -1,7 +1,7 @@
 import { freshWriteEverywhere, allIn, haveEqualRoots, startHosts } from './cluster.ts';
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { draw, NO_WISHES } from './draw.ts';
-import type { Host, Sabotage } from './host.ts';
+import type { Host, PlantedBugs } from './host.ts';
 import { run } from './run.ts';
 import type { Schedule } from './schedule.ts';
 import { World, WORLD_DEFAULTS, type Rule } from './world.ts';
@@ -210,7 +210,7 @@ describe('runs of seeds', () => {
 
   it('calls it unsafe when the disks of all nodes forget, but not when members still have the records', () => {
     const drawn = short(1);
-    const sabotage: Sabotage = { forgetsOnKill: true };
+    const sabotage: PlantedBugs = { forgetsOnKill: true };
     const killed = (hosts: readonly number[]): Schedule => {
       const kills = hosts.map((host) => ({
         id: 1_000 + host,
@@ -247,7 +247,7 @@ describe('runs of seeds', () => {
   });
 });
 
-const REPLIES_EARLY: Sabotage = { repliesEarly: true };
+const REPLIES_EARLY: PlantedBugs = { repliesEarly: true };
 
 function short(seed: number): Schedule {
   return draw(seed, { ...NO_WISHES, nodes: 5, faultsMs: 15_000 });

@@ -7,7 +7,7 @@ import { Checks, type Violation } from './checks.ts';
 import { allIn, haveEqualRoots, makeHosts } from './cluster.ts';
 import { ScheduleRunner } from './schedule-runner.ts';
 import { Faults } from './faults.ts';
-import type { Host, Sabotage } from './host.ts';
+import type { Host, PlantedBugs } from './host.ts';
 import type { Overrides, Schedule } from './schedule.ts';
 import { statsOf, type RunStats } from './stats.ts';
 import { topologyOf } from './topology.ts';
@@ -34,7 +34,7 @@ export interface RunReport {
 
 export interface RunExtras {
   /** planted bugs of the machine, so that the checks can be seen failing */
-  readonly sabotage?: Sabotage;
+  readonly sabotage?: PlantedBugs;
   /** called now and then while there are faults: a large world takes minutes. @param doneMs virtual */
   readonly onProgress?: (doneMs: number) => void;
 }

@@ -70,7 +70,7 @@ export function metadataBytes(members: number): number {
   const names = vector.authors();
   const log = new MetadataLog();
   const known = names.map((id) => ({ id, silentMs: 0, heardAtMs: 0 }));
-  const commit = (): MetadataUpdate => {
+  const flush = (): MetadataUpdate => {
     const seen = vector.clone();
     return log.next({
       head: new Uint8Array(32),
@@ -82,10 +82,10 @@ export function metadataBytes(members: number): number {
     });
   };
   // Average from one full copy of the metadata to the next.
-  const sizes = [commit().metadata.length];
+  const sizes = [flush().metadata.length];
   for (const author of [...names, ...names]) {
     vector.add({ author, sequence: vector.last(author) + 1 });
-    const { metadata, follows } = commit();
+    const { metadata, follows } = flush();
     if (follows === undefined) break;
     sizes.push(metadata.length);
   }

@@ -1,7 +1,7 @@
 /** One part of `npm run sim -- scale`: what it found, and how its numbers are written. */
 
 /** Reports the progress of a long part. */
-export type Tell = (progress: string) => void;
+export type ReportProgress = (progress: string) => void;
 
 export interface Part {
   /** Markdown */

@@ -9,7 +9,7 @@ import { nodeIdOf, type NodeId } from '../node/protocol/ids.ts';
 import { renderChart } from './scale-chart.ts';
 import { mean } from './scale-measure.ts';
 import { metadataBytes, vectorBytes } from './scale-formulas.ts';
-import { one, table, whole, type Part, type Tell } from './scale-part.ts';
+import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
 
 const SIZES = [30, 100, 300, 1_000, 3_000, 10_000];
 const WRITERS = 10;
@@ -23,7 +23,7 @@ export interface RingCosts {
   readonly hops: number;
 }
 
-export function rings(most: number, tell: Tell): Part {
+export function rings(most: number, tell: ReportProgress): Part {
   const costs = SIZES.filter((nodes) => nodes <= Math.max(most, 30)).map((nodes) => {
     tell(`${nodes} nodes`);
     return { nodes, ...ringCosts(nodes), metadata: metadataBytes(nodes), vector: vectorBytes(nodes) };

@@ -5,7 +5,7 @@ import { areUnited, CALM_AFTER_MS, msUntil, split, startLattice, writeAndWait } 
 import { below } from './rng.ts';
 import { renderChart } from './scale-chart.ts';
 import { difference, mean, totals } from './scale-measure.ts';
-import { one, table, whole, type Part, type Tell } from './scale-part.ts';
+import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
 
 const SEED = 1;
 const SIZES = [30, 100, 300, 1_000];
@@ -80,7 +80,7 @@ export function viewCosts(nodes: number): ViewCosts {
   };
 }
 
-export function views(most: number, tell: Tell): Part {
+export function views(most: number, tell: ReportProgress): Part {
   const costs = SIZES.filter((nodes) => nodes <= Math.max(most, 30)).map((nodes) => {
     tell(`${nodes} nodes`);
     return viewCosts(nodes);
@@ -128,7 +128,7 @@ const CHURN_NODES = 100;
 const CHURN_WRITE_EVERY_MS = 10_000;
 
 /** Every minute one member is replaced by a new one. Graceful leaves alternate with kills. */
-export function churn(most: number, tell: Tell, minutes = 60): Part {
+export function churn(most: number, tell: ReportProgress, minutes = 60): Part {
   const nodes = Math.min(Math.max(most, 30), CHURN_NODES);
   const { world, hosts, join } = startLattice(SEED, nodes, { admission: 'key' }, minutes);
   const running = (): readonly Host[] => hosts.filter(({ isUp }) => isUp);
@@ -183,7 +183,7 @@ export function churn(most: number, tell: Tell, minutes = 60): Part {
 const PARTITION_NODES = 1_000;
 const SIDES = [0, 1, 2];
 
-export function partition(most: number, tell: Tell): Part {
+export function partition(most: number, tell: ReportProgress): Part {
   const nodes = Math.min(Math.max(most, 30), PARTITION_NODES);
   const { world, hosts } = startLattice(SEED, nodes);
   const sides = SIDES.map((side) => hosts.filter(({ number }) => number % SIDES.length === side));

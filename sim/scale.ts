@@ -8,7 +8,7 @@ import { POLICY_DEFAULTS } from '../node/protocol/defaults.ts';
 import { renderChart, type Line } from './scale-chart.ts';
 import { measure, type Findings, type Trial } from './scale-measure.ts';
 import { beatsPerSecond, copiesOfBatch, leastRounds, pollsPerSecond } from './scale-formulas.ts';
-import { one, table, whole, type Part, type Tell } from './scale-part.ts';
+import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
 import { rings } from './scale-rings.ts';
 import { churn, partition, views } from './scale-views.ts';
 
@@ -30,7 +30,7 @@ Measures large lattices in virtual time. Each part takes minutes, and the partit
 Exit: 0 done, 2 a write was lost or the roots differed, 3 bad arguments.`;
 
 /** Each part measures lattices of at most so many nodes. */
-const PARTS: Readonly<Record<string, (most: number, tell: Tell) => Part>> = {
+const PARTS: Readonly<Record<string, (most: number, tell: ReportProgress) => Part>> = {
   views,
   rings,
   churn,
@@ -89,7 +89,7 @@ export function scale(args: readonly string[]): number {
   return isSound ? 0 : LOST;
 }
 
-function meshes(most: number, tell: Tell): Part {
+function meshes(most: number, tell: ReportProgress): Part {
   const measured = (shape: Trial['shape'], sizes: readonly number[]): readonly Findings[] =>
     sizes
       .filter((nodes) => nodes <= most)

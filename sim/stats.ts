@@ -50,10 +50,10 @@ export function statsOf(
   const events: Partial<Record<LatticeEvent['type'], number>> = {};
   let sessions = 0;
   let roundTrips = 0;
-  for (const { tally } of hosts) {
-    sessions += tally.sessions;
-    roundTrips += tally.roundTrips;
-    for (const [type, count] of tally.events) events[type] = (events[type] ?? 0) + count;
+  for (const { counters } of hosts) {
+    sessions += counters.sessions;
+    roundTrips += counters.roundTrips;
+    for (const [type, count] of counters.events) events[type] = (events[type] ?? 0) + count;
   }
   return {
     nodes: hosts.length,

@@ -2,9 +2,9 @@
 import { parentPort } from 'node:worker_threads';
 import { draw } from './draw.ts';
 import { run } from './run.ts';
-import type { Errand, SeedResult } from './swarm.ts';
+import type { SeedRange, SeedResult } from './swarm.ts';
 
-parentPort?.on('message', ({ from, count, wishes }: Errand) => {
+parentPort?.on('message', ({ from, count, wishes }: SeedRange) => {
   for (let seed = from; seed < from + count; seed += 1) {
     const { verdict, violations, traceHash, events, acknowledged, convergedMs } = run(draw(seed, wishes));
     const [first] = violations;

@@ -3,15 +3,15 @@
  * stuck in an endless step: its seed is reported, and the others go on.
  */
 import { Worker } from 'node:worker_threads';
-import type { Wishes } from './draw.ts';
-import type { Promised } from './checks.ts';
+import type { DrawOptions } from './draw.ts';
+import type { PromiseId } from './checks.ts';
 import type { SimVerdict } from './run.ts';
 
 export interface SwarmOptions {
   readonly from: number;
   readonly seeds: number;
   readonly jobs: number;
-  readonly wishes: Wishes;
+  readonly wishes: DrawOptions;
   /** no new seeds once so many have failed */
   readonly failuresMax: number;
 }
@@ -20,7 +20,7 @@ export interface SwarmOptions {
 export interface SeedResult {
   readonly seed: number;
   readonly verdict: SimVerdict;
-  readonly promise: Promised | null;
+  readonly promise: PromiseId | null;
   readonly text: string | null;
   readonly traceHash: string;
   readonly events: number;
@@ -36,10 +36,10 @@ export interface SwarmReport {
 }
 
 /** A range of seeds for a worker to run. It reports each seed as it finishes. */
-export interface Errand {
+export interface SeedRange {
   readonly from: number;
   readonly count: number;
-  readonly wishes: Wishes;
+  readonly wishes: DrawOptions;
 }
 
 const CHUNK = 5;
@@ -60,11 +60,11 @@ export async function swarm(
     if (result.verdict !== 'pass') failed.push(result);
     onResult(result, results.length);
   };
-  const nextErrand = (): Errand | null => {
+  const nextErrand = (): SeedRange | null => {
     if (next >= end || failed.length >= options.failuresMax) return null;
-    const errand = { from: next, count: Math.min(CHUNK, end - next), wishes: options.wishes };
-    next += errand.count;
-    return errand;
+    const seedRange = { from: next, count: Math.min(CHUNK, end - next), wishes: options.wishes };
+    next += seedRange.count;
+    return seedRange;
   };
   await Promise.all(Array.from({ length: options.jobs }, () => work(nextErrand, take)));
   results.sort((a, b) => a.seed - b.seed);
@@ -73,30 +73,31 @@ export async function swarm(
 }
 
 /** Runs one worker until no seeds are left, and replaces it if it hangs or crashes. */
-async function work(nextErrand: () => Errand | null, take: (result: SeedResult) => void): Promise<void> {
-  for (let errand = nextErrand(); errand !== null;) errand = await oneLife(errand, nextErrand, take);
+async function work(nextErrand: () => SeedRange | null, take: (result: SeedResult) => void): Promise<void> {
+  for (let seedRange = nextErrand(); seedRange !== null;)
+    seedRange = await oneLife(seedRange, nextErrand, take);
 }
 
-/** @returns the errand for a replacement if the worker hung or crashed; null when there is nothing more to do */
+/** @returns the seed range for a replacement if the worker hung or crashed; null when there is nothing more to do */
 function oneLife(
-  first: Errand,
-  nextErrand: () => Errand | null,
+  first: SeedRange,
+  nextErrand: () => SeedRange | null,
   take: (result: SeedResult) => void,
-): Promise<Errand | null> {
+): Promise<SeedRange | null> {
   return new Promise((resolve) => {
     const worker = new Worker(new URL('./swarm-worker.ts', import.meta.url));
-    let errand = first;
+    let seedRange = first;
     let done = 0;
     const begin = (): void => {
       done = 0;
-      worker.postMessage(errand);
+      worker.postMessage(seedRange);
     };
-    const finish = (left: Errand | null): void => {
+    const finish = (left: SeedRange | null): void => {
       clearTimeout(alarm);
       void worker.terminate().then(() => resolve(left));
     };
     const broken = (text: string): void => {
-      const { from, count, wishes } = errand;
+      const { from, count, wishes } = seedRange;
       take(brokenSeed(from + done, text));
       const left = { from: from + done + 1, count: count - done - 1, wishes };
       finish(left.count > 0 ? left : nextErrand());
@@ -107,10 +108,10 @@ function oneLife(
       alarm.refresh();
       take(result);
       done += 1;
-      if (done < errand.count) return;
+      if (done < seedRange.count) return;
       const following = nextErrand();
       if (following === null) return finish(null);
-      errand = following;
+      seedRange = following;
       begin();
     });
     begin();

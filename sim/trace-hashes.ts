@@ -4,13 +4,13 @@
  * --write and say so in the commit. Exits 1 when a hash differs or a recorded run fails, 3 on a wrong argument.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { draw, NO_WISHES, type Wishes } from './draw.ts';
+import { draw, NO_WISHES, type DrawOptions } from './draw.ts';
 import { run } from './run.ts';
 
 interface Trace {
   readonly seed: number;
   /** what is not drawn by the seed; see `npm run sim -- --help` */
-  readonly wishes: Partial<Wishes>;
+  readonly wishes: Partial<DrawOptions>;
   readonly verdict: string;
   readonly events: number;
   readonly hash: string;

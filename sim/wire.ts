@@ -17,7 +17,7 @@ import type { SyncReply, SyncRequest } from '../node/protocol/sync/messages.ts';
 import type { Batch } from './batches.ts';
 
 /** A message under way. */
-export interface Parcel<T> {
+export interface Packet<T> {
   readonly bytes: number;
   readonly open: () => T | null;
 }
@@ -35,14 +35,14 @@ export class Wire {
     this.#isReal = isReal;
   }
 
-  request(message: SyncRequest): Parcel<SyncRequest<VerifiedRecord>> {
+  request(message: SyncRequest): Packet<SyncRequest<VerifiedRecord>> {
     if (!this.#isReal)
       return { bytes: requestBytes(message), open: () => message as SyncRequest<VerifiedRecord> };
     const bytes = encodeRequest(message);
     return { bytes: bytes.length, open: () => this.#verify(decodeRequest(bytes)) };
   }
 
-  reply(message: SyncReply): Parcel<SyncReply<VerifiedRecord>> {
+  reply(message: SyncReply): Packet<SyncReply<VerifiedRecord>> {
     if (!this.#isReal)
       return { bytes: replyBytes(message), open: () => message as SyncReply<VerifiedRecord> };
     const bytes = encodeReply(message);

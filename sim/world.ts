@@ -11,9 +11,9 @@ import { Traffic } from './traffic.ts';
 import { Trace } from './trace.ts';
 
 /** `afterMs`: delivered so much later than the lung's own latency. */
-export type Fate = 'pass' | 'drop' | { readonly afterMs: number };
+export type Delivery = 'pass' | 'drop' | { readonly afterMs: number };
 /** What happens to a packet now. Hosts are numbered from 0. */
-export type Rule = (from: number, to: number, lung: LungName) => Fate;
+export type Rule = (from: number, to: number, lung: LungName) => Delivery;
 
 /** How good the links of one lung are, each packet on its own. */
 export interface Quality {

@@ -60,7 +60,7 @@ export const MUTANTS: readonly Mutant[] = [
         code: () => `
           const copy = ({ key, value }) => ({ key, value: Buffer.from(value) });
           const all = Array.from(this.#db.getRange({ start: 0 }), copy);
-          for (const { key: slot, value } of all.slice(0, -3)) {`,
+          for (const { key: serial, value } of all.slice(0, -3)) {`,
       },
     ],
     scenario: 'node-kill',

@@ -33,12 +33,12 @@ export async function restoreInto(stateDir: string, file: BackupFile): Promise<n
   const draft = join(stateDir, RESTORE_DRAFT);
   rmSync(draft, { recursive: true, force: true });
   const storage = await LmdbStorage.open(draft);
-  let slot = 0;
+  let serial = 0;
   try {
     for await (const part of partsOf(file)) {
       if (part.type !== 'records') continue;
       const living = part.records.filter((record) => content.takeOut(record));
-      const put = living.map((record) => ({ slot: (slot += 1), bytes: keptForm(record) }));
+      const put = living.map((record) => ({ serial: (serial += 1), bytes: keptForm(record) }));
       await storage.write({ put, remove: [], meta: META });
     }
   } finally {
@@ -49,5 +49,5 @@ export async function restoreInto(stateDir: string, file: BackupFile): Promise<n
   flushDirectory(stateDir);
   await loadOrCreateIdentity(stateDir);
   markStore(stateDir);
-  return slot;
+  return serial;
 }

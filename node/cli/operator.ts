@@ -6,7 +6,7 @@ import { CertifyResponse } from '../http/schemas.ts';
 import { IdentityError, OperatorError } from '../errors.ts';
 import type { Identity } from '../ports.ts';
 import { isNodeId, type NodeId } from '../protocol/ids.ts';
-import { signCertificate, type Word } from '../protocol/members/certificate.ts';
+import { signCertificate, type MemberAction } from '../protocol/members/certificate.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 
 /** Creates the operator's key, unless the directory has one. @returns the public key @throws IdentityError */
@@ -24,7 +24,7 @@ export async function initOperator(dir: string): Promise<NodeId> {
  * @throws OperatorError, IdentityError, and what `send` throws
  */
 export async function certify(
-  word: Word,
+  word: MemberAction,
   names: readonly string[],
   dir: string | null,
   send: (body: string) => Promise<string>,
@@ -38,7 +38,7 @@ export async function certify(
 }
 
 /** Certificates, base64. */
-async function signed(word: Word, ids: readonly NodeId[], dir: string): Promise<readonly string[]> {
+async function signed(word: MemberAction, ids: readonly NodeId[], dir: string): Promise<readonly string[]> {
   const operator = await operatorOf(dir);
   const now = Date.now();
   return ids.map((id, i) =>

@@ -7,7 +7,7 @@ import { CommandError, EXIT } from '../errors.ts';
 import type { KeyStep } from './key-change.ts';
 import { makeKeyFile } from './keygen.ts';
 import { certify, initOperator } from './operator.ts';
-import type { Word } from '../protocol/members/certificate.ts';
+import type { MemberAction } from '../protocol/members/certificate.ts';
 import type { Call, Command } from './command.ts';
 
 const OPERATOR: readonly [string, string] = ['--operator <dir>', 'the directory of the operator’s key'];
@@ -175,9 +175,13 @@ function tokenStep(verb: 'add' | 'list' | 'revoke', args: string | undefined, su
   };
 }
 
-const DONE: Readonly<Record<Word, string>> = { admit: 'admitted', revoke: 'revoked', forget: 'forgot' };
+const DONE: Readonly<Record<MemberAction, string>> = {
+  admit: 'admitted',
+  revoke: 'revoked',
+  forget: 'forgot',
+};
 
-function memberStep(word: Word, summary: string): Command {
+function memberStep(word: MemberAction, summary: string): Command {
   return {
     name: `member ${word}`,
     summary,

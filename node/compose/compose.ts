@@ -10,7 +10,7 @@ import type { Config } from '../config/config.ts';
 import { checksOf, type CheckedParts } from './conditions.ts';
 import { makeLungs, type Lungs } from './lungs.ts';
 import { systemClock as clock, verifyingThreads } from './machine.ts';
-import { makeMeetings, membersToTell } from './meetings.ts';
+import { makePeerDiscovery, membersToTell } from './peer-discovery.ts';
 import { openState, type OpenState } from './open-state.ts';
 import { SecretWatch } from './secret-watch.ts';
 import { crash } from './crash.ts';
@@ -33,7 +33,7 @@ import { Api } from '../runtime/api.ts';
 import { ChangeLog } from '../runtime/change-log.ts';
 import { Driver, DRIVER_DEFAULTS } from '../runtime/driver.ts';
 import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from '../runtime/fair-scheduler.ts';
-import { Healing } from '../runtime/healing.ts';
+import { StoreRepair } from '../runtime/store-repair.ts';
 import { Intake } from '../runtime/intake.ts';
 import { Leaving } from '../runtime/leaving.ts';
 import { Lifecycle } from '../runtime/lifecycle.ts';
@@ -102,14 +102,14 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
     tell: () => membersToTell(core, lungs),
     isOutsider: (peer) => core.isOutsider(peer),
     onWanted: (peer) => wanted(peer),
-    p2pRevived: (error) => lifecycle.p2pRevived(error),
+    p2pRestarted: (error) => lifecycle.p2pRestarted(error),
   });
   const { http, p2p } = lungs;
 
   const events = new EventLog({ logger, clock, metrics, urlOf: (peer) => http.urlOf(peer) });
   const emit = (event: LatticeEvent): void => {
     events.publish(event);
-    healing.observe(event);
+    storeRepair.observe(event);
     // If HTTP reaches the peer again, P2P may work again too.
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
       p2p?.current.healed(event.peer);
@@ -128,7 +128,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
       crash: (error) => crash(logger, error),
       lungs: p2p === null ? { http } : { http, p2p },
       stepped: (seconds) => metrics.observeStep(seconds),
-      onFlushed: (seconds) => metrics.observeCommit(seconds),
+      onFlushed: (seconds) => metrics.observeFlush(seconds),
       onDurable: (group) => changes.onDurable(group),
       isWatched: (): boolean => changes.isWatched,
       seeds: (): number => (core.initialSync === 'done' ? 0 : seeds()),
@@ -136,7 +136,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
     DRIVER_DEFAULTS,
   );
   const changes = new ChangeLog({ clock, durable: (key) => driver.durable(key) });
-  const healing = new Healing(
+  const storeRepair = new StoreRepair(
     {
       state: core.state,
       peers: () => core.peers(),
@@ -150,7 +150,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
     loss === null ? null : { loss, faults },
   );
 
-  const { met, wanted, introductions, discovery, seeds } = makeMeetings(
+  const { met, wanted, lookups, discovery, seeds } = makePeerDiscovery(
     config,
     core,
     identity.id,
@@ -171,7 +171,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
     reserve,
     core,
     identity,
-    healing,
+    storeRepair,
     leaving,
     changes,
     storage,
@@ -204,7 +204,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
     ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
     noted: (action) => metrics.observeAudit(action),
   });
-  const parts = { driver, healing, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
+  const parts = { driver, storeRepair, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
   const conditions: ConditionWatch = new ConditionWatch({ clock, logger }, checksOf({ ...state, ...parts }));
   const app = mount(state, lungs, {
     api: meteredApi(api, metrics, traces),
@@ -236,8 +236,8 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Compo
       },
       http,
       p2p,
-      introductions,
-      healing,
+      lookups,
+      storeRepair,
       reachable: () => core.members().reachable,
       watches: [stateWatch, conditions, ...secretWatches],
       discovery,

@@ -9,7 +9,7 @@ import type { ReadView } from '../protocol/read-view.ts';
 import { describeClock } from '../protocol/upkeep/own-clock.ts';
 import { NEARLY_FULL } from '../runtime/disk-reserve.ts';
 import type { Driver } from '../runtime/driver.ts';
-import type { Healing } from '../runtime/healing.ts';
+import type { StoreRepair } from '../runtime/store-repair.ts';
 import type { Leaving } from '../runtime/leaving.ts';
 import type { Lungs } from './lungs.ts';
 import { isAlone, type OpenState } from './open-state.ts';
@@ -22,7 +22,7 @@ interface Fallible {
 /** The parts of a node that the health checks read. */
 export interface CheckedParts extends OpenState {
   readonly driver: Driver;
-  readonly healing: Healing;
+  readonly storeRepair: StoreRepair;
   readonly leaving: Leaving;
   readonly lungs: Lungs;
   readonly settings: Fallible & { readonly config: Config };
@@ -44,12 +44,19 @@ export function checksOf(parts: CheckedParts): readonly Check[] {
 }
 
 /** Why a node is not ready: clients are better off at another one. */
-function reasonsOf({ config, core, driver, healing, leaving, stateWatch }: CheckedParts): readonly Check[] {
+function reasonsOf({
+  config,
+  core,
+  driver,
+  storeRepair,
+  leaving,
+  stateWatch,
+}: CheckedParts): readonly Check[] {
   return [
     { name: 'stopping', find: () => !driver.takesWrites && 'stopping', remedy: 'Use another node.' },
     {
       name: 'healing',
-      find: () => prefixed('healing', healing.reason),
+      find: () => prefixed('healing', storeRepair.reason),
       remedy: 'Wait until the members have returned what was lost. See OPERATIONS.md, "Damage and loss".',
     },
     {

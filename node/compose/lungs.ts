@@ -11,7 +11,7 @@ import { PrivateNetwork } from '../lungs/p2p/private-network/private-network.ts'
 import type { NodeMetrics } from '../observe/metrics.ts';
 import type { ClusterKeys, Identity, Logger, ToldMember } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { RevivingLung } from '../runtime/reviving-lung.ts';
+import { RestartingLung } from '../runtime/restarting-lung.ts';
 import { systemClock as clock } from './machine.ts';
 
 /** ms until a failed start of P2P is repeated. */
@@ -30,13 +30,13 @@ export interface LungsModules {
   /** called when a member enters the active view */
   readonly onWanted: (peer: NodeId) => void;
   /** called when a repeated start of P2P has ended */
-  readonly p2pRevived: (error: Error | null) => void;
+  readonly p2pRestarted: (error: Error | null) => void;
 }
 
 export interface Lungs {
   readonly http: HttpLung;
   /** null: P2P is disabled */
-  readonly p2p: RevivingLung<P2pLung> | null;
+  readonly p2p: RestartingLung<P2pLung> | null;
   /** detects other processes with this node's identity */
   readonly duplicateIds: DuplicateIdDetector;
   readonly memberKeys: () => MemberKeys;
@@ -94,8 +94,8 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
       },
     );
   const p2p = enabled
-    ? new RevivingLung(
-        { make: newP2pLung, clock, revived: modules.p2pRevived },
+    ? new RestartingLung(
+        { make: newP2pLung, clock, restarted: modules.p2pRestarted },
         { name: 'p2p', retryMs: P2P_RETRY_MS },
       )
     : null;

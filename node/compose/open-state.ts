@@ -27,7 +27,7 @@ import { logSlot } from '../storage/slot-report.ts';
 import { takeSlot } from '../storage/slots.ts';
 import { StateWatch } from '../storage/state-watch.ts';
 import { assertFormat } from '../storage/store-format.ts';
-import { letAnswer } from '../turns.ts';
+import { yieldToRequests } from '../system/event-loop.ts';
 import { coreOptionsOf } from './core-options.ts';
 import { namesOf, ownAddresses, systemClock } from './machine.ts';
 
@@ -76,7 +76,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       storage,
       newCore: () => newCore(config, identity, storage, reserve),
       clock: systemClock,
-      turn: letAnswer,
+      turn: yieldToRequests,
     };
     const restored = await restore(modules, { stateDir, isAlone: !maySalvage });
     storage.endLogAfterLoss();

@@ -69,6 +69,7 @@ export function parseTokenFile(text: string): readonly TokenEntry[] | string {
   return `${issue?.path.join('.') || 'the file'}: ${issue?.message ?? 'is invalid'}`;
 }
 
+/** The whole file as indented JSON of version 1, with a final newline. It holds salted hashes, never a token. */
 export function tokenFileText(tokens: readonly TokenEntry[]): string {
   return `${JSON.stringify({ version: 1, tokens }, null, 2)}\n`;
 }

@@ -7,6 +7,7 @@
 import { hash } from 'node:crypto';
 import { BYTES_MAX, entryOf, hashOf, linesOf, NOTHING, type Entry } from './audit-log.ts';
 
+/** One finding of the offline check. An operator acknowledges it by the id in `gap`, if it has one. */
 export interface AuditProblem {
   /** what is wrong, with the number of the line */
   readonly text: string;
@@ -65,6 +66,7 @@ export function checkAuditLog(file: string): AuditReport {
   };
 }
 
+/** One line for the operator: the text, then `(gap <id>)` if the problem can be acknowledged. */
 export function describeProblem({ text, gap }: AuditProblem): string {
   return gap === null ? text : `${text} (gap ${gap})`;
 }

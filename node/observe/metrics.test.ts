@@ -119,7 +119,7 @@ it('counts the bytes of each lung by direction and kind', async () => {
 it("measures durations in seconds, and ends every metric's name in its unit", async () => {
   const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
   metrics.observeStep(0.000_04);
-  metrics.observeCommit(0.000_3);
+  metrics.observeFlush(0.000_3);
   const text = await metrics.text();
   expect(text).toContain('aethel_step_duration_seconds_bucket{le="0.00005"} 1');
   expect(text).toContain('aethel_commit_duration_seconds_sum 0.0003');
@@ -200,7 +200,7 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
     modeSince: 0,
     lastSwitch: null,
     root,
-    room: { memory: { bytes: 5, bytesMax: 9 }, store: { bytes: 6, bytesMax: Infinity } },
+    usage: { memory: { bytes: 5, bytesMax: 9 }, store: { bytes: 6, bytesMax: Infinity } },
     size: 7,
     siblings: 2,
     tombstones: 3,
@@ -211,7 +211,7 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
       p2p: { state: 'dead', lastHeardMs: null, rttMs: null },
       http: { state: 'alive', lastHeardMs, rttMs: 1 },
       root: 'b'.repeat(64) as Digest,
-      stableSlot: 4,
+      stableSerial: 4,
     })),
     members: {
       admitted: null,

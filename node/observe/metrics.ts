@@ -273,7 +273,7 @@ export class NodeMetrics {
     this.#step.observe(seconds);
   }
 
-  observeCommit(seconds: number): void {
+  observeFlush(seconds: number): void {
     this.#commit.observe(seconds);
   }
 
@@ -303,10 +303,10 @@ export class NodeMetrics {
     this.#siblings.set(status.siblings);
     this.#tombstones.set(status.tombstones);
     this.#unequal.set(status.peers.filter(({ root }) => root !== null && root !== status.root).length);
-    const slots = status.peers
+    const serials = status.peers
       .filter(({ peerId, root }) => root !== null && (status.members.activeView?.includes(peerId) ?? true))
-      .map(({ stableSlot }) => stableSlot);
-    this.#confirmed.set(slots.length === 0 ? 0 : Math.min(...slots));
+      .map(({ stableSerial }) => stableSerial);
+    this.#confirmed.set(serials.length === 0 ? 0 : Math.min(...serials));
     this.#readConditions(status);
     this.#members.set({ state: 'counted' }, status.members.counted);
     // A member that stopped on purpose is silent too, but soon stops counting.
@@ -314,7 +314,7 @@ export class NodeMetrics {
     this.#members.set({ state: 'silent' }, silent.length);
     this.#readZones(status);
     for (const where of ['memory', 'store'] as const) {
-      const { bytes, bytesMax } = status.room[where];
+      const { bytes, bytesMax } = status.usage[where];
       this.#used.set({ in: where }, bytes);
       if (Number.isFinite(bytesMax)) this.#usedMax.set({ in: where }, bytesMax);
     }

@@ -18,15 +18,16 @@ import type { VersionVector } from './state/version-vector.ts';
 import type {
   Mismatch,
   Precondition,
-  Standing,
+  RecordSummary,
   StoredRecord,
-  Use,
+  Usage,
   WriteEntry,
   Written,
 } from './state/write.ts';
-import type { SizeDoubt } from './sync/page-size.ts';
+import type { SizeFailure } from './sync/page-size.ts';
 import type { SyncReply, SyncRequest } from './sync/messages.ts';
 
+/** What the driver passes with every input. The core reads no clock, so this is its only source of time. */
 export interface Now {
   /** ms since the epoch; may jump */
   readonly wallMs: number;
@@ -124,7 +125,7 @@ export type WriteOutcome =
       readonly reason: 'full';
       readonly of: 'memory' | 'store';
       readonly remedy: string;
-    } & Use)
+    } & Usage)
   /** invalid entries: a limit, a lone surrogate */
   | { readonly ok: false; readonly reason: 'invalid'; readonly detail: string };
 
@@ -142,7 +143,7 @@ export interface WriteRequest {
   /** ms since the epoch; after it, the caller answers `late` and does not step the write. Absent: none */
   readonly deadlineMs?: number | undefined;
   /** instead of the entries: this node signs that it stops, see members/shutdown.ts */
-  readonly parting?: ShutdownNotice;
+  readonly shutdown?: ShutdownNotice;
   /** instead of the entries: an admission or removal of other nodes to sign, see members/certificate-index.ts */
   readonly verdict?: MemberVerdict;
   /** instead of the entries: where this node's audit log ends, see members/audit-end.ts */
@@ -228,7 +229,7 @@ export type Input =
       readonly exchange: number;
       readonly reason: string;
       /** whether the message's size may have caused the failure; absent: no sign of that */
-      readonly doubt?: SizeDoubt;
+      readonly doubt?: SizeFailure;
     }
   /**
    * another live process has the identity of this member; `isOlder`: the identity is ours, and that process started
@@ -293,4 +294,4 @@ export type Effect =
   | { readonly type: 'timer'; readonly timer: TimerName; readonly afterMs: number | null }
   | { readonly type: 'emit'; readonly event: LatticeEvent };
 
-export type { Precondition, Standing, WriteEntry, Written };
+export type { Precondition, RecordSummary, WriteEntry, Written };

@@ -9,10 +9,11 @@ import type { Digest, NodeId } from './ids.ts';
 import type { LinkHealth } from './contact/detector.ts';
 import type { CurrentMetadata } from './state/metadata.ts';
 import type { Replica } from './state/replica.ts';
-import type { Use } from './state/write.ts';
+import type { Usage } from './state/write.ts';
 import type { VersionVector } from './state/version-vector.ts';
 import type { InitialSyncState } from './sync/initial-sync.ts';
 
+/** What callers may ask the core between two steps. Changes go through `step` only. */
 export interface ReadView {
   readonly state: StateView;
   mode(): ModeReport;
@@ -26,10 +27,10 @@ export interface ReadView {
   isOutsider(id: NodeId): boolean;
   /** Whether the state has the author's writes with these sequences, or what has replaced them. */
   hasWrites(author: NodeId, from: number, to: number): boolean;
-  /** In order of first acquaintance. */
+  /** In the order in which they were first met. */
   peers(): readonly PeerReport[];
   /** What the records take, in memory and in the store. `isShort`: members have records for which there was no room. */
-  usage(): { readonly memory: Use; readonly store: Use; readonly isShort: boolean };
+  usage(): { readonly memory: Usage; readonly store: Usage; readonly isShort: boolean };
   /** Advice for the operator of a full node, in sentences. */
   howToFreeSpace(): string;
   /** Large values that the store has lost, and no member has returned yet. */
@@ -50,7 +51,7 @@ export type StateView = Pick<
   | 'get'
   | 'hasValue'
   | 'keysIn'
-  | 'lastSlot'
+  | 'lastSerial'
   | 'live'
   | 'liveDots'
   | 'log'
@@ -66,6 +67,7 @@ export type StateView = Pick<
   | 'versionOf'
 >;
 
+/** Which lung carries the data, and why. `forced` is an operator’s choice; `lastSwitch` is null before the first. */
 export interface ModeReport {
   readonly mode: SyncMode;
   readonly forced: 'P2P' | 'HTTP' | null;
@@ -79,6 +81,7 @@ export interface ModeReport {
   } | null;
 }
 
+/** The verdict on this node’s wall clock (upkeep/own-clock.ts). While it is not sane, the node stamps no writes. */
 export interface ClockReport {
   readonly isSane: boolean;
   /** our clock minus what it is compared with, ms */
@@ -87,6 +90,7 @@ export interface ClockReport {
   readonly against: 'peers' | 'stamps';
 }
 
+/** What one peer last said about its state, and the failure detector’s verdict on it for each lung. */
 export interface PeerReport {
   readonly id: NodeId;
   /** its store lost records, as it last said; null before it said anything */
@@ -94,8 +98,8 @@ export interface PeerReport {
   /** its last reported version vector; null before the first */
   readonly seen: VersionVector | null;
   readonly root: Digest | null;
-  /** it has all that is stored here up to this slot, and we have all that it had by then (sync/stability.ts) */
-  readonly stableSlot: number;
+  /** it has all that is stored here up to this serial, and we have all that it had by then (sync/stability.ts) */
+  readonly stableSerial: number;
   readonly p2p: LinkHealth;
   readonly http: LinkHealth;
 }
@@ -121,6 +125,7 @@ export interface ZoneReport {
   readonly reachable: number;
 }
 
+/** The numbers behind `w=`: how many members count, how many would answer now, and which are absent. */
 export interface MembersReport {
   /** members on the list, this node included; null: nobody is admitted, everybody counts */
   readonly admitted: number | null;

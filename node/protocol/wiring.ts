@@ -1,5 +1,5 @@
 /** The composition root of the core: creates the modules and wires them together. */
-import { Contact, type Followers } from './contact/contact.ts';
+import { Contact, type ContactListeners } from './contact/contact.ts';
 import type { CoreModules, CoreOptions } from './defaults.ts';
 import { needOf } from './gossip/acks.ts';
 import { Gossip } from './gossip/gossip.ts';
@@ -67,7 +67,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
   const step = new Step(policy.usualLagMs);
   const bodies = new Bodies(modules.bodies ?? null);
   const knowsOwnPast = (): boolean =>
-    members.size > 0 && members.every((id) => reconciler.stableSlotOf(id) > 0);
+    members.size > 0 && members.every((id) => reconciler.stableSerialOf(id) > 0);
   const replica: Replica = new Replica(
     { ...modules, bodies, knowsOwnPast },
     { aheadMaxMs, bytesMax, storeBytesMax, disk: modules.disk ?? null },
@@ -97,7 +97,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       isSuspected: (id) => suspicions.isSuspected(id),
       isFed: () => gossip.isFed,
       tell: (id) => ({ ...reconciler.tell(id), ...initialSync.told }),
-      followers: followersIn(() => ({ contact, exchanges, rateLimiter, reconciler, gossip, clock })),
+      listeners: listenersIn(() => ({ contact, exchanges, rateLimiter, reconciler, gossip, clock })),
     },
     policy,
     options.detector,
@@ -202,7 +202,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       members,
       view,
       pruner: reconciler.pruner,
-      stableSlotOf: (id) => reconciler.stableSlotOf(id),
+      stableSerialOf: (id) => reconciler.stableSerialOf(id),
     },
     policy,
   );
@@ -241,9 +241,9 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
 }
 
 /** What the other modules do when contact changes. The modules exist by the time of the first call. */
-function followersIn(
+function listenersIn(
   wired: () => Pick<Modules, 'contact' | 'exchanges' | 'rateLimiter' | 'reconciler' | 'gossip' | 'clock'>,
-): Followers {
+): ContactListeners {
   return {
     met: (id: NodeId) => {
       const { exchanges, rateLimiter, reconciler } = wired();

@@ -10,7 +10,7 @@ import { writeBackup } from './backup.ts';
 import type { DiskReserve } from './disk-reserve.ts';
 import type { Driver } from './driver.ts';
 import { assertWhole } from './entry.ts';
-import type { Healing } from './healing.ts';
+import type { StoreRepair } from './store-repair.ts';
 import type { Leaving } from './leaving.ts';
 import { Listing } from './listing.ts';
 import { Reads } from './reads.ts';
@@ -65,7 +65,7 @@ export interface ApiModules {
   readonly identity: Identity;
   readonly surroundings: Surroundings;
   readonly reserve: DiskReserve;
-  readonly healing: Healing;
+  readonly storeRepair: StoreRepair;
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
   readonly storage: { awaitLog(): Promise<void>; commitLog(): CommitLog | null };
@@ -93,9 +93,9 @@ export class Api implements LatticeApi {
     acks: AckDemand | null,
     deadlineMs?: number,
   ): Promise<WriteAnswer> {
-    const { core, healing, driver, surroundings, leaving, reserve } = this.#modules;
+    const { core, storeRepair, driver, surroundings, leaving, reserve } = this.#modules;
     const refusal =
-      healing.refusal() ??
+      storeRepair.refusal() ??
       surroundings.storeFailure() ??
       (leaving.isUnderWay ? new NodeStoppingError({ mayBeWritten: false }) : null);
     if (refusal !== null) return Promise.reject(refusal);
@@ -119,8 +119,8 @@ export class Api implements LatticeApi {
   }
 
   async caughtUp(need: Need): Promise<void> {
-    const { healing, clock } = this.#modules;
-    healing.assertOver();
+    const { storeRepair, clock } = this.#modules;
+    storeRepair.assertOver();
     for (let left = CATCH_UP_WAIT.looks; !this.#knows(need); left -= 1) {
       if (left === 0) throw new NodeCatchingUpError();
       await new Promise<void>((resolve) => clock.after(CATCH_UP_WAIT.everyMs, resolve));
@@ -146,7 +146,7 @@ export class Api implements LatticeApi {
     key: string,
     options?: { readonly isForProof: boolean },
   ): ReadEntry | null | Promise<ReadEntry | null> {
-    this.#modules.healing.assertOver();
+    this.#modules.storeRepair.assertOver();
     const isKnown = this.#knows('absence') || this.#modules.core.state.hasValue(key);
     if (!isKnown) return this.caughtUp('absence').then(() => this.read(key, options));
     return this.#reads.read(key, options?.isForProof);
@@ -177,8 +177,8 @@ export class Api implements LatticeApi {
   }
 
   async proof(key: string): Promise<ProofDocument> {
-    const { driver, core, identity, healing } = this.#modules;
-    healing.assertOver();
+    const { driver, core, identity, storeRepair } = this.#modules;
+    storeRepair.assertOver();
     core.state.live(key).forEach(assertWhole);
     const document = proofDocument(
       core.state,
@@ -208,17 +208,17 @@ export class Api implements LatticeApi {
   }
 
   async entries(listed: Listed, limit: number, bytesMax: number): ReturnType<LatticeApi['entries']> {
-    this.#modules.healing.assertOver();
+    this.#modules.storeRepair.assertOver();
     return this.#listing.entries(listed, { limit, bytesMax });
   }
 
   async keys(listed: Listed, limit: number): Promise<KeyPage> {
-    this.#modules.healing.assertOver();
+    this.#modules.storeRepair.assertOver();
     return this.#listing.keys(listed, limit);
   }
 
   watch(prefix: string, cursor: string | null, wake: () => void): Watcher {
-    this.#modules.healing.assertOver();
+    this.#modules.storeRepair.assertOver();
     // A watcher sees only what is durable, so deferred records are flushed now.
     this.#modules.driver.hurry();
     return new Watcher({ changes: this.#modules.changes, listing: this.#listing }, prefix, cursor, wake);
@@ -243,7 +243,7 @@ export class Api implements LatticeApi {
       size: core.state.size(),
       siblings: core.state.siblingCount(),
       tombstones: core.state.tombstoneCount,
-      room: core.usage(),
+      usage: core.usage(),
       peers: core
         .peers()
         .map((peer) => peerStatus(peer, core.zoneOf(peer.id), surroundings.urlOf(peer.id), now)),
@@ -271,8 +271,8 @@ export class Api implements LatticeApi {
   }
 
   async judge(verdict: MemberVerdict): ReturnType<LatticeApi['judge']> {
-    const { driver, identity, surroundings, healing } = this.#modules;
-    healing.assertOver();
+    const { driver, identity, surroundings, storeRepair } = this.#modules;
+    storeRepair.assertOver();
     if (surroundings.operator !== null)
       return { ok: false, reason: 'Only the key in AETHEL_OPERATOR_KEY admits and revokes members here.' };
     if (verdict.about.includes(identity.id))
@@ -286,8 +286,8 @@ export class Api implements LatticeApi {
   }
 
   backup(held: Held): AsyncGenerator<Uint8Array, void, undefined> {
-    const { driver, core, identity, healing, clock } = this.#modules;
-    healing.assertOver();
+    const { driver, core, identity, storeRepair, clock } = this.#modules;
+    storeRepair.assertOver();
     return writeBackup({ driver, state: core.state, identity, clock }, held);
   }
 
@@ -331,7 +331,7 @@ function peerStatus(peer: PeerReport, zone: string | null, url: string | null, n
     p2p: linkStatus(peer.p2p, now),
     http: linkStatus(peer.http, now),
     root: peer.root,
-    stableSlot: peer.stableSlot,
+    stableSerial: peer.stableSerial,
   };
 }
 

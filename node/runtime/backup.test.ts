@@ -7,7 +7,7 @@ import { CORE_DEFAULTS } from '../protocol/defaults.ts';
 import { BACKUP_OPTIONS, writeBackup } from './backup.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 
-const KNOBS = {
+const OPTIONS = {
   ...BACKUP_OPTIONS,
   pageBytes: 2_000,
   lastKeys: 10,
@@ -25,7 +25,7 @@ it('ends whole although far more keys change during the walk than may wait', asy
     rootAtEnd = core.state.root();
     await write([`new/${pieces.length}`, `new/${pieces.length}b`, `old/${(pieces.length * 37) % 600}`]);
   }
-  expect(2 * pieces.length).toBeGreaterThan(KNOBS.waitingKeys);
+  expect(2 * pieces.length).toBeGreaterThan(OPTIONS.waitingKeys);
   expect(readBackup(Buffer.concat(pieces)).note.root).toBe(rootAtEnd);
 });
 
@@ -41,11 +41,11 @@ it.each([
   await expect(read()).rejects.toThrow('slower than the writers');
 });
 
-it.each(['succeeds', 'fails'])('holds a record back during its commit, which %s', async (outcome) => {
+it.each(['succeeds', 'fails'])('holds a record back during its flush, which %s', async (outcome) => {
   const { batchWriter, backup, write } = await nodeWith(100);
-  const commit = Promise.withResolvers<void>();
+  const flush = Promise.withResolvers<void>();
   await backup.next();
-  batchWriter.writeRecords = () => commit.promise;
+  batchWriter.writeRecords = () => flush.promise;
   const writing = write(['unsafe']);
   await new Promise(setImmediate);
   let text = '';
@@ -55,8 +55,8 @@ it.each(['succeeds', 'fails'])('holds a record back during its commit, which %s'
   for (let turns = 0; turns < 100; turns += 1) await new Promise(setImmediate);
   expect(text).not.toContain('unsafe');
 
-  if (outcome === 'succeeds') commit.resolve();
-  else commit.reject(new Error('disk full'));
+  if (outcome === 'succeeds') flush.resolve();
+  else flush.reject(new Error('disk full'));
 
   const [{ status }] = await Promise.allSettled([reading, writing]);
   expect([status, text.includes('unsafe')]).toEqual(
@@ -91,5 +91,5 @@ async function nodeWith(keys: number) {
     );
   for (let i = 0; i < keys; i += 100) await write(Array.from({ length: 100 }, (_, n) => `old/${i + n}`));
   const modules = { driver, state: core.state, identity, clock: { after: soon } };
-  return { core, batchWriter, write, backup: writeBackup(modules, new Map(), KNOBS) };
+  return { core, batchWriter, write, backup: writeBackup(modules, new Map(), OPTIONS) };
 }

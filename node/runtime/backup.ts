@@ -56,7 +56,7 @@ export const BACKUP_OPTIONS = {
 export async function* writeBackup(
   modules: BackupModules,
   held: Held,
-  knobs = BACKUP_OPTIONS,
+  options = BACKUP_OPTIONS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { driver } = modules;
   // No record leaves before it is durable: after a crash, this node might sign another one with its sequence (ADR 2).
@@ -65,11 +65,11 @@ export async function* writeBackup(
     if (!(await settled)) throw driver.failure ?? new Error('the store refuses records');
     return bytes;
   };
-  for await (const bytes of pagesOf(modules, held, knobs)) {
+  for await (const bytes of pagesOf(modules, held, options)) {
     const page: HeldPage = { bytes, settled: driver.settled() };
     void Promise.resolve(page.settled).then((isDurable) => (page.settled = isDurable));
     waiting.push(page);
-    while (typeof waiting[0]?.settled === 'boolean' || waiting.length > knobs.heldPages)
+    while (typeof waiting[0]?.settled === 'boolean' || waiting.length > options.heldPages)
       yield* waiting.splice(0, 1).map(durable);
   }
   for (const page of waiting) yield durable(page);
@@ -84,7 +84,7 @@ interface HeldPage {
 async function* pagesOf(
   { driver, state, identity, clock }: BackupModules,
   held: Held,
-  knobs: typeof BACKUP_OPTIONS,
+  options: typeof BACKUP_OPTIONS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const writer = new BackupWriter();
   const changed = new Set<string>();
@@ -100,9 +100,9 @@ async function* pagesOf(
     while (changed.size > keysLeft) {
       stalled = changed.size < fewest ? 0 : stalled + 1;
       fewest = Math.min(fewest, changed.size);
-      if (changed.size > knobs.waitingKeys || stalled > knobs.stalledPages)
+      if (changed.size > options.waitingKeys || stalled > options.stalledPages)
         throw new Error('the reader of the backup is slower than the writers');
-      yield tellAnew(writer, state, changed, knobs.pageBytes);
+      yield tellAnew(writer, state, changed, options.pageBytes);
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
   }
@@ -113,20 +113,20 @@ async function* pagesOf(
     let after: Dot | null = null;
     do {
       const startedAt = performance.now();
-      const page = pageAfter(state, state.liveDots(seen, after), knobs.pageBytes);
+      const page = pageAfter(state, state.liveDots(seen, after), options.pageBytes);
       after = page.next;
       const bytes = tellPage(writer, page.records, held);
       const workedMs = performance.now() - startedAt;
       yield bytes;
-      const factor = changes > changesBefore ? knobs.pauseBusy : knobs.pauseQuiet;
+      const factor = changes > changesBefore ? options.pauseBusy : options.pauseQuiet;
       changesBefore = changes;
-      const pauseMs = Math.min(knobs.pauseMsMax, Math.ceil(workedMs * factor));
+      const pauseMs = Math.min(options.pauseMsMax, Math.ceil(workedMs * factor));
       await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
-      yield* tellChanged(knobs.laterKeys);
+      yield* tellChanged(options.laterKeys);
     } while (after !== null);
-    yield* tellChanged(knobs.lastKeys);
+    yield* tellChanged(options.lastKeys);
     const parts: Uint8Array[] = [];
-    while (changed.size > 0) parts.push(tellAnew(writer, state, changed, knobs.pageBytes));
+    while (changed.size > 0) parts.push(tellAnew(writer, state, changed, options.pageBytes));
     const { size, root, log } = { size: state.size(), root: state.root(), log: state.log.end };
     const note = writeStateNote({ size, root, timestamp: driver.now().wallMs, log }, identity);
     parts.push(writer.end(note));

@@ -14,7 +14,7 @@ it.each([
   ['a large value that may not fit in free pages', { room: 5, used: 100, live: 50 }, PUT, false],
   ['a small value that does', { room: 5, used: 100, live: 50 }, [{ key: 'k', value: '1' }], true],
   ['a delete in the reserve', { room: 1, used: 100, live: 100 }, deletes(1), true],
-  ['more deletes than a commit has room for', { room: 20, used: 100, live: 100 }, deletes(1_000), false],
+  ['more deletes than a flush has room for', { room: 20, used: 100, live: 100 }, deletes(1_000), false],
   ['a write to a small store', { room: 0, used: 1, live: 1 }, PUT, true],
   ['a write to a large store', { room: 2_300, used: 1e6, live: 1e6 }, PUT, true],
   [
@@ -50,15 +50,15 @@ describe('members’ records', () => {
     expect(reserve.take(large)).toBe(true);
   });
 
-  it('are not refused near the limit because earlier ones wait for a deferred commit', async () => {
+  it('are not refused near the limit because earlier ones wait for a deferred flush', async () => {
     const reserve = reserveOf({ room: 32, used: 100, live: 100 });
-    let commit = Promise.withResolvers<boolean>();
+    let flush = Promise.withResolvers<boolean>();
     const settled = (): boolean => {
-      commit.resolve(true);
-      commit = Promise.withResolvers();
+      flush.resolve(true);
+      flush = Promise.withResolvers();
       return true;
     };
-    reserve.follow({ settled, eventuallySettled: () => commit.promise });
+    reserve.follow({ settled, eventuallySettled: () => flush.promise });
     for (let step = 0; step < 200; step += 1) {
       expect(reserve.take(small)).toBe(true);
       await setImmediate();

@@ -42,7 +42,7 @@ describe('the driver', () => {
     expect(sent.filter(({ type }) => type === 'ask')).toHaveLength(1);
   });
 
-  it('counts the records that wait behind a stalled commit', async () => {
+  it('counts the records that wait behind a stalled flush', async () => {
     const { driver, store } = make();
     void driver.write([{ key: 'other', value: '1' }], null);
     await store.asked(1);
@@ -68,11 +68,11 @@ describe('the driver', () => {
   it('collects no tombstones while the store refuses writes, and goes on afterwards', async () => {
     const { clock, store, core } = await collecting();
     const { collectMax } = UPKEEP_DEFAULTS;
-    for (let commit = 4; commit < 8; commit++) {
+    for (let flush = 4; flush < 8; flush++) {
       store.fail(new Error('disk full'));
       await turn();
       clock.pass(GROUP_COMMIT_DEFAULTS.retryMs);
-      await store.asked(commit);
+      await store.asked(flush);
     }
     expect(core.state.tombstoneCount).toBe(2 * collectMax);
     store.finish();
@@ -81,7 +81,7 @@ describe('the driver', () => {
     expect(core.state.tombstoneCount).toBeLessThan(2 * collectMax);
   });
 
-  it('drops a write whose deadline passes while it waits behind a stalled commit', async () => {
+  it('drops a write whose deadline passes while it waits behind a stalled flush', async () => {
     const { driver, store, time } = make();
     const stalled = driver.write([{ key: 'other', value: '1' }], null, null, time.wallMs);
     await store.asked(1);
@@ -137,7 +137,7 @@ describe('the driver', () => {
     );
   });
 
-  it('answers a write that comes during a commit only after the next one', async () => {
+  it('answers a write that comes during a flush only after the next one', async () => {
     const { driver, store } = make();
     const first = driver.write([{ key: 'a', value: '1' }], null);
     await store.asked(1);
@@ -170,7 +170,7 @@ describe('the driver', () => {
     expect((await Promise.all(writes)).every(({ ok }) => ok)).toBe(true);
   });
 
-  it('steps a write that is made during the last step of a commit', async () => {
+  it('steps a write that is made during the last step of a flush', async () => {
     const late: Promise<unknown>[] = [];
     const { driver, store } = make({
       stepped: () => {
@@ -190,7 +190,7 @@ describe('the driver', () => {
     expect(late).toHaveLength(1);
   });
 
-  it('refuses the writes that come in the turn in which a commit fails', async () => {
+  it('refuses the writes that come in the turn in which a flush fails', async () => {
     const { driver, store, steps } = make();
     const first = driver.write([{ key: 'a', value: '1' }], null);
     await store.asked(1);
@@ -218,7 +218,7 @@ describe('the driver', () => {
     for (const record of told) expect(verifyRecord(record)).not.toBeNull();
   });
 
-  it('stores with a commit no metadata of records that come during it', async () => {
+  it('stores with a flush no metadata of records that come during it', async () => {
     const { driver, store, core } = make();
     const writing = driver.write([{ key: 'k', value: '1' }], null);
     await store.asked(1);
@@ -242,7 +242,7 @@ describe('the driver', () => {
     expect(last && sealOf(last)).toMatchObject({ leaves: 2, index: 1 });
   });
 
-  it('stores only the last of several records of one key in one commit', async () => {
+  it('stores only the last of several records of one key in one flush', async () => {
     const { driver, store } = make();
     const writes = [1, 2, 3].map((n) => driver.write([{ key: 'k', value: String(n) }], null));
     await store.asked(1);
@@ -253,7 +253,7 @@ describe('the driver', () => {
     expect(store.batches[0]?.meta.sequence).toBe(3);
   });
 
-  it('answers a read that comes during a commit after the commit', async () => {
+  it('answers a read that comes during a flush after the flush', async () => {
     const { driver, store } = make();
     const writing = driver.write([{ key: 'k', value: '1' }], null);
     await store.asked(1);
@@ -268,7 +268,7 @@ describe('the driver', () => {
     await driver.settled();
   });
 
-  it('lets only reads of the changed key wait for a commit, and only a limited number', async () => {
+  it('lets only reads of the changed key wait for a flush, and only a limited number', async () => {
     const { driver, core, store } = make();
     const reads = new Reads({ driver, core });
     const first = driver.write(
@@ -290,7 +290,7 @@ describe('the driver', () => {
     expect(await answers[0]).toMatchObject({ value: '2' });
   });
 
-  it('refuses writes while commits fail, retries, and accepts writes once a commit succeeds', async () => {
+  it('refuses writes while flushes fail, retries, and accepts writes once a flush succeeds', async () => {
     const { driver, store, fire } = make();
     const refused = driver.write([{ key: 'k', value: '1' }], null);
     await store.asked(1);
@@ -387,7 +387,7 @@ describe('the driver', () => {
       expect(answers).toEqual([null]);
     });
 
-    it('tells everything once a commit succeeds', async () => {
+    it('tells everything once a flush succeeds', async () => {
       const { driver, store, fire } = await failing();
       await fire(GROUP_COMMIT_DEFAULTS.retryMs);
       await store.asked(3);
@@ -428,7 +428,7 @@ describe('the driver', () => {
     expect(wholes).toBeLessThan(5);
   });
 
-  it('stores and tells nothing more once a commit has failed during a stop', async () => {
+  it('stores and tells nothing more once a flush has failed during a stop', async () => {
     const { driver, store, sent } = make();
     linkPeer(driver);
     const gossip = testRecord({ author: testIdentity(2), key: 'k' });
@@ -462,7 +462,7 @@ describe('the driver', () => {
     for (const { bytes } of asks) expect(bytes.length).toBeLessThan(1_048_576);
   });
 
-  it('shows the state of the last commit while the disk refuses', async () => {
+  it('shows the state of the last flush while the disk refuses', async () => {
     const { driver, core, store } = make();
     const before = core.state.root();
     const refused = driver.write([{ key: 'k', value: '1' }], null);
@@ -515,7 +515,7 @@ it('lists without unpacking deleted keys, and shows a key until its delete is du
 describe('a write that waits for a member', () => {
   const TIMEOUT_MS = 15_000;
 
-  /** Its commit is under way, and the next one is waiting. */
+  /** Its flush is under way, and the next one is waiting. */
   async function writing() {
     const made = make();
     const { driver, core, store } = made;
@@ -535,7 +535,7 @@ describe('a write that waits for a member', () => {
     return { ...made, told, root };
   }
 
-  it('is answered during a later commit, with a root that includes it', async () => {
+  it('is answered during a later flush, with a root that includes it', async () => {
     const { driver, store, sent, told, root } = await writing();
     store.finish();
     await store.asked(2);
@@ -554,7 +554,7 @@ describe('a write that waits for a member', () => {
     expect(told).toMatchObject([{ ok: true, acks: 2, root }]);
   });
 
-  it('is not reported as accepted before its own commit ends, although it has timed out', async () => {
+  it('is not reported as accepted before its own flush ends, although it has timed out', async () => {
     const { store, fire, told } = await writing();
     await fire(TIMEOUT_MS);
     await turn();
@@ -564,7 +564,7 @@ describe('a write that waits for a member', () => {
     expect(told).toMatchObject([{ ok: false, reason: 'acks' }]);
   });
 
-  it('is refused as soon as its own commit fails', async () => {
+  it('is refused as soon as its own flush fails', async () => {
     const { store, told } = await writing();
     store.fail(new Error('disk full'));
     await turn();
@@ -579,7 +579,7 @@ describe('gossiped records', () => {
     testRecord({ author: testIdentity(2), sequence, key: `k${sequence}`, value }),
   ];
 
-  /** A node that has just committed k1, and has received k2 and k3 since. */
+  /** A node that has just flushed k1, and has received k2 and k3 since. */
   async function deferring(options: MakeOptions = {}) {
     const [batchWriter, clock] = [new LoggingStore(), new HandClock()];
     const made = make({ batchWriter, clock, ...options });
@@ -596,7 +596,7 @@ describe('gossiped records', () => {
     return { ...made, clock, stored };
   }
 
-  it('are committed at once by a quiet node, and then once in an interval', async () => {
+  it('are flushed at once by a quiet node, and then once in an interval', async () => {
     const { driver, clock, stored } = await deferring();
     const settled = driver.eventuallySettled();
     clock.pass(lazyMs - 1);
@@ -641,14 +641,14 @@ describe('gossiped records', () => {
         driver.dispatch({ type: 'gossip', peer, records });
       },
     ],
-  ])('are committed at once for %s', async (_, act) => {
+  ])('are flushed at once for %s', async (_, act) => {
     const made = await deferring();
     expect(await made.stored()).toEqual(['k1']);
     await act(made);
     expect((await made.stored()).slice(0, 3)).toEqual(['k1', 'k2', 'k3']);
   });
 
-  it('are committed at once for a reader who came during the commit before', async () => {
+  it('are flushed at once for a reader who came during the flush before', async () => {
     const { driver, store } = make();
     driver.dispatch({ type: 'gossip', peer, records: recordsOf(1) });
     await store.asked(1);
@@ -676,7 +676,7 @@ function keysOf({ put }: RecordBatch): readonly string[] {
   return Array.from(put.values(), ({ key }) => key);
 }
 
-/** A store that takes a turn for each commit, and remembers the keys in the order in which they became durable. */
+/** A store that takes a turn for each flush, and remembers the keys in the order in which they became durable. */
 class LoggingStore implements BatchWriter {
   readonly keys: string[] = [];
 
@@ -688,7 +688,7 @@ class LoggingStore implements BatchWriter {
 
 const ASKED_BUDGET_MS = 5_000;
 
-/** A store whose commits end when the test says so. */
+/** A store whose flushes end when the test says so. */
 class HeldStore implements BatchWriter {
   readonly batches: RecordBatch[] = [];
   #end: { resolve: () => void; reject: (error: Error) => void } | null = null;
@@ -703,7 +703,7 @@ class HeldStore implements BatchWriter {
   async asked(count: number): Promise<void> {
     const until = performance.now() + ASKED_BUDGET_MS;
     while (this.batches.length < count) {
-      if (performance.now() > until) throw new Error(`no commit number ${count}`);
+      if (performance.now() > until) throw new Error(`no flush number ${count}`);
       await turn();
     }
   }
@@ -717,7 +717,7 @@ class HeldStore implements BatchWriter {
   }
 }
 
-/** A lone node with three steps of tombstones to collect. The first step waits for the disk, in commit 3. */
+/** A lone node with three steps of tombstones to collect. The first step waits for the disk, in flush 3. */
 async function collecting() {
   const clock = new HandClock();
   const { driver, store, core, time } = make({ members: 0, clock });
@@ -747,7 +747,7 @@ interface MakeOptions {
   /** for monotonic time and timers. Default: time stands still, and `fire` runs timers */
   readonly clock?: Clock;
   readonly isWatched?: () => boolean;
-  /** that it knows from an earlier life; the first is that of `linkPeer`. Default 1: to meet one takes a commit. */
+  /** that it knows from an earlier life; the first is that of `linkPeer`. Default 1: to meet one takes a flush. */
   readonly members?: number;
   readonly stepped?: () => void;
 }
@@ -824,7 +824,7 @@ function batchWriterOf(storage: Storage): BatchWriter {
     writeRecords: ({ put, ...batch }) =>
       storage.write({
         ...batch,
-        put: Array.from(put, ([slot, record]) => ({ slot, bytes: keptForm(record) })),
+        put: Array.from(put, ([serial, record]) => ({ serial, bytes: keptForm(record) })),
       }),
   };
 }

@@ -176,8 +176,8 @@ export class Driver {
   }
 
   /** Writes a signed record saying that this node stops, and waits as for any write. */
-  part(parting: ShutdownNotice, acks: AckDemand): Promise<WriteAnswer> {
-    return this.#write({ entries: [], precondition: null, acks, parting });
+  announceShutdown(shutdown: ShutdownNotice, acks: AckDemand): Promise<WriteAnswer> {
+    return this.#write({ entries: [], precondition: null, acks, shutdown });
   }
 
   /** Writes a signed record of an operator's verdict about other members. */

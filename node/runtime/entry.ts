@@ -1,7 +1,7 @@
 /** What readers see of a key: its value with version, author and siblings. */
 import { NodeHealingError } from '../errors.ts';
 import type { ReadEntry } from '../ports.ts';
-import { contenders, standingOf } from '../protocol/state/key-view.ts';
+import { contenders, summaryOf } from '../protocol/state/key-view.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { seenOf, type Seen } from './durable-view.ts';
@@ -35,7 +35,7 @@ export function entryOf({ view, version }: Seen): ReadEntry | null {
     version: version ?? id,
     author: dot.author,
     timestamp: stamp.wallMs,
-    siblings: siblings.map(standingOf),
+    siblings: siblings.map(summaryOf),
     ...(expiresAt !== undefined && { expiresAt }),
   };
   if (siblings.length === 0) entries.set(winner, entry);

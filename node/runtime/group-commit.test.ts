@@ -7,7 +7,7 @@ const step = { type: 'persist', before: [], commits: [], sequence: 1, wallMs: 1,
 it('names a record that it does not store, because members must not get it before the flush', () => {
   const record = testRecord({ author: testIdentity(1) });
   const group = new Group();
-  group.add({ ...step, put: [{ slot: 1, record }], remove: [] });
+  group.add({ ...step, put: [{ serial: 1, record }], remove: [] });
   group.add({ ...step, put: [], remove: [1] });
   expect([group.batch({ metadata: new Uint8Array() }).put.size, [...group.recordIds()]]).toEqual([
     0,
@@ -18,7 +18,7 @@ it('names a record that it does not store, because members must not get it befor
 it('removes a repaired record from the store, which has its damaged bytes', () => {
   const record = testRecord({ author: testIdentity(1) });
   const group = new Group();
-  group.add({ ...step, put: [{ slot: 1, record, isRepair: true }], remove: [] });
+  group.add({ ...step, put: [{ serial: 1, record, isRepair: true }], remove: [] });
   group.add({ ...step, put: [], remove: [1] });
   const { put, remove } = group.batch({ metadata: new Uint8Array() });
   expect([put.size, remove]).toEqual([0, [1]]);

@@ -381,7 +381,7 @@ const RECORD_BYTES = 512;
 export class Group {
   readonly #put = new Map<number, SignedRecord>();
   readonly #remove = new Set<number>();
-  /** slots in `#put` that the store has already, with damaged bytes */
+  /** serials in `#put` that the store has already, with damaged bytes */
   readonly #repaired = new Set<number>();
   /** records that were put and then removed again. Their signatures are not durable either */
   readonly #dropped: RecordId[] = [];
@@ -410,18 +410,18 @@ export class Group {
   add({ put, remove, before, commits, sequence, wallMs, counter }: Persist): void {
     this.#meta = { sequence, wallMs, counter };
     this.#commits.push(...commits);
-    for (const { slot, record, isRepair } of put) {
-      this.#put.set(slot, record);
+    for (const { serial, record, isRepair } of put) {
+      this.#put.set(serial, record);
       this.#bytes += RECORD_BYTES + record.bytes.length;
-      if (isRepair) this.#repaired.add(slot);
+      if (isRepair) this.#repaired.add(serial);
     }
     this.#unread.push(before);
     // A record that comes and goes within one group is never stored.
-    for (const slot of remove) {
-      const dropped = this.#put.get(slot);
-      if (dropped === undefined || this.#repaired.has(slot)) this.#remove.add(slot);
+    for (const serial of remove) {
+      const dropped = this.#put.get(serial);
+      if (dropped === undefined || this.#repaired.has(serial)) this.#remove.add(serial);
       else this.#dropped.push(dropped.id);
-      this.#put.delete(slot);
+      this.#put.delete(serial);
     }
   }
 

@@ -7,7 +7,7 @@ import { Leaving, type LeavingModules } from './leaving.ts';
 
 const OURS = 'a'.repeat(64) as Digest;
 const OTHER = 'b'.repeat(64) as Digest;
-const LAST_SLOT = 7;
+const LAST_SERIAL = 7;
 
 it('ends once most of the others have its root, and have heard that it leaves', async () => {
   const world = worldOf([OURS, OTHER, OTHER, OTHER]);
@@ -25,7 +25,7 @@ it('accepts other roots only from members that have caught up since it began to 
   const left = world.leaving.leave();
   await world.pass(1_000);
   expect(world.said).toEqual([]);
-  world.stableSlot += 1;
+  world.stableSerial += 1;
   await world.pass(40_000);
   expect(await left).toBeNull();
 });
@@ -82,7 +82,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
   const clock = new HandClock();
   const world = {
     roots,
-    stableSlot: LAST_SLOT,
+    stableSerial: LAST_SERIAL,
     signers: [...roots.keys()],
     said: [] as string[],
     ended: 0,
@@ -102,7 +102,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
   const modules = {
     driver: {
       settled: () => true,
-      part: async (rest: string) => {
+      announceShutdown: async (rest: string) => {
         if (world.failsAt === rest) throw world.failure;
         world.said.push(rest);
         const signatures = world.signers.map((i) => ({
@@ -115,8 +115,8 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
     core: {
       members: () => ({ counted: roots.length + 1 }),
       peers: () =>
-        world.roots.map((root, i) => ({ id: `${i}` as NodeId, root, stableSlot: world.stableSlot })),
-      state: { root: () => OURS, lastSlot: LAST_SLOT },
+        world.roots.map((root, i) => ({ id: `${i}` as NodeId, root, stableSerial: world.stableSerial })),
+      state: { root: () => OURS, lastSerial: LAST_SERIAL },
     },
     clock,
     end: () => (world.ended += 1),

@@ -12,7 +12,7 @@ import type { Driver } from './driver.ts';
 
 /** What leaving needs; `end` ends the process. */
 export interface LeavingModules {
-  readonly driver: Pick<Driver, 'part' | 'settled'>;
+  readonly driver: Pick<Driver, 'announceShutdown' | 'settled'>;
   readonly core: Pick<ReadView, 'members' | 'peers' | 'state'>;
   readonly clock: Clock;
   /** ends the process; the caller's response is sent first */
@@ -60,7 +60,7 @@ export class Leaving {
     const majority = needOf('majority', others);
     const giveUpAt = clock.monotonicMs() + HAND_OVER_MS;
     const [having, storing] = [new Set<NodeId>(), new Set<NodeId>()];
-    let lastSlot: number | null = null;
+    let lastSerial: number | null = null;
     while (storing.size < majority) {
       if (clock.monotonicMs() >= giveUpAt)
         return having.size < majority
@@ -68,10 +68,10 @@ export class Leaving {
           : UNCONFIRMED;
       await this.#pause();
       const root = core.state.root();
-      lastSlot ??= core.state.lastSlot;
-      // While the others take writes, roots are never equal. Only a later slot shows that the member's report is new.
+      lastSerial ??= core.state.lastSerial;
+      // While the others take writes, roots are never equal. Only a later serial shows that the member's report is new.
       for (const peer of core.peers())
-        if (peer.root === root || peer.stableSlot > lastSlot) having.add(peer.id);
+        if (peer.root === root || peer.stableSerial > lastSerial) having.add(peer.id);
       if (having.size < majority) continue;
       const flushed = await this.#flush(majority);
       if (flushed === null) return UNCONFIRMED;
@@ -89,7 +89,10 @@ export class Leaving {
   async #signLeft(): Promise<boolean> {
     for (let mayBeWritten = false; ; mayBeWritten = true) {
       try {
-        const told = await this.#modules.driver.part('left', { need: 'majority', timeoutMs: TOLD_MS });
+        const told = await this.#modules.driver.announceShutdown('left', {
+          need: 'majority',
+          timeoutMs: TOLD_MS,
+        });
         if (told.ok || told.reason === 'acks') return true;
         if (!mayBeWritten) return false;
       } catch (error) {
@@ -105,7 +108,7 @@ export class Leaving {
    * @returns who signed; null: fewer than `others` did
    */
   async #flush(others: number): Promise<readonly NodeId[] | null> {
-    const answer = await this.#modules.driver.part('leaving', {
+    const answer = await this.#modules.driver.announceShutdown('leaving', {
       need: 1 + others,
       timeoutMs: TOLD_MS,
       withSignatures: true,

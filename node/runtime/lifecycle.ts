@@ -8,7 +8,7 @@ import type { Logger, Lung, Storage } from '../ports.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { Discovery } from './discovery.ts';
 import type { Driver } from './driver.ts';
-import type { Healing } from './healing.ts';
+import type { StoreRepair } from './store-repair.ts';
 import type { Intake } from './intake.ts';
 
 /** Longest wait until the others have heard that this node stops, ms. Usually a few ms. */
@@ -28,8 +28,8 @@ export interface LifecycleModules {
   readonly http: Lung;
   /** null where P2P is disabled */
   readonly p2p: Lung | null;
-  readonly introductions: readonly { readonly stop: () => void }[];
-  readonly healing: Healing;
+  readonly lookups: readonly { readonly stop: () => void }[];
+  readonly storeRepair: StoreRepair;
   /** members that would answer now, this node included */
   readonly reachable: () => number;
   /** poll the state directory, the files with secrets and the node's conditions */
@@ -70,10 +70,10 @@ export class Lifecycle {
 
   /** Resolves when both lungs have started or failed. */
   async start(): Promise<void> {
-    const { driver, intake, server, http, p2p, discovery, healing, watches } = this.#modules;
+    const { driver, intake, server, http, p2p, discovery, storeRepair, watches } = this.#modules;
     const { peerId, httpPeers, discoveryName } = this.#options;
-    driver.dispatch({ type: 'start', loss: healing.loss });
-    healing.start();
+    driver.dispatch({ type: 'start', loss: storeRepair.loss });
+    storeRepair.start();
     for (const watch of watches) watch.start();
     this.#say('STARTUP', `HTTP serving on port ${server.serve()}`);
     this.#say('STARTUP', `peer_id: ${peerId}`);
@@ -85,13 +85,13 @@ export class Lifecycle {
     if (discoveryName !== null) this.#say('STARTUP', `Discovering members by DNS name ${discoveryName}`);
     if (p2p === null) this.#say('STARTUP', 'P2P disabled by configuration');
     else await this.#startP2p(p2p);
-    if (healing.reason !== null) this.#say('STARTUP', `Healing: ${healing.reason}`);
+    if (storeRepair.reason !== null) this.#say('STARTUP', `Healing: ${storeRepair.reason}`);
     const carries = p2p !== null && this.#p2pError === null ? 'Hybrid' : 'HTTP';
     this.#say('STARTUP', `LATTICE READY - ${carries} Sync Active`);
   }
 
   /** A later attempt to start the P2P lung ended. */
-  p2pRevived(error: Error | null): void {
+  p2pRestarted(error: Error | null): void {
     if (this.#stopping !== null) return;
     if (error === null) this.#p2pUp();
     else
@@ -105,11 +105,11 @@ export class Lifecycle {
   }
 
   async #stop(): Promise<void> {
-    const { driver, server, http, p2p, introductions, discovery, healing, storage, watches } = this.#modules;
+    const { driver, server, http, p2p, lookups, discovery, storeRepair, storage, watches } = this.#modules;
     this.#say('STARTUP', 'Stopping');
     discovery?.stop();
-    for (const each of introductions) each.stop();
-    healing.stop();
+    for (const each of lookups) each.stop();
+    storeRepair.stop();
     for (const watch of watches) watch.stop();
     const endsAt = performance.now() + this.#options.drainMs;
     // In this order, because telling the members is the last write.
@@ -127,11 +127,11 @@ export class Lifecycle {
    * stopping too. A node that reaches nobody skips this.
    */
   async #rest(): Promise<void> {
-    const { driver, healing, logger, reachable } = this.#modules;
+    const { driver, storeRepair, logger, reachable } = this.#modules;
     const need = reachable();
-    if (healing.reason !== null || need < 2) return;
+    if (storeRepair.reason !== null || need < 2) return;
     try {
-      const answer = await driver.part('rests', { need, timeoutMs: REST_TOLD_MS });
+      const answer = await driver.announceShutdown('rests', { need, timeoutMs: REST_TOLD_MS });
       logger.debug('said that this node stops', { tag: 'STARTUP', heard: answer.ok });
     } catch (error) {
       logger.debug('stopping without notifying the members', { tag: 'STARTUP', reason: String(error) });

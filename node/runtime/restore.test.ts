@@ -24,7 +24,7 @@ describe('a restore', () => {
     const atOnce = newCore();
     atOnce.load(
       meta,
-      Array.from(records, ({ slot }) => ({ slot, bytes: keptForm(recordOf(slot)) })),
+      Array.from(records, ({ serial }) => ({ serial, bytes: keptForm(recordOf(serial)) })),
       0,
     );
     expect(core.state.recordCount()).toBe(RECORDS);
@@ -38,7 +38,7 @@ describe('a restore', () => {
     const members = [{ id: testIdentity(2).id, silentMs: 7, heardAtMs: 8 }];
     const metadata = encodeMetadata({ head: new Uint8Array(32), forgottenMs: 0, vector, members });
     const meta = { sequence: 1, wallMs: 0, counter: 0, metadata };
-    await storage.write({ put: [{ slot: 1, bytes: keptForm(recordOf(1)) }], remove: [], meta });
+    await storage.write({ put: [{ serial: 1, bytes: keptForm(recordOf(1)) }], remove: [], meta });
     const { core } = await restoreDamaged(storage);
     expect(core.state.vector.count).toBe(0);
     expect(core.members()).toMatchObject({ counted: 2, absent: [{ silentMs: 7, heardAtMs: 8 }] });
@@ -80,10 +80,10 @@ describe('a restore', () => {
 function restoreDamaged(storage: MemoryStorage): ReturnType<typeof restore> {
   const damaged: Storage = {
     load: (fault) => {
-      fault?.({ slot: 1, records: 1, detail: 'a flipped bit', bytes: null });
+      fault?.({ serial: 1, records: 1, detail: 'a flipped bit', bytes: null });
       return { meta: storage.load().meta, records: [] };
     },
-    read: (slot) => storage.read(slot),
+    read: (serial) => storage.read(serial),
     write: (batch) => storage.write(batch),
     clearDamage: () => storage.clearDamage(),
     close: () => storage.close(),
@@ -94,7 +94,7 @@ function restoreDamaged(storage: MemoryStorage): ReturnType<typeof restore> {
 
 async function storageWith(count: number): Promise<MemoryStorage> {
   const storage = new MemoryStorage();
-  const put = Array.from({ length: count }, (_, n) => ({ slot: n + 1, bytes: keptForm(recordOf(n + 1)) }));
+  const put = Array.from({ length: count }, (_, n) => ({ serial: n + 1, bytes: keptForm(recordOf(n + 1)) }));
   await storage.write({
     put,
     remove: [],

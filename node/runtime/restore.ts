@@ -102,17 +102,18 @@ async function runInPieces(pieces: CooperativeTask<void>, { clock, turn }: Resto
 }
 
 /** A fault as fields of the log. The key is read from damaged bytes. */
-export function describeFault({ slot, detail, bytes }: StoreFault): {
-  readonly slot: number | null;
+export function describeFault({ serial, detail, bytes }: StoreFault): {
+  readonly serial: number | null;
   readonly record_key: string | null;
   readonly detail: string;
 } {
-  return { slot, record_key: bytes === null ? null : keyHint(canonicalOf(bytes)), detail };
+  return { serial, record_key: bytes === null ? null : keyHint(canonicalOf(bytes)), detail };
 }
 
 /** A fault as a sentence. */
 export function describeLoss(fault: StoreFault): string {
-  const { slot, record_key: key, detail } = describeFault(fault);
-  const where = slot === null ? '' : `slot ${slot}${key === null ? '' : `, key ${JSON.stringify(key)}`}: `;
+  const { serial, record_key: key, detail } = describeFault(fault);
+  const where =
+    serial === null ? '' : `serial ${serial}${key === null ? '' : `, key ${JSON.stringify(key)}`}: `;
   return where + detail;
 }

@@ -1,4 +1,4 @@
-/** Watchers of a real core and driver, whose store is slow and sometimes refuses a commit. */
+/** Watchers of a real core and driver, whose store is slow and sometimes refuses a flush. */
 import fc from 'fast-check';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { volume } from '../../test/support/volume.ts';
@@ -89,7 +89,7 @@ describe('a watcher', () => {
       { type: 'live' },
     ]);
     expect(watcher.next(PIECE)).toEqual([]);
-    // The commit is tried again.
+    // The flush is tried again.
     await world.settle();
     expect(watcher.next(PIECE)).toMatchObject([{ type: 'put', entry: { value: '2' } }]);
     watcher.close();
@@ -110,7 +110,7 @@ describe('a watcher', () => {
     expect(watcher.next(PIECE)).toMatchObject([{ type: 'delete', key: 'é' }]);
   });
 
-  it('waits for the end of a commit that has already removed a large value of its snapshot', async () => {
+  it('waits for the end of a flush that has already removed a large value of its snapshot', async () => {
     const world = new World();
     await world.writeLarge('k');
     let wakes = 0;
@@ -175,7 +175,7 @@ class Reader {
   readonly #world: World;
   readonly #prefix: string;
   #cursor: string | null = null;
-  /** how many commits had changed each key when it was last told */
+  /** how many flushes had changed each key when it was last told */
   readonly #seen = new Map<string, number>();
 
   constructor(world: World, prefix: string) {
@@ -226,11 +226,11 @@ class World {
   readonly #listing: Listing;
   clockMs = 0;
   isOver = false;
-  /** so many of the next commits fail */
+  /** so many of the next flushes fail */
   refusals = 0;
-  /** false: commits are durable, but cannot be read yet */
+  /** false: flushes are durable, but cannot be read yet */
   isStoring = true;
-  /** called when a commit can be read, before it is reported */
+  /** called when a flush can be read, before it is reported */
   stored = (): unknown => undefined;
   #sequence = 0;
   readonly #history = new Map<string, (string | null)[]>();
@@ -239,7 +239,7 @@ class World {
     worlds.push(this);
     const identity = testIdentity(1);
     const disk = new Map<number, Uint8Array>();
-    const bodies = { read: (slot: number) => disk.get(slot) ?? null };
+    const bodies = { read: (serial: number) => disk.get(serial) ?? null };
     this.core = new Core(
       {
         self: identity.id,
@@ -267,8 +267,8 @@ class World {
           this.refusals -= 1;
           throw new Error('full');
         }
-        if (this.isStoring) for (const [slot, record] of put) disk.set(slot, keptForm(record));
-        for (const slot of remove) disk.delete(slot);
+        if (this.isStoring) for (const [serial, record] of put) disk.set(serial, keptForm(record));
+        for (const serial of remove) disk.delete(serial);
         this.stored();
       },
     };
@@ -321,7 +321,7 @@ class World {
     this.driver.dispatch({ type: 'gossip', peer: by.id, records: [record] });
   }
 
-  /** Versions of a key after each commit that changed it. */
+  /** Versions of a key after each flush that changed it. */
   history(key: string): (string | null)[] {
     const known = this.#history.get(key) ?? [null];
     this.#history.set(key, known);

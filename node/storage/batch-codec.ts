@@ -1,11 +1,11 @@
 /**
- * A batch as the content of a journal frame. Numbers are little-endian; slots are f64.
+ * A batch as the content of a journal frame. Numbers are little-endian; serials are f64.
  *
  *     u32 1, u32 0, u32 bytes that the replica metadata follows (0: it replaces)
  *     u32 0, u32 values, u32 removes, u32 bytes of replica metadata + 1 (0: none)
  *     f64 sequence, f64 wallMs, f64 counter
- *     values × (slot, u32 length, bytes as they are stored)
- *     removes × slot
+ *     values × (serial, u32 length, bytes as they are stored)
+ *     removes × serial
  *     replica metadata
  *     u32 commits, commits × (f64 first, u32 leaves, 32 hash)
  */
@@ -29,8 +29,8 @@ export function encodeBatch(batch: StoreBatch, memory = new ArrayBuffer(0)): Uin
     frame.u32(number);
   frame.u32(meta.metadata === null ? 0 : metadata.length + 1);
   for (const number of [meta.sequence, meta.wallMs, meta.counter]) frame.f64(number);
-  for (const { slot, bytes } of put) frame.entry(slot, bytes);
-  for (const slot of remove) frame.f64(slot);
+  for (const { serial, bytes } of put) frame.entry(serial, bytes);
+  for (const serial of remove) frame.f64(serial);
   frame.bytes(metadata);
   frame.u32(commits.length);
   for (const { first, leaves, hash } of commits) {
@@ -91,8 +91,8 @@ class Writer {
     this.#at += value.length;
   }
 
-  entry(slot: number, value: Uint8Array): void {
-    this.f64(slot);
+  entry(serial: number, value: Uint8Array): void {
+    this.f64(serial);
     this.u32(value.length);
     this.bytes(value);
   }
@@ -121,8 +121,8 @@ class Reader {
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 
-  entry(): { readonly slot: number; readonly bytes: Buffer } {
-    const slot = this.f64();
-    return { slot, bytes: this.bytes(this.u32()) };
+  entry(): { readonly serial: number; readonly bytes: Buffer } {
+    const serial = this.f64();
+    return { serial, bytes: this.bytes(this.u32()) };
   }
 }

@@ -1,9 +1,9 @@
 /**
- * A checksum in front of every stored value, so that damage is found on reading. CRC-32 over the slot number and the
- * bytes also finds a value under the wrong slot. It protects against bad disks, not against forgers; records carry
+ * A checksum in front of every stored value, so that damage is found on reading. CRC-32 over the serial number and the
+ * bytes also finds a value under the wrong serial. It protects against bad disks, not against forgers; records carry
  * signatures.
  *
- *   stored = crc32(slot as float64, bytes) as uint32 big-endian ++ bytes
+ *   stored = crc32(serial as float64, bytes) as uint32 big-endian ++ bytes
  */
 import { crc32 } from 'node:zlib';
 
@@ -11,19 +11,19 @@ const CHECKSUM_BYTES = 4;
 /** Damaged content changes so few bits of its checksum in one case of 100,000. */
 const FLIPPED_BITS_MAX = 4;
 
-/** The value to store under this slot: a new buffer. */
-export function withChecksum(slot: number, bytes: Uint8Array): Buffer {
+/** The value to store under this serial: a new buffer. */
+export function withChecksum(serial: number, bytes: Uint8Array): Buffer {
   const stored = Buffer.allocUnsafe(CHECKSUM_BYTES + bytes.length);
-  stored.writeUInt32BE(checksum(slot, bytes));
+  stored.writeUInt32BE(checksum(serial, bytes));
   stored.set(bytes, CHECKSUM_BYTES);
   return stored;
 }
 
-/** @returns the content, or null when it is not what was stored under this slot */
-export function checkedContent(slot: number, stored: Uint8Array): Uint8Array | null {
+/** @returns the content, or null when it is not what was stored under this serial */
+export function checkedContent(serial: number, stored: Uint8Array): Uint8Array | null {
   if (stored.length < CHECKSUM_BYTES) return null;
   const bytes = contentOf(stored);
-  return storedChecksumOf(stored) === checksum(slot, bytes) ? bytes : null;
+  return storedChecksumOf(stored) === checksum(serial, bytes) ? bytes : null;
 }
 
 /** The checksum of a stored value, unchecked. */
@@ -37,9 +37,9 @@ export function storedChecksumOf(stored: Uint8Array): number {
  * The checksum that a value was stored with, although it may be damaged. If the stored checksum and that of the content
  * differ in a few bits, those bits of the stored one have flipped. If they differ in many, the content is damaged.
  */
-export function originalChecksumOf(slot: number, stored: Uint8Array): number {
+export function originalChecksumOf(serial: number, stored: Uint8Array): number {
   const claimed = storedChecksumOf(stored);
-  const computed = checksum(slot, contentOf(stored));
+  const computed = checksum(serial, contentOf(stored));
   let flipped = 0;
   for (let bits = claimed ^ computed; bits !== 0; bits >>>= 1) flipped += bits & 1;
   return flipped <= FLIPPED_BITS_MAX ? computed : claimed;
@@ -52,8 +52,8 @@ export function contentOf(stored: Uint8Array): Uint8Array {
 
 const head = Buffer.alloc(8);
 
-function checksum(slot: number, bytes: Uint8Array): number {
-  head.writeDoubleBE(slot);
+function checksum(serial: number, bytes: Uint8Array): number {
+  head.writeDoubleBE(serial);
   return crc32(bytes, headChecksum());
 }
 

@@ -25,7 +25,7 @@ describe('a store with a journal', () => {
   });
 
   const batch = (n: number, bytes = 200): StoreBatch => ({
-    put: [{ slot: n, bytes: Buffer.alloc(bytes, n) }],
+    put: [{ serial: n, bytes: Buffer.alloc(bytes, n) }],
     remove: n > 100 ? [n - 100] : [],
     meta: { sequence: n, wallMs: n, counter: 0, metadata: null },
   });
@@ -33,9 +33,9 @@ describe('a store with a journal', () => {
     const storage = await LmdbStorage.open(dir, { salvage });
     const faults: string[] = [];
     const { meta, records } = storage.load(({ detail }) => faults.push(detail));
-    const slots = Array.from(records, ({ slot }) => slot);
+    const serials = Array.from(records, ({ serial }) => serial);
     await storage.close();
-    return { slots, sequence: meta?.sequence ?? 0, faults };
+    return { serials, sequence: meta?.sequence ?? 0, faults };
   };
   /** As a process leaves a store that is killed before LMDB has these. */
   const left = async (...batches: readonly StoreBatch[]): Promise<void> => {
@@ -60,7 +60,7 @@ describe('a store with a journal', () => {
     await storage.close();
     await rm(join(dir, 'journal'));
     expect(await found()).toEqual({
-      slots: Array.from({ length: 100 }, (_, i) => 201 + i),
+      serials: Array.from({ length: 100 }, (_, i) => 201 + i),
       sequence: 300,
       faults: [],
     });
@@ -68,9 +68,9 @@ describe('a store with a journal', () => {
 
   it('writes to LMDB what is left in the journal, once', async () => {
     await left(batch(1), batch(2), batch(103));
-    expect(await found()).toEqual({ slots: [1, 2, 103], sequence: 103, faults: [] });
+    expect(await found()).toEqual({ serials: [1, 2, 103], sequence: 103, faults: [] });
     await rm(join(dir, 'journal'));
-    expect((await found()).slots).toEqual([1, 2, 103]);
+    expect((await found()).serials).toEqual([1, 2, 103]);
   });
 
   it('has everything that a killed process was promised, however often that happens', async () => {
@@ -111,7 +111,7 @@ describe('a store with a journal', () => {
     const storage = await openStore(dir, 'the journal');
     await Promise.all([1, 2, 3].map((n) => storage.write(batch(n, n === 2 ? 900_000 : 200))));
     await storage.close();
-    expect(await found()).toEqual({ slots: [1, 2, 3], sequence: 3, faults: [] });
+    expect(await found()).toEqual({ serials: [1, 2, 3], sequence: 3, faults: [] });
   });
 
   itInFull(
@@ -132,18 +132,18 @@ describe('a store with a journal', () => {
   it.each([
     ['new keys', false],
     ['overwrites', true],
-  ])('takes %s while a commit of LMDB hangs, and has reserved room for them', async (_, isOverwrite) => {
+  ])('takes %s while a transaction of LMDB hangs, and has reserved room for them', async (_, isOverwrite) => {
     const db = openDatabase(dir);
     const lmdb = new LmdbWriter(db, dir);
     const writer = new JournaledWriter(lmdb, dir, (error) => {
       throw error;
     });
-    const commit = db.batch.bind(db);
-    let slot = 0;
+    const transact = db.batch.bind(db);
+    let serial = 0;
     const write = (): Promise<void> => {
-      const put = Array.from({ length: 50 }, () => ({ slot: ++slot, bytes: Buffer.alloc(400) }));
-      const remove = isOverwrite && slot > 1_000 ? put.map((one) => one.slot - 1_000) : [];
-      return writer.write({ ...batch(slot), put, remove });
+      const put = Array.from({ length: 50 }, () => ({ serial: ++serial, bytes: Buffer.alloc(400) }));
+      const remove = isOverwrite && serial > 1_000 ? put.map((one) => one.serial - 1_000) : [];
+      return writer.write({ ...batch(serial), put, remove });
     };
     for (let round = 0; round < 12; round += 1) {
       while (!writer.isDue) await write();
@@ -151,12 +151,12 @@ describe('a store with a journal', () => {
       db.batch = async (action) => {
         reached.resolve();
         await freed.promise;
-        return commit(action);
+        return transact(action);
       };
       const drained = writer.drain();
       await reached.promise;
       const { size } = await stat(join(dir, 'data.mdb'));
-      // A write that waits for the commit never ends.
+      // A write that waits for the transaction never ends.
       await write();
       freed.resolve();
       await drained;
@@ -176,18 +176,18 @@ describe('a store with a journal', () => {
     await storage.close();
     expect(storage.journalFailure).toContain('EISDIR');
     await rm(join(dir, 'journal'), { recursive: true });
-    expect((await found()).slots).toEqual([1, 2, 3, 4, 5]);
+    expect((await found()).serials).toEqual([1, 2, 3, 4, 5]);
   }, 60_000);
 
   it('creates the journal for the owner alone, at its full size', async () => {
     const storage = await openStore(dir, 'the journal');
     // In full, they are more than the journal holds.
-    const commits = volume(300, 2_000);
-    for (let n = 1; n <= commits; n += 1) await storage.write(batch(n, 1_500));
+    const writes = volume(300, 2_000);
+    for (let n = 1; n <= writes; n += 1) await storage.write(batch(n, 1_500));
     await storage.close();
     const { size, mode } = await stat(join(dir, 'journal'));
     expect(size).toBe(2 * 1_048_576);
     expect(mode & 0o777).toBe(0o600);
-    expect((await found()).sequence).toBe(commits);
+    expect((await found()).sequence).toBe(writes);
   }, 60_000);
 });

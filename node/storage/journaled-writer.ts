@@ -9,7 +9,7 @@ import { decodeMark, encodeMark, Journal, readJournal } from './journal.ts';
 import { JOURNAL_KEY, type Database } from './lmdb-environment.ts';
 import type { LmdbWriter } from './lmdb-writer.ts';
 import type { TransactionSize } from './preallocation.ts';
-import { MISSING_UNKNOWN } from './tally.ts';
+import { MISSING_UNKNOWN } from './control-total.ts';
 import { decodeBatch, encodeBatch } from './batch-codec.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
@@ -66,12 +66,12 @@ export class JournaledWriter {
     const content = encodeBatch(batch, this.#encoded);
     if (content.length > STORAGE_OPTIONS.journalDueBytes) return this.#writeThrough(batch);
     while (!journal.hasRoomFor(content)) await this.drain();
-    let takeBack = this.#size.add(batch, this.#writer.slotMax);
+    let takeBack = this.#size.add(batch, this.#writer.serialMax);
     if (this.#draining !== null && !this.#writer.hasRoomFor(this.#size)) {
       // LMDB's file may not be extended while LMDB writes to it.
       takeBack();
       await this.#draining.catch(() => undefined);
-      takeBack = this.#size.add(batch, this.#writer.slotMax);
+      takeBack = this.#size.add(batch, this.#writer.serialMax);
     }
     // Push before the next await: a write to LMDB that ends meanwhile recomputes `#size` from this list.
     if (this.#filling.push(batch) === 1) this.#fillingSince = performance.now();
@@ -140,7 +140,7 @@ export class JournaledWriter {
 
   #sizeOf(batches: readonly StoreBatch[]): PendingSize {
     const size = new PendingSize();
-    for (const batch of batches) size.add(batch, this.#writer.slotMax);
+    for (const batch of batches) size.add(batch, this.#writer.serialMax);
     return size;
   }
 
@@ -174,18 +174,18 @@ class PendingSize implements TransactionSize {
   readonly scattered: number[] = [];
   metaBytes = 0;
   logEntries = 0;
-  #slotMax = -1;
+  #serialMax = -1;
 
-  /** @param slotMax LMDB has no greater slot. @returns an undo function, valid until the next `add` */
-  add({ put, remove, meta, commits = [] }: StoreBatch, slotMax: number): () => void {
+  /** @param serialMax LMDB has no greater serial. @returns an undo function, valid until the next `add` */
+  add({ put, remove, meta, commits = [] }: StoreBatch, serialMax: number): () => void {
     const before = [this.appended.length, this.scattered.length, this.logEntries] as const;
     this.logEntries += commits.length;
-    this.#slotMax = Math.max(this.#slotMax, slotMax);
-    for (const { slot, bytes } of put) {
-      (slot > this.#slotMax ? this.appended : this.scattered).push(bytes.length + CHECKSUM_BYTES);
-      this.#slotMax = Math.max(this.#slotMax, slot);
+    this.#serialMax = Math.max(this.#serialMax, serialMax);
+    for (const { serial, bytes } of put) {
+      (serial > this.#serialMax ? this.appended : this.scattered).push(bytes.length + CHECKSUM_BYTES);
+      this.#serialMax = Math.max(this.#serialMax, serial);
     }
-    for (const _slot of remove) this.scattered.push(0);
+    for (const _serial of remove) this.scattered.push(0);
     const metadataBytes = (meta.follows ?? 0) + (meta.metadata?.length ?? 0);
     this.metaBytes = Math.max(this.metaBytes, META_BYTES_MAX + metadataBytes);
     return () => {
@@ -216,7 +216,7 @@ export async function recover(
   if (mark === undefined) return [];
   const { frames, isDamaged, hasBrokenEnd } = readJournal(dir, decodeMark(mark));
   const detail = 'the journal is not whole, or has a corrupt batch followed by intact ones';
-  if (isDamaged && !maySalvage) throw new StorageCorruptError({ slot: null, detail });
+  if (isDamaged && !maySalvage) throw new StorageCorruptError({ serial: null, detail });
   if (hasBrokenEnd)
     logger?.warn('the last frame of the journal is torn or damaged, and is dropped', {
       dir,

@@ -14,7 +14,9 @@ import { decodeHeader, encodeHeader, type StoreHeader } from './store-meta.ts';
 /** An open LMDB environment: checksummed values under numbers. */
 export type Database = RootDatabase<Buffer, number>;
 
-/** Slots are ≥ 0. Entries that describe the store have negative keys, so that the rightmost page stays append-only. */
+/**
+ * Serials are ≥ 0. Entries that describe the store have negative keys, so that the rightmost page stays append-only.
+ */
 export const META_KEY = -1;
 export const FORMAT_KEY = -2;
 /** the mark of the journal's frames that LMDB lacks; absent when it lacks none */
@@ -64,7 +66,7 @@ export function readHeader(db: Database): StoreHeader | null {
   const stored = db.get(META_KEY);
   if (stored === undefined) return null;
   const bytes = checkedContent(META_KEY, stored);
-  if (bytes === null) throw new StorageCorruptError({ slot: null, detail: 'checksum mismatch' });
+  if (bytes === null) throw new StorageCorruptError({ serial: null, detail: 'checksum mismatch' });
   return decodeHeader(bytes);
 }
 
@@ -73,8 +75,8 @@ export function storedHeader(header: StoreHeader): Buffer {
   return withChecksum(META_KEY, encodeHeader(header));
 }
 
-/** The greatest slot in use; -1 when there is none. */
-export function slotMaxOf(db: Database): number {
+/** The greatest serial in use; -1 when there is none. */
+export function serialMaxOf(db: Database): number {
   return [...db.getKeys({ reverse: true, limit: 1 })][0] ?? -1;
 }
 

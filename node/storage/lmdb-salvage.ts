@@ -2,8 +2,9 @@
  * Checks that a file is whole before LMDB opens it. If it is damaged, everything that can be reached is copied into a
  * new file that replaces it; the damaged file stays as `data.mdb.damaged`.
  *
- * The tally among the copied entries (tally.ts) still counts the lost records, so every start reports the loss until it
- * is mended. If the tally is lost too, nothing is copied: the store starts empty and reports that it lost everything.
+ * The control total among the copied entries (control-total.ts) still counts the lost records, so every start reports
+ * the loss until it is mended. If the control total is lost too, nothing is copied: the store starts empty and reports
+ * that it lost everything.
  *
  * The log of commits ends with the damaged file, because its last entries may be among what was lost (ADR 73). If only
  * pages of that log are lost, the file is replaced without permission, and the log goes on if it has its newest page.
@@ -212,28 +213,28 @@ class Faults {
   told(): readonly string[] {
     const told = this.#told.map(({ pages, detail, between }) => {
       const more = pages.length > 1 ? ` and ${pages.length - 1} more pages` : '';
-      return `page ${pages[0]}${more} (${slots(between)}) ${detail}`;
+      return `page ${pages[0]}${more} (${serials(between)}) ${detail}`;
     });
     return [...told, ...(this.#untold === 0 ? [] : [`and ${this.#untold} more`])];
   }
 }
 
-function slots([before, after]: PageFault['between']): string {
+function serials([before, after]: PageFault['between']): string {
   const from = before === null ? null : Number(bufferToKeyValue(before));
   const to = after === null || after.length === 0 ? null : Number(bufferToKeyValue(after));
-  if (from === null && to === null) return 'unknown slots';
-  if (from === to) return from === LOG_KEY || isLogRingKey(from ?? 0) ? 'log of commits' : `slot ${from}`;
-  if (from === null) return `slots below ${to}`;
-  return to === null ? `slots above ${from}` : `slots above ${from} and below ${to}`;
+  if (from === null && to === null) return 'unknown serials';
+  if (from === to) return from === LOG_KEY || isLogRingKey(from ?? 0) ? 'log of commits' : `serial ${from}`;
+  if (from === null) return `serials below ${to}`;
+  return to === null ? `serials above ${from}` : `serials above ${from} and below ${to}`;
 }
 
-/** Keys are whole numbers as lmdb writes them: slots, and negative ones for the store's header. */
+/** Keys are whole numbers as lmdb writes them: serials, and negative ones for the store's header. */
 function isKey(key: Buffer): boolean {
-  const room = key.length === 0 ? undefined : ROOMS[key.length];
-  if (room === undefined) return false;
-  for (let i = 0; i < key.length; i += 1) room[i] = key[i] ?? 0;
+  const scratch = key.length === 0 ? undefined : SCRATCH_BUFFERS[key.length];
+  if (scratch === undefined) return false;
+  for (let i = 0; i < key.length; i += 1) scratch[i] = key[i] ?? 0;
   try {
-    return Number.isSafeInteger(bufferToKeyValue(room));
+    return Number.isSafeInteger(bufferToKeyValue(scratch));
   } catch {
     return false;
   }
@@ -242,14 +243,14 @@ function isKey(key: Buffer): boolean {
 /** A number as lmdb writes it. */
 const KEY_BYTES_MAX = 10;
 /** One scratch buffer per key length. For a million keys, a new view per key would take longer than all the rest. */
-const ROOMS = Array.from({ length: KEY_BYTES_MAX + 1 }, (_, length) => Buffer.alloc(length));
+const SCRATCH_BUFFERS = Array.from({ length: KEY_BYTES_MAX + 1 }, (_, length) => Buffer.alloc(length));
 
 function corrupt(dir: string, details: readonly string[]): StorageCorruptError {
   const advice =
     'Restore a backup of the state directory; or configure members, and the node heals from them; ' +
     `or create an empty file ${ACCEPT_LOSS_FILE} in the state directory to continue with the remaining records.`;
   return new StorageCorruptError({
-    slot: null,
+    serial: null,
     detail: `${join(dir, FILE_NAME)}: ${details.join('; ')}. ${advice}`,
   });
 }

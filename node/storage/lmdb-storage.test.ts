@@ -23,7 +23,7 @@ const KILLS = volume(2, 20);
 /** Flipped bits, each in a file of its own. */
 const FLIPS = volume(30, 120);
 const TRANSACTIONS = volume(150, 600);
-/** Below some 1,500 commits the file never reaches its limit, so there is no quick version. */
+/** Below some 1,500 writes the file never reaches its limit, so there is no quick version. */
 const COMMITS_WITHOUT_ROOM = 3_500;
 const META = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
 
@@ -36,23 +36,23 @@ describe('LmdbStorage', () => {
   });
 
   it.each(WRITERS)(
-    'loses no promised batch and keeps no half of one when it is killed in the middle of commits, written by %s',
+    'loses no promised batch and keeps no half of one when it is killed in the middle of writes, written by %s',
     async (writtenBy) => {
       let promised = 0;
       for (let round = 0; round < KILLS; round += 1) {
         const child = spawn(process.execPath, ['--no-warnings', WRITER, dir, writtenBy], {
           stdio: ['ignore', 'pipe', 'inherit'],
         });
-        // another instant of the commit cycle each round
+        // another instant of the write cycle each round
         promised = Math.max(promised, await killAfterLines(child, 1 + round * 7));
         const storage = await LmdbStorage.open(dir);
         const { meta, records } = storage.load();
         const texts = new Map(
-          Array.from(records, ({ slot, bytes }) => [slot, Buffer.from(bytes).toString('utf8').trim()]),
+          Array.from(records, ({ serial, bytes }) => [serial, Buffer.from(bytes).toString('utf8').trim()]),
         );
         const last = meta?.sequence ?? 0;
         expect(last).toBeGreaterThanOrEqual(promised);
-        expect([0, 1, 2].map((slot) => texts.get(slot))).toEqual([last, last, last].map(String));
+        expect([0, 1, 2].map((serial) => texts.get(serial))).toEqual([last, last, last].map(String));
         expect(texts.size).toBe(last + 3);
         for (let n = 1; n <= last; n += 1) expect(texts.get(n + 10)).toBe(String(n));
         promised = last;
@@ -122,7 +122,7 @@ describe('LmdbStorage', () => {
     await writeFile(file, change(await readFile(file)));
     await expect(LmdbStorage.open(dir)).rejects.toMatchObject({
       constructor: StorageCorruptError,
-      slot: null,
+      serial: null,
     });
   });
 
@@ -132,34 +132,34 @@ describe('LmdbStorage', () => {
   ])('reports no loss after it removed a value whose %s was damaged while it ran', async (_, offset) => {
     const bytes = Buffer.from(valueOf(1));
     const storage = await LmdbStorage.open(dir);
-    await storage.write({ put: [{ slot: 1, bytes }], remove: [], meta: META });
+    await storage.write({ put: [{ serial: 1, bytes }], remove: [], meta: META });
     const content = await readFile(storage.file);
     const at = content.indexOf(bytes) + offset;
     const file = await openFile(storage.file, 'r+');
     await file.write(Buffer.of(content.readUInt8(at) ^ 1), 0, 1, at);
     await file.close();
     expect(storage.read(1)).toBeNull();
-    await storage.write({ put: [{ slot: 2, bytes }], remove: [1], meta: META });
+    await storage.write({ put: [{ serial: 2, bytes }], remove: [1], meta: META });
     await storage.close();
 
     const again = await LmdbStorage.open(dir);
     try {
-      expect(copied(again.load().records)).toEqual([{ slot: 2, bytes }]);
+      expect(copied(again.load().records)).toEqual([{ serial: 2, bytes }]);
     } finally {
       await again.close();
     }
   });
 
   describe('whose file is damaged', () => {
-    const SLOTS = 2_000;
+    const SERIALS = 2_000;
     let file: string;
     let whole: Buffer;
     beforeEach(async () => {
       const storage = await LmdbStorage.open(dir);
-      for (let from = 1; from <= SLOTS; from += 100) {
-        const slots = Array.from({ length: 100 }, (_, i) => from + i);
+      for (let from = 1; from <= SERIALS; from += 100) {
+        const serials = Array.from({ length: 100 }, (_, i) => from + i);
         await storage.write({
-          put: slots.map((slot) => ({ slot, bytes: Buffer.from(valueOf(slot)) })),
+          put: serials.map((serial) => ({ serial, bytes: Buffer.from(valueOf(serial)) })),
           remove: [],
           meta: META,
         });
@@ -174,20 +174,20 @@ describe('LmdbStorage', () => {
       await writeFile(file, whole);
       const storage = await LmdbStorage.open(dir);
       expect(storage.repairs).toEqual([]);
-      expect([...storage.load().records]).toHaveLength(SLOTS);
+      expect([...storage.load().records]).toHaveLength(SERIALS);
       await storage.write({
-        put: [{ slot: SLOTS + 1, bytes: Buffer.from('new') }],
+        put: [{ serial: SERIALS + 1, bytes: Buffer.from('new') }],
         remove: [],
         meta: META,
       });
-      expect([...storage.load().records]).toHaveLength(SLOTS + 1);
+      expect([...storage.load().records]).toHaveLength(SERIALS + 1);
       await storage.close();
     });
 
     /** The page that the newest copy of a value stands on, filled with a byte from an offset on. */
-    const spoil = (slot: number, from: number, byte: number): Buffer => {
+    const spoil = (serial: number, from: number, byte: number): Buffer => {
       const spoiled = Buffer.from(whole);
-      const at = spoiled.lastIndexOf(valueOf(slot));
+      const at = spoiled.lastIndexOf(valueOf(serial));
       const page = at - (at % 4096);
       return spoiled.fill(byte, page + from, page + 4096);
     };
@@ -196,23 +196,23 @@ describe('LmdbStorage', () => {
       ['a page of zeros', () => spoil(1000, 0, 0)],
       ['a page of ones behind its head', () => spoil(1000, 24, 0xff)],
     ])(
-      'stays closed and says which slots are gone, or gives the others when it may: %s',
+      'stays closed and says which serials are gone, or gives the others when it may: %s',
       async (_what, change) => {
         const damaged = change();
         await writeFile(file, damaged);
         await expect(LmdbStorage.open(dir)).rejects.toMatchObject({
           constructor: StorageCorruptError,
-          message: expect.stringMatching(/slots above 9\d\d and below 10\d\d/),
+          message: expect.stringMatching(/serials above 9\d\d and below 10\d\d/),
         });
         expect((await readFile(file)).equals(damaged)).toBe(true);
 
         const storage = await LmdbStorage.open(dir, { salvage: true });
         const details: string[] = [];
         const kept = copied(storage.load(({ detail }) => details.push(detail)).records);
-        expect(kept.length).toBeGreaterThan(SLOTS - 20);
-        expect(kept.length).toBeLessThan(SLOTS);
-        for (const { slot, bytes } of kept) expect(Buffer.from(bytes).toString()).toBe(valueOf(slot));
-        expect(details.join()).toMatch(/expected 2000 records.*slots above 9\d\d and below 10\d\d/);
+        expect(kept.length).toBeGreaterThan(SERIALS - 20);
+        expect(kept.length).toBeLessThan(SERIALS);
+        for (const { serial, bytes } of kept) expect(Buffer.from(bytes).toString()).toBe(valueOf(serial));
+        expect(details.join()).toMatch(/expected 2000 records.*serials above 9\d\d and below 10\d\d/);
         await storage.close();
         expect((await readFile(join(dir, 'data.mdb.damaged'))).equals(damaged)).toBe(true);
 
@@ -232,16 +232,17 @@ describe('LmdbStorage', () => {
         await writeFile(file, short);
         await expect(LmdbStorage.open(dir)).rejects.toMatchObject({
           constructor: StorageCorruptError,
-          slot: null,
+          serial: null,
         });
 
         // where it may, it begins anew, knowing that it lost everything
         const storage = await LmdbStorage.open(dir, { salvage: true });
         const faults: number[] = [];
-        const records = (): number => [...storage.load(({ slot }) => faults.push(slot ?? -1)).records].length;
-        expect(records()).toBeLessThan(SLOTS);
+        const records = (): number =>
+          [...storage.load(({ serial }) => faults.push(serial ?? -1)).records].length;
+        expect(records()).toBeLessThan(SERIALS);
         expect(faults).toEqual([-1]);
-        await storage.write({ put: [{ slot: 9_999, bytes: Buffer.from('new') }], remove: [], meta: META });
+        await storage.write({ put: [{ serial: 9_999, bytes: Buffer.from('new') }], remove: [], meta: META });
         records();
         expect(faults).toEqual([-1, -1]);
         await storage.clearDamage();
@@ -278,8 +279,8 @@ describe('LmdbStorage', () => {
           const storage = await LmdbStorage.open(dir);
           try {
             const kept = copied(storage.load().records);
-            expect(kept).toHaveLength(SLOTS);
-            for (const { slot, bytes } of kept) expect(Buffer.from(bytes).toString()).toBe(valueOf(slot));
+            expect(kept).toHaveLength(SERIALS);
+            for (const { serial, bytes } of kept) expect(Buffer.from(bytes).toString()).toBe(valueOf(serial));
             harmless += 1;
           } finally {
             await storage.close();
@@ -311,7 +312,7 @@ describe('LmdbStorage', () => {
       const remove = n > 40 ? [n - 40, n - 20] : [];
       // every value of another size, some on pages of their own
       const bytes = Buffer.alloc((n * 1_237) % 9_000, n);
-      await storage.write({ put: [{ slot: n, bytes }], remove, meta: { ...META, sequence: n } });
+      await storage.write({ put: [{ serial: n, bytes }], remove, meta: { ...META, sequence: n } });
       const file = LmdbFile.open(join(dir, 'data.mdb'));
       if (file === null || typeof file === 'string') throw new Error(String(file));
       const faults: PageFault[] = [];
@@ -357,13 +358,13 @@ describe('LmdbStorage', () => {
       for (const line of failed) expect(line).toBe(`failed EFBIG ${promised + 3}`);
       const storage = await LmdbStorage.open(dir);
       expect([...storage.load().records]).toHaveLength(promised + 3);
-      await storage.write({ put: [{ slot: 5, bytes: Buffer.from('room again') }], remove: [], meta: META });
+      await storage.write({ put: [{ serial: 5, bytes: Buffer.from('room again') }], remove: [], meta: META });
       await storage.close();
     },
   );
 
   itInFull.each(WRITERS)(
-    'lives through thousands of commits that find no room, of which LMDB would die, written by %s',
+    'lives through thousands of writes that find no room, of which LMDB would die, written by %s',
     async (writtenBy) => {
       const args = [
         '-c',
@@ -400,12 +401,14 @@ async function killAfterLines(child: ChildProcess, count: number): Promise<numbe
 }
 
 /** A record's bytes are good until the next one is asked for. */
-function copied(records: ReturnType<LmdbStorage['load']>['records']): { slot: number; bytes: Uint8Array }[] {
-  return Array.from(records, ({ slot, bytes }) => ({ slot, bytes: Buffer.from(bytes) }));
+function copied(
+  records: ReturnType<LmdbStorage['load']>['records'],
+): { serial: number; bytes: Uint8Array }[] {
+  return Array.from(records, ({ serial, bytes }) => ({ serial, bytes: Buffer.from(bytes) }));
 }
 
-function valueOf(slot: number): string {
-  return `value-${slot}-`.padEnd(300, 'x');
+function valueOf(serial: number): string {
+  return `value-${serial}-`.padEnd(300, 'x');
 }
 
 /** The pages up to the last that LMDB has written. */

@@ -1,5 +1,5 @@
 /**
- * The durable store: one LMDB environment per node, with the records under sequential slot numbers.
+ * The durable store: one LMDB environment per node, with the records under sequential serial numbers.
  *
  * Why transactions are durable: `overlappingSync: false`. With lmdb's default a promise resolves once the transaction
  * is visible, before it is flushed. With `false` LMDB writes the data pages, calls fdatasync, writes the meta page
@@ -46,7 +46,14 @@ import { LmdbWriter } from './lmdb-writer.ts';
 import { contentOf, storedChecksumOf, checkedContent } from './checksum.ts';
 import { FORMAT } from './store-format.ts';
 import { StoredLog } from './stored-log.ts';
-import { difference, faultOfTally, missingBy, RunningTally, TALLY_LOST, TALLY_ZERO } from './tally.ts';
+import {
+  difference,
+  faultOfTotal,
+  missingBy,
+  RunningTotal,
+  TOTAL_LOST,
+  TOTAL_ZERO,
+} from './control-total.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
 /**
@@ -57,7 +64,7 @@ const VITAL: ReadonlyMap<number, Buffer> = new Map([
   [FORMAT_KEY, Buffer.from(FORMAT)],
   [
     META_KEY,
-    storedHeader({ meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null }, tally: TALLY_LOST }),
+    storedHeader({ meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null }, total: TOTAL_LOST }),
   ],
 ]);
 
@@ -167,10 +174,10 @@ export class LmdbStorage implements Storage, BatchWriter {
     return { meta: readHeader(this.#db)?.meta ?? null, records: this.#records(damaged ?? raise) };
   }
 
-  read(slot: number): Uint8Array | null {
+  read(serial: number): Uint8Array | null {
     try {
-      const stored = this.#closing === null ? this.#db.get(slot) : undefined;
-      return stored === undefined ? null : checkedContent(slot, stored);
+      const stored = this.#closing === null ? this.#db.get(serial) : undefined;
+      return stored === undefined ? null : checkedContent(serial, stored);
     } catch (error) {
       // After a damaged page of its tree, LMDB refuses every further read in this transaction.
       this.#db.resetReadTxn();
@@ -218,7 +225,7 @@ export class LmdbStorage implements Storage, BatchWriter {
   }
 
   writeRecords(batch: RecordBatch): Promise<void> {
-    const put = Array.from(batch.put, ([slot, record]) => ({ slot, bytes: keptForm(record) }));
+    const put = Array.from(batch.put, ([serial, record]) => ({ serial, bytes: keptForm(record) }));
     // mutation point: keep-batch
     return this.#enqueue({ ...batch, put });
   }
@@ -234,30 +241,30 @@ export class LmdbStorage implements Storage, BatchWriter {
 
   *#records(
     damaged: (fault: StoreFault) => void,
-  ): Iterable<{ readonly slot: number; readonly bytes: Uint8Array }> {
-    // Tally and records are of one snapshot: the range begins in the same turn of the event loop and keeps its snapshot
-    // to the end.
-    const claimed = readHeader(this.#db)?.tally ?? TALLY_ZERO;
+  ): Iterable<{ readonly serial: number; readonly bytes: Uint8Array }> {
+    // The total and the records share a snapshot: the range begins in the same turn of the event loop and keeps its
+    // snapshot to the end.
+    const claimed = readHeader(this.#db)?.total ?? TOTAL_ZERO;
     const bad = new Set<number>();
-    const found = new RunningTally();
+    const found = new RunningTotal();
     // mutation point: read-records
-    for (const { key: slot, value } of this.#db.getRange({ start: 0 })) {
-      const bytes = checkedContent(slot, value);
+    for (const { key: serial, value } of this.#db.getRange({ start: 0 })) {
+      const bytes = checkedContent(serial, value);
       if (bytes === null) {
-        bad.add(slot);
+        bad.add(serial);
         const start = Buffer.from(contentOf(value).subarray(0, STORAGE_OPTIONS.faultBytesMax));
-        damaged({ slot, records: 1, detail: 'checksum mismatch', bytes: start });
+        damaged({ serial, records: 1, detail: 'checksum mismatch', bytes: start });
       } else {
         found.add(storedChecksumOf(value));
-        yield { slot, bytes };
+        yield { serial, bytes };
       }
     }
-    this.#writer.loss = { damaged: bad, tally: difference(claimed, found) };
-    const fault = faultOfTally(claimed, found, bad.size);
+    this.#writer.loss = { damaged: bad, total: difference(claimed, found) };
+    const fault = faultOfTotal(claimed, found, bad.size);
     if (fault === null) return;
     this.#mayLackCommits = true;
     const records = missingBy(claimed, found, bad.size);
-    damaged({ slot: null, records, detail: [fault, ...this.repairs].join('; '), bytes: null });
+    damaged({ serial: null, records, detail: [fault, ...this.repairs].join('; '), bytes: null });
   }
 
   async #hurry(): Promise<void> {
@@ -339,8 +346,8 @@ function checkFormat(db: Database, dir: string): void {
   db.transactionSync(() => db.putSync(FORMAT_KEY, Buffer.from(FORMAT)));
 }
 
-function raise({ slot, detail }: StoreFault): never {
-  throw new StorageCorruptError({ slot, detail });
+function raise({ serial, detail }: StoreFault): never {
+  throw new StorageCorruptError({ serial, detail });
 }
 
 function closed(): StorageFailedError {

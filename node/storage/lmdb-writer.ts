@@ -1,6 +1,6 @@
 /**
  * Writes batches to LMDB, one transaction for a group of them, together with the store's header: the caller's
- * meta and the tally of all records.
+ * meta and the control total of all records.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import {
   META_KEY,
   readHeader,
   storedHeader,
-  slotMaxOf,
+  serialMaxOf,
   statsOf,
   type Database,
 } from './lmdb-environment.ts';
@@ -27,17 +27,17 @@ import {
 import { withChecksum, storedChecksumOf, originalChecksumOf } from './checksum.ts';
 import { metaAfter, type StoreHeader } from './store-meta.ts';
 import { logChanges } from './stored-log.ts';
-import { difference, TALLY_ZERO, withoutRecord, withRecord, type Tally } from './tally.ts';
+import { difference, TOTAL_ZERO, withoutRecord, withRecord, type ControlTotal } from './control-total.ts';
 
-/** What a load found missing. It stays in the tally until `clearDamage`. */
+/** What a load found missing. It stays in the control total until `clearDamage`. */
 interface Loss {
-  /** slots that hold damaged bytes */
+  /** serials that hold damaged bytes */
   readonly damaged: ReadonlySet<number>;
-  /** the stored tally minus that of the sound records */
-  readonly tally: Tally;
+  /** the stored control total minus that of the sound records */
+  readonly total: ControlTotal;
 }
 
-const NO_LOSS: Loss = { damaged: new Set(), tally: TALLY_ZERO };
+const NO_LOSS: Loss = { damaged: new Set(), total: TOTAL_ZERO };
 
 /** What a write does beside storing the batches. */
 interface WriteOptions {
@@ -49,9 +49,9 @@ interface WriteOptions {
   readonly growsAhead?: boolean;
 }
 
-/** The result of a group: each slot's last value (null: none), and the store's header after it. */
+/** The result of a group: each serial's last value (null: none), and the store's header after it. */
 interface Plan {
-  readonly slots: ReadonlyMap<number, Buffer | null>;
+  readonly serials: ReadonlyMap<number, Buffer | null>;
   readonly header: StoreHeader | null;
   readonly loss: Loss;
 }
@@ -66,8 +66,8 @@ export class LmdbWriter {
   #mustProbe = false;
   /** the store's header; undefined: not read yet */
   #header: StoreHeader | null | undefined = undefined;
-  /** the greatest slot in use */
-  #slotMax = -1;
+  /** the greatest serial in use */
+  #serialMax = -1;
   /** an upper bound for the last page in use; asking LMDB costs as much as ten records */
   #usedBytesMax = Infinity;
   #pageBytes = 4_096;
@@ -79,8 +79,8 @@ export class LmdbWriter {
   }
 
   get hasLoss(): boolean {
-    const { damaged, tally } = this.loss;
-    return damaged.size > 0 || tally.records !== 0 || tally.sum !== 0;
+    const { damaged, total } = this.loss;
+    return damaged.size > 0 || total.records !== 0 || total.sum !== 0;
   }
 
   /**
@@ -92,7 +92,7 @@ export class LmdbWriter {
   async write(batches: readonly (StoreBatch | null)[], options: WriteOptions = {}): Promise<void> {
     const { journal, missing = 0, growsAhead = false } = options;
     const header = this.#begin();
-    const slotMax = this.#slotMax;
+    const serialMax = this.#serialMax;
     const plan = this.#plan(batches, header, missing);
     const meta = plan.header === null ? null : storedHeader(plan.header);
     const commits = batches.flatMap((batch) => batch?.commits ?? []);
@@ -100,7 +100,7 @@ export class LmdbWriter {
     if (meta !== null) others.set(META_KEY, meta);
     if (journal !== undefined) others.set(JOURNAL_KEY, journal);
     const size = {
-      ...sizesOf(plan.slots, slotMax),
+      ...sizesOf(plan.serials, serialMax),
       metaBytes: meta?.length ?? 0,
       logEntries: commits.length,
     };
@@ -109,7 +109,7 @@ export class LmdbWriter {
       // Before the first await, so that `hasRoomFor` counts this write from its start.
       this.#usedBytesMax += room.needBytes;
       await this.#preallocation.extend(room);
-      await this.#transact(plan.slots, others);
+      await this.#transact(plan.serials, others);
       this.assertLinked();
     } catch (error) {
       this.#mustProbe = true;
@@ -134,9 +134,9 @@ export class LmdbWriter {
     await this.#preallocation.extend(this.#roomFor(size, false));
   }
 
-  /** The greatest slot in use, a write under way included; -1 before the first. */
-  get slotMax(): number {
-    return this.#slotMax;
+  /** The greatest serial in use, a write under way included; -1 before the first. */
+  get serialMax(): number {
+    return this.#serialMax;
   }
 
   /** @throws StorageFailedError when LMDB's file was removed: what is written to it is lost */
@@ -155,7 +155,7 @@ export class LmdbWriter {
     }
     if (this.#header === undefined) {
       this.#header = readHeader(this.#db);
-      this.#slotMax = slotMaxOf(this.#db);
+      this.#serialMax = serialMaxOf(this.#db);
       this.#usedBytesMax = Infinity;
     }
     return this.#header;
@@ -199,55 +199,55 @@ export class LmdbWriter {
   }
 
   #plan(batches: readonly (StoreBatch | null)[], before: StoreHeader | null, missing: number): Plan {
-    const slots = new Map<number, Buffer | null>();
-    let { damaged, tally: lost } = this.loss;
+    const serials = new Map<number, Buffer | null>();
+    let { damaged, total: lost } = this.loss;
     let meta = before?.meta ?? null;
-    let tally = before?.tally ?? TALLY_ZERO;
-    const set = (slot: number, stored: Buffer | null): void => {
-      const replaced = this.#stored(slotKey(slot), slots);
-      // damaged records stay in the tally until the loss is mended
-      if (damaged.has(slot)) damaged = without(damaged, slot);
-      else if (replaced !== null) tally = withoutRecord(tally, originalChecksumOf(slot, replaced));
-      if (stored !== null) tally = withRecord(tally, storedChecksumOf(stored));
-      slots.set(slot, stored);
-      this.#slotMax = Math.max(this.#slotMax, slot);
+    let total = before?.total ?? TOTAL_ZERO;
+    const set = (serial: number, stored: Buffer | null): void => {
+      const replaced = this.#stored(serialKey(serial), serials);
+      // damaged records stay in the control total until the loss is mended
+      if (damaged.has(serial)) damaged = without(damaged, serial);
+      else if (replaced !== null) total = withoutRecord(total, originalChecksumOf(serial, replaced));
+      if (stored !== null) total = withRecord(total, storedChecksumOf(stored));
+      serials.set(serial, stored);
+      this.#serialMax = Math.max(this.#serialMax, serial);
     };
     for (const batch of batches) {
       if (batch === null) {
-        for (const slot of damaged) set(slot, null);
-        tally = difference(tally, lost);
-        lost = TALLY_ZERO;
+        for (const serial of damaged) set(serial, null);
+        total = difference(total, lost);
+        lost = TOTAL_ZERO;
         continue;
       }
-      for (const { slot, bytes } of batch.put) set(slot, withChecksum(slot, bytes));
-      for (const slot of batch.remove) set(slot, null);
+      for (const { serial, bytes } of batch.put) set(serial, withChecksum(serial, bytes));
+      for (const serial of batch.remove) set(serial, null);
       meta = metaAfter(meta, batch.meta);
     }
-    tally = { ...tally, records: tally.records + missing };
+    total = { ...total, records: total.records + missing };
     if (missing > 0) meta ??= { sequence: 0, wallMs: 0, counter: 0, metadata: null };
-    return { slots, header: meta === null ? null : { meta, tally }, loss: { damaged, tally: lost } };
+    return { serials, header: meta === null ? null : { meta, total }, loss: { damaged, total: lost } };
   }
 
-  #stored(slot: number, planned: ReadonlyMap<number, Buffer | null>): Buffer | null {
-    const value = planned.get(slot);
+  #stored(serial: number, planned: ReadonlyMap<number, Buffer | null>): Buffer | null {
+    const value = planned.get(serial);
     if (value !== undefined) return value;
-    return slot > this.#slotMax ? null : (this.#db.get(slot) ?? null);
+    return serial > this.#serialMax ? null : (this.#db.get(serial) ?? null);
   }
 }
 
-function without(slots: ReadonlySet<number>, slot: number): ReadonlySet<number> {
-  const left = new Set(slots);
-  left.delete(slot);
+function without(serials: ReadonlySet<number>, serial: number): ReadonlySet<number> {
+  const left = new Set(serials);
+  left.delete(serial);
   return left;
 }
 
 function sizesOf(
-  slots: ReadonlyMap<number, Buffer | null>,
-  slotMax: number,
+  serials: ReadonlyMap<number, Buffer | null>,
+  serialMax: number,
 ): Pick<TransactionSize, 'appended' | 'scattered'> {
   const appended: number[] = [];
   const scattered: number[] = [];
-  for (const [slot, value] of slots) (slot > slotMax ? appended : scattered).push(value?.length ?? 0);
+  for (const [serial, value] of serials) (serial > serialMax ? appended : scattered).push(value?.length ?? 0);
   return { appended, scattered };
 }
 
@@ -263,7 +263,7 @@ function probe(db: Database): void {
   }
 }
 
-function slotKey(slot: number): number {
-  if (Number.isSafeInteger(slot) && slot >= 0) return slot;
-  return assert.fail(`a slot is a whole number from 0 on, not ${slot}`);
+function serialKey(serial: number): number {
+  if (Number.isSafeInteger(serial) && serial >= 0) return serial;
+  return assert.fail(`a serial is a whole number from 0 on, not ${serial}`);
 }

@@ -49,7 +49,7 @@ describe('preallocated space', () => {
     await space.close();
   });
 
-  it('extends the file for a commit larger than the usual reserve', async () => {
+  it('extends the file for a transaction larger than the usual reserve', async () => {
     await writeFile(file, Buffer.alloc(8_192, 7));
     const space = new Preallocation(file);
     await space.extend({ usedBytes: 8_192, needBytes: 5_000_000, spareBytes: 0 });
@@ -88,29 +88,29 @@ describe('preallocated space', () => {
           overlappingSync: false,
           eventTurnBatching: false,
         });
-        let slots = 0;
+        let serials = 0;
         let logged = 0;
         for (const { appended, replaced, removed, metaBytes, logEntries } of steps) {
           const puts = new Map<number, number>();
           const gone = new Set<number>();
-          if (slots > 0) {
-            for (const [at, bytes] of replaced) puts.set(at % slots, bytes);
-            for (const at of removed) if (!puts.has(at % slots)) gone.add(at % slots);
+          if (serials > 0) {
+            for (const [at, bytes] of replaced) puts.set(at % serials, bytes);
+            for (const at of removed) if (!puts.has(at % serials)) gone.add(at % serials);
           }
           const before = statsOf(store);
           const room = transactionBytesMax(
             { appended, scattered: [...puts.values(), ...[...gone].map(() => 0)], metaBytes, logEntries },
             { usedBytes: (before.lastPageNumber + 1) * before.pageSize, pageBytes: before.pageSize },
           );
-          const first = slots;
-          slots += appended.length;
+          const first = serials;
+          serials += appended.length;
           const log = logChanges(store, testEntries(logEntries, logged));
           logged += logEntries;
           await store.batch(() => {
             for (const [key, page] of log) void store.put(key, page);
             for (const [i, bytes] of appended.entries()) void store.put(first + i, Buffer.alloc(bytes, i));
-            for (const [slot, bytes] of puts) void store.put(slot, Buffer.alloc(bytes, slot));
-            for (const slot of gone) void store.remove(slot);
+            for (const [serial, bytes] of puts) void store.put(serial, Buffer.alloc(bytes, serial));
+            for (const serial of gone) void store.remove(serial);
             void store.put(-1, Buffer.alloc(metaBytes));
           });
           const grown = (statsOf(store).lastPageNumber - before.lastPageNumber) * before.pageSize;

@@ -1,15 +1,15 @@
 /**
- * The header of a store, kept beside its records: the caller's meta, and the tally of all records.
+ * The header of a store, kept beside its records: the caller's meta, and the control total of all records.
  *
  *   length of the text (uint32 big-endian) ++ JSON text ++ the caller's metadata, opaque
  */
 import type { BatchMeta, StoreMeta } from '../ports.ts';
-import type { Tally } from './tally.ts';
+import type { ControlTotal } from './control-total.ts';
 
 /** What a store keeps beside its records. */
 export interface StoreHeader {
   readonly meta: StoreMeta;
-  readonly tally: Tally;
+  readonly total: ControlTotal;
 }
 
 interface Text {
@@ -29,9 +29,9 @@ export function metaAfter(before: StoreMeta | null, { follows, ...meta }: BatchM
   return { ...meta, metadata: stored && Buffer.concat([stored, meta.metadata ?? new Uint8Array(0)]) };
 }
 
-export function encodeHeader({ meta, tally }: StoreHeader): Buffer {
+export function encodeHeader({ meta, total }: StoreHeader): Buffer {
   const { sequence, wallMs, counter, metadata } = meta;
-  const text: Text = { sequence, wallMs, counter, ...tally, hasKnowledge: metadata !== null };
+  const text: Text = { sequence, wallMs, counter, ...total, hasKnowledge: metadata !== null };
   const bytes = Buffer.from(JSON.stringify(text));
   const length = Buffer.alloc(4);
   length.writeUInt32BE(bytes.length);
@@ -45,5 +45,5 @@ export function decodeHeader(bytes: Uint8Array): StoreHeader {
   const text = JSON.parse(all.toString('utf8', 4, end)) as Text;
   const { sequence, wallMs, counter, records, sum, hasKnowledge } = text;
   const metadata = hasKnowledge ? Uint8Array.from(all.subarray(end)) : null;
-  return { meta: { sequence, wallMs, counter, metadata }, tally: { records, sum } };
+  return { meta: { sequence, wallMs, counter, metadata }, total: { records, sum } };
 }

@@ -195,7 +195,9 @@ describe('the stored log of commits', () => {
   ])('goes on %s', async (_how, zeroed, said) => {
     await withRecords();
     const journal = new Journal(dir);
-    await journal.append(encodeBatch({ ...batch([]), put: [{ slot: 100, bytes: Buffer.from('the last') }] }));
+    await journal.append(
+      encodeBatch({ ...batch([]), put: [{ serial: 100, bytes: Buffer.from('the last') }] }),
+    );
     journal.close();
     const db = openDatabase(dir);
     await db.put(JOURNAL_KEY, encodeMark(journal.mark));
@@ -210,9 +212,9 @@ describe('the stored log of commits', () => {
   /** A closed store with 100 records, and a log named 10 whose page 3 is nearly full. */
   async function withRecords(): Promise<LmdbStorage> {
     const storage = await LmdbStorage.open(dir);
-    const put = Array.from({ length: 100 }, (_, slot) => ({
-      slot,
-      bytes: Buffer.from(`record ${slot} `.padEnd(400)),
+    const put = Array.from({ length: 100 }, (_, serial) => ({
+      serial,
+      bytes: Buffer.from(`record ${serial} `.padEnd(400)),
     }));
     await storage.write({ ...batch(testEntries(250)), put });
     await storage.close();

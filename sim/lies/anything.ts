@@ -11,7 +11,7 @@ import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { recordsOf, type SyncRequest } from '../../node/protocol/sync/messages.ts';
 import type { Answer, LiarModules, Lies } from '../liar.ts';
 import { below } from '../rng.ts';
-import { nothingBelow, vectorUpTo } from './words.ts';
+import { nothingBelow, vectorUpTo } from './false-claims.ts';
 
 /** The largest clock error that it claims, in ms. */
 const CLOCK_LIE_MS = 120_000;
@@ -19,11 +19,11 @@ const CLOCK_LIE_MS = 120_000;
 const KEPT_SHARE = 0.1;
 /** A guess: enough to choose from. */
 const KEPT_MAX = 1_000;
-/** How long a story lasts at most. A story is a lie that stays consistent over several messages. */
-const STORY_MS_MAX = 10_000;
+/** How long an episode lasts at most. An episode is a lie that stays consistent over several messages. */
+const EPISODE_MS_MAX = 10_000;
 
 /** The lies that it tells for a while. A null field is drawn again for each message. */
-interface Story {
+interface Episode {
   readonly until: number;
   /** share of messages that contain a lie */
   readonly share: number;
@@ -33,22 +33,22 @@ interface Story {
 }
 
 export function anything(modules: LiarModules): Lies {
-  const storyteller = new Storyteller(modules);
+  const liar = new RandomLiar(modules);
   return {
-    beacon: (truth, to) => storyteller.beacon(truth, to),
-    question: (truth) => storyteller.question(truth),
-    answer: (truth, question) => storyteller.answer(truth, question),
-    acknowledgement: (truth) => storyteller.acknowledgement(truth),
-    records: (known) => storyteller.records(known),
+    beacon: (truth, to) => liar.beacon(truth, to),
+    question: (truth) => liar.question(truth),
+    answer: (truth, question) => liar.answer(truth, question),
+    acknowledgement: (truth) => liar.acknowledgement(truth),
+    records: (known) => liar.records(known),
   };
 }
 
-class Storyteller {
+class RandomLiar {
   readonly #modules: LiarModules;
   /** saved records to replay; they may have been replaced since */
   readonly #old: VerifiedRecord[] = [];
   #sequence = 1;
-  #story: Story = { until: 0, share: 0, root: 0, vector: 0, lie: '' as Digest };
+  #episode: Episode = { until: 0, share: 0, root: 0, vector: 0, lie: '' as Digest };
 
   constructor(modules: LiarModules) {
     this.#modules = modules;
@@ -150,14 +150,14 @@ class Storyteller {
     return this.#modules.rng() < this.#told().share;
   }
 
-  #told(): Story {
+  #told(): Episode {
     const { rng, wallMs } = this.#modules;
     const now = wallMs();
-    if (now < this.#story.until) return this.#story;
+    if (now < this.#episode.until) return this.#episode;
     const oneOf = (): number | null => (rng() < 0.3 ? null : below(rng, 3));
     const lie = Array.from({ length: 64 }, () => below(rng, 16).toString(16)).join('') as Digest;
     const share = rng() < 0.5 ? 1 : rng();
-    this.#story = { until: now + STORY_MS_MAX * rng(), share, root: oneOf(), vector: oneOf(), lie };
-    return this.#story;
+    this.#episode = { until: now + EPISODE_MS_MAX * rng(), share, root: oneOf(), vector: oneOf(), lie };
+    return this.#episode;
   }
 }

@@ -12,7 +12,7 @@ import type { VersionVector } from '../../node/protocol/state/version-vector.ts'
 import { forge } from '../forgery.ts';
 import type { LiarModules, Lies } from '../liar.ts';
 import { nextSequence } from './floods.ts';
-import { NO_ROOT } from './words.ts';
+import { NO_ROOT } from './false-claims.ts';
 
 /** More than one, because a busy member drops gossip and nobody sends a forgery again. */
 const FORGED_COMMITS = 5;

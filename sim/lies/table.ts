@@ -3,7 +3,13 @@ import type { LiarModules, Lies } from '../liar.ts';
 import { anything } from './anything.ts';
 import { forgesSeal, omitsCommits, reordersChain, withholdsCommits } from './commits.ts';
 import { crowdsKey, equivocates, fillsContext, inventsAuthors, inventsMembers } from './floods.ts';
-import { acknowledgesForAll, coversAll, echoes, replaysAcknowledgement, tellsWrongTime } from './words.ts';
+import {
+  acknowledgesForAll,
+  coversAll,
+  echoes,
+  replaysAcknowledgement,
+  tellsWrongTime,
+} from './false-claims.ts';
 
 export const LIES = {
   /** says that it has replaced whatever others offer */

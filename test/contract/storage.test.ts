@@ -14,8 +14,8 @@ describeStorage('MemoryStorage', async () => {
   const disk = newMemoryDisk();
   return {
     open: async () => new MemoryStorage(disk),
-    damage: async (slot) => flipOneBit(disk.records.get(slot)),
-    lose: async (slot) => expect(disk.records.delete(slot)).toBe(true),
+    damage: async (serial) => flipOneBit(disk.records.get(serial)),
+    lose: async (serial) => expect(disk.records.delete(serial)).toBe(true),
     dispose: async () => undefined,
   };
 });
@@ -30,7 +30,7 @@ async function lmdbWorld(opening: (dir: string) => Promise<LmdbStorage>): Promis
   const dir = join(parent, 'state');
   return {
     open: () => opening(dir),
-    damage: async (_slot, bytes) => {
+    damage: async (_serial, bytes) => {
       const file = join(dir, 'data.mdb');
       const content = await readFile(file);
       // copy-on-write leaves older copies of a page behind: all of them are damaged
@@ -42,9 +42,9 @@ async function lmdbWorld(opening: (dir: string) => Promise<LmdbStorage>): Promis
       expect(found).toBeGreaterThan(0);
       await writeFile(file, content);
     },
-    lose: async (slot) => {
+    lose: async (serial) => {
       const db = open<Buffer, number>({ path: dir, noSubdir: false, encoding: 'binary' });
-      expect(await db.remove(slot)).toBe(true);
+      expect(await db.remove(serial)).toBe(true);
       await db.close();
     },
     dispose: () => rm(parent, { recursive: true, force: true }),

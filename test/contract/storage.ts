@@ -9,10 +9,10 @@ import { StorageCorruptError, StorageFailedError } from '../../node/errors.ts';
 export interface StorageWorld {
   /** Opens the store over what earlier ones left. */
   open(): Promise<Storage>;
-  /** Flips one bit of the value kept under this slot, behind a closed store's back. */
-  damage(slot: number, bytes: Uint8Array): Promise<void>;
+  /** Flips one bit of the value kept under this serial, behind a closed store's back. */
+  damage(serial: number, bytes: Uint8Array): Promise<void>;
   /** Takes the value out of a closed store, so that nothing is left of it. */
-  lose(slot: number): Promise<void>;
+  lose(serial: number): Promise<void>;
   dispose(): Promise<void>;
 }
 
@@ -37,7 +37,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       expect(dump(storage)).toEqual({ meta: null, records: [] });
     });
 
-    it('gives back after a restart what was committed, in slot order', async () => {
+    it('gives back after a restart what was written, in serial order', async () => {
       await storage.write(batch(1, { 7: 'seven', 300: 'three hundred', 0: 'zero' }));
       await storage.write(batch(2, { 65_536: 'big', 8: '' }));
       await reopen();
@@ -64,17 +64,17 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     });
 
     it('reads one record after the other while others are written, each once it is there', async () => {
-      const texts = Array.from({ length: 40 }, (_, slot) => `${slot} `.repeat(5_000));
-      const read = (slot: number): string | null => {
-        const bytes = storage.read(slot);
+      const texts = Array.from({ length: 40 }, (_, serial) => `${serial} `.repeat(5_000));
+      const read = (serial: number): string | null => {
+        const bytes = storage.read(serial);
         return bytes === null ? null : Buffer.from(bytes).toString('utf8');
       };
-      for (const [slot, text] of texts.entries()) {
-        await storage.write(batch(slot, { [slot]: text }));
-        for (const known of [0, slot >> 1, slot]) expect([null, texts[known]]).toContain(read(known));
+      for (const [serial, text] of texts.entries()) {
+        await storage.write(batch(serial, { [serial]: text }));
+        for (const known of [0, serial >> 1, serial]) expect([null, texts[known]]).toContain(read(known));
       }
       expect(await poll(async () => read(39), { everyMs: 5, budgetMs: 5_000 })).toBe(texts[39]);
-      expect(texts.map((_, slot) => read(slot))).toEqual(texts);
+      expect(texts.map((_, serial) => read(serial))).toEqual(texts);
       expect(read(40)).toBeNull();
       await storage.write(batch(41, {}, [3]));
       const isGone = async (): Promise<true | null> => (read(3) === null ? true : null);
@@ -117,7 +117,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
         new Uint8Array(200_000).fill(255),
       ];
       await storage.write({
-        put: values.map((bytes, slot) => ({ slot, bytes })),
+        put: values.map((bytes, serial) => ({ serial, bytes })),
         remove: [],
         meta: { sequence: 1, wallMs: 1, counter: 65_535, metadata: null },
       });
@@ -129,7 +129,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     it('keeps what the caller gave, even when the caller reuses its buffer', async () => {
       const bytes = Buffer.from('first');
       const done = storage.write({
-        put: [{ slot: 1, bytes }],
+        put: [{ serial: 1, bytes }],
         remove: [],
         meta: { sequence: 1, wallMs: 1, counter: 0, metadata: null },
       });
@@ -152,14 +152,14 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       expect(dump(storage).records).toEqual([[1, 'one']]);
     });
 
-    it('names the slot whose bytes are not what was written', async () => {
+    it('names the serial whose bytes are not what was written', async () => {
       const value = 'a value that is long enough to be found in a file';
       await storage.write(batch(1, { 4: 'fine', 5: value, 6: 'fine too' }));
       await storage.close();
       await world.damage(5, Buffer.from(value));
       storage = await world.open();
       expect(() => dump(storage)).toThrow(
-        expect.objectContaining({ constructor: StorageCorruptError, slot: 5 }),
+        expect.objectContaining({ constructor: StorageCorruptError, serial: 5 }),
       );
     });
 
@@ -177,7 +177,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     });
 
     it('appends metadata that follows, and replaces all with metadata that does not', async () => {
-      const commit = (text: string, more: { readonly follows?: number } = {}): Promise<void> => {
+      const store = (text: string, more: { readonly follows?: number } = {}): Promise<void> => {
         const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: Buffer.from(text), ...more };
         return storage.write({ put: [], remove: [], meta });
       };
@@ -185,14 +185,14 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
         await reopen();
         return Buffer.from(storage.load().meta?.metadata ?? []).toString();
       };
-      await commit('one');
-      await commit(' two', { follows: 3 });
+      await store('one');
+      await store(' two', { follows: 3 });
       expect(await stored()).toBe('one two');
-      await commit(' three', { follows: 7 });
+      await store(' three', { follows: 7 });
       expect(await stored()).toBe('one two three');
-      await commit(' four', { follows: 13 });
-      await commit('new');
-      await commit('er', { follows: 3 });
+      await store(' four', { follows: 13 });
+      await store('new');
+      await store('er', { follows: 3 });
       expect(await stored()).toBe('newer');
     });
 
@@ -207,7 +207,12 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       });
 
       it('reads what is sound and nothing else', () => {
-        expect([4, 5, 6, 7].map((slot) => storage.read(slot)?.length ?? null)).toEqual([4, null, 8, null]);
+        expect([4, 5, 6, 7].map((serial) => storage.read(serial)?.length ?? null)).toEqual([
+          4,
+          null,
+          8,
+          null,
+        ]);
       });
 
       it('loads the sound records and reports the others', () => {
@@ -216,22 +221,22 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
           [4, 'fine'],
           [6, 'fine too'],
         ]);
-        expect(faults.map(({ slot }) => slot)).toEqual([5, null]);
+        expect(faults.map(({ serial }) => serial)).toEqual([5, null]);
         expect(Buffer.from(faults[0]?.bytes ?? [])).toHaveLength(value.length);
         expect(faults[1]?.detail).toMatch(/expected 4 records, found 3/);
       });
 
-      it('reports them at every start until they are mended, whatever is committed', async () => {
+      it('reports them at every start until they are mended, whatever is written', async () => {
         survey(storage);
         await storage.write(batch(2, { 8: 'new' }, [4]));
         await reopen();
-        expect(survey(storage).faults.map(({ slot }) => slot)).toEqual([5, null]);
+        expect(survey(storage).faults.map(({ serial }) => serial)).toEqual([5, null]);
         await storage.write(batch(3, { 5: 'another one in its place' }));
         await reopen();
-        expect(survey(storage).faults.map(({ slot }) => slot)).toEqual([null]);
+        expect(survey(storage).faults.map(({ serial }) => serial)).toEqual([null]);
       });
 
-      it('reports nothing more once they are mended, together with what is committed meanwhile', async () => {
+      it('reports nothing more once they are mended, together with what is written meanwhile', async () => {
         survey(storage);
         await Promise.all([
           storage.write(batch(2, { 8: 'new' })),
@@ -257,7 +262,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
       await world.lose(4);
       storage = await world.open();
       expect(() => dump(storage)).toThrow(
-        expect.objectContaining({ constructor: StorageCorruptError, slot: null }),
+        expect.objectContaining({ constructor: StorageCorruptError, serial: null }),
       );
     });
   });
@@ -266,7 +271,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
 /** @param n also the sequence of the batch's meta */
 function batch(n: number, put: Readonly<Record<number, string>>, remove: readonly number[] = []): StoreBatch {
   return {
-    put: Object.entries(put).map(([slot, text]) => ({ slot: Number(slot), bytes: Buffer.from(text) })),
+    put: Object.entries(put).map(([serial, text]) => ({ serial: Number(serial), bytes: Buffer.from(text) })),
     remove,
     meta: { sequence: n, wallMs: 1000 + n, counter: 0, metadata: null },
   };
@@ -279,8 +284,8 @@ function dump(storage: Storage): {
   const { meta, records } = storage.load();
   return {
     meta,
-    records: Array.from(records, ({ slot, bytes }): [number, string] => [
-      slot,
+    records: Array.from(records, ({ serial, bytes }): [number, string] => [
+      serial,
       Buffer.from(bytes).toString('utf8'),
     ]),
   };
@@ -292,8 +297,8 @@ function survey(storage: Storage): {
 } {
   const faults: StoreFault[] = [];
   const { records } = storage.load((fault) => faults.push(fault));
-  const sound = Array.from(records, ({ slot, bytes }): [number, string] => [
-    slot,
+  const sound = Array.from(records, ({ serial, bytes }): [number, string] => [
+    serial,
     Buffer.from(bytes).toString('utf8'),
   ]);
   return { records: sound, faults };

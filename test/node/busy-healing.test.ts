@@ -2,7 +2,7 @@
 import { Loss } from '../../node/protocol/state/loss.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { ANSWER_DEFAULTS } from '../../node/protocol/sync/options.ts';
-import { Healing } from '../../node/runtime/healing.ts';
+import { StoreRepair } from '../../node/runtime/store-repair.ts';
 import { startHosts } from '../../sim/cluster.ts';
 import type { Host } from '../../sim/host.ts';
 import { distantWorld } from '../support/distant-world.ts';
@@ -106,7 +106,7 @@ async function heal(host: Host, write: (n: number) => void): Promise<string | nu
   const loss = new Loss({ seen: null, sound: new VersionVector(), records: null, dots: [] });
   let observed = host.events.length;
   host.start(loss);
-  const healing = new Healing(
+  const storeRepair = new StoreRepair(
     {
       state: host.core.state,
       peers: () => host.core.peers(),
@@ -119,14 +119,14 @@ async function heal(host: Host, write: (n: number) => void): Promise<string | nu
     },
     { loss, faults: [] },
   );
-  healing.start();
+  storeRepair.start();
 
-  for (let n = 0; n < 60_000 / WRITE_EVERY_MS && healing.reason !== null; n += 1) {
+  for (let n = 0; n < 60_000 / WRITE_EVERY_MS && storeRepair.reason !== null; n += 1) {
     write(n);
     clock.pass(WRITE_EVERY_MS);
-    for (const { event } of host.events.slice(observed)) healing.observe(event);
+    for (const { event } of host.events.slice(observed)) storeRepair.observe(event);
     observed = host.events.length;
     await Promise.resolve();
   }
-  return healing.reason;
+  return storeRepair.reason;
 }

@@ -20,18 +20,18 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
   [
     'a flipped byte in a value',
     (file) => damageValue(file, VALUE, (bytes, at) => void (bytes[at] = (bytes[at] ?? 0) ^ 0x20)),
-    /slot 31, key \\?"key-30/g,
+    /serial 31, key \\?"key-30/g,
   ],
   [
     'a page of zeros',
     (file) =>
       damageValue(file, VALUE, (bytes, at) => void bytes.fill(0, at - (at % PAGE), at - (at % PAGE) + PAGE)),
-    /page \d+ \(slots above \d+ and below \d+\) is damaged/g,
+    /page \d+ \(serials above \d+ and below \d+\) is damaged/g,
   ],
   [
     'a file that is cut short',
     (file) => truncateSync(file, PAGE * 3),
-    /page \d+ \(unknown slots\) lies beyond the end of the file/g,
+    /page \d+ \(unknown serials\) lies beyond the end of the file/g,
   ],
 ];
 

@@ -31,10 +31,10 @@ describe('a node that is killed', () => {
     const loseOne = async (storeDir: string, certain: readonly string[]): Promise<void> => {
       const storage = await LmdbStorage.open(storeDir);
       const { meta, records } = storage.load();
-      const slots = new Map(
-        Array.from(records, ({ slot, bytes }) => [decodeRecord(canonicalOf(bytes)).key, slot]),
+      const serials = new Map(
+        Array.from(records, ({ serial, bytes }) => [decodeRecord(canonicalOf(bytes)).key, serial]),
       );
-      const lost = slots.get(certain[0] ?? '');
+      const lost = serials.get(certain[0] ?? '');
       if (meta === null || lost === undefined) throw new Error('no acknowledged write after a round');
       await storage.write({ put: [], remove: [lost], meta });
       await storage.close();
@@ -55,7 +55,7 @@ describe('a node that is killed', () => {
         const twin = signRecord({ ...decodeRecord(canonicalOf(first.bytes)), value: '-1' }, (bytes) =>
           identity.sign(bytes),
         );
-        await storage.write({ put: [{ slot: first.slot, bytes: keptForm(twin) }], remove: [], meta });
+        await storage.write({ put: [{ serial: first.serial, bytes: keptForm(twin) }], remove: [], meta });
         await storage.close();
       };
       const report = await killRounds({ ...ONE_FULL_ROUND, whileDead: useTwice });

@@ -80,7 +80,7 @@ async function stored(authors: number) {
       value,
       stamp,
     });
-    return { slot: n + 1, bytes: keptForm(record) };
+    return { serial: n + 1, bytes: keptForm(record) };
   };
   const meta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
   for (let from = 0; from < RECORDS; from += BATCH)

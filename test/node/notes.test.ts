@@ -2,7 +2,7 @@
 import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
 import { LogResponse, StateResponse } from '../../node/http/schemas.ts';
-import { doContradict, storyOfNote } from '../../node/protocol/state/log/contradiction.ts';
+import { doContradict, claimOfNote } from '../../node/protocol/state/log/contradiction.ts';
 import { readStateNote, type StateNote } from '../../node/protocol/state/proof/state-note.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
 
@@ -35,7 +35,7 @@ it('a node signs its root and the end of its log, over a restart too', async () 
   const sequences = notes.map(({ log }) => log?.sequence ?? 0);
   expect(sequences).toEqual(sequences.toSorted((a, b) => a - b));
   expect(new Set(sequences).size).toBe(3);
-  const stories = notes.flatMap((note) => storyOfNote(note) ?? []);
+  const stories = notes.flatMap((note) => claimOfNote(note) ?? []);
   expect(stories.some((one) => stories.some((other) => doContradict(one, other)))).toBe(false);
 }, 120_000);
 

@@ -261,11 +261,11 @@ async function faultOf(
     try {
       const { meta, records } = storage.load();
       const texts = new Map(
-        Array.from(records, ({ slot, bytes }) => [slot, Buffer.from(bytes).toString().trim()]),
+        Array.from(records, ({ serial, bytes }) => [serial, Buffer.from(bytes).toString().trim()]),
       );
       const last = meta?.sequence ?? 0;
       if (last < promised) return `batch ${promised} was promised, ${last} is the last`;
-      for (const slot of [0, 1, 2]) if (texts.get(slot) !== String(last)) return `half of batch ${last}`;
+      for (const serial of [0, 1, 2]) if (texts.get(serial) !== String(last)) return `half of batch ${last}`;
       for (let n = 1; n <= last; n += 1) if (texts.get(n + 10) !== String(n)) return `batch ${n} is gone`;
       return null;
     } finally {

@@ -119,9 +119,9 @@ describe('the scrub', () => {
   async function make(youngBytesMax = 0) {
     storage = await LmdbStorage.open(dir);
     const work = { reads: 0, keys: 0 };
-    const read = (slot: number): Uint8Array | null => {
+    const read = (serial: number): Uint8Array | null => {
       work.reads += 1;
-      return storage.read(slot);
+      return storage.read(serial);
     };
     const bodies = new Bodies({ read }, { packedBytesMax: 1_024, youngBytesMax });
     const [self, author] = [testIdentity(1), testIdentity(2)];
@@ -154,7 +154,7 @@ describe('the scrub', () => {
       const { put = [], remove = [] } = replica.takeChanges() ?? {};
       const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
       await storage.write({
-        put: put.map(({ slot, record }) => ({ slot, bytes: keptForm(record) })),
+        put: put.map(({ serial, record }) => ({ serial, bytes: keptForm(record) })),
         remove,
         meta,
       });

@@ -17,7 +17,7 @@ import type {
 import type {
   AckDemand,
   Precondition,
-  Standing,
+  RecordSummary,
   WriteEntry,
   WriteOutcome,
 } from '../../node/protocol/inputs-effects.ts';
@@ -49,7 +49,7 @@ export class FakeLattice implements LatticeApi {
   #forced: 'P2P' | 'HTTP' | null = null;
   #sequence = 0;
   #eventId = 0;
-  readonly #deleted = new Map<string, Standing>();
+  readonly #deleted = new Map<string, RecordSummary>();
   readonly #listeners = new Set<(event: DatedEvent) => void>();
   readonly #wakers = new Set<() => void>();
 
@@ -76,7 +76,7 @@ export class FakeLattice implements LatticeApi {
     if (this.outcome !== null) return { ...this.outcome, root: this.root() };
     for (const [index, { key, value }] of entries.entries()) {
       const version = this.#versionOf(key);
-      const winner = this.#standings(key)[0] ?? null;
+      const winner = this.#summaries(key)[0] ?? null;
       if (value === null && version === null)
         return { ok: false, reason: 'not-found', key, index, winner, root: this.root() };
       if (!holds(precondition, version))
@@ -86,13 +86,13 @@ export class FakeLattice implements LatticeApi {
       this.#sequence += 1;
       const version = `v${this.#sequence}`;
       const created = this.#versionOf(key) === null;
-      const standings = this.#standings(key);
+      const summaries = this.#summaries(key);
       if (value === null) {
         this.values.delete(key);
         this.#deleted.set(key, { version, author: PEER_ID, timestamp: 1, value });
       } else this.values.set(key, { key, value, version, author: PEER_ID, timestamp: 1, siblings: [] });
       const dot = { author: PEER_ID, sequence: this.#sequence };
-      return { key, version, dot, created, replaced: standings.length > 1 ? standings : [] };
+      return { key, version, dot, created, replaced: summaries.length > 1 ? summaries : [] };
     });
     for (const wake of this.#wakers) wake();
     return { ok: true, written, root: this.root(), acks: 1 };
@@ -227,7 +227,7 @@ export class FakeLattice implements LatticeApi {
       siblings: 0,
       tombstones: 0,
       size: this.values.size,
-      room: { memory: { bytes: 0, bytesMax: Infinity }, store: { bytes: 0, bytesMax: Infinity } },
+      usage: { memory: { bytes: 0, bytesMax: Infinity }, store: { bytes: 0, bytesMax: Infinity } },
       peers: [
         {
           peerId: '12D3KooWOther' as NodeId,
@@ -235,7 +235,7 @@ export class FakeLattice implements LatticeApi {
           url: 'http://127.0.0.1:8001',
           p2p: { state: 'alive', lastHeardMs: 12, rttMs: 1.5 },
           http: { state: 'unknown', lastHeardMs: null, rttMs: null },
-          stableSlot: 0,
+          stableSerial: 0,
           root: null,
         },
       ],
@@ -312,7 +312,7 @@ export class FakeLattice implements LatticeApi {
   }
 
   /** The live records of a key, the winner first. */
-  #standings(key: string): readonly Standing[] {
+  #summaries(key: string): readonly RecordSummary[] {
     const entry = this.values.get(key);
     if (entry !== undefined) return [entry, ...entry.siblings];
     const deleted = this.#deleted.get(key);

@@ -8,32 +8,32 @@ import { contentOf, withChecksum, storedChecksumOf, checkedContent } from '../..
 import { metaAfter } from '../../node/storage/store-meta.ts';
 import {
   difference,
-  faultOfTally,
-  TALLY_ZERO,
+  faultOfTotal,
+  TOTAL_ZERO,
   withoutRecord,
   withRecord,
-  type Tally,
-} from '../../node/storage/tally.ts';
+  type ControlTotal,
+} from '../../node/storage/control-total.ts';
 
 /** What survives the process. */
 export interface MemoryDisk {
   meta: StoreMeta | null;
-  tally: Tally;
-  /** stored values by slot */
+  total: ControlTotal;
+  /** stored values by serial */
   readonly records: Map<number, Uint8Array>;
 }
 
 export function newMemoryDisk(): MemoryDisk {
-  return { meta: null, tally: TALLY_ZERO, records: new Map() };
+  return { meta: null, total: TOTAL_ZERO, records: new Map() };
 }
 
 export class MemoryStorage implements Storage {
   readonly #disk: MemoryDisk;
   #isClosed = false;
-  /** damaged slots that the last load found */
+  /** damaged serials that the last load found */
   #damaged = new Set<number>();
   /** what the last load missed */
-  #loss: Tally = TALLY_ZERO;
+  #loss: ControlTotal = TOTAL_ZERO;
 
   constructor(disk: MemoryDisk = newMemoryDisk()) {
     this.#disk = disk;
@@ -44,15 +44,15 @@ export class MemoryStorage implements Storage {
     return { meta: this.#disk.meta, records: this.#records(damaged ?? raise) };
   }
 
-  read(slot: number): Uint8Array | null {
-    const stored = this.#isClosed ? undefined : this.#disk.records.get(slot);
-    return stored === undefined ? null : checkedContent(slot, stored);
+  read(serial: number): Uint8Array | null {
+    const stored = this.#isClosed ? undefined : this.#disk.records.get(serial);
+    return stored === undefined ? null : checkedContent(serial, stored);
   }
 
   async write(batch: StoreBatch): Promise<void> {
     if (this.#isClosed) throw closed();
-    for (const { slot, bytes } of batch.put) this.#set(slot, withChecksum(slot, bytes));
-    for (const slot of batch.remove) this.#set(slot, null);
+    for (const { serial, bytes } of batch.put) this.#set(serial, withChecksum(serial, bytes));
+    for (const serial of batch.remove) this.#set(serial, null);
     this.#disk.meta = metaAfter(this.#disk.meta, batch.meta);
     // a disk takes a while: no caller may rely on continuing in the same turn
     await Promise.resolve();
@@ -60,9 +60,9 @@ export class MemoryStorage implements Storage {
 
   async clearDamage(): Promise<void> {
     if (this.#isClosed) throw closed();
-    for (const slot of this.#damaged) this.#set(slot, null);
-    this.#disk.tally = difference(this.#disk.tally, this.#loss);
-    this.#loss = TALLY_ZERO;
+    for (const serial of this.#damaged) this.#set(serial, null);
+    this.#disk.total = difference(this.#disk.total, this.#loss);
+    this.#loss = TOTAL_ZERO;
     await Promise.resolve();
   }
 
@@ -71,45 +71,45 @@ export class MemoryStorage implements Storage {
     await Promise.resolve();
   }
 
-  #set(slot: number, stored: Uint8Array | null): void {
+  #set(serial: number, stored: Uint8Array | null): void {
     const disk = this.#disk;
-    const before = disk.records.get(slot);
-    // damaged records stay in the tally until the loss is mended
-    if (!this.#damaged.delete(slot) && before !== undefined)
-      disk.tally = withoutRecord(disk.tally, storedChecksumOf(before));
-    if (stored === null) disk.records.delete(slot);
+    const before = disk.records.get(serial);
+    // damaged records stay in the control total until the loss is mended
+    if (!this.#damaged.delete(serial) && before !== undefined)
+      disk.total = withoutRecord(disk.total, storedChecksumOf(before));
+    if (stored === null) disk.records.delete(serial);
     else {
-      disk.tally = withRecord(disk.tally, storedChecksumOf(stored));
-      disk.records.set(slot, stored);
+      disk.total = withRecord(disk.total, storedChecksumOf(stored));
+      disk.records.set(serial, stored);
     }
   }
 
   *#records(
     damaged: (fault: StoreFault) => void,
-  ): Iterable<{ readonly slot: number; readonly bytes: Uint8Array }> {
-    const { tally } = this.#disk;
+  ): Iterable<{ readonly serial: number; readonly bytes: Uint8Array }> {
+    const { total } = this.#disk;
     const bad = new Set<number>();
-    let found = TALLY_ZERO;
+    let found = TOTAL_ZERO;
     const snapshot = [...this.#disk.records].toSorted(([a], [b]) => a - b);
-    for (const [slot, stored] of snapshot) {
-      const bytes = checkedContent(slot, stored);
+    for (const [serial, stored] of snapshot) {
+      const bytes = checkedContent(serial, stored);
       if (bytes === null) {
-        bad.add(slot);
-        damaged({ slot, records: 1, detail: 'checksum mismatch', bytes: contentOf(stored) });
+        bad.add(serial);
+        damaged({ serial, records: 1, detail: 'checksum mismatch', bytes: contentOf(stored) });
       } else {
         found = withRecord(found, storedChecksumOf(stored));
-        yield { slot, bytes };
+        yield { serial, bytes };
       }
     }
     this.#damaged = bad;
-    this.#loss = difference(tally, found);
-    const fault = faultOfTally(tally, found, bad.size);
-    if (fault !== null) damaged({ slot: null, records: null, detail: fault, bytes: null });
+    this.#loss = difference(total, found);
+    const fault = faultOfTotal(total, found, bad.size);
+    if (fault !== null) damaged({ serial: null, records: null, detail: fault, bytes: null });
   }
 }
 
-function raise({ slot, detail }: StoreFault): never {
-  throw new StorageCorruptError({ slot, detail });
+function raise({ serial, detail }: StoreFault): never {
+  throw new StorageCorruptError({ serial, detail });
 }
 
 function closed(): StorageFailedError {

@@ -144,7 +144,7 @@ async function start({ connectionsMax = Infinity, requests = 0 }) {
   const server = apiServer(
     {
       api: new FakeLattice(),
-      // Like the route that unseals requests, this one replaces the headers of a member's request.
+      // Like the route that decrypts requests, this one replaces the headers of a member's request.
       extensions: [
         (request, _response, next) => {
           if (request.headers['x-member'] !== undefined) request.headers = { host: request.headers.host };

@@ -26,7 +26,7 @@ const POOLS = {
   eventStreams: { capacity: 64, ...STREAM_SHARES },
   /** Clients of `/api/lattice/watch`. A guess: each may take 80 KiB. */
   watchers: { capacity: 256, ...STREAM_SHARES },
-  /** A proof waits for the commit under way. With sixteen large siblings it holds 3 MB meanwhile. */
+  /** A proof waits for the flush under way. With sixteen large siblings it holds 3 MB meanwhile. */
   proofs: { capacity: 16, queueMax: 4_096, waitMs: 10_000 },
 
   // Weights are bytes of memory.

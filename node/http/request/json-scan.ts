@@ -3,7 +3,7 @@
  * Every body takes this pass, so it allocates nothing.
  */
 
-export interface Survey {
+export interface JsonScan {
   /** nesting of lists and objects */
   readonly depth: number;
   /** of all objects together, as written */
@@ -28,7 +28,7 @@ const CLOSE_BRACKET = 0x5d;
 const MINUS = 0x2d;
 
 /** @param text valid JSON */
-export function survey(text: string): Survey {
+export function survey(text: string): JsonScan {
   let depth = 0;
   let deepest = 0;
   let members = 0;

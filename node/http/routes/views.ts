@@ -5,10 +5,10 @@
  * record cannot lose digits or exhaust the stack here.
  */
 import type { LinkStatus, NodeStatus, ProofDocument, ReadEntry } from '../../ports.ts';
-import type { Standing } from '../../protocol/inputs-effects.ts';
-import type { Use } from '../../protocol/state/write.ts';
+import type { RecordSummary } from '../../protocol/inputs-effects.ts';
+import type { Usage } from '../../protocol/state/write.ts';
 import { ABSENT_TOLD_MAX, VALUE_BYTES_MAX } from '../schemas.ts';
-import type { LinkStatusResponse, StandingResponse, StatusResponse } from '../schemas.ts';
+import type { LinkStatusResponse, RecordSummaryResponse, StatusResponse } from '../schemas.ts';
 
 /** The answer of `GET /api/lattice/p2p/status`. */
 export function statusView(status: NodeStatus): StatusResponse {
@@ -36,10 +36,10 @@ export function statusView(status: NodeStatus): StatusResponse {
     has_peers: reached > 0,
     merkle_root: status.root,
     state_size: status.size,
-    state_bytes: status.room.memory.bytes,
-    state_bytes_max: limitOf(status.room.memory),
-    store_bytes: status.room.store.bytes,
-    store_bytes_max: limitOf(status.room.store),
+    state_bytes: status.usage.memory.bytes,
+    state_bytes_max: limitOf(status.usage.memory),
+    store_bytes: status.usage.store.bytes,
+    store_bytes_max: limitOf(status.usage.store),
     peers: status.peers.map((peer) => ({
       peer_id: peer.peerId,
       ...(peer.zone !== null && { zone: peer.zone }),
@@ -69,7 +69,7 @@ export function statusView(status: NodeStatus): StatusResponse {
   };
 }
 
-function limitOf({ bytesMax }: Use): number | null {
+function limitOf({ bytesMax }: Usage): number | null {
   return Number.isFinite(bytesMax) ? bytesMax : null;
 }
 
@@ -89,9 +89,9 @@ export function absentText({ siblings }: ReadEntry): string {
 }
 
 /** The current record of a key, for a client whose write was refused because of it; null when the node has none. */
-export function standingView(standing: Standing | null): StandingResponse | null {
-  if (standing === null) return null;
-  const { version, author, timestamp, value } = standing;
+export function summaryView(summary: RecordSummary | null): RecordSummaryResponse | null {
+  if (summary === null) return null;
+  const { version, author, timestamp, value } = summary;
   return { version, author, timestamp, deleted: value === null };
 }
 
@@ -99,12 +99,12 @@ export function standingView(standing: Standing | null): StandingResponse | null
  * JSON text of the records that a write over a conflict replaced. Values are included until their total reaches the
  * size limit of one value.
  */
-export function replacedText(replaced: readonly Standing[]): string {
+export function replacedText(replaced: readonly RecordSummary[]): string {
   let left = VALUE_BYTES_MAX;
-  const texts = replaced.map((standing) => {
-    const { value } = standing;
+  const texts = replaced.map((summary) => {
+    const { value } = summary;
     left -= Buffer.byteLength(value ?? '');
-    const head = JSON.stringify(standingView(standing));
+    const head = JSON.stringify(summaryView(summary));
     // '' is the value of a record whose bytes are lost, or that a large batch left out.
     return left < 0 || value === '' ? head : `${head.slice(0, -1)},"value":${value ?? 'null'}}`;
   });

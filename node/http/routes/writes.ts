@@ -12,7 +12,7 @@ import { stoppingProblem } from '../middleware/problems.ts';
 import { parseQuery } from '../request/query.ts';
 import type { RouteContext } from './context.ts';
 import { ACK_TIMEOUT_MS, WriteQuery } from '../schemas.ts';
-import { standingView } from './views.ts';
+import { summaryView } from './views.ts';
 
 type Written = Extract<WriteAnswer, { ok: true }>;
 type Unwritten = Extract<WriteAnswer, { ok: false }>;
@@ -150,7 +150,7 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
       const { version, winner } = outcome;
       const what = version === null ? 'The key has no value here.' : `The key is at version ${version}.`;
       return new HttpProblem('precondition-failed', what + weakTagsNote(request), {
-        extra: { version, condition: LOCAL, current: standingView(winner) },
+        extra: { version, condition: LOCAL, current: summaryView(winner) },
       });
     }
     case 'not-found': {
@@ -158,7 +158,7 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
       const what = `Nothing to delete: the key ${JSON.stringify(key.slice(0, 80))} has no value here.`;
       const isBatch = request.method === 'POST' && request.url?.includes('/lattice/state') === true;
       return new HttpProblem('not-found', isBatch ? `${what} Nothing of the batch was written.` : what, {
-        extra: { key, ...(isBatch ? { index } : {}), current: standingView(winner) },
+        extra: { key, ...(isBatch ? { index } : {}), current: summaryView(winner) },
       });
     }
     case 'full': {

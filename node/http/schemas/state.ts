@@ -124,20 +124,20 @@ export const KeysResponse = z.object({
 });
 export type KeysResponse = z.infer<typeof KeysResponse>;
 
-const standingFields = { version: Version, author: Author, timestamp: WrittenAt, deleted: Deleted };
+const summaryFields = { version: Version, author: Author, timestamp: WrittenAt, deleted: Deleted };
 
 /** The record that wins now, without its value. */
-const StandingResponse = z
-  .object(standingFields)
+const RecordSummaryResponse = z
+  .object(summaryFields)
   .describe(
     'The key’s current record, which may be a delete. Author and time tell whether it is your own write.',
   );
-export type StandingResponse = z.infer<typeof StandingResponse>;
+export type RecordSummaryResponse = z.infer<typeof RecordSummaryResponse>;
 
 const replaced = z
   .array(
     z.object({
-      ...standingFields,
+      ...summaryFields,
       value: z
         .unknown()
         .optional()
@@ -231,14 +231,16 @@ export const AbsentProblem = Problem.extend({
 export const PreconditionProblem = Problem.extend({
   version: z.string().nullable().describe('The key’s current version. Null: it has no value.'),
   condition,
-  current: StandingResponse.nullable().optional(),
+  current: RecordSummaryResponse.nullable().optional(),
 });
 
 /** The request deletes a key that has no value. Nothing of its batch was written. */
 export const NothingToDeleteProblem = Problem.extend({
   key: z.string().describe('The key that has no value.'),
   index: z.number().int().nonnegative().optional().describe('Position of the entry in the batch, from 0.'),
-  current: StandingResponse.nullable().describe('The earlier delete, while the node still remembers it.'),
+  current: RecordSummaryResponse.nullable().describe(
+    'The earlier delete, while the node still remembers it.',
+  ),
 });
 
 /** 504: the write is durable on `acks` members, this node included, and keeps spreading. */

@@ -85,11 +85,11 @@ const STATUS = '/api/lattice/p2p/status';
     ['answers probes that speak plain HTTP', '10.0.0.9', false, '/ready', null],
     ['answers TLS', '10.0.0.9', true, STATUS, null],
     ['answers this machine', '127.0.0.1', false, STATUS, null],
-    ['answers members, who seal their requests', '10.0.0.9', false, '/sealed', null],
+    ['answers members, who encrypt their requests', '10.0.0.9', false, '/encrypted', null],
   ])('%s', (_name, remoteAddress, encrypted, url, status) => {
     const listener = new TlsListener(new HttpServerLike() as never, optionsOf(ca), () => undefined);
     const request = { url, socket: { remoteAddress, encrypted } } as unknown as IncomingMessage;
-    const problem = listener.problemOf(request, ({ url: asked }) => asked === '/sealed');
+    const problem = listener.problemOf(request, ({ url: asked }) => asked === '/encrypted');
     expect(problem?.status ?? null).toBe(status);
   });
 

@@ -2,7 +2,7 @@
  * TLS and plain HTTP on one port. The first byte of a connection tells them apart, so members and probes need no other
  * port.
  *
- * Plain HTTP stays open for what needs no TLS: clients on this machine, members, whose requests are sealed (ADR 40),
+ * Plain HTTP stays open for what needs no TLS: clients on this machine, members, whose requests are encrypted (ADR 40),
  * and the two probes.
  */
 import type { IncomingMessage, Server } from 'node:http';

@@ -8,7 +8,7 @@ import {
   DuplicateIdDetector,
   TWINS_HEADER,
   type HolderHeaders,
-  type Twin,
+  type DuplicateProcess,
 } from './duplicate-ids.ts';
 
 const [ada, ben] = [identityFromSeed(Buffer.alloc(32, 1)), identityFromSeed(Buffer.alloc(32, 2))];
@@ -129,7 +129,7 @@ interface Process {
   readonly id: SigningIdentity['id'];
   readonly instance: string;
   readonly duplicateIds: DuplicateIdDetector;
-  readonly twins: Twin[];
+  readonly twins: DuplicateProcess[];
   /** members that it wants to ask again at once */
   readonly asked: string[];
   now: number;

@@ -21,7 +21,7 @@ export const HOLDER_HEADER = 'aethel-holder';
 export const TWINS_HEADER = 'aethel-twins';
 
 /** Another live process with the identity of `peer`, which may be this node's own identity. */
-export interface Twin {
+export interface DuplicateProcess {
   readonly peer: NodeId;
   readonly instance: string;
   /** when it started, ms since the epoch by its own clock */
@@ -87,7 +87,7 @@ export class DuplicateIdDetector {
   /** those of them that proved to hold our key */
   readonly #proven = new Set<string>();
   #onNews: (peer: NodeId) => void = () => undefined;
-  #onTwin: (twin: Twin) => void = () => undefined;
+  #onTwin: (twin: DuplicateProcess) => void = () => undefined;
 
   constructor(modules: DuplicateIdModules) {
     this.#modules = modules;
@@ -97,7 +97,7 @@ export class DuplicateIdDetector {
   /**
    * @param onNews called when this member, or another process with our identity, should be probed at once to get news
    */
-  listen(onNews: (peer: NodeId) => void, onTwin: (twin: Twin) => void): void {
+  listen(onNews: (peer: NodeId) => void, onTwin: (twin: DuplicateProcess) => void): void {
     this.#onNews = onNews;
     this.#onTwin = onTwin;
   }

@@ -212,7 +212,7 @@ describe('HttpLung', () => {
     await eventually(() => lung.urlOf(PEER) === url);
   });
 
-  it('tries that configured address again although members have filled the directory meanwhile', async () => {
+  it('tries that configured address again although members have filled the registry meanwhile', async () => {
     const own = await world.server({ self: SELF });
     const [member, liar] = [await world.server(), await world.server({ self: OTHER })];
     let target = own.url;

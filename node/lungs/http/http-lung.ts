@@ -1,7 +1,7 @@
 /**
- * The second lung: polls members for their state and exchanges messages with them, over HTTP. `Directory` knows which
- * member answers at which URL. `MemberClient` encrypts each request and decrypts its answer. The answering side is
- * `memberRoutes`.
+ * The second lung: polls members for their state and exchanges messages with them, over HTTP. `EndpointRegistry` knows
+ * which member answers at which URL. `MemberClient` encrypts each request and decrypts its answer. The answering side
+ * is `memberRoutes`.
  */
 import assert from 'node:assert/strict';
 import {
@@ -16,12 +16,12 @@ import {
   type ToldMember,
 } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
-import type { SizeDoubt } from '../../protocol/sync/page-size.ts';
+import type { SizeFailure } from '../../protocol/sync/page-size.ts';
 import { ConcurrencyLimit } from '../concurrency-limit.ts';
 import { atOnce, CALM, type Strain } from '../overload.ts';
 import { addressesIn, beaconIn, doubtOf, getOf, isTooLarge, membersIn } from './client/answers.ts';
 import { pollState } from './client/poll.ts';
-import { Directory, TAG } from './client/directory.ts';
+import { EndpointRegistry, TAG } from './client/endpoint-registry.ts';
 import type { DuplicateIdDetector } from './duplicate-ids.ts';
 import { MemberClient, parseJson, type Answer, type Call } from './client/member-client.ts';
 import { IDENTITY_PATH, STATE_PATH, STATUS_PATH, SYNC_PATH, type MemberKeys } from './member.ts';
@@ -67,7 +67,7 @@ export class HttpLung implements Lung {
   readonly #answerMs: number;
   readonly #client: MemberClient;
   readonly #calls = new RunningCalls();
-  readonly #directory: Directory;
+  readonly #endpoints: EndpointRegistry;
   /** sends low-priority requests under a concurrency limit: who answers at a URL, and where a member listens */
   readonly #askLimited: (endpoint: Endpoint, call: Call) => Promise<Answer>;
   readonly #polls = new Map<NodeId, AbortController>();
@@ -89,30 +89,30 @@ export class HttpLung implements Lung {
     });
     this.#askLimited = (endpoint, call) => limit.run(() => this.#client.call(endpoint, call));
     const { self, clock, logger, duplicateIds } = modules;
-    this.#directory = new Directory(
+    this.#endpoints = new EndpointRegistry(
       { self, clock, logger, calls: this.#calls, ask: this.#askLimited, emit: this.sink },
       tuning,
       proxies,
     );
     duplicateIds?.listen(
-      (peer) => this.#directory.tellSoon(peer),
+      (peer) => this.#endpoints.tellSoon(peer),
       (twin) => this.#emit({ type: 'twin', ...twin }),
     );
-    for (const url of urls) this.#directory.add(url, 'configured');
+    for (const url of urls) this.#endpoints.add(url, 'configured');
   }
 
   async start(sink: LungSink): Promise<void> {
     assert(this.#sink === null, 'a lung starts once');
     if (this.#isStopped) return;
     this.#sink = sink;
-    this.#directory.start();
+    this.#endpoints.start();
     await Promise.resolve();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#calls.abort();
-    this.#directory.stop();
+    this.#endpoints.stop();
     await this.#calls.ended();
     this.#sink = null;
   }
@@ -125,7 +125,7 @@ export class HttpLung implements Lung {
       case 'ask':
         return this.#ask(effect);
       case 'reset':
-        this.#directory.endpointOf(effect.peer)?.agent.destroy();
+        this.#endpoints.endpointOf(effect.peer)?.agent.destroy();
         return;
       case 'publish':
       case 'acknowledge':
@@ -139,37 +139,37 @@ export class HttpLung implements Lung {
 
   /** @param address a base URL, http or https; anything else is ignored with a warning */
   addAddress(address: string, isTold = false): void {
-    this.#directory.add(address, isTold ? 'told' : 'found');
+    this.#endpoints.add(address, isTold ? 'told' : 'found');
   }
 
   askedBy(member: NodeId, host: string, port: number): void {
-    this.#directory.askedBy(member, host, port);
+    this.#endpoints.askedBy(member, host, port);
   }
 
   urlOf(peer: NodeId): string | null {
-    return this.#directory.endpointOf(peer)?.url ?? null;
+    return this.#endpoints.endpointOf(peer)?.url ?? null;
   }
 
   isAnswering(peer: NodeId): boolean {
-    return this.#directory.isAnswering(peer);
+    return this.#endpoints.isAnswering(peer);
   }
 
   /** Members that answered the last question. */
   get answering(): readonly NodeId[] {
-    return this.#directory.answering;
+    return this.#endpoints.answering;
   }
 
   proxiesInUse(): readonly string[] {
-    return this.#directory.proxiesInUse();
+    return this.#endpoints.proxiesInUse();
   }
 
   urls(): readonly string[] {
-    return this.#directory.urls();
+    return this.#endpoints.urls();
   }
 
-  /** See `Directory.others`. */
+  /** See `EndpointRegistry.others`. */
   get others(): number {
-    return this.#directory.others;
+    return this.#endpoints.others;
   }
 
   /**
@@ -178,7 +178,7 @@ export class HttpLung implements Lung {
    * @returns at most 16 multiaddrs, perhaps none yet; null when it did not answer
    */
   async p2pAddressesOf(peer: NodeId): Promise<readonly string[] | null> {
-    const endpoint = this.#directory.endpointOf(peer);
+    const endpoint = this.#endpoints.endpointOf(peer);
     return endpoint === undefined ? null : addressesIn(await this.#askFor(peer, IDENTITY_PATH), endpoint.url);
   }
 
@@ -186,7 +186,7 @@ export class HttpLung implements Lung {
    * Asks a member which members it knows. @returns addresses that can be reached from here; null when it did not answer
    */
   async membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
-    const endpoint = this.#directory.endpointOf(peer);
+    const endpoint = this.#endpoints.endpointOf(peer);
     const status = endpoint === undefined ? null : await this.#askFor(peer, STATUS_PATH);
     if (endpoint === undefined || status === null) return null;
     return membersIn(status).map(({ peer: member, url }) => ({
@@ -197,7 +197,7 @@ export class HttpLung implements Lung {
 
   /** The JSON that a member answers at this path; null when it did not answer. */
   async #askFor(peer: NodeId, path: string): Promise<unknown> {
-    const endpoint = this.#directory.endpointOf(peer);
+    const endpoint = this.#endpoints.endpointOf(peer);
     if (endpoint === undefined || this.#isStopped) return null;
     const call = getOf('probe', peer, path, '', this.#answerMs);
     const { promise, resolve } = Promise.withResolvers<Answer>();
@@ -217,7 +217,7 @@ export class HttpLung implements Lung {
 
   #poll({ peer, root, waitMs }: PollEffect): void {
     this.#polls.get(peer)?.abort();
-    const endpoint = this.#directory.endpointOf(peer);
+    const endpoint = this.#endpoints.endpointOf(peer);
     if (endpoint === undefined) {
       this.#emitLater({ type: 'silent', peer, reason: 'no address known' });
       return;
@@ -251,8 +251,8 @@ export class HttpLung implements Lung {
   }
 
   #ask({ peer, exchange, bytes, timeoutMs }: AskEffect): void {
-    const endpoint = this.#directory.endpointOf(peer);
-    const unanswered = (reason: string, doubt: SizeDoubt = null): void =>
+    const endpoint = this.#endpoints.endpointOf(peer);
+    const unanswered = (reason: string, doubt: SizeFailure = null): void =>
       this.#emit({ type: 'unanswered', peer, exchange, reason, doubt });
     if (endpoint === undefined || bytes.length > EXCHANGE_BYTES_MAX) {
       const reason =
@@ -285,26 +285,26 @@ export class HttpLung implements Lung {
   }
 
   /**
-   * Tells the directory how a call ended.
+   * Tells the registry how a call ended.
    *
    * @returns why it failed; null when the asked member gave a verified answer
    */
   #account(endpoint: Endpoint, answer: Answer): string | null {
-    const isKnown = this.#directory.has(endpoint);
+    const isKnown = this.#endpoints.has(endpoint);
     switch (answer.kind) {
       case 'authenticated':
-        if (isKnown) this.#directory.answered(endpoint, answer);
+        if (isKnown) this.#endpoints.answered(endpoint, answer);
         return null;
       case 'misdirected':
         if (isKnown) {
-          this.#directory.failed(endpoint, answer);
-          this.#directory.probe(endpoint);
+          this.#endpoints.failed(endpoint, answer);
+          this.#endpoints.probe(endpoint);
         }
         return answer.reason;
       case 'failed':
       case 'unauthenticated':
         // A 413 says nothing about the member. The next request is smaller and will show whether it answers.
-        if (isKnown && !isTooLarge(answer)) this.#directory.failed(endpoint, answer);
+        if (isKnown && !isTooLarge(answer)) this.#endpoints.failed(endpoint, answer);
         return answer.reason;
       case 'aborted':
         return null;

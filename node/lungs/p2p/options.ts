@@ -32,7 +32,7 @@ export interface P2pTuning {
   readonly redialMinMs: number;
   /**
    * longest pause between two dials of an address, ms. Default 1000, about the interval between two SYNs. It bounds how
-   * long a heal after a long cut goes unnoticed. Only checks of a connected member's claim are rarer (peer-table.ts)
+   * long a heal after a long cut goes unnoticed. Only checks of a connected member's claim are rarer (address-book.ts)
    */
   readonly redialMaxMs: number;
   /**
@@ -60,7 +60,7 @@ export interface P2pTuning {
   readonly addressesMax: number;
   /**
    * addresses kept on the word of one member; a further one replaces its oldest. Default 32: two full answers. In a
-   * full table, the member with the most addresses loses one
+   * full address book, the member with the most addresses loses one
    */
   readonly addressesPerSourceMax: number;
   /** addresses accepted from what one peer announces about itself. Default 4 */

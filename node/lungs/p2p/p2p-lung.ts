@@ -25,7 +25,7 @@ import type {
 import { MESSAGE_BYTES_MAX } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { HandshakeLimiter } from './links/handshake-limiter.ts';
-import { PeerTable, type Address, type AddressOrigin } from './peers/peer-table.ts';
+import { AddressBook, type Address, type AddressOrigin } from './peers/address-book.ts';
 import { Heartbeats } from './streams/heartbeats.ts';
 import { dialOnce, type DialModules } from './peers/dial.ts';
 import { Dialer } from './peers/dialer.ts';
@@ -88,7 +88,7 @@ export class P2pLung implements Lung {
   readonly name = 'p2p';
   readonly #modules: P2pModules;
   readonly #options: P2pOptions;
-  readonly #table: PeerTable;
+  readonly #book: AddressBook;
   readonly #view: ActiveView;
   readonly #gate: Gate;
   readonly #stop = new AbortController();
@@ -120,7 +120,7 @@ export class P2pLung implements Lung {
     this.#view = new ActiveView({ clock, strain, onWanted });
     const ownEndpoints = (): readonly string[] =>
       this.listenMultiaddrs().flatMap((address) => parseAddress(address)?.endpoint ?? []);
-    this.#table = new PeerTable(
+    this.#book = new AddressBook(
       identity.id,
       rng,
       this.#options,
@@ -256,13 +256,13 @@ export class P2pLung implements Lung {
   /** A path to this member (null: to any) works again, so others may too: dials without the long delays. */
   healed(peer: NodeId | null): void {
     this.#hurry(peer);
-    if (peer !== null) this.#table.yieldTo(peer, this.#modules.clock.monotonicMs());
+    if (peer !== null) this.#book.yieldTo(peer, this.#modules.clock.monotonicMs());
     this.#running?.dialer.healed();
   }
 
   /** Addresses that this member named, or at which it answered. */
   addressesOf(peer: NodeId): readonly string[] {
-    return this.#table.addressesOf(peer);
+    return this.#book.addressesOf(peer);
   }
 
   /** Peers that gossip reaches, inside or outside the mesh. */
@@ -276,7 +276,7 @@ export class P2pLung implements Lung {
   }
 
   knownAddresses(): readonly Address[] {
-    return this.#table.list();
+    return this.#book.list();
   }
 
   async #open(): Promise<void> {
@@ -350,7 +350,7 @@ export class P2pLung implements Lung {
       {
         clock,
         logger: this.#modules.logger,
-        table: this.#table,
+        book: this.#book,
         dial: (...dial) => dialOnce(dialling, this.#options, ...dial),
         onAnswered: (answeredMs) => this.#answers.saw(answeredMs, clock.monotonicMs()),
         connected: (peer) => links.isConnected(peer),
@@ -394,13 +394,13 @@ export class P2pLung implements Lung {
     gossip.subscribe();
     this.#running = { stack, gossip, links, beats, exchanges, peerExchange, dialer };
     dialer.start();
-    this.#view.start({ stack, links, table: this.#table, dialer });
+    this.#view.start({ stack, links, book: this.#book, dialer });
     this.#modules.logger.info('p2p lung listens', { tag: TAG, addresses: this.listenMultiaddrs() });
   }
 
   #add(address: string, origin: AddressOrigin, source: NodeId | null = null): void {
     const { clock, logger } = this.#modules;
-    const outcome = this.#table.add(address, origin, clock.monotonicMs(), source);
+    const outcome = this.#book.add(address, origin, clock.monotonicMs(), source);
     if (origin === 'told' || (outcome !== 'malformed' && outcome !== 'full')) return;
     logger.warn('address not used', { tag: TAG, address: address.slice(0, 200), why: outcome });
   }
@@ -412,13 +412,13 @@ export class P2pLung implements Lung {
       if (!isNodeId(peer)) return;
       const seenAt = connection.remoteAddr.toString();
       const endpoints = dialableEndpoints(listenAddrs, seenAt, this.#options.addressesPerPeerMax);
-      this.#table.announced(peer, endpoints, this.#modules.clock.monotonicMs());
+      this.#book.announced(peer, endpoints, this.#modules.clock.monotonicMs());
     });
   }
 
   /** The network may have healed. Dials this peer soon, or all peers with null. */
   #hurry(peer: NodeId | null): void {
-    this.#table.hurry(peer, this.#modules.clock.monotonicMs(), this.#strain());
+    this.#book.hurry(peer, this.#modules.clock.monotonicMs(), this.#strain());
   }
 
   #publish(running: Running | null, bytes: Uint8Array): void {

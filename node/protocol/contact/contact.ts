@@ -23,7 +23,7 @@ import { PartialView, type ViewModules } from './view.ts';
 import { NeighbourSelector } from './neighbour-selector.ts';
 
 /** What the other modules do when something changes here. */
-export interface Followers {
+export interface ContactListeners {
   met(id: NodeId): void;
   forgot(id: NodeId): void;
   /** its health over this lung changed */
@@ -47,7 +47,7 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
   readonly tell: (
     id: NodeId,
   ) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'isCatchingUp' | 'isWaiting' | 'vector'>;
-  readonly followers: Followers;
+  readonly listeners: ContactListeners;
 }
 
 type Of<T extends Input['type']> = Input & { readonly type: T };
@@ -91,7 +91,7 @@ export class Contact {
     this.#polls = new Polls({ step, rng, peers, detector, watch, reach, root, delayMs }, options);
   }
 
-  /** Known members, in order of first acquaintance. */
+  /** Known members, in the order first met. */
   ids(): Iterable<NodeId> {
     return this.#peers.ids();
   }
@@ -152,11 +152,11 @@ export class Contact {
   }
 
   #enter(id: NodeId): void {
-    const { step, followers } = this.#modules;
+    const { step, listeners } = this.#modules;
     this.#peers.meet(id, step.now);
     if (this.view.urls.has(id)) this.#peers.up(id, 'http', step.now);
     this.#watch.meet(id);
-    followers.met(id);
+    listeners.met(id);
     this.#detector.setEager(id, this.reach.isAssisted(id));
     const { surplus } = this.#peers;
     if (surplus !== null) this.#forget(surplus);
@@ -363,14 +363,14 @@ export class Contact {
     this.#detector.forget(id);
     this.#watch.noteChange();
     this.#polls.forget(id);
-    this.#modules.followers.forgot(id);
+    this.#modules.listeners.forgot(id);
   }
 
   /** The one place where a change of health has consequences. */
   #changed(transition: Transition | null): void {
     if (transition === null) return;
     const { peer: id, lung, to } = transition;
-    const { step, followers } = this.#modules;
+    const { step, listeners } = this.#modules;
     const isGuest = this.#watch.isGuest(id);
     if (!isGuest) {
       step.emit({ type: 'peer', ...transition });
@@ -380,23 +380,23 @@ export class Contact {
     if (lung === 'p2p' && to === 'dead' && this.#peers.isUp(id, 'p2p')) this.#reset(id);
     // Its HTTP was last polled minutes ago, and `w=zones` must know whether its zone can still be reached.
     if (lung === 'p2p' && to === 'dead' && !isGuest && this.#watch.isFar(id)) this.#watch.doubt(id);
-    followers.changed(transition);
+    listeners.changed(transition);
     if (lung === 'p2p') this.#serve(id);
-    else followers.consider(id);
+    else listeners.consider(id);
   }
 
   /** The lung that serves this member may have changed: adjusts the poll rate, and considers a session. */
   #serve(id: NodeId): void {
-    const { followers } = this.#modules;
+    const { listeners } = this.#modules;
     const isAssisted = this.reach.isAssisted(id);
     this.#detector.setEager(id, isAssisted);
-    if (!isAssisted) followers.unassisted(id);
+    if (!isAssisted) listeners.unassisted(id);
     // A running poll is enough. A new one is a short poll, because we first need to know whether the member answers.
     if (this.#peers.isUp(id, 'http') && !this.#polls.isUnderWay(id)) {
       if (isAssisted) this.#polls.poll(id, false);
       else this.#polls.plan(id);
     }
-    followers.consider(id);
+    listeners.consider(id);
   }
 
   #beat(id: NodeId): void {

@@ -32,6 +32,7 @@ export interface Transition {
   readonly reason: string;
 }
 
+/** The verdict on one peer over one lung. `rttMs` is null until a round trip was measured. */
 export interface LinkHealth {
   readonly state: LinkState;
   /** caller's time of the last evidence, ms; null when never heard */

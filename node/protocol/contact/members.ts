@@ -179,7 +179,7 @@ export class Members {
     return true;
   }
 
-  /** In order of first acquaintance. */
+  /** In the order in which they were first met. */
   *known(): Iterable<KnownMember & { readonly counts: boolean }> {
     for (const [id, entry] of this.#entries) {
       const { heardAtMs, counts } = entry;

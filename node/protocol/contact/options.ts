@@ -1,5 +1,6 @@
 /** All options of this module: how often members hear from each other, and how long silence may last. */
 
+/** The pace of ticks, heartbeats and polls, and the limits on peers. Each field gives its default and its cost. */
 export interface ContactOptions {
   /**
    * Timers this late are usual where all processors are in use. Default 150 ms; 113 was the worst measured in a minute.
@@ -168,6 +169,7 @@ export const CONTACT_DEFAULTS: ContactOptions = {
 
 // ── detector.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
+/** How much silence makes a link suspect, and then dead. These times decide how long a failover takes. */
 export interface DetectorOptions {
   /**
    * Silence after which a P2P link is dead, in ms of attentive time. Default 1000, four heartbeats. Measured: no false

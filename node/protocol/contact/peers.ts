@@ -67,7 +67,7 @@ export interface Peer extends Placed {
   warmAt: number | null;
 }
 
-/** The entries, in order of first acquaintance. Methods ignore unknown peers. Times are ms, monotonic. */
+/** The entries, in the order first met. Methods ignore unknown peers. Times are ms, monotonic. */
 export class Peers {
   readonly #peers = new Map<NodeId, Peer>();
   /** peers without any link, least recently heard first */

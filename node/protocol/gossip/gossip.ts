@@ -30,7 +30,7 @@ export interface GossipModules {
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
-  /** all known members, in order of acquaintance */
+  /** all known members, in the order first met */
   readonly ids: () => Iterable<NodeId>;
   /** whether its acknowledgement counts */
   readonly isMember: (id: NodeId) => boolean;

@@ -1,5 +1,6 @@
 /** All options of this module: how far and how fast fresh records are carried, and how many may wait. */
 
+/** Limits and delays for spreading fresh records and their acknowledgements. Times are ms. */
 export interface GossipOptions {
   /**
    * The most members that get a fresh record pushed over HTTP because gossip misses them. Default 16; raising it costs

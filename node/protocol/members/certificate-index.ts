@@ -15,7 +15,7 @@ import {
   verdictEntry,
   verdictIn,
   type MemberVerdict,
-  type Word,
+  type MemberAction,
 } from './certificate.ts';
 import { trustClosureOf } from './trust-closure.ts';
 import type { MembershipOptions } from './options.ts';
@@ -26,7 +26,7 @@ export interface CertificateIndexModules {
   readonly replica: { live(key: string): readonly SignedRecord[] };
 }
 
-type Out = Exclude<Word, 'admit'>;
+type Out = Exclude<MemberAction, 'admit'>;
 
 /** An index of the certificates and shutdown notices in the state. `list` derives the members from it. */
 export class CertificateIndex {

@@ -28,15 +28,15 @@ import type { WriteEntry } from '../state/write.ts';
 export const CERTIFICATE = '{"version":1,"roles":["replica"],"until":null}';
 
 /** A decision about a node's membership. */
-export type Word = 'admit' | 'revoke' | 'forget';
+export type MemberAction = 'admit' | 'revoke' | 'forget';
 
 /** A decision that a member was told to sign. */
 export interface MemberVerdict {
-  readonly word: Word;
+  readonly word: MemberAction;
   readonly about: readonly NodeId[];
 }
 
-const VALUES: Readonly<Record<Word, string>> = {
+const VALUES: Readonly<Record<MemberAction, string>> = {
   admit: CERTIFICATE,
   revoke: '{"version":1,"roles":[],"until":null}',
   forget: '{"version":1,"roles":[],"until":"heard"}',
@@ -60,12 +60,12 @@ export function isValid(live: readonly Pick<SignedRecord, 'key' | 'dot' | 'value
 }
 
 /** A member's own decision about another node. */
-export function verdictEntry(self: NodeId, member: NodeId, word: Word): WriteEntry {
+export function verdictEntry(self: NodeId, member: NodeId, word: MemberAction): WriteEntry {
   return { key: certificateKey(self, member), value: VALUES[word] };
 }
 
 /** The decision in the live records of a certificate key; null: none. */
-export function verdictIn(live: readonly Pick<SignedRecord, 'value'>[]): Word | null {
+export function verdictIn(live: readonly Pick<SignedRecord, 'value'>[]): MemberAction | null {
   const [newest] = live;
   return (['admit', 'revoke', 'forget'] as const).find((word) => VALUES[word] === newest?.value) ?? null;
 }
@@ -79,7 +79,7 @@ export function verdictIn(live: readonly Pick<SignedRecord, 'value'>[]): Word | 
 export function signCertificate(
   operator: Signer,
   member: NodeId,
-  word: Word,
+  word: MemberAction,
   wallMs: number,
   number = 0,
 ): VerifiedRecord {

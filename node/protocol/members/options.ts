@@ -1,6 +1,7 @@
 /** All options of this module: who may become a member, and how fast. */
 import type { NodeId } from '../ids.ts';
 
+/** Who may admit members, how many and how fast, and this node’s zone. Times are ms. */
 export interface MembershipOptions {
   /**
    * `key`: a member admits whoever has the cluster's key and proved its identity. `open`: every node met counts, and

@@ -8,7 +8,7 @@ import { verifyRecord, type SignedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { partOf } from '../state/reserved.ts';
 import { Step } from '../step.ts';
-import { CERTIFICATE, signCertificate, type Word } from './certificate.ts';
+import { CERTIFICATE, signCertificate, type MemberAction } from './certificate.ts';
 import type { MembershipOptions } from './options.ts';
 import { Roster } from './roster.ts';
 import { Suspicions } from './suspicions.ts';
@@ -308,7 +308,7 @@ class Node {
   }
 
   /** As the API does it. */
-  isTold(word: Word, about: NodeId | undefined): void {
+  isTold(word: MemberAction, about: NodeId | undefined): void {
     if (about === undefined) throw new Error('no name');
     const write = { request: 1, entries: [], precondition: null, acks: null };
     const entries = this.roster.entriesOf({ ...write, verdict: { word, about: [about] } });

@@ -174,12 +174,12 @@ export class Roster {
   }
 
   /** What a request writes: a client's entries, or this node's statement about itself or others. */
-  entriesOf({ entries, parting, verdict, auditEnd }: WriteRequest): readonly WriteEntry[] {
+  entriesOf({ entries, shutdown, verdict, auditEnd }: WriteRequest): readonly WriteEntry[] {
     if (auditEnd !== undefined) return [auditEndEntry(this.#modules.self, auditEnd)];
     if (verdict !== undefined) return this.#register.entriesOf(verdict, this.#wasHeard());
-    if (parting === undefined) return fromClient(entries);
-    this.#isShuttingDown ||= parting !== 'leaving';
-    return [shutdownEntry(this.#modules.self, parting)];
+    if (shutdown === undefined) return fromClient(entries);
+    this.#isShuttingDown ||= shutdown !== 'leaving';
+    return [shutdownEntry(this.#modules.self, shutdown)];
   }
 
   /**

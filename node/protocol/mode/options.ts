@@ -1,5 +1,6 @@
 /** All options of this module: how long gossip must work before the mode returns to P2P. */
 
+/** The hysteresis of failback, which keeps a flapping P2P lung from changing the mode each time. */
 export interface ModeOptions {
   /**
    * How long gossip must reach somebody before the mode returns to P2P, in ms. Default 300, a bit more than one

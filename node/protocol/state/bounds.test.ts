@@ -42,8 +42,8 @@ describe('an author that signs many records under one dot', () => {
   it('accuses nobody again at a start', () => {
     const replica = replicaOf(ada);
     for (const key of ['a', 'b']) replica.merge(testRecord({ author: bob, key, sequence: 7 }), 1_000);
-    const stored = (replica.takeChanges()?.put ?? []).map(({ slot, record }) => ({
-      slot,
+    const stored = (replica.takeChanges()?.put ?? []).map(({ serial, record }) => ({
+      serial,
       bytes: keptForm(record),
     }));
     const loaded = replicaOf(ada);
@@ -93,7 +93,7 @@ describe('a key that a liar crowds', () => {
   it('keeps that limit of a reserved key when it loads a store', () => {
     const key = `${partOf(bob.id)}x`;
     const stored = Array.from({ length: SIBLINGS_FULL }, (_, n) => ({
-      slot: n + 1,
+      serial: n + 1,
       bytes: keptForm(testRecord({ author: bob, key, sequence: n + 1 })),
     }));
     const replica = replicaOf(ada);
@@ -107,7 +107,7 @@ describe('a key that a liar crowds', () => {
     const replica = replicaOf(ada);
     const deletion = { value: null, sequence: 2, context: [value.dot], stamp: at(900) };
     replica.merge(testRecord({ author: bob, key, ...deletion }), 1_000);
-    replica.collect(replica.lastSlot, Infinity, 1);
+    replica.collect(replica.lastSerial, Infinity, 1);
     for (let n = 0; n < SIBLINGS_MAX; n += 1)
       replica.merge(testRecord({ author: bob, key, sequence: 10 + n, stamp: at(100) }), 1_000);
     expect(replica.merge(value, 1_000)).toBe('covered');
@@ -170,10 +170,10 @@ describe('tombstones', () => {
     const stored = new Set<number>();
     for (const record of [value, deletion, ...lies]) {
       replica.merge(record, 5_000);
-      replica.collect(replica.lastSlot, Infinity, 1);
+      replica.collect(replica.lastSerial, Infinity, 1);
       const changes = replica.takeChanges();
-      for (const { slot } of changes?.put ?? []) stored.add(slot);
-      for (const slot of changes?.remove ?? []) stored.delete(slot);
+      for (const { serial } of changes?.put ?? []) stored.add(serial);
+      for (const serial of changes?.remove ?? []) stored.delete(serial);
     }
     expect([replica.evidence.withKnown('k', []).length, stored.size]).toEqual([256, 256]);
     expect(replica.merge(value, 5_000)).toBe('covered');
@@ -188,7 +188,7 @@ describe('tombstones', () => {
   it('that conflict with a value are not read again until their key changes', () => {
     const tombstones = new Tombstones();
     tombstones.add(1, testRecord({ author: bob, value: null }));
-    const limits = { stableSlot: 9, beforeMs: Infinity, max: 9 };
+    const limits = { stableSerial: 9, beforeMs: Infinity, max: 9 };
     tombstones.hold(1);
     expect(tombstones.collect(limits, 1, () => 1)).toBe(0);
 
@@ -196,11 +196,11 @@ describe('tombstones', () => {
     const value = testRecord({ author: eve });
     replica.merge(value, 5_000);
     replica.merge(testRecord({ author: bob, value: null }), 5_000);
-    expect(replica.collect(replica.lastSlot, Infinity, 9)).toBe(0);
+    expect(replica.collect(replica.lastSerial, Infinity, 9)).toBe(0);
     const deletion = { value: null, sequence: 2, context: [value.dot], stamp: at(3_000) };
     replica.merge(testRecord({ author: eve, ...deletion }), 5_000);
     // Only the first tombstone is old enough to start the collection of both.
-    expect(replica.collect(replica.lastSlot, 2_000, 9)).toBe(2);
+    expect(replica.collect(replica.lastSerial, 2_000, 9)).toBe(2);
   });
 
   it('that return to the state are in the version vector again, by which a backup finds them', () => {
@@ -214,7 +214,7 @@ describe('tombstones', () => {
       stamp: at(2_000),
     });
     replica.merge(deletion, 5_000);
-    replica.collect(replica.lastSlot, Infinity, 1);
+    replica.collect(replica.lastSerial, Infinity, 1);
     replica.vector.add({ author: bob.id, sequence: 9 });
     replica.vector.forgetOldest(bob.id, 1, () => true);
     expect(replica.vector.has(deletion.dot)).toBe(false);
@@ -294,8 +294,8 @@ describe('a node that saw thousands of invented authors', () => {
     );
     const metadata = encodeMetadata({ ...replica.remembered(replica.vector), members: [] });
     expect(metadata.length).toBeLessThan(200);
-    const stored = (replica.takeChanges()?.put ?? []).map(({ slot, record }) => ({
-      slot,
+    const stored = (replica.takeChanges()?.put ?? []).map(({ serial, record }) => ({
+      serial,
       bytes: keptForm(record),
     }));
     const loaded = replicaOf(ada);

@@ -27,9 +27,9 @@ export class CollectedTombstones {
   readonly #max: number;
   /** null until the first tombstone is added */
   #store: RecordStore | null = null;
-  readonly #bySlot = new TombstoneList();
-  /** the last slot of the share that is being forgotten */
-  #dueSlot = -1;
+  readonly #bySerial = new TombstoneList();
+  /** the last serial of the share that is being forgotten */
+  #dueSerial = -1;
   /** Stamp of the newest forgotten tombstone, ms since the epoch; 0: none was. */
   forgottenMs = 0;
 
@@ -48,57 +48,57 @@ export class CollectedTombstones {
     return this.#store === null || this.#store.count === 0 ? NONE : this.#store.live(key);
   }
 
-  /** @param slot its number in the store */
-  add(slot: number, tombstone: SignedRecord): void {
+  /** @param serial its number in the store */
+  add(serial: number, tombstone: SignedRecord): void {
     this.#store ??= new RecordStore(this.#secret);
     if (this.#store.has(tombstone.id)) return;
-    this.#store.put(slot, tombstone);
-    this.#bySlot.add(slot, tombstone.stamp.wallMs, tombstone.id);
+    this.#store.put(serial, tombstone);
+    this.#bySerial.add(serial, tombstone.stamp.wallMs, tombstone.id);
   }
 
-  /** @returns its slot, or null when it is not here */
+  /** @returns its serial, or null when it is not here */
   remove(id: RecordId): number | null {
-    const slot = this.#store?.remove(id) ?? null;
-    if (slot !== null) this.#bySlot.remove(slot);
-    return slot;
+    const serial = this.#store?.remove(id) ?? null;
+    if (serial !== null) this.#bySerial.remove(serial);
+    return serial;
   }
 
-  /** Forgets the least of this key if it has too many. @returns their slots */
+  /** Forgets the least of this key if it has too many. @returns their serials */
   forgetOf(key: string): readonly number[] {
-    const slots: number[] = [];
+    const serials: number[] = [];
     for (const { id, stamp } of this.of(key).slice(KEY_COLLECTED_MAX)) {
-      const slot = this.remove(id);
-      if (slot !== null) slots.push(slot);
+      const serial = this.remove(id);
+      if (serial !== null) serials.push(serial);
       this.forgottenMs = Math.max(this.forgottenMs, stamp.wallMs);
     }
-    return slots;
+    return serials;
   }
 
-  /** Forgets a share of the oldest if there are too many, spread over the next calls. @returns their slots */
+  /** Forgets a share of the oldest if there are too many, spread over the next calls. @returns their serials */
   forget(): readonly number[] {
     const store = this.#store;
     if (store === null) return [];
-    const slots: number[] = [];
-    for (const at of this.#bySlot.places()) {
-      const slot = this.#bySlot.slotAt(at);
-      const isDue = slot <= this.#dueSlot && slots.length < FORGOTTEN_PER_ADD;
+    const serials: number[] = [];
+    for (const at of this.#bySerial.places()) {
+      const serial = this.#bySerial.serialAt(at);
+      const isDue = serial <= this.#dueSerial && serials.length < FORGOTTEN_PER_ADD;
       if (!isDue && !this.#isOverfull(store)) break;
-      if (slot > this.#dueSlot) this.#dueSlot = this.#endOfShare(store);
-      slots.push(slot);
-      this.forgottenMs = Math.max(this.forgottenMs, this.#bySlot.wallMsAt(at));
-      this.remove(this.#bySlot.idAt(at));
+      if (serial > this.#dueSerial) this.#dueSerial = this.#endOfShare(store);
+      serials.push(serial);
+      this.forgottenMs = Math.max(this.forgottenMs, this.#bySerial.wallMsAt(at));
+      this.remove(this.#bySerial.idAt(at));
     }
-    return slots;
+    return serials;
   }
 
   #endOfShare({ count }: RecordStore): number {
     const staying = Math.floor(Math.min(this.#max, count) * (1 - FORGOTTEN_SHARE));
     let left = count;
-    for (const at of this.#bySlot.places()) {
+    for (const at of this.#bySerial.places()) {
       left -= 1;
-      if (left <= staying) return this.#bySlot.slotAt(at);
+      if (left <= staying) return this.#bySerial.serialAt(at);
     }
-    return this.#dueSlot;
+    return this.#dueSerial;
   }
 
   #isOverfull({ count, bytes }: RecordStore): boolean {

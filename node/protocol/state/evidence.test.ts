@@ -105,7 +105,7 @@ describe('what shows that a record was replaced', () => {
       };
       replica.merge(one, NOW);
       replica.merge(testRecord(gone), NOW);
-      expect(replica.collect(replica.lastSlot, Infinity, 1)).toBe(1);
+      expect(replica.collect(replica.lastSerial, Infinity, 1)).toBe(1);
     }
     for (const one of values) expect(replica.merge(one, NOW)).toBe('covered');
     // Of the two that were forgotten, only the vector tells.
@@ -153,12 +153,12 @@ function replicaOf(collectedMax?: number, author = bob): Replica {
 function collected(replica: Replica): Replica {
   replica.merge(value, NOW);
   replica.merge(deletion, NOW);
-  expect(replica.collect(replica.lastSlot, Infinity, 1)).toBe(1);
+  expect(replica.collect(replica.lastSerial, Infinity, 1)).toBe(1);
   expect(replica.get(value.key)).toBeNull();
   return replica;
 }
 
-function storedBy(replica: Replica): readonly { readonly slot: number; readonly bytes: Uint8Array }[] {
+function storedBy(replica: Replica): readonly { readonly serial: number; readonly bytes: Uint8Array }[] {
   const put: readonly StoredRecord[] = replica.takeChanges()?.put ?? [];
-  return put.map(({ slot, record }) => ({ slot, bytes: keptForm(record) }));
+  return put.map(({ serial, record }) => ({ serial, bytes: keptForm(record) }));
 }

@@ -8,6 +8,7 @@ import type { Bodies } from './memory/bodies.ts';
 import { withBody } from './memory/packed-record.ts';
 import { bodyBytesOf, type SignedRecord } from './record.ts';
 
+/** A record that may lack its large body. `body` reads it from the store, and returns null if it is lost. */
 export interface FormerRecord extends SignedRecord {
   /** Present if the body was left out. The record then looks like a lost one, see `isWhole`. */
   readonly body?: () => Uint8Array | null;
@@ -18,9 +19,9 @@ export interface FormerRecord extends SignedRecord {
 /** How a large record is returned. Small ones are always whole. */
 export type Form = 'whole' | 'stub';
 
-/** @param slot where the store keeps this live record */
-export function withoutBody(record: SignedRecord, slot: number, bodies: Bodies): FormerRecord {
-  return { ...withBody(record, null), body: bodies.readerOf(slot, record.id) };
+/** @param serial where the store keeps this live record */
+export function withoutBody(record: SignedRecord, serial: number, bodies: Bodies): FormerRecord {
+  return { ...withBody(record, null), body: bodies.readerOf(serial, record.id) };
 }
 
 /** Reads the body if it was left out. The result is not whole if the store has just flushed the change. */

@@ -4,7 +4,7 @@ import { isExpiry } from './expiry.ts';
 import { recalled } from './former-record.ts';
 import { REPLACED_CHARS_MAX } from './options.ts';
 import type { SignedRecord } from './record.ts';
-import type { Standing } from './write.ts';
+import type { RecordSummary } from './write.ts';
 
 /** A key with its live records; the winner may be a tombstone. */
 export interface KeyView {
@@ -49,25 +49,25 @@ export function hasValue([winner]: readonly SignedRecord[]): boolean {
 }
 
 /** The summary of a record that a writer gets. */
-export function standingOf({ id, dot, stamp, value }: SignedRecord): Standing {
+export function summaryOf({ id, dot, stamp, value }: SignedRecord): RecordSummary {
   return { version: id, author: dot.author, timestamp: stamp.wallMs, value };
 }
 
-const NO_STANDING: readonly Standing[] = [];
+const NO_SUMMARIES: readonly RecordSummary[] = [];
 
 /** The replaced records that one write reports to its writer. Values beyond `REPLACED_CHARS_MAX` are left out. */
 export class ConflictReport {
   #chars = 0;
 
   /** All siblings if the key was in conflict, otherwise none. */
-  of(live: readonly SignedRecord[]): readonly Standing[] {
+  of(live: readonly SignedRecord[]): readonly RecordSummary[] {
     const all = contenders(live);
-    if (all.length <= 1) return NO_STANDING;
+    if (all.length <= 1) return NO_SUMMARIES;
     return all.map((stub) => {
       const record = this.#chars > REPLACED_CHARS_MAX ? stub : recalled(stub);
       this.#chars += record.value?.length ?? 0;
       const isShown = record.value === null || this.#chars <= REPLACED_CHARS_MAX;
-      return isShown ? standingOf(record) : { ...standingOf(record), value: '' };
+      return isShown ? summaryOf(record) : { ...summaryOf(record), value: '' };
     });
   }
 }

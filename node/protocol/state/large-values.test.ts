@@ -63,7 +63,7 @@ describe('a replica with large values', () => {
     runToEnd(
       replica.loading(
         null,
-        Array.from(disk, ([slot, bytes]) => ({ slot, bytes })),
+        Array.from(disk, ([serial, bytes]) => ({ serial, bytes })),
         null,
         NOW,
       ),
@@ -149,12 +149,12 @@ describe('a replica with large values', () => {
 function make(quotas: QuotaOptions = {}) {
   const identity = testIdentity(1);
   const disk = new Map<number, Uint8Array>();
-  /** the slots that were read */
+  /** the serials that were read */
   const read = new Set<number>();
   const reader = {
-    read: (slot: number) => {
-      read.add(slot);
-      return disk.get(slot) ?? null;
+    read: (serial: number) => {
+      read.add(serial);
+      return disk.get(serial) ?? null;
     },
   };
   const bodies = new Bodies(reader, { packedBytesMax: 1_024, youngBytesMax: 0 });
@@ -164,8 +164,8 @@ function make(quotas: QuotaOptions = {}) {
   );
   const commit = (): void => {
     const { put = [], remove = [] } = replica.takeChanges() ?? {};
-    for (const { slot, record } of put) disk.set(slot, keptForm(record));
-    for (const slot of remove) disk.delete(slot);
+    for (const { serial, record } of put) disk.set(serial, keptForm(record));
+    for (const serial of remove) disk.delete(serial);
   };
   const write = (keys: readonly string[], value: string | null, wallMs = NOW) =>
     replica.write(

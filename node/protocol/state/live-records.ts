@@ -29,7 +29,7 @@ import type { StoredDraft, StoredRecord } from './write.ts';
 
 /** A record to load, as the store keeps it; the bytes are valid until the next record. */
 export interface LoadedRecord {
-  readonly slot: number;
+  readonly serial: number;
   /** see `keptForm` */
   readonly bytes: Uint8Array;
 }
@@ -67,7 +67,7 @@ type Records = Pick<
   | 'record'
   | 'recordOrStub'
   | 'reservedBytes'
-  | 'slotOf'
+  | 'serialOf'
   | 'storeBytes'
   | 'tombstoneBytes'
 >;
@@ -86,7 +86,7 @@ export class LiveRecords {
   /** of the records that this node wrote, and of all others */
   readonly deadlines = { own: new Deadlines(), others: new Deadlines() } as const;
   #keyCount = 0;
-  #lastSlot = 0;
+  #lastSerial = 0;
 
   constructor(modules: LiveRecordsModules) {
     const { secret, sharedRecords, bodies, collectedMax } = modules;
@@ -114,8 +114,8 @@ export class LiveRecords {
   }
 
   /** Number under which the newest record is stored. */
-  get lastSlot(): number {
-    return this.#lastSlot;
+  get lastSerial(): number {
+    return this.#lastSerial;
   }
 
   get hasChanged(): boolean {
@@ -128,7 +128,7 @@ export class LiveRecords {
 
   /** Adds a record that the store does not have yet. @param removed what it replaces */
   add(record: SignedRecord, removed: readonly SignedRecord[]): void {
-    this.#add({ slot: this.#lastSlot + 1, record }, removed, null);
+    this.#add({ serial: this.#lastSerial + 1, record }, removed, null);
   }
 
   /** Whether this record is certainly the first of its key here. Always false unless it came in a message. */
@@ -139,29 +139,30 @@ export class LiveRecords {
   /** Like `add`, for a record that passed `isFirst`: nothing is looked up, nothing is hashed. */
   addFirst(record: ReceivedRecord): void {
     const { kept, key, value } = record;
-    this.#lastSlot += 1;
-    const slot = this.#lastSlot;
+    this.#lastSerial += 1;
+    const serial = this.#lastSerial;
     this.#changes.noteBefore(key, NO_RECORDS);
     this.#dropCollectedOf(record);
-    this.#store.putFirst(slot, record);
+    this.#store.putFirst(serial, record);
     this.#trie.setIn(kept, PATH_AT);
-    if (value === null) this.#tombstones.add(slot, record);
+    if (value === null) this.#tombstones.add(serial, record);
     else this.#noteDeadline(record);
     this.#count(isReserved(key) ? key : null, false, value !== null);
-    this.#changes.put({ slot, record });
+    this.#changes.put({ serial, record });
   }
 
   /** Like `add`, for a local record whose seal comes at the end of the step. */
   addDraft(record: DraftRecord, removed: readonly SignedRecord[]): void {
-    const draft: StoredDraft = { slot: this.#lastSlot + 1, record };
+    const draft: StoredDraft = { serial: this.#lastSerial + 1, record };
     this.#add(draft, removed, draft);
   }
 
   /** Stores the bytes of a live record again if they were lost. */
   heal(record: SignedRecord): void {
     // Every known record that a member sends comes here, so the usual case must not cost a lookup.
-    const slot = this.#bodies.lostCount === 0 ? null : this.#store.slotOf(record.id);
-    if (slot !== null && this.#bodies.heal(slot, record)) this.#changes.put({ slot, record, isRepair: true });
+    const serial = this.#bodies.lostCount === 0 ? null : this.#store.serialOf(record.id);
+    if (serial !== null && this.#bodies.heal(serial, record))
+      this.#changes.put({ serial, record, isRepair: true });
   }
 
   remove(record: SignedRecord): void {
@@ -180,11 +181,11 @@ export class LiveRecords {
   /** Collects a tombstone: it is no longer live, but still kept; see `CollectedTombstones`. */
   markCollected(tombstone: SignedRecord): void {
     this.remove(tombstone);
-    this.#lastSlot += 1;
-    this.collected.add(this.#lastSlot, tombstone);
-    this.#changes.put({ slot: this.#lastSlot, record: collectedForm(tombstone) });
-    for (const slot of this.collected.forgetOf(tombstone.key)) this.#changes.remove(slot);
-    for (const slot of this.collected.forget()) this.#changes.remove(slot);
+    this.#lastSerial += 1;
+    this.collected.add(this.#lastSerial, tombstone);
+    this.#changes.put({ serial: this.#lastSerial, record: collectedForm(tombstone) });
+    for (const serial of this.collected.forgetOf(tombstone.key)) this.#changes.remove(serial);
+    for (const serial of this.collected.forget()) this.#changes.remove(serial);
   }
 
   /** Drops a record that was replaced on another node. */
@@ -215,24 +216,24 @@ export class LiveRecords {
   }
 
   #dropCollected({ id }: SignedRecord): void {
-    const slot = this.collected.remove(id);
-    if (slot !== null) this.#changes.remove(slot);
+    const serial = this.collected.remove(id);
+    if (serial !== null) this.#changes.remove(serial);
   }
 
   /** See `Tombstones`. */
   collect(limits: CollectLimits): number {
-    return this.#tombstones.collect(limits, this.#lastSlot, (id) => {
+    return this.#tombstones.collect(limits, this.#lastSerial, (id) => {
       const record = this.#store.record(id);
       const live = record === null ? [] : this.#store.beforeChange(record.key);
       const isStable = ({ id: other }: SignedRecord): boolean =>
-        (this.#store.slotOf(other) ?? Infinity) <= limits.stableSlot;
+        (this.#store.serialOf(other) ?? Infinity) <= limits.stableSerial;
       const isOver = live.every((one) => one.value === null && isStable(one));
       // The tombstone of an expiry need not stay beside siblings. But if it names one, `Evidence` would revive it.
       const mayGoAlone = (one: SignedRecord): boolean => isExpiry(one) && !hidesValue(one, live);
       const gone = isOver ? live : live.filter((one) => mayGoAlone(one) && isStable(one));
       for (const one of gone) this.markCollected(one);
       if (record !== null && !mayGoAlone(record) && live.some(({ value }) => value !== null))
-        this.#tombstones.hold(this.#store.slotOf(id) ?? 0);
+        this.#tombstones.hold(this.#store.serialOf(id) ?? 0);
       return gone.length;
     });
   }
@@ -255,11 +256,11 @@ export class LiveRecords {
   ): CooperativeTask<void> {
     const trie = new TrieLoad(this.#trie);
     let count = 0;
-    for (const { slot, bytes } of records) {
+    for (const { serial, bytes } of records) {
       const kept = new KeptRecord(bytes);
       const tombstone = kept.collectedForm;
-      if (tombstone === null) this.#load(slot, kept, trie);
-      else this.#loadCollected(slot, tombstone);
+      if (tombstone === null) this.#load(serial, kept, trie);
+      else this.#loadCollected(serial, tombstone);
       loaded(kept);
       count += 1;
       if (count % LOADED_PIECE_RECORDS === 0) yield;
@@ -277,46 +278,46 @@ export class LiveRecords {
 
   /** Adds a record as a sibling, after `#load` took it for its key's only one. @param removed see `loading` */
   #reload(stored: StoredRecord, removed: readonly SignedRecord[] | null): void {
-    const { slot, record } = stored;
-    this.#tombstones.removed(slot);
+    const { serial, record } = stored;
+    this.#tombstones.removed(serial);
     this.#dropDeadline(record.id);
     this.#keyCount -= Number(record.value !== null);
-    if (removed === null) return this.#changes.remove(slot);
+    if (removed === null) return this.#changes.remove(serial);
     this.#put(stored, removed, null);
     this.#trim(record.key);
   }
 
-  #loadCollected(slot: number, tombstone: SignedRecord): void {
-    this.#lastSlot = Math.max(this.#lastSlot, slot);
-    this.collected.add(slot, tombstone);
+  #loadCollected(serial: number, tombstone: SignedRecord): void {
+    this.#lastSerial = Math.max(this.#lastSerial, serial);
+    this.collected.add(serial, tombstone);
   }
 
-  #load(slot: number, kept: KeptRecord, trie: TrieLoad): void {
-    this.#lastSlot = Math.max(this.#lastSlot, slot);
-    if (kept.isTombstone) this.#tombstones.add(slot, kept);
+  #load(serial: number, kept: KeptRecord, trie: TrieLoad): void {
+    this.#lastSerial = Math.max(this.#lastSerial, serial);
+    if (kept.isTombstone) this.#tombstones.add(serial, kept);
     else this.#noteDeadline(kept);
     this.#count(kept.reservedKey, false, !kept.isTombstone);
     trie.add(kept.bytes, PATH_AT);
-    this.#store.load(slot, kept);
+    this.#store.load(serial, kept);
   }
 
   #add(stored: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
-    const { slot, record } = stored;
+    const { serial, record } = stored;
     this.#put(stored, removed, draft);
     // mutation point: write-record
-    this.#changes.put({ slot, record });
+    this.#changes.put({ serial, record });
   }
 
   #put(stored: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
-    const { slot, record } = stored;
+    const { serial, record } = stored;
     const before = this.#store.beforeChange(record.key);
     this.#noteBefore(record.key, before);
-    this.#lastSlot = Math.max(this.#lastSlot, slot);
+    this.#lastSerial = Math.max(this.#lastSerial, serial);
     const only = before.length === 1 ? removed[0] : undefined;
-    if (only === undefined) this.#store.put(slot, record);
-    else this.#forgetSlot(only.id, this.#store.replace(only, stored));
+    if (only === undefined) this.#store.put(serial, record);
+    else this.#forgetSerial(only.id, this.#store.replace(only, stored));
     if (draft !== null) this.#store.markDraft(draft);
-    if (record.value === null) this.#tombstones.add(slot, record);
+    if (record.value === null) this.#tombstones.add(serial, record);
     else this.#noteDeadline(record);
     // mutation point: remove-replaced
     if (only === undefined) for (const gone of removed) this.#forget(gone.id);
@@ -328,22 +329,22 @@ export class LiveRecords {
   #noteBefore(key: string, live: readonly SignedRecord[]): void {
     if (!live.some(this.#isLarge)) return this.#changes.noteBefore(key, live);
     const former = live.map((record) => {
-      const slot = this.#isLarge(record) ? this.#store.slotOf(record.id) : null;
-      return slot === null ? record : withoutBody(record, slot, this.#bodies);
+      const serial = this.#isLarge(record) ? this.#store.serialOf(record.id) : null;
+      return serial === null ? record : withoutBody(record, serial, this.#bodies);
     });
     this.#changes.noteBefore(key, former);
   }
 
   #forget(id: RecordId): void {
-    const slot = this.#store.remove(id);
-    if (slot !== null) this.#forgetSlot(id, slot);
+    const serial = this.#store.remove(id);
+    if (serial !== null) this.#forgetSerial(id, serial);
   }
 
   /** A record has left the `RecordStore`. */
-  #forgetSlot(id: RecordId, slot: number): void {
-    this.#tombstones.removed(slot);
+  #forgetSerial(id: RecordId, serial: number): void {
+    this.#tombstones.removed(serial);
     this.#dropDeadline(id);
-    this.#changes.remove(slot);
+    this.#changes.remove(serial);
   }
 
   /**
@@ -369,7 +370,7 @@ export class LiveRecords {
     const live = this.#store.beforeChange(key);
     if (before.length > 1)
       for (const { id, value } of live)
-        if (value === null) this.#tombstones.release(this.#store.slotOf(id) ?? 0);
+        if (value === null) this.#tombstones.release(this.#store.serialOf(id) ?? 0);
     this.#trie.set(
       this.#store.path(key),
       live.map(({ id }) => id),

@@ -10,6 +10,7 @@ import { WHOLE_BYTES_MAX, WHOLE_MEMBERS_MAX } from './options.ts';
 import { encodeAddendum, encodeMetadata, type CurrentMetadata } from './metadata.ts';
 import { VersionVector } from './version-vector.ts';
 
+/** The bytes that one flush stores: the full metadata, or an addendum if `follows` is set. */
 export interface MetadataUpdate {
   readonly metadata: Uint8Array;
   /** see `BatchMeta` */

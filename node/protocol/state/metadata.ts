@@ -28,6 +28,7 @@ interface Member {
   readonly heardAtMs: number;
 }
 
+/** What a node must remember across a restart besides its records. `encodeMetadata` gives its stored form. */
 export interface ReplicaMetadata {
   /** hash of this node's last commit */
   readonly head: Uint8Array;
@@ -57,7 +58,7 @@ export function encodeMetadata({ head, forgottenMs, vector, members }: ReplicaMe
     writer,
     members.map(({ id }) => id),
   );
-  // In order of acquaintance.
+  // In the order in which they were first met.
   const told = members.slice(0, MEMBERS_MAX);
   writer.u16(told.length);
   for (const { id, silentMs, heardAtMs } of told)

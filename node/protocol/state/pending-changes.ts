@@ -23,15 +23,15 @@ export class PendingChanges {
   }
 
   put(stored: StoredRecord): void {
-    this.#put.set(stored.slot, stored);
+    this.#put.set(stored.serial, stored);
   }
 
   /** A record that comes and goes between two calls of `take` is in neither list, unless it was a repair. */
-  remove(slot: number): void {
-    const pending = this.#put.get(slot);
-    this.#put.delete(slot);
+  remove(serial: number): void {
+    const pending = this.#put.get(serial);
+    this.#put.delete(serial);
     // mutation point: remove-from-disk
-    if (pending === undefined || pending.isRepair) this.#removed.add(slot);
+    if (pending === undefined || pending.isRepair) this.#removed.add(serial);
   }
 
   /** Notes a key's live records before a change. */

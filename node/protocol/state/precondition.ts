@@ -4,9 +4,15 @@
  * @see RFC 9110 sections 13.1.1, 13.1.2 and 13.2.2: If-Match first, then If-None-Match; `*` matches any version
  */
 import { recalled } from './former-record.ts';
-import { hasValue, standingOf, versionOf } from './key-view.ts';
+import { hasValue, summaryOf, versionOf } from './key-view.ts';
 import type { SignedRecord } from './record.ts';
-import { lastOfEach, type Mismatch, type Precondition, type Standing, type WriteEntry } from './write.ts';
+import {
+  lastOfEach,
+  type Mismatch,
+  type Precondition,
+  type RecordSummary,
+  type WriteEntry,
+} from './write.ts';
 
 /**
  * Why the write must be rejected as a whole; null: it may proceed.
@@ -45,6 +51,6 @@ function isAmong(version: string | null, versions: readonly string[] | '*'): boo
   return version !== null && (versions === '*' || versions.includes(version));
 }
 
-function winnerOf([winner]: readonly SignedRecord[]): Standing | null {
-  return winner === undefined ? null : standingOf(recalled(winner));
+function winnerOf([winner]: readonly SignedRecord[]): RecordSummary | null {
+  return winner === undefined ? null : summaryOf(recalled(winner));
 }

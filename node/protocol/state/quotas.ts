@@ -4,7 +4,7 @@ import { DEADLINE_BYTES } from './options.ts';
 import type { LiveRecords } from './live-records.ts';
 import { Quota, type LiveOf } from './quota.ts';
 import type { SignedRecord } from './record.ts';
-import type { Use } from './write.ts';
+import type { Usage } from './write.ts';
 
 /** The free space of the store's disk. The caller checks clients' writes against it, and the core members' records. */
 export interface DiskQuota {
@@ -24,7 +24,7 @@ export interface QuotaOptions {
 }
 
 /** `of`: which of the two has no room */
-export interface Full extends Use {
+export interface Full extends Usage {
   readonly of: 'memory' | 'store';
 }
 
@@ -49,13 +49,13 @@ export class Quotas {
     this.#store = new Quota(storeBytesMax, unsealedBytes, () => records.reservedBytes);
   }
 
-  get memory(): Use {
+  get memory(): Usage {
     const { own, others } = this.#deadlines;
     const bytes = this.#records.bytes + DEADLINE_BYTES * (own.count + others.count);
     return { bytes, bytesMax: this.#memory.bytesMax };
   }
 
-  get store(): Use {
+  get store(): Usage {
     return { bytes: this.#records.storeBytes, bytesMax: this.#store.bytesMax };
   }
 

@@ -81,7 +81,7 @@ function seenOf(replica: Replica) {
     tombstones: replica.tombstoneCount,
     vector: [...replica.vector.dots(null)],
     live: [...replica.keysIn()].map((key) => replica.live(key).map(({ id }) => id)),
-    put: changes?.put.map(({ slot, record }) => [slot, Buffer.from(keptForm(record)).toString('hex')]),
+    put: changes?.put.map(({ serial, record }) => [serial, Buffer.from(keptForm(record)).toString('hex')]),
     remove: changes?.remove,
     before: [...(changes?.before ?? [])].map(([key, live]) => [key, live.map(({ id }) => id)]),
     clock: [changes?.wallMs, changes?.counter, changes?.sequence],

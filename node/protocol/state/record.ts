@@ -173,6 +173,7 @@ export function draftRecord(fields: LatticeRecord, limits: RecordLimits = RECORD
   return { key, value, expiresAt, dot, context, stamp, id: idOf(bytes, bytes.length), bytes } as DraftRecord;
 }
 
+/** The flags in a record’s encoding: `TOMBSTONE` (1), `EXPIRES` (2) or 0. A tombstone never has `EXPIRES`. */
 export function flagsOf({ value, expiresAt }: LatticeRecord): number {
   if (value === null) return TOMBSTONE;
   return expiresAt === undefined ? 0 : EXPIRES;

@@ -4,7 +4,7 @@ import { runToEnd } from '../cooperative-task.ts';
 import { compareStamps } from './clock.ts';
 import { CodecError } from '../codec.ts';
 import { canonicalOf, keptForm } from './kept-record.ts';
-import { doContradict, evidenceOf, storyOfRecord } from './log/contradiction.ts';
+import { doContradict, evidenceOf, claimOfRecord } from './log/contradiction.ts';
 import { Replica, REPLICA_DEFAULTS, type WriteResult } from './replica.ts';
 import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
@@ -60,7 +60,7 @@ describe('replica', () => {
           replica.seal();
           const [id] = replica.trie.ids('', 1);
           if (at % 10 === dropAt && id !== undefined) replica.evidence.concede(id);
-          if (at === collectAt) replica.collect(replica.lastSlot, Infinity, 3);
+          if (at === collectAt) replica.collect(replica.lastSerial, Infinity, 3);
           if (at % 7 === 0) store.commit(replica);
         });
         expectTrieOfLive(replica);
@@ -81,7 +81,7 @@ describe('replica', () => {
     });
     const other = testRecord({ author: bob, key: 'other' });
     const records = [replaced, newer, replaced, other, other].map((record, at) => ({
-      slot: at + 1,
+      serial: at + 1,
       bytes: keptForm(record),
     }));
     const replica = replicaOf(ada);
@@ -248,23 +248,23 @@ describe('replica', () => {
     const [first] = recordsOf(replica.write([{ key: 'k', value: '1' }], null, 10));
     const [last] = recordsOf(replica.write([{ key: 'k', value: '2' }], null, 10));
     expect(replica.takeChanges()).toEqual({
-      put: [{ slot: 2, record: last }],
+      put: [{ serial: 2, record: last }],
       remove: [],
       before: [
         ['k', []],
         ['k', [first]],
       ],
-      commits: [{ first: 1, leaves: 2, hash: storyOfRecord(last as VerifiedRecord).commit }],
+      commits: [{ first: 1, leaves: 2, hash: claimOfRecord(last as VerifiedRecord).commit }],
       sequence: 2,
       wallMs: 10,
       counter: 1,
     });
     const [next] = recordsOf(replica.write([{ key: 'k', value: '3' }], null, 11));
     expect(replica.takeChanges()).toEqual({
-      put: [{ slot: 3, record: next }],
+      put: [{ serial: 3, record: next }],
       remove: [2],
       before: [['k', [last]]],
-      commits: [{ first: 3, leaves: 1, hash: storyOfRecord(next as VerifiedRecord).commit }],
+      commits: [{ first: 3, leaves: 1, hash: claimOfRecord(next as VerifiedRecord).commit }],
       sequence: 3,
       wallMs: 11,
       counter: 0,
@@ -278,7 +278,7 @@ describe('replica', () => {
     runToEnd(
       replica.loading(
         null,
-        records.map((record, i) => ({ slot: i + 1, bytes: keptForm(record) })),
+        records.map((record, i) => ({ serial: i + 1, bytes: keptForm(record) })),
         null,
         0,
       ),
@@ -298,14 +298,14 @@ describe('replica', () => {
       stamp: { wallMs: 1001, counter: 0 },
     });
     const records = [
-      { slot: 4, bytes: keptForm(young) },
-      { slot: 7, bytes: keptForm(old) },
-      { slot: 9, bytes: keptForm(young) },
+      { serial: 4, bytes: keptForm(young) },
+      { serial: 7, bytes: keptForm(old) },
+      { serial: 9, bytes: keptForm(young) },
     ];
     runToEnd(replica.loading(null, records, null, 0));
     expect(replica.takeChanges()).toMatchObject({ put: [], remove: [7, 9] });
     replica.write([{ key: 'other', value: '1' }], null, 10);
-    expect(replica.takeChanges()?.put.map(({ slot }) => slot)).toEqual([10]);
+    expect(replica.takeChanges()?.put.map(({ serial }) => serial)).toEqual([10]);
   });
 
   it('loads once', () => {
@@ -396,24 +396,24 @@ function seenOf(replica: Replica): unknown {
   return { root: replica.root(), size: replica.size(), records: replica.recordCount(), keys, versions };
 }
 
-/** A durable store in miniature: bytes by slot. */
+/** A durable store in miniature: bytes by serial. */
 class Store {
-  readonly #slots = new Map<number, Uint8Array>();
+  readonly #serials = new Map<number, Uint8Array>();
   #meta: Parameters<Replica['loading']>[0] = null;
 
   commit(replica: Replica): void {
     const changes = replica.takeChanges();
     if (changes === null) return;
-    for (const { slot, record } of changes.put) {
-      expect(this.#slots.has(slot)).toBe(false);
-      this.#slots.set(slot, keptForm(record));
+    for (const { serial, record } of changes.put) {
+      expect(this.#serials.has(serial)).toBe(false);
+      this.#serials.set(serial, keptForm(record));
     }
-    for (const slot of changes.remove) expect(this.#slots.delete(slot)).toBe(true);
+    for (const serial of changes.remove) expect(this.#serials.delete(serial)).toBe(true);
     this.#meta = changes;
   }
 
-  records(): readonly { readonly slot: number; readonly record: VerifiedRecord }[] {
-    return [...this.#slots].map(([slot, bytes]) => ({ slot, record: reread(canonicalOf(bytes)) }));
+  records(): readonly { readonly serial: number; readonly record: VerifiedRecord }[] {
+    return [...this.#serials].map(([serial, bytes]) => ({ serial, record: reread(canonicalOf(bytes)) }));
   }
 
   load(replica: Replica): Replica {
@@ -422,11 +422,11 @@ class Store {
   }
 
   /** One after the other in the same memory, as the durable store reads them. */
-  *#kept(): Generator<{ readonly slot: number; readonly bytes: Uint8Array }> {
+  *#kept(): Generator<{ readonly serial: number; readonly bytes: Uint8Array }> {
     const memory = new Uint8Array(4_096);
-    for (const [slot, bytes] of this.#slots) {
+    for (const [serial, bytes] of this.#serials) {
       memory.set(bytes);
-      yield { slot, bytes: memory.subarray(0, bytes.length) };
+      yield { serial, bytes: memory.subarray(0, bytes.length) };
       memory.fill(0xee);
     }
   }
@@ -493,7 +493,7 @@ describe('what a replica writes', () => {
     if (found?.type !== 'equivocation') throw new Error('nobody was accused');
     expect(found.evidence).toEqual([draft, twin].map(evidenceOf));
     const [one, other] = [draft, twin].map((record) => verifyRecord(record));
-    expect(one && other && doContradict(storyOfRecord(one), storyOfRecord(other))).toBe(true);
+    expect(one && other && doContradict(claimOfRecord(one), claimOfRecord(other))).toBe(true);
   });
 
   it('accuses once, however many records an author signs under one dot', () => {
@@ -541,7 +541,7 @@ describe('a tombstone that claims too much', () => {
     const stamp = { wallMs: 10, counter: 0 };
     const claim = testRecord({ author: eve, key: 'b', value: null, sequence: 1, stamp, context });
     replica.merge(claim, 10);
-    expect(replica.collect(replica.lastSlot, Infinity, 10)).toBe(1);
+    expect(replica.collect(replica.lastSerial, Infinity, 10)).toBe(1);
     expect(replica.vector.has(invented)).toBe(false);
     const [after] = recordsOf(replica.write([{ key: 'c', value: '1' }], null, 10));
     expect(after?.dot.sequence).toBeGreaterThan(next.sequence);
@@ -565,9 +565,9 @@ describe('a collected tombstone', () => {
       stamp: { wallMs: 2_000, counter: 0 },
     });
     const replica = replicaOf(bob);
-    const collect = (slot: number, beforeMs: number): number => {
-      expect(replica.collect(slot, beforeMs, 10)).toBe(0);
-      return replica.collect(slot, beforeMs, 10);
+    const collect = (serial: number, beforeMs: number): number => {
+      expect(replica.collect(serial, beforeMs, 10)).toBe(0);
+      return replica.collect(serial, beforeMs, 10);
     };
     replica.merge(tombstone, 2_000);
     expect(collect(0, 5_000)).toBe(0);
@@ -580,7 +580,7 @@ describe('a collected tombstone', () => {
     expect(replica.collect(3, 1_001, 10)).toBe(2);
     expect(collect(3, 5_000)).toBe(0);
     replica.merge(testRecord({ author: ada, key: 'b', value: null, sequence: 3 }), 2_000);
-    expect(replica.collect(replica.lastSlot, 5_000, 10)).toBe(1);
+    expect(replica.collect(replica.lastSerial, 5_000, 10)).toBe(1);
   });
 
   it('keeps out the records that it had replaced, even unseen ones', () => {
@@ -589,7 +589,7 @@ describe('a collected tombstone', () => {
     const tombstone = testRecord({ author: ada, value: null, sequence: 2, context: [value.dot], stamp });
     const replica = replicaOf(bob);
     replica.merge(tombstone, tombstone.stamp.wallMs);
-    expect(replica.collect(replica.lastSlot, Infinity, 10)).toBe(1);
+    expect(replica.collect(replica.lastSerial, Infinity, 10)).toBe(1);
     expect(replica.merge(value, value.stamp.wallMs)).toBe('covered');
     expect(replica.get(value.key)?.winner).toEqual(tombstone);
     expect(replica.evidence.takeRevived()).toEqual([tombstone]);

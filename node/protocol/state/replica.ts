@@ -144,7 +144,7 @@ export class Replica {
     seen: (Pick<ReplicaMetadata, 'head' | 'forgottenMs'> & { readonly vector: VersionVector }) | null,
     wallMs: number,
   ): CooperativeTask<void> {
-    if (this.#live.lastSlot > 0 || this.#sequence.last > 0)
+    if (this.#live.lastSerial > 0 || this.#sequence.last > 0)
       throw new Error('a replica loads once, before anything else');
     if (meta !== null) {
       this.#sequence.set(meta.sequence);
@@ -253,13 +253,13 @@ export class Replica {
   /**
    * Collects tombstones that every member has: those of expiries, and those of keys under which nothing else lives.
    *
-   * @param stableSlot every member has what was stored at or before it
+   * @param stableSerial every member has what was stored at or before it
    * @param beforeMs younger tombstones stay, so that members collect at about the same time
    * @param max the approximate limit per call
    * @returns how many were collected
    */
-  collect(stableSlot: number, beforeMs: number, max: number): number {
-    return this.#live.collect({ stableSlot, beforeMs, max });
+  collect(stableSerial: number, beforeMs: number, max: number): number {
+    return this.#live.collect({ stableSerial, beforeMs, max });
   }
 
   /**
@@ -358,9 +358,9 @@ export class Replica {
     return this.#log;
   }
 
-  /** The slot of the newest record: every live record was stored at or before it. */
-  get lastSlot(): number {
-    return this.#live.lastSlot;
+  /** The serial of the newest record: every live record was stored at or before it. */
+  get lastSerial(): number {
+    return this.#live.lastSerial;
   }
 
   get tombstoneCount(): number {

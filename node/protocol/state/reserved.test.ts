@@ -29,7 +29,7 @@ describe('a reserved key', () => {
   it('is still one after a restart, and its change is told', () => {
     const record = testRecord({ author: ada, key });
     const replica = replicaOf();
-    runToEnd(replica.loading(null, [{ slot: 1, bytes: keptForm(record) }], null, 0));
+    runToEnd(replica.loading(null, [{ serial: 1, bytes: keptForm(record) }], null, 0));
     expect(replica.size()).toBe(0);
     expect([...replica.reserved.takeChanged()]).toEqual([key]);
     expect(replica.reserved.takeChanged().size).toBe(0);

@@ -14,7 +14,7 @@ import type { SignedRecord } from './record.ts';
 import type { StoredRecord } from './write.ts';
 
 interface Unread {
-  readonly slot: number;
+  readonly serial: number;
   readonly read: () => SignedRecord;
 }
 
@@ -29,8 +29,8 @@ export function toRestamp(
   { wallMs, max }: { readonly wallMs: number; readonly max: number },
 ): readonly { readonly record: SignedRecord; readonly stamp: Stamp }[] {
   const ahead: Unread[] = [];
-  for (const { slot, dot, stamp, read } of records.heads())
-    if (dot.author === self && isAhead(stamp)) ahead.push({ slot, read });
+  for (const { serial, dot, stamp, read } of records.heads())
+    if (dot.author === self && isAhead(stamp)) ahead.push({ serial, read });
   const first = readOldest(ahead, max);
   if (first.length === 0) return [];
   const stamps = leastStamps(first, greatestBefore(first, records.heads(), isAhead), wallMs);
@@ -43,26 +43,26 @@ export function toRestamp(
 function readOldest(unread: readonly Unread[], max: number): readonly StoredRecord[] {
   const oldest: StoredRecord[] = [];
   let bytes = 0;
-  for (const { slot, read } of unread.toSorted((a, b) => a.slot - b.slot)) {
+  for (const { serial, read } of unread.toSorted((a, b) => a.serial - b.serial)) {
     if (oldest.length >= max || bytes >= RESTAMP_BYTES_MAX) break;
     const record = read();
-    if (isWhole(record)) oldest.push({ slot, record });
+    if (isWhole(record)) oldest.push({ serial, record });
     bytes += record.bytes.length;
   }
   return oldest;
 }
 
-/** For each record, the greatest credible stamp since the record before it. @param written sorted by slot */
+/** For each record, the greatest credible stamp since the record before it. @param written sorted by serial */
 function greatestBefore(
   written: readonly StoredRecord[],
-  heads: Iterable<{ readonly slot: number; readonly stamp: Stamp }>,
+  heads: Iterable<{ readonly serial: number; readonly stamp: Stamp }>,
   isAhead: (stamp: Stamp) => boolean,
 ): readonly Stamp[] {
-  const slots = written.map(({ slot }) => slot);
+  const serials = written.map(({ serial }) => serial);
   const greatest = written.map(() => STAMP_ZERO);
-  for (const { slot, stamp } of heads) {
-    const at = firstIndex(0, slots.length, (i) => (slots[i] ?? 0) > slot);
-    if (at < slots.length && !isAhead(stamp)) greatest[at] = observe(greatest[at] ?? STAMP_ZERO, stamp, 0);
+  for (const { serial, stamp } of heads) {
+    const at = firstIndex(0, serials.length, (i) => (serials[i] ?? 0) > serial);
+    if (at < serials.length && !isAhead(stamp)) greatest[at] = observe(greatest[at] ?? STAMP_ZERO, stamp, 0);
   }
   return greatest;
 }
@@ -71,7 +71,7 @@ function greatestBefore(
  * For each record the least stamp that it can have had: above the stamps that were stored before it, and above the
  * start of the process that wrote it, which follows from its sequence.
  *
- * @param written in the order of their slots
+ * @param written in the order of their serials
  * @param earlier see `greatestBefore`
  * @param wallMs ms since the epoch
  */

@@ -4,6 +4,7 @@
 import type { NodeId } from '../ids.ts';
 import type { Dot, DraftRecord, SignedRecord } from './record.ts';
 
+/** One put or delete of a write. The entries of one write are applied together or not at all. */
 export interface WriteEntry {
   readonly key: string;
   /** JSON text; null deletes */
@@ -23,7 +24,7 @@ export interface Precondition {
 }
 
 /** What a writer learns about a live or just replaced record: enough to recognise its own write. */
-export interface Standing {
+export interface RecordSummary {
   /** its id, which is the key's version when no sibling lives */
   readonly version: string;
   readonly author: NodeId;
@@ -33,6 +34,7 @@ export interface Standing {
   readonly value: string | null;
 }
 
+/** What the writer is told about one entry that became a record. */
 export interface Written {
   readonly key: string;
   /** id of the new record, tombstones included */
@@ -41,7 +43,7 @@ export interface Written {
   /** the key had no value before */
   readonly created: boolean;
   /** if the key was in conflict: its previous live records, greatest first; else empty */
-  readonly replaced: readonly Standing[];
+  readonly replaced: readonly RecordSummary[];
 }
 
 /**
@@ -53,7 +55,7 @@ export type Mismatch =
       readonly ok: false;
       readonly reason: 'precondition';
       readonly version: string | null;
-      readonly winner: Standing | null;
+      readonly winner: RecordSummary | null;
     }
   /** `index`: the entry that would delete a key without a value */
   | {
@@ -61,14 +63,14 @@ export type Mismatch =
       readonly reason: 'not-found';
       readonly key: string;
       readonly index: number;
-      readonly winner: Standing | null;
+      readonly winner: RecordSummary | null;
     };
 
 /** A record with the local number under which the store keeps it. */
 export interface StoredRecord {
-  readonly slot: number;
+  readonly serial: number;
   readonly record: SignedRecord;
-  /** the store has this slot already, with damaged bytes */
+  /** the store has this serial already, with damaged bytes */
   readonly isRepair?: true;
 }
 
@@ -78,7 +80,7 @@ export interface StoredDraft extends StoredRecord {
 }
 
 /** The bytes that the records use, and their limit; Infinity: no limit. */
-export interface Use {
+export interface Usage {
   readonly bytes: number;
   readonly bytesMax: number;
 }

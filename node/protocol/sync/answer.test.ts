@@ -43,12 +43,12 @@ it.each([
 
     disk.delete(lost);
     pull();
-    expect([ours.recordCount(), stability.slot]).toEqual([theirs.recordCount() - 1, 0]);
+    expect([ours.recordCount(), stability.serial]).toEqual([theirs.recordCount() - 1, 0]);
 
     disk.set(lost, bytes);
     pull();
     expect(ours.root()).toBe(theirs.root());
-    expect(stability.slot).toBeGreaterThan(0);
+    expect(stability.serial).toBeGreaterThan(0);
   },
 );
 
@@ -71,15 +71,15 @@ it('still sends records to a peer that cannot read a value', () => {
   expect(theirs.get('new')?.winner.value).toBe('1');
 });
 
-/** They have four large values. Both have a tombstone that conflicts with the value in this slot. */
+/** They have four large values. Both have a tombstone that conflicts with the value in this serial. */
 function withConflictAt(conflict: number) {
   const disk = new Map<number, Uint8Array>();
-  const reader = { read: (slot: number) => disk.get(slot) ?? null };
+  const reader = { read: (serial: number) => disk.get(serial) ?? null };
   const ours = replicaOf(1, new Bodies(null));
   const theirs = replicaOf(2, new Bodies(reader, { packedBytesMax: 1_024, youngBytesMax: 0 }));
   for (const sequence of [1, 2, 3, 4]) {
     theirs.merge(testRecord({ author: testIdentity(3), key: `k${sequence}`, value: LARGE, sequence }), NOW);
-    for (const { slot, record } of theirs.takeChanges()?.put ?? []) disk.set(slot, keptForm(record));
+    for (const { serial, record } of theirs.takeChanges()?.put ?? []) disk.set(serial, keptForm(record));
   }
   const tombstone = testRecord({ author: testIdentity(4), key: `k${conflict}`, value: null });
   for (const replica of [ours, theirs]) replica.merge(tombstone, NOW);

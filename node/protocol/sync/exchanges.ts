@@ -8,7 +8,7 @@ import type { SignedRecord } from '../state/record.ts';
 import type { StateView } from '../read-view.ts';
 import type { Step } from '../step.ts';
 import type { TransferLimits, Unwanted } from './transfer-limits.ts';
-import { AdaptivePageSize, type Load, type SizeDoubt } from './page-size.ts';
+import { AdaptivePageSize, type Load, type SizeFailure } from './page-size.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
 import type { Session } from './session.ts';
 
@@ -22,7 +22,11 @@ export type Purpose =
   | { readonly kind: 'ack' }
   | { readonly kind: 'repair' };
 
-export type UnderWay = Purpose & { readonly peer: NodeId; readonly lung: LungName; readonly sent: Load };
+export type PendingExchange = Purpose & {
+  readonly peer: NodeId;
+  readonly lung: LungName;
+  readonly sent: Load;
+};
 
 export interface ExchangesModules {
   readonly step: Step;
@@ -36,7 +40,7 @@ export interface ExchangesModules {
 export class Exchanges {
   readonly #modules: ExchangesModules;
   readonly #pageSizes = new Map<NodeId, Readonly<Record<LungName, AdaptivePageSize>>>();
-  readonly #underWay = new Map<number, UnderWay>();
+  readonly #underWay = new Map<number, PendingExchange>();
   #next = 1;
 
   constructor(modules: ExchangesModules) {
@@ -70,12 +74,12 @@ export class Exchanges {
     this.ask(peer, lung, { type: 'transfer', root, want, records: [] }, { kind: 'repair' });
   }
 
-  get(exchange: number): UnderWay | null {
+  get(exchange: number): PendingExchange | null {
     return this.#underWay.get(exchange) ?? null;
   }
 
   /** @returns what the question was for; null where nobody waits for the answer any more */
-  answered(exchange: number, peer: NodeId, lung: LungName, reply: SyncReply): UnderWay | null {
+  answered(exchange: number, peer: NodeId, lung: LungName, reply: SyncReply): PendingExchange | null {
     const underWay = this.#take(exchange);
     if (underWay !== null)
       this.#pageSizes.get(peer)?.[lung].passed(underWay.sent, loadOf(reply).bytes, this.#modules.step.now);
@@ -83,7 +87,7 @@ export class Exchanges {
   }
 
   /** @returns as `answered` */
-  failed(exchange: number, peer: NodeId, lung: LungName, doubt: SizeDoubt): UnderWay | null {
+  failed(exchange: number, peer: NodeId, lung: LungName, doubt: SizeFailure): PendingExchange | null {
     const underWay = this.#take(exchange);
     if (underWay === null) return null;
     const { step } = this.#modules;
@@ -130,7 +134,7 @@ export class Exchanges {
     };
   }
 
-  #take(exchange: number): UnderWay | null {
+  #take(exchange: number): PendingExchange | null {
     const underWay = this.#underWay.get(exchange) ?? null;
     this.#underWay.delete(exchange);
     return underWay;

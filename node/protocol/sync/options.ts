@@ -5,6 +5,7 @@
 import { WRITTEN_MAX } from '../record-list.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
 
+/** When anti-entropy sessions start, how they back off, and how much they may carry. Times are ms. */
 export interface SyncOptions {
   /**
    * How long the roots of a member that gossip reaches must differ before a session. Default 400 ms: gossip needs p99

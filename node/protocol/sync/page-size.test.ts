@@ -1,4 +1,4 @@
-import { AdaptivePageSize, type Load, type SizeDoubt } from './page-size.ts';
+import { AdaptivePageSize, type Load, type SizeFailure } from './page-size.ts';
 import { PUSH_BYTES_MAX } from './messages.ts';
 
 const LIMIT = 65_536;
@@ -85,10 +85,10 @@ class Way {
   readonly loads = new AdaptivePageSize();
   readonly told: object[] = [];
   failures = 0;
-  readonly #fate: (load: Load) => 'passed' | Exclude<SizeDoubt, null>;
+  readonly #fate: (load: Load) => 'passed' | Exclude<SizeFailure, null>;
   #now = 0;
 
-  constructor(fate: (load: Load) => 'passed' | Exclude<SizeDoubt, null>) {
+  constructor(fate: (load: Load) => 'passed' | Exclude<SizeFailure, null>) {
     this.#fate = fate;
   }
 

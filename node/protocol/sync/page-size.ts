@@ -23,7 +23,7 @@ export interface Load {
  * Why a message may have failed: `refused`, a proxy said that it is too large; `cut`, perhaps for its size; null,
  * unknown.
  */
-export type SizeDoubt = 'refused' | 'cut' | null;
+export type SizeFailure = 'refused' | 'cut' | null;
 
 /** Messages of this many bytes do not pass. `isRecord`: it was a single record, which is left out. */
 export interface Limited {
@@ -77,7 +77,7 @@ export class AdaptivePageSize {
   }
 
   /** @returns what to report to the operator, once; null: nothing new */
-  failed(sent: Load, doubt: SizeDoubt, now: number): Limited | null {
+  failed(sent: Load, doubt: SizeFailure, now: number): Limited | null {
     const isHeld = doubt === 'refused' || (doubt === 'cut' && this.#hasPassed);
     this.#hasPassed = false;
     const least = doubt === null ? LINE_MIN : LOAD_MIN;

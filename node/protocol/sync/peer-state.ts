@@ -16,8 +16,8 @@ export interface PeerSyncState {
   /** as it last said, over either lung */
   root: Digest | null;
   isHealing: boolean | null;
-  /** it has what was stored here at or before this slot, as equal roots have shown; 0: nothing is known */
-  equalSlot: number;
+  /** it has what was stored here at or before this serial, as equal roots have shown; 0: nothing is known */
+  equalSerial: number;
   /** the same, as equal roots, version vectors or full comparisons have shown */
   readonly stability: Stability;
   /** its last write that we had when the roots were equal; so we lack nothing that it wrote before */
@@ -56,7 +56,7 @@ export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions): 
     id,
     root: null,
     isHealing: null,
-    equalSlot: 0,
+    equalSerial: 0,
     equalSequence: 0,
     stability: new Stability(),
     settled: new Settled(),

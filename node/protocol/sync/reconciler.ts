@@ -134,13 +134,13 @@ export class Reconciler {
   }
 
   /** What a member last said of its state. */
-  toldBy(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'seen' | 'stableSlot'> {
+  toldBy(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'seen' | 'stableSerial'> {
     const told = this.#peers.get(id);
     return {
       root: told?.root ?? null,
       isHealing: told?.isHealing ?? null,
       seen: told?.settled.seen ?? null,
-      stableSlot: this.stableSlotOf(id),
+      stableSerial: this.stableSerialOf(id),
     };
   }
 
@@ -155,9 +155,9 @@ export class Reconciler {
     return refusals.dots.size === 0 && peer?.settled.hasPulled(unseen) === true;
   }
 
-  /** The slot up to which this member has everything stored here. */
-  stableSlotOf(id: NodeId): number {
-    return this.#peers.get(id)?.stability.slot ?? 0;
+  /** The serial up to which this member has everything stored here. */
+  stableSerialOf(id: NodeId): number {
+    return this.#peers.get(id)?.stability.serial ?? 0;
   }
 
   /** Whether a member may lack this record, by its root and by what it last said it has seen. */
@@ -192,10 +192,10 @@ export class Reconciler {
     const { replica } = this.#modules;
     if (root !== replica.root()) return this.#noteUnlikeRoot(peer);
     this.#endShortage();
-    if (peer.equalSlot < replica.lastSlot) peer.settled.hearEqual(replica.vector, root);
-    peer.equalSlot = replica.lastSlot;
+    if (peer.equalSerial < replica.lastSerial) peer.settled.hearEqual(replica.vector, root);
+    peer.equalSerial = replica.lastSerial;
     peer.equalSequence = replica.vector.last(id);
-    peer.stability.hearEqual(replica.lastSlot);
+    peer.stability.hearEqual(replica.lastSerial);
     peer.isUrgent = false;
     peer.unlikeSince = null;
     peer.catchUp = null;

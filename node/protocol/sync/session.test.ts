@@ -290,7 +290,7 @@ describe('a record that the peer has replaced', () => {
     const record = theirs.get('k')?.winner;
     if (record === undefined) throw new Error('it is there');
     theirs.write([{ key: 'k', value: null }], null, record.stamp.wallMs);
-    expect(theirs.collect(theirs.lastSlot, Infinity, 1)).toBe(1);
+    expect(theirs.collect(theirs.lastSerial, Infinity, 1)).toBe(1);
     const end = reconcile(ours, theirs);
     expect(end.absent).toEqual([record.id]);
     expect(end.pushed).toBe(0);

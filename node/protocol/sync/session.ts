@@ -72,8 +72,8 @@ export class Session {
   /** records of the page under way that were merged already */
   #arrived = 0;
   #learnt = 0;
-  /** our last slot when the session began */
-  #slot = 0;
+  /** our last serial when the session began */
+  #serial = 0;
   /** set when a descent has ended, and its transfers have left nothing out */
   comparison: Comparison | null = null;
   /** the peer cannot ask us, so one more question must show it that the roots have become equal */
@@ -248,12 +248,12 @@ export class Session {
     const { hasGaps, missed } = this.transfers;
     if (hasGaps || this.#replacements.hasGaps) return null;
     const question = this.start.isHealing && missed.size > 0 ? this.#replacements.next(replica) : null;
-    if (question === null) this.comparison = { slot: this.#slot, missed };
+    if (question === null) this.comparison = { serial: this.#serial, missed };
     return question;
   }
 
   #begin(replica: Replica): void {
-    this.#slot = replica.lastSlot;
+    this.#serial = replica.lastSerial;
     if (this.#delta.isSettled(replica) && this.start.isMassCollecting?.() !== true)
       this.#descend('vectors_settled');
     else if (this.#delta.isTooLong(replica)) this.#descend('vector_too_long');

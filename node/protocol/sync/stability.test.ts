@@ -6,18 +6,18 @@ import { Settled } from './delta.ts';
 import { Stability } from './stability.ts';
 
 it('waits until the member has our records, and then until we have its concurrent ones', () => {
-  const slotAfter = listener();
-  expect(slotAfter(seen(2, 0), null)).toBe(0);
-  expect(slotAfter(seen(2, 0), seen(1, 0))).toBe(0);
-  expect(slotAfter(seen(3, 0), seen(2, 1))).toBe(0);
-  expect(slotAfter(seen(4, 1), seen(3, 2))).toBe(2);
+  const serialAfter = listener();
+  expect(serialAfter(seen(2, 0), null)).toBe(0);
+  expect(serialAfter(seen(2, 0), seen(1, 0))).toBe(0);
+  expect(serialAfter(seen(3, 0), seen(2, 1))).toBe(0);
+  expect(serialAfter(seen(4, 1), seen(3, 2))).toBe(2);
 });
 
 it('does not wait for records that the member has lost', () => {
-  const slotAfter = listener();
-  expect(slotAfter(seen(2, 0), seen(2, 5))).toBe(0);
-  expect(slotAfter(seen(3, 0), seen(3, 1))).toBe(0);
-  expect(slotAfter(seen(3, 1), seen(3, 1))).toBe(2);
+  const serialAfter = listener();
+  expect(serialAfter(seen(2, 0), seen(2, 5))).toBe(0);
+  expect(serialAfter(seen(3, 0), seen(3, 1))).toBe(0);
+  expect(serialAfter(seen(3, 1), seen(3, 1))).toBe(2);
 });
 
 it.each([
@@ -25,25 +25,25 @@ it.each([
   ['records that were replaced meanwhile do no harm', [[7], [8], [9]], [0, 0, 1]],
   ['a withheld record confirms nothing', [[], [7], [7], [7]], [0, 0, 0, 0]],
   ['one that left something out begins the count again', [[], [], null, [], [], []], [0, 0, 0, 0, 0, 4]],
-])('counts full comparisons: %s', (_what, misses, slots) => {
+])('counts full comparisons: %s', (_what, misses, serials) => {
   const stability = new Stability();
   const after = misses.map((missed, at) => {
     stability.noteComparison(
-      missed && { slot: at + 1, missed: new Set(missed.map((n) => testId('missed', n))) },
+      missed && { serial: at + 1, missed: new Set(missed.map((n) => testId('missed', n))) },
     );
-    return stability.slot;
+    return stability.serial;
   });
-  expect(after).toEqual(slots);
+  expect(after).toEqual(serials);
 });
 
-/** @returns a function that takes both vectors, and returns the stable slot */
+/** @returns a function that takes both vectors, and returns the stable serial */
 function listener(): (vector: VersionVector, theirs: VersionVector | null) => number {
   const stability = new Stability();
   const settled = new Settled();
   return (vector, theirs) => {
     settled.hear(theirs, '0'.repeat(64) as Digest);
-    stability.hearUnlike({ lastSlot: vector.count, vector, *liveDots() {} }, settled, 0);
-    return stability.slot;
+    stability.hearUnlike({ lastSerial: vector.count, vector, *liveDots() {} }, settled, 0);
+    return stability.serial;
   };
 }
 

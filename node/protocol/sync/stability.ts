@@ -1,8 +1,8 @@
 /**
- * Finds the slot up to which a member has everything stored here. Tombstones are collected up to that slot (ADR 6).
+ * Finds the serial up to which a member has everything stored here. Tombstones are collected up to that serial (ADR 6).
  *
  * Equal roots show it at once. Under steady writes the roots are never equal, and version vectors show it in two steps.
- * First the member has seen all that this node had at some slot. Then this node has seen all that the member had by
+ * First the member has seen all that this node had at some serial. Then this node has seen all that the member had by
  * then. Without the second step, a value that lost against a tombstone could arrive after the collection, and win.
  *
  * A vector with many holes is too long to send. Three full comparisons in a row then show the same. The first two are
@@ -17,8 +17,8 @@ import type { Settled } from './delta.ts';
 import { STABILITY_OVERDUE_MS } from './options.ts';
 
 interface Mark {
-  readonly slot: number;
-  /** what this node had seen at that slot */
+  readonly serial: number;
+  /** what this node had seen at that serial */
   readonly own: VersionVector;
   /** what the member had seen once it had `own`; null: it lacks some of that */
   theirs: VersionVector | null;
@@ -28,22 +28,22 @@ interface Mark {
 
 /** A full comparison in which neither side refused a record. */
 export interface Comparison {
-  /** our last slot when it began */
-  readonly slot: number;
+  /** our last serial when it began */
+  readonly serial: number;
   /** records that the member listed but did not send */
   readonly missed: ReadonlySet<RecordId>;
 }
 
 /** Tracks how much of our store one member certainly has. */
 export class Stability {
-  #slot = 0;
+  #serial = 0;
   #mark: Mark | null = null;
-  /** the last comparison, and the slot of the one before it (0: none) */
-  #compared: (Comparison & { readonly slotBefore: number }) | null = null;
+  /** the last comparison, and the serial of the one before it (0: none) */
+  #compared: (Comparison & { readonly serialBefore: number }) | null = null;
 
   /** 0: nothing is known */
-  get slot(): number {
-    return this.#slot;
+  get serial(): number {
+    return this.#serial;
   }
 
   /** Whether heartbeats are not enough: only a session settles holes, or brings a long vector. */
@@ -61,25 +61,25 @@ export class Stability {
     const last = this.#compared;
     const follows =
       last !== null && comparison !== null && ![...last.missed].some((id) => comparison.missed.has(id));
-    if (follows) this.#slot = Math.max(this.#slot, last.slotBefore);
-    this.#compared = comparison && { ...comparison, slotBefore: follows ? last.slot : 0 };
+    if (follows) this.#serial = Math.max(this.#serial, last.serialBefore);
+    this.#compared = comparison && { ...comparison, serialBefore: follows ? last.serial : 0 };
   }
 
   /** The member has our root. */
-  hearEqual(lastSlot: number): void {
-    this.#slot = lastSlot;
+  hearEqual(lastSerial: number): void {
+    this.#serial = lastSerial;
     this.#compared = null;
     this.#mark = null;
   }
 
   /** The member has another root. */
   hearUnlike(
-    replica: Pick<Replica, 'lastSlot' | 'vector' | 'liveDots'>,
+    replica: Pick<Replica, 'lastSerial' | 'vector' | 'liveDots'>,
     settled: Settled,
     now: number,
   ): void {
-    const { lastSlot, vector } = replica;
-    const mark = (this.#mark ??= { slot: lastSlot, own: vector.clone(), theirs: null, since: now });
+    const { lastSerial, vector } = replica;
+    const mark = (this.#mark ??= { serial: lastSerial, own: vector.clone(), theirs: null, since: now });
     if (settled.seen === null || settled.lackingThere(mark.own).count > 0) return;
     // `pushed` may date from before a restore, so it only counts for records that were replaced.
     const [lacked] = replica.liveDots(mark.own.without(settled.seen), null);
@@ -87,7 +87,7 @@ export class Stability {
     // A member that crashed or was restored may have lost records, and those never arrive.
     if (mark.theirs?.isWithin(settled.seen) !== true) mark.theirs = settled.seen.clone();
     if (settled.outstanding(mark.theirs, vector).size > 0) return;
-    this.#slot = Math.max(this.#slot, mark.slot);
+    this.#serial = Math.max(this.#serial, mark.serial);
     this.#mark = null;
   }
 }

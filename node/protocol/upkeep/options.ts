@@ -2,6 +2,7 @@
  * All options of this module: what may come in, and the pace of clocks, tombstones, expiries, the scrub and repairs.
  */
 
+/** Delays and batch sizes of the background work, such as judging the clock and collecting tombstones. Times are ms. */
 export interface UpkeepOptions {
   /** A peer's reported time counts for this long. Default 30000 ms. */
   readonly clockFreshMs: number;

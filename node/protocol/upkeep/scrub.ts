@@ -52,8 +52,8 @@ export class Scrub {
       if (key === null) return this.#endPass();
       this.#from = key.next;
       this.#credit -= SCRUB_KEY_BYTES;
-      for (const { slot, id, bytes } of key.large) {
-        bodies.check(slot, id, this.#pass);
+      for (const { serial, id, bytes } of key.large) {
+        bodies.check(serial, id, this.#pass);
         this.#credit -= Math.max(bytes, SCRUB_VALUE_BYTES_MIN);
       }
     }

@@ -19,8 +19,8 @@ export interface TombstonesModules {
   readonly replica: Replica;
   /** members that hold back a collection: all that were heard within the grace time */
   readonly members: { graced(): Iterable<NodeId> };
-  /** the member has what was stored here at or before this slot */
-  readonly stableSlotOf: (id: NodeId) => number;
+  /** the member has what was stored here at or before this serial */
+  readonly stableSerialOf: (id: NodeId) => number;
   /** tombstones that a member has collected already; `resume` says whether more are waiting */
   readonly pruner: { resume(): boolean };
   /** `active` null: the cluster is small. `wholeMs`: for how long no member has been down */
@@ -38,8 +38,8 @@ export class TombstoneCollector {
   readonly #options: TombstonesOptions;
   /** the number of the half round by the wall clock, as of the last call */
   #halves = 0;
-  /** every member had what was stored at or before this slot in the middle of the round */
-  #knownSlot = 0;
+  /** every member had what was stored at or before this serial in the middle of the round */
+  #knownSerial = 0;
 
   constructor(modules: TombstonesModules, options: TombstonesOptions) {
     this.#modules = modules;
@@ -48,23 +48,23 @@ export class TombstoneCollector {
 
   /** Called in every tick, and by its own timer while there is a backlog. */
   collect(): void {
-    const { step, replica, members, stableSlotOf, view, pruner } = this.#modules;
+    const { step, replica, members, stableSerialOf, view, pruner } = this.#modules;
     // A collected tombstone takes about 4 KiB of memory until its step is durable.
     if (step.isStoreFailing) return;
     if (pruner.resume()) step.setTimer('collect', this.#options.collectPauseMs);
     if (replica.tombstoneCount === 0) return;
-    let stableSlot = replica.lastSlot;
+    let stableSerial = replica.lastSerial;
     const awaited = view.active === null ? members.graced() : [];
     // mutation point: tombstones-wait-for-members
-    for (const member of awaited) stableSlot = Math.min(stableSlot, stableSlotOf(member));
+    for (const member of awaited) stableSerial = Math.min(stableSerial, stableSerialOf(member));
     const { collectEveryMs, collectMax, collectPauseMs } = this.#options;
     const halves = Math.floor((2 * step.wallMs) / collectEveryMs);
     const isFirstHalf = halves % 2 === 0;
-    if (!isFirstHalf && halves !== this.#halves) this.#knownSlot = stableSlot;
+    if (!isFirstHalf && halves !== this.#halves) this.#knownSerial = stableSerial;
     this.#halves = halves;
     if (!isFirstHalf) return;
     const tombstones = replica.collect(
-      Math.min(stableSlot, this.#knownSlot),
+      Math.min(stableSerial, this.#knownSerial),
       this.#beforeMs(halves),
       collectMax,
     );
@@ -74,7 +74,7 @@ export class TombstoneCollector {
 
   /** Deletes alone may not help, so the advice names the members that tombstones wait for. */
   howToFreeSpace(absent: readonly { readonly id: NodeId }[]): string {
-    const { replica, members, stableSlotOf, view } = this.#modules;
+    const { replica, members, stableSerialOf, view } = this.#modules;
     const graced = new Set(members.graced());
     const away = absent.map(({ id }) => id).filter((id) => graced.has(id));
     const named = (ids: readonly NodeId[]): string => ids.slice(0, NAMED_MAX).join(' ');
@@ -87,8 +87,8 @@ export class TombstoneCollector {
     if (replica.tombstoneCount === 0) return 'Delete keys to make room.';
     if (view.active !== null) return `${advice} for ${this.#options.collectUnseenAfterMs / 60_000} minutes.`;
     const behind = [...graced]
-      .filter((id) => stableSlotOf(id) < replica.lastSlot)
-      .sort((a, b) => stableSlotOf(a) - stableSlotOf(b));
+      .filter((id) => stableSerialOf(id) < replica.lastSerial)
+      .sort((a, b) => stableSerialOf(a) - stableSerialOf(b));
     return behind.length === 0
       ? `${advice} for some seconds.`
       : `${advice} until this node is in sync with ${named(behind)}. If that lasts, run \`aethel doctor\` there.`;

@@ -5,7 +5,7 @@
 import { TOLD_MEMBERS_MAX } from '../../../ports.ts';
 import type { Beacon } from '../../../protocol/inputs-effects.ts';
 import { isNodeId, type Digest, type NodeId } from '../../../protocol/ids.ts';
-import type { SizeDoubt } from '../../../protocol/sync/page-size.ts';
+import type { SizeFailure } from '../../../protocol/sync/page-size.ts';
 import { parseJson, type Answer, type Call } from './member-client.ts';
 import { STATE_BYTES_MAX } from '../options.ts';
 import { isLoopbackHost } from './proxies.ts';
@@ -95,7 +95,7 @@ export function isTooLarge(answer: Answer): boolean {
 }
 
 /** Whether the size of a question, or of its answer, may be the reason why it failed. */
-export function doubtOf(answer: Answer): SizeDoubt {
+export function doubtOf(answer: Answer): SizeFailure {
   if (isTooLarge(answer)) return 'refused';
   return answer.kind === 'failed' && answer.isCut ? 'cut' : null;
 }

@@ -7,7 +7,7 @@ import type { ClientSession } from '../noise/client-session.ts';
 import type { LongPollPolicy } from './long-poll-policy.ts';
 import { isLoopbackHost, type Pool } from './proxies.ts';
 
-/** `Directory` owns its fields, except `session` (`MemberClient`) and `records` (`beaconIn`). */
+/** `EndpointRegistry` owns its fields, except `session` (`MemberClient`) and `records` (`beaconIn`). */
 export interface Endpoint extends Pool {
   /** without a trailing slash */
   readonly url: string;

@@ -56,7 +56,7 @@ interface Failures {
   readonly mtuFailures: number;
 }
 
-/** Peers whose failures are remembered. A guess: twice the peer table. A forgotten peer gets the shortest timeout. */
+/** Peers whose failures are remembered. A guess: twice the address book. A forgotten peer gets the shortest timeout. */
 const FAILED_PEERS_MAX = 1024;
 /** Interval for checking connections that are not links yet. No event announces that our own gossip stream opened. */
 const SETTLE_MS = 25;

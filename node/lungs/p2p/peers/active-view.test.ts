@@ -2,7 +2,7 @@ import { identityFrom } from '../../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { CALM } from '../../overload.ts';
-import { PeerTable } from './peer-table.ts';
+import { AddressBook } from './address-book.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import type { Connection } from '../libp2p/types.ts';
 import { ActiveView } from './active-view.ts';
@@ -13,9 +13,9 @@ const VIEW = [1, 2, 3];
 
 describe('a P2P lung with a bounded view', () => {
   it('dials the members of the view only, and everybody again without a view', () => {
-    const { wanted, table, dialled, asked } = lung({});
-    for (const n of [1, 4]) table.add(`${endpointOf(n)}/p2p/${idOf(n)}`, 'found', 0);
-    table.add(endpointOf(5), 'configured', 0);
+    const { wanted, book, dialled, asked } = lung({});
+    for (const n of [1, 4]) book.add(`${endpointOf(n)}/p2p/${idOf(n)}`, 'found', 0);
+    book.add(endpointOf(5), 'configured', 0);
     expect(asked).toEqual(VIEW.map(idOf));
     expect(dialled()).toEqual([idOf(1)]);
     wanted.set(null);
@@ -23,8 +23,8 @@ describe('a P2P lung with a bounded view', () => {
   });
 
   it('dials a wanted member at an endpoint where an unwanted one used to be', () => {
-    const { table, dialled } = lung({});
-    for (const n of [4, 1]) table.add(`${endpointOf(4)}/p2p/${idOf(n)}`, 'found', 0);
+    const { book, dialled } = lung({});
+    for (const n of [4, 1]) book.add(`${endpointOf(4)}/p2p/${idOf(n)}`, 'found', 0);
     expect(dialled()).toEqual([idOf(1)]);
   });
 
@@ -43,24 +43,24 @@ describe('a P2P lung with a bounded view', () => {
   });
 
   it('dials a configured seed outside the view when it has lost all addresses of the view', () => {
-    const { clock, table, dialled } = lung({});
-    table.add(`${endpointOf(4)}/p2p/${idOf(4)}`, 'configured', 0);
+    const { clock, book, dialled } = lung({});
+    book.add(`${endpointOf(4)}/p2p/${idOf(4)}`, 'configured', 0);
     expect(dialled()).toEqual([]);
     clock.pass(2_500);
     expect(dialled()).toEqual([idOf(4)]);
   });
 
   it('dials a configured seed although somebody claims to know where all members of the view are', () => {
-    const { clock, table, dialled } = lung({});
-    table.add(`${endpointOf(4)}/p2p/${idOf(4)}`, 'configured', 0);
-    for (const n of VIEW) table.add(`${endpointOf(10 + n)}/p2p/${idOf(n)}`, 'found', 0);
+    const { clock, book, dialled } = lung({});
+    book.add(`${endpointOf(4)}/p2p/${idOf(4)}`, 'configured', 0);
+    for (const n of VIEW) book.add(`${endpointOf(10 + n)}/p2p/${idOf(n)}`, 'found', 0);
     clock.pass(2_500);
     expect(dialled()).toContain(idOf(4));
   });
 
   it('keeps surplus connections and tries one unknown address at a time while wanted links are missing', () => {
-    const { clock, table, closed, dialled } = lung({ 1: 'outbound', 4: 'outbound' });
-    for (const n of [6, 7]) table.add(endpointOf(n), 'configured', 0);
+    const { clock, book, closed, dialled } = lung({ 1: 'outbound', 4: 'outbound' });
+    for (const n of [6, 7]) book.add(endpointOf(n), 'configured', 0);
     clock.pass(5_000);
     expect(closed).toEqual([]);
     expect(dialled()).toEqual([null]);
@@ -71,7 +71,7 @@ function lung(directions: Readonly<Record<number, Connection['direction']>>) {
   const clock = new HandClock();
   const [asked, closed]: [NodeId[], NodeId[]] = [[], []];
   const wanted = new ActiveView({ clock, strain: () => CALM, onWanted: (peer) => asked.push(peer) });
-  const table = new PeerTable(
+  const book = new AddressBook(
     idOf(9),
     () => 1,
     P2P_DEFAULTS,
@@ -87,9 +87,9 @@ function lung(directions: Readonly<Record<number, Connection['direction']>>) {
   wanted.start({
     stack: { getConnections: () => connections as unknown as Connection[] },
     links: { isUp, isConnected: isUp, abort: (peer) => void closed.push(peer) },
-    table,
+    book,
     dialer: { wake: () => undefined },
   });
-  const dialled = () => table.takeDue(clock.monotonicMs(), 16, isUp).map(({ peer }) => peer);
-  return { clock, wanted, table, asked, closed, dialled };
+  const dialled = () => book.takeDue(clock.monotonicMs(), 16, isUp).map(({ peer }) => peer);
+  return { clock, wanted, book, asked, closed, dialled };
 }

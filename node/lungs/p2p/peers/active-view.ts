@@ -8,7 +8,7 @@
 import type { Clock } from '../../../ports.ts';
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
 import { pauseMs, type Strain } from '../../overload.ts';
-import type { PeerTable } from './peer-table.ts';
+import type { AddressBook } from './address-book.ts';
 import type { Dialer } from './dialer.ts';
 import type { Links } from '../links/links.ts';
 import type { Stack } from '../libp2p/types.ts';
@@ -23,7 +23,7 @@ export interface ActiveViewModules {
 export interface ActiveViewParts {
   readonly stack: Pick<Stack, 'getConnections'>;
   readonly links: Pick<Links, 'abort' | 'isUp' | 'isConnected'>;
-  readonly table: Pick<PeerTable, 'explore' | 'located'>;
+  readonly book: Pick<AddressBook, 'explore' | 'located'>;
   readonly dialer: Pick<Dialer, 'wake'>;
 }
 
@@ -93,10 +93,10 @@ export class ActiveView {
   }
 
   /** Dials an unidentified address or a seed, in case HTTP has not supplied the address of a wanted member. */
-  #explore({ links, table, dialer }: ActiveViewParts, view: readonly NodeId[]): void {
-    const located = table.located();
+  #explore({ links, book, dialer }: ActiveViewParts, view: readonly NodeId[]): void {
+    const located = book.located();
     if (view.every((peer) => located.has(peer) || links.isConnected(peer))) return;
-    table.explore((peer) => links.isConnected(peer));
+    book.explore((peer) => links.isConnected(peer));
     dialer.wake();
   }
 }

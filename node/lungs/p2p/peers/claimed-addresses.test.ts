@@ -14,7 +14,7 @@ import {
 import { freePort } from '../../../../test/support/node-process.ts';
 import type { Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { PeerTable } from './peer-table.ts';
+import { AddressBook } from './address-book.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import { P2pLung } from '../p2p-lung.ts';
 
@@ -22,128 +22,126 @@ const [OWN, LIAR, HONEST] = [identityFrom(1).id, identityFrom(2).id, identityFro
 const ENDPOINT = '/ip4/10.0.0.1/tcp/9000';
 const onlyLiar = (peer: NodeId | null): boolean => peer === LIAR;
 
-const CLAIMS: readonly [string, (table: PeerTable, now: number) => void][] = [
-  ['announces', (table, now) => table.announced(LIAR, [ENDPOINT], now)],
-  ['introduces', (table, now) => table.add(`${ENDPOINT}/p2p/${LIAR}`, 'found', now)],
-  ['tells', (table, now) => table.add(`${ENDPOINT}/p2p/${LIAR}`, 'told', now)],
+const CLAIMS: readonly [string, (book: AddressBook, now: number) => void][] = [
+  ['announces', (book, now) => book.announced(LIAR, [ENDPOINT], now)],
+  ['introduces', (book, now) => book.add(`${ENDPOINT}/p2p/${LIAR}`, 'found', now)],
+  ['tells', (book, now) => book.add(`${ENDPOINT}/p2p/${LIAR}`, 'told', now)],
 ];
 
 describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, claim) => {
   it('is dialled for ever if it is configured, however often the claim is repeated', () => {
-    const table = newTable();
-    table.add(ENDPOINT, 'configured', 0);
-    const dials = failedDials(table, 60_000, (now) => {
-      claim(table, now);
-      table.yieldTo(LIAR, now);
+    const book = newTable();
+    book.add(ENDPOINT, 'configured', 0);
+    const dials = failedDials(book, 60_000, (now) => {
+      claim(book, now);
+      book.yieldTo(LIAR, now);
     });
     expect(dials.length).toBeGreaterThan(3);
-    expect(table.nextDueAt(onlyLiar)).toBeLessThanOrEqual(90_000);
+    expect(book.nextDueAt(onlyLiar)).toBeLessThanOrEqual(90_000);
   });
 
   it.each(['configured', 'found'] as const)(
     'is dialled ever more rarely, but every 30 s, if it is %s',
     (origin) => {
-      const table = newTable();
+      const book = newTable();
       const times: number[] = [];
       for (let now = 0; now < 130_000; now += 100) {
-        table.add(ENDPOINT, origin, now);
-        claim(table, now);
-        if (table.takeDue(now, 8, onlyLiar).length === 0) continue;
+        book.add(ENDPOINT, origin, now);
+        claim(book, now);
+        if (book.takeDue(now, 8, onlyLiar).length === 0) continue;
         times.push(now / 1_000);
-        table.failed(ENDPOINT, now, true);
+        book.failed(ENDPOINT, now, true);
       }
       expect(times).toEqual([3, 4, 6, 10, 18, 34, 64, 94, 124]);
     },
   );
 
   it('gets the longest timeout each time, so that a distant member need not wait for several checks', () => {
-    const table = rarelyChecked();
+    const book = rarelyChecked();
     for (const now of [100_000, 130_000, 160_000]) {
-      expect(table.takeDue(now, 8, onlyLiar)).toMatchObject([{ timeoutMs: 2_000 }]);
-      table.failed(ENDPOINT, now, true);
+      expect(book.takeDue(now, 8, onlyLiar)).toMatchObject([{ timeoutMs: 2_000 }]);
+      book.failed(ENDPOINT, now, true);
     }
   });
 
   it('is dialled at once, and at the usual pace, when the link is lost', () => {
-    const table = rarelyChecked();
-    expect(table.takeDue(40_000, 8, () => false)).toMatchObject([{ text: ENDPOINT, timeoutMs: 500 }]);
-    table.failed(ENDPOINT, 40_000, true);
-    expect(table.nextDueAt(() => false)).toBe(41_000);
+    const book = rarelyChecked();
+    expect(book.takeDue(40_000, 8, () => false)).toMatchObject([{ text: ENDPOINT, timeoutMs: 500 }]);
+    book.failed(ENDPOINT, 40_000, true);
+    expect(book.nextDueAt(() => false)).toBe(41_000);
   });
 
   it('is dialled at once when a missing member is said to be there', () => {
-    const table = rarelyChecked();
-    table.add(`${ENDPOINT}/p2p/${HONEST}`, 'told', 40_000);
-    expect(table.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
+    const book = rarelyChecked();
+    book.add(`${ENDPOINT}/p2p/${HONEST}`, 'told', 40_000);
+    expect(book.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
   });
 
   it('is dialled once after a heal, and again if that dial is abandoned', () => {
-    const table = rarelyChecked();
-    table.hurry(null, 40_000);
-    expect(table.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
-    table.again(ENDPOINT, 40_250);
-    expect(table.takeDue(40_250, 8, onlyLiar)).toHaveLength(1);
-    table.failed(ENDPOINT, 41_000, true);
-    expect(table.nextDueAt(onlyLiar)).toBe(70_250);
+    const book = rarelyChecked();
+    book.hurry(null, 40_000);
+    expect(book.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
+    book.again(ENDPOINT, 40_250);
+    expect(book.takeDue(40_250, 8, onlyLiar)).toHaveLength(1);
+    book.failed(ENDPOINT, 41_000, true);
+    expect(book.nextDueAt(onlyLiar)).toBe(70_250);
   });
 
   it.each(['found', 'told'] as const)('is dialled three times, without an id, if it is %s too', (origin) => {
     const [claimedFirst, claimedLast] = [newTable(), newTable()];
     claim(claimedFirst, 0);
-    for (const table of [claimedFirst, claimedLast]) table.add(ENDPOINT, origin, 0);
+    for (const book of [claimedFirst, claimedLast]) book.add(ENDPOINT, origin, 0);
     claim(claimedLast, 0);
-    for (const table of [claimedFirst, claimedLast])
-      expect(failedDials(table, 60_000)).toEqual([ENDPOINT, ENDPOINT, ENDPOINT]);
+    for (const book of [claimedFirst, claimedLast])
+      expect(failedDials(book, 60_000)).toEqual([ENDPOINT, ENDPOINT, ENDPOINT]);
   });
 
   it('is dialled as long as DNS lists it', () => {
-    const table = newTable();
-    claim(table, 0);
-    expect(failedDials(table, 600_000, (now) => table.add(ENDPOINT, 'found', now)).length).toBeGreaterThan(
-      20,
-    );
+    const book = newTable();
+    claim(book, 0);
+    expect(failedDials(book, 600_000, (now) => book.add(ENDPOINT, 'found', now)).length).toBeGreaterThan(20);
   });
 
   it('is not dialled if nobody else names it', () => {
-    const table = newTable();
-    claim(table, 0);
-    expect(failedDials(table, 60_000)).toEqual([]);
+    const book = newTable();
+    claim(book, 0);
+    expect(failedDials(book, 60_000)).toEqual([]);
   });
 
   it('is not dialled during the first seconds of the link, nor after the claim has proven true', () => {
-    const table = newTable();
-    table.add(ENDPOINT, 'configured', 0);
-    claim(table, 0);
-    expect(table.nextDueAt(onlyLiar)).toBe(3_000);
-    table.proven(ENDPOINT, LIAR, 3_000, 1);
-    expect(table.nextDueAt(onlyLiar)).toBeNull();
+    const book = newTable();
+    book.add(ENDPOINT, 'configured', 0);
+    claim(book, 0);
+    expect(book.nextDueAt(onlyLiar)).toBe(3_000);
+    book.proven(ENDPOINT, LIAR, 3_000, 1);
+    expect(book.nextDueAt(onlyLiar)).toBeNull();
   });
 
   it.each([null, HONEST])('is explored as a seed of a large lattice; last answer there: %s', (answered) => {
-    const table = newTable(onlyLiar);
-    table.add(ENDPOINT, 'configured', 0);
-    if (answered !== null) table.proven(ENDPOINT, answered, 0, 1);
-    claim(table, 0);
-    table.explore(onlyLiar);
-    expect(failedDials(table, 60_000)).toEqual([ENDPOINT]);
+    const book = newTable(onlyLiar);
+    book.add(ENDPOINT, 'configured', 0);
+    if (answered !== null) book.proven(ENDPOINT, answered, 0, 1);
+    claim(book, 0);
+    book.explore(onlyLiar);
+    expect(failedDials(book, 60_000)).toEqual([ENDPOINT]);
   });
 
   it('does not wait for the dials of other addresses of the liar if it is configured', () => {
-    const table = newTable();
-    table.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR, LIAR);
-    table.takeDue(0, 8, () => false);
-    table.add(ENDPOINT, 'configured', 0);
-    claim(table, 0);
-    expect(table.takeDue(1, 8, () => false)).toMatchObject([{ text: ENDPOINT }]);
+    const book = newTable();
+    book.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR, LIAR);
+    book.takeDue(0, 8, () => false);
+    book.add(ENDPOINT, 'configured', 0);
+    claim(book, 0);
+    expect(book.takeDue(1, 8, () => false)).toMatchObject([{ text: ENDPOINT }]);
   });
 
   /** The last check was at 34 s, and the next one is due at 64 s. */
-  function rarelyChecked(): PeerTable {
-    const table = newTable();
-    table.add(ENDPOINT, 'configured', 0);
-    claim(table, 0);
-    failedDials(table, 40_000);
-    return table;
+  function rarelyChecked(): AddressBook {
+    const book = newTable();
+    book.add(ENDPOINT, 'configured', 0);
+    claim(book, 0);
+    failedDials(book, 40_000);
+    return book;
   }
 });
 
@@ -155,23 +153,23 @@ describe('an endpoint that a liar holds and an honest member announces', () => {
     ['a connected member', OTHER],
     ['a member outside the view', identityFrom(5).id],
   ])('is dialled three times although the liar tells that %s is there', (_who, said) => {
-    const table = disputed();
-    for (const now of [1, 2]) table.add(`${ENDPOINT}/p2p/${said}`, 'told', now);
-    expect(failedDials(table, 60_000, undefined, connected)).toEqual([ENDPOINT, ENDPOINT, ENDPOINT]);
+    const book = disputed();
+    for (const now of [1, 2]) book.add(`${ENDPOINT}/p2p/${said}`, 'told', now);
+    expect(failedDials(book, 60_000, undefined, connected)).toEqual([ENDPOINT, ENDPOINT, ENDPOINT]);
   });
 
   it('goes to the honest member when the liar tells of another one and withdraws it', () => {
-    const table = disputed();
-    table.add(`${ENDPOINT}/p2p/${OTHER}`, 'told', 1);
-    table.announced(LIAR, ['/ip4/10.0.0.2/tcp/9000'], 2);
-    expect(table.list()).toContainEqual({ text: ENDPOINT, origin: 'found', peer: HONEST });
+    const book = disputed();
+    book.add(`${ENDPOINT}/p2p/${OTHER}`, 'told', 1);
+    book.announced(LIAR, ['/ip4/10.0.0.2/tcp/9000'], 2);
+    expect(book.list()).toContainEqual({ text: ENDPOINT, origin: 'found', peer: HONEST });
   });
 
-  function disputed(): PeerTable {
-    const table = newTable((peer) => peer !== null && [LIAR, HONEST, OTHER].includes(peer));
-    table.announced(LIAR, [ENDPOINT], 0);
-    table.announced(HONEST, [ENDPOINT], 0);
-    return table;
+  function disputed(): AddressBook {
+    const book = newTable((peer) => peer !== null && [LIAR, HONEST, OTHER].includes(peer));
+    book.announced(LIAR, [ENDPOINT], 0);
+    book.announced(HONEST, [ENDPOINT], 0);
+    return book;
   }
 });
 
@@ -300,8 +298,8 @@ describe('a real lung', () => {
   }
 });
 
-function newTable(isWanted: (peer: NodeId | null) => boolean = () => true): PeerTable {
-  return new PeerTable(
+function newTable(isWanted: (peer: NodeId | null) => boolean = () => true): AddressBook {
+  return new AddressBook(
     OWN,
     () => 1,
     P2P_DEFAULTS,
@@ -312,7 +310,7 @@ function newTable(isWanted: (peer: NodeId | null) => boolean = () => true): Peer
 
 /** @returns what is dialled while nobody answers */
 function failedDials(
-  table: PeerTable,
+  book: AddressBook,
   untilMs: number,
   meanwhile?: (now: number) => void,
   connected: (peer: NodeId) => boolean = onlyLiar,
@@ -320,9 +318,9 @@ function failedDials(
   const dials: string[] = [];
   for (let now = 0; now < untilMs; now += 100) {
     meanwhile?.(now);
-    for (const { text } of table.takeDue(now, 8, connected)) {
+    for (const { text } of book.takeDue(now, 8, connected)) {
       dials.push(text);
-      table.failed(text, now, false);
+      book.failed(text, now, false);
     }
   }
   return dials;

@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../../../ports.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
-import type { DueAddress } from './peer-table.ts';
+import type { DueAddress } from './address-book.ts';
 import type { DialOutcome } from './dialer.ts';
 import { isHandshakeFailure, reasonOf } from '../libp2p/errors.ts';
 import { afterScaledTimeout } from '../../overload.ts';

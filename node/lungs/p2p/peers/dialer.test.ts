@@ -2,7 +2,7 @@
 import { identityFrom, silentLogger } from '../../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { CALM } from '../../overload.ts';
-import { PeerTable } from './peer-table.ts';
+import { AddressBook } from './address-book.ts';
 import type { DialOutcome } from './dialer.ts';
 import { Dialer } from './dialer.ts';
 
@@ -109,7 +109,7 @@ class World {
 
   constructor(lagMs: number, becoming = 0, links = 0, seeds = endpoints) {
     this.links = links;
-    const table = new PeerTable(identityFrom(1).id, () => 0.5, {
+    const book = new AddressBook(identityFrom(1).id, () => 0.5, {
       dialTimeoutsMs: [500],
       redialMinMs: 250,
       redialMaxMs: 1000,
@@ -117,12 +117,12 @@ class World {
       addressesMax: 64,
       addressesPerSourceMax: 64,
     });
-    for (const endpoint of seeds) table.add(endpoint, 'configured', 0);
+    for (const endpoint of seeds) book.add(endpoint, 'configured', 0);
     this.dialer = new Dialer(
       {
         clock: this.clock,
         logger: { ...silentLogger, warn: (message) => void this.warnings.push(message) },
-        table,
+        book,
         dial: (address, accepted, abandoned) =>
           new Promise((end) => {
             this.dialled += 1;

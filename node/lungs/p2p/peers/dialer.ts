@@ -5,7 +5,7 @@
 import type { Clock, Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { UnreachableLog } from '../../unreachable-log.ts';
-import type { PeerTable, DueAddress } from './peer-table.ts';
+import type { AddressBook, DueAddress } from './address-book.ts';
 import { atOnce, pauseMs, untriedAtOnce } from '../../overload.ts';
 import type { Strain } from '../../overload.ts';
 
@@ -19,7 +19,7 @@ export type DialOutcome =
 export interface DialerModules {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly table: PeerTable;
+  readonly book: AddressBook;
   /**
    * Dials once; never rejects. Calls `accepted` when the other machine has accepted the connection. Fails when
    * `abandoned` is aborted.
@@ -43,7 +43,7 @@ interface SilentDial {
 
 const TAG = 'LATTICE_P2P';
 
-/** Dials what the peer table says is due, and reports each outcome to it. */
+/** Dials what the address book says is due, and reports each outcome to it. */
 export class Dialer {
   readonly #modules: DialerModules;
   readonly #dialsMax: number;
@@ -85,15 +85,15 @@ export class Dialer {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     if (!this.#running) return;
-    const { table, clock, connected, links } = this.#modules;
+    const { book, clock, connected, links } = this.#modules;
     const strain = this.#modules.strain();
     const now = clock.monotonicMs();
-    table.forget(now, connected);
+    book.forget(now, connected);
     const untriedMax = untriedAtOnce(this.#dialsMax, links(), strain);
-    const due = table.takeDue(now, this.#free(strain), connected, strain, untriedMax);
+    const due = book.takeDue(now, this.#free(strain), connected, strain, untriedMax);
     for (const address of due) void this.#dial(address);
     if (this.#underWay >= this.#dialsMax) return;
-    const next = table.nextDueAt(connected, strain);
+    const next = book.nextDueAt(connected, strain);
     const isFree = this.#free(strain) > 0 && untriedMax === this.#dialsMax;
     const napMs = isFree ? SHORTEST_NAP_MS : pauseMs(FULL_NAP_MS, strain);
     if (next !== null) this.#cancelTimer = clock.after(Math.max(napMs, next - now), () => this.wake());
@@ -121,7 +121,7 @@ export class Dialer {
 
   /** A dial reached a member that is already connected. The gate refuses the connection, so that dial will fail. */
   occupied(address: string, peer: NodeId): void {
-    this.#modules.table.proven(address, peer, this.#modules.clock.monotonicMs(), null);
+    this.#modules.book.proven(address, peer, this.#modules.clock.monotonicMs(), null);
     if (this.#isOccupied.has(address)) this.#isOccupied.set(address, true);
   }
 
@@ -133,7 +133,7 @@ export class Dialer {
   }
 
   async #dial(address: DueAddress): Promise<void> {
-    const { table, clock, logger, dial, onAnswered, strain } = this.#modules;
+    const { book, clock, logger, dial, onAnswered, strain } = this.#modules;
     this.#underWay += 1;
     this.#costly += 1;
     let cost = 1;
@@ -168,18 +168,18 @@ export class Dialer {
     switch (outcome.kind) {
       case 'member':
         if (outcome.answeredMs !== null) onAnswered(outcome.answeredMs);
-        table.proven(address.text, outcome.peer, now, outcome.answeredMs);
+        book.proven(address.text, outcome.peer, now, outcome.answeredMs);
         this.#unreachable.answered(address.text);
         break;
       case 'self':
-        table.ownedByUs(address.text);
+        book.ownedByUs(address.text);
         break;
       case 'failed':
         if (abandoned.signal.aborted) {
-          table.again(address.text, now);
+          book.again(address.text, now);
           break;
         }
-        table.failed(address.text, now, outcome.isTimeout);
+        book.failed(address.text, now, outcome.isTimeout);
         if (!this.#running) break;
         logger.debug('dial failed', { tag: TAG, address: address.text, reason: outcome.reason });
         if (isOccupied) this.#unreachable.answered(address.text);

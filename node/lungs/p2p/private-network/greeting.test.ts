@@ -46,13 +46,13 @@ it.each([
   const socket = connect(Number(lung.listenMultiaddrs()[0]?.split('/')[4]), '127.0.0.1');
   try {
     const nonce = Buffer.alloc(24, 9);
-    const sealed = Buffer.alloc(text.length);
+    const encrypted = Buffer.alloc(text.length);
     const cipher = Buffer.alloc(sodium.crypto_stream_xor_STATEBYTES);
     sodium.crypto_stream_xor_init(cipher, nonce, networkKeyOf(clusterKey));
-    sodium.crypto_stream_xor_update(cipher, sealed, Buffer.from(text));
+    sodium.crypto_stream_xor_update(cipher, encrypted, Buffer.from(text));
     socket.on('error', () => undefined).resume();
     await once(socket, 'data');
-    socket.write(Buffer.concat([nonce, sealed]));
+    socket.write(Buffer.concat([nonce, encrypted]));
     await until('it closes or answers', () => socket.destroyed || socket.bytesRead > nonce.length);
     expect(socket.bytesRead).toBe(nonce.length);
   } finally {

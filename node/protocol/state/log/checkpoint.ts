@@ -15,6 +15,7 @@ import type { Signer } from '../signature.ts';
 import { openNote, signNote } from '../proof/signed-note.ts';
 import { base64, base64Of } from '../proof/strict-json.ts';
 
+/** What a node signs about its log of commits: whose log, which one, its size and its root (ADR 73). */
 export interface Checkpoint extends TreeHead {
   readonly peerId: NodeId;
   /** see `CommitLog.name` */

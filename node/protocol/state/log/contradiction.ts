@@ -10,7 +10,7 @@ import { SIGNATURE_BYTES } from '../signature.ts';
 import type { StateNote } from '../proof/state-note.ts';
 
 /** What a signature says: these sequences of its author belong to the commit with this hash. */
-export interface Story {
+export interface CommitClaim {
   readonly author: NodeId;
   readonly first: number;
   readonly last: number;
@@ -21,14 +21,14 @@ export interface Story {
 }
 
 /** @returns null when the note says nothing of its node's log */
-export function storyOfNote({ peerId, log }: StateNote): Story | null {
+export function claimOfNote({ peerId, log }: StateNote): CommitClaim | null {
   return log === null
     ? null
     : { author: peerId, first: log.sequence, last: log.sequence, commit: log.head, previous: null };
 }
 
 /** What a record's commit claims about its author's log. */
-export function storyOfRecord(record: VerifiedRecord): Story {
+export function claimOfRecord(record: VerifiedRecord): CommitClaim {
   const { author, sequence } = record.dot;
   const { index, leaves, previous } = sealOf(record);
   const first = sequence - index;
@@ -48,7 +48,7 @@ export function evidenceOf(record: SignedRecord): string {
  * @param bytes a commit's statement, followed by its signature
  * @returns null if the bytes are not a statement, or if its author did not sign it
  */
-export function storyOfStatement(bytes: Uint8Array): Story | null {
+export function claimOfStatement(bytes: Uint8Array): CommitClaim | null {
   const message = bytes.subarray(0, -SIGNATURE_BYTES);
   if (!isStatement(message) || !verifySigned({ message, signature: bytes.subarray(-SIGNATURE_BYTES) }))
     return null;
@@ -66,13 +66,13 @@ export function storyOfStatement(bytes: Uint8Array): Story | null {
  * Whether `next` names `before` as its previous commit, although its sequences are not later. Two commits with the same
  * previous one prove nothing: a node that was restored from a backup makes them (ADR 30).
  */
-export function isOutOfOrder(before: Story, next: Story): boolean {
+export function isOutOfOrder(before: CommitClaim, next: CommitClaim): boolean {
   const isNamed = next.previous !== null && Buffer.compare(next.previous, before.commit) === 0;
   return before.author === next.author && isNamed && next.first <= before.last;
 }
 
 /** Whether these two give one sequence to different commits. */
-export function doContradict(one: Story, other: Story): boolean {
+export function doContradict(one: CommitClaim, other: CommitClaim): boolean {
   const haveCommon = one.first <= other.last && other.first <= one.last;
   return one.author === other.author && haveCommon && Buffer.compare(one.commit, other.commit) !== 0;
 }

@@ -27,6 +27,7 @@ export interface LogEntry {
   readonly hash: Uint8Array;
 }
 
+/** Up to 64 consecutive commits, decoded. With `before`, one page gives the root of the log up to its end. */
 export interface LogPage {
   readonly name: number;
   readonly number: number;

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../../codec.ts';
 import { readRecords, writeRecords } from '../../record-list.ts';
-import { doContradict, storyOfStatement } from './contradiction.ts';
+import { doContradict, claimOfStatement } from './contradiction.ts';
 import type { Incident } from '../incidents.ts';
 import { RECENT_AUTHORS_MAX, RECENT_COMMITS_MAX } from '../options.ts';
 import { trustStored, type SignedRecord } from '../record.ts';
@@ -88,6 +88,6 @@ function receive(replica: Replica, records: readonly SignedRecord[]): readonly I
 
 function isProven(incident: Incident): boolean {
   if (incident.type !== 'equivocation') return false;
-  const [one, other] = incident.evidence.map((hex) => storyOfStatement(Buffer.from(hex, 'hex')));
+  const [one, other] = incident.evidence.map((hex) => claimOfStatement(Buffer.from(hex, 'hex')));
   return Boolean(one && other && doContradict(one, other));
 }

@@ -26,9 +26,9 @@ describe('a record store with the bodies of large records elsewhere', () => {
         const whole = new RecordStore(SECRET);
         let store = storeOn(disk);
         const remove = (id: SignedRecord['id']): void => {
-          const slot = whole.remove(id);
-          expect(store.remove(id)).toBe(slot);
-          if (slot !== null) disk.remove(slot);
+          const serial = whole.remove(id);
+          expect(store.remove(id)).toBe(serial);
+          if (serial !== null) disk.remove(serial);
         };
         for (const [at, { key, kind, size }] of steps.entries()) {
           const live = whole.live(key);
@@ -44,11 +44,11 @@ describe('a record store with the bodies of large records elsewhere', () => {
           expect(store.live(key)).toEqual(whole.live(key));
         }
         expect(store.count).toBe(whole.count);
-        for (const { slot, read } of whole.heads()) {
+        for (const { serial, read } of whole.heads()) {
           const record = read();
           expect(store.record(record.id)).toEqual(record);
           expect(store.holds(record)).toBe(true);
-          expect(store.slotOf(record.id)).toBe(slot);
+          expect(store.serialOf(record.id)).toBe(serial);
           expect(store.ofDot(record.dot)).toEqual([record]);
         }
       }),
@@ -92,7 +92,7 @@ describe('a record store with the bodies of large records elsewhere', () => {
     disk.put(0, record);
     disk.flush();
     const store = restarted(disk);
-    // Something else lies under its slot.
+    // Something else lies under its serial.
     disk.put(0, other);
     disk.flush();
     const [live] = store.live('k');
@@ -127,10 +127,10 @@ describe('a record store with the bodies of large records elsewhere', () => {
     const records = Array.from({ length: 300 }, (_, at) =>
       recordOf({ key: `k${at}`, at: at + 1, size: 500, seen: [] }),
     );
-    for (const [slot, { id }] of records.entries()) bodies.read(slot, id);
+    for (const [serial, { id }] of records.entries()) bodies.read(serial, id);
     bodies.remove(0);
     expect([bodies.lostCount, bodies.lost(280, 2)]).toEqual([299, [records[281]?.id, records[282]?.id]]);
-    expect(records.filter((record, slot) => bodies.heal(slot, record))).toHaveLength(299);
+    expect(records.filter((record, serial) => bodies.heal(serial, record))).toHaveLength(299);
     expect(bodies.lost()).toEqual([]);
   });
 });
@@ -140,20 +140,20 @@ class LazyDisk implements BodyReader {
   readonly #kept = new Map<number, Uint8Array>();
   #waiting: (() => void)[] = [];
 
-  put(slot: number, record: SignedRecord): void {
-    this.#waiting.push(() => this.#kept.set(slot, keptForm(record)));
+  put(serial: number, record: SignedRecord): void {
+    this.#waiting.push(() => this.#kept.set(serial, keptForm(record)));
   }
 
-  remove(slot: number): void {
-    this.#waiting.push(() => this.#kept.delete(slot));
+  remove(serial: number): void {
+    this.#waiting.push(() => this.#kept.delete(serial));
   }
 
   flush(): void {
     for (const change of this.#waiting.splice(0)) change();
   }
 
-  read(slot: number): Uint8Array | null {
-    return this.#kept.get(slot) ?? null;
+  read(serial: number): Uint8Array | null {
+    return this.#kept.get(serial) ?? null;
   }
 
   records(): readonly (readonly [number, Uint8Array])[] {
@@ -168,11 +168,11 @@ function storeOn(disk: LazyDisk): RecordStore {
 function restarted(disk: LazyDisk): RecordStore {
   disk.flush();
   const store = storeOn(disk);
-  for (const [slot, bytes] of disk.records()) {
+  for (const [serial, bytes] of disk.records()) {
     const kept = new KeptRecord(bytes);
-    store.load(slot, kept);
+    store.load(serial, kept);
   }
-  for (const { slot, record } of runToEnd(store.loaded())) store.put(slot, record);
+  for (const { serial, record } of runToEnd(store.loaded())) store.put(serial, record);
   return store;
 }
 

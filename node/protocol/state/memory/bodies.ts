@@ -14,12 +14,12 @@ import { bodyBytesOf, type SignedRecord } from '../record.ts';
 /** Reads single records of the store. */
 export interface BodyReader {
   /**
-   * What the store keeps under this slot, see `keptForm`; valid until the next call. Null if the slot is empty, not
+   * What the store keeps under this serial, see `keptForm`; valid until the next call. Null if the serial is empty, not
    * written yet, or damaged.
    *
    * @throws when the store's own structure is damaged
    */
-  read(slot: number): Uint8Array | null;
+  read(serial: number): Uint8Array | null;
 }
 
 export interface BodiesOptions {
@@ -58,10 +58,10 @@ interface Young {
 export class Bodies {
   readonly #reader: BodyReader | null;
   readonly #options: BodiesOptions;
-  /** by slot, oldest first */
+  /** by serial, oldest first */
   readonly #young = new Map<number, Young>();
   #youngBytes = 0;
-  /** by slot; found by reading, and no more than `LOST_MAX` */
+  /** by serial; found by reading, and no more than `LOST_MAX` */
   readonly #lost = new Map<number, RecordId>();
   /** how many were found damaged since `takeFound` */
   #found = 0;
@@ -84,8 +84,8 @@ export class Bodies {
   }
 
   /** Adds a record that the store does not have yet. */
-  add(slot: number, { id, bytes }: Pick<SignedRecord, 'id' | 'bytes'>): void {
-    this.#young.set(slot, { id, bytes });
+  add(serial: number, { id, bytes }: Pick<SignedRecord, 'id' | 'bytes'>): void {
+    this.#young.set(serial, { id, bytes });
     this.#youngBytes += bytes.length;
     this.#letGo();
   }
@@ -93,39 +93,39 @@ export class Bodies {
   /** Forgets the oldest bytes that the store has. Records that are missing or damaged there are tried again later. */
   #letGo(): void {
     let misses = 0;
-    for (const [slot, young] of this.#young) {
+    for (const [serial, young] of this.#young) {
       if (this.#youngBytes <= this.#options.youngBytesMax || misses === MISSES_MAX) return;
-      if (this.#stored(slot, young.id) !== null) this.remove(slot);
+      if (this.#stored(serial, young.id) !== null) this.remove(serial);
       else {
         misses += 1;
-        this.#young.delete(slot);
-        this.#young.set(slot, young);
+        this.#young.delete(serial);
+        this.#young.set(serial, young);
       }
     }
   }
 
   /** Updates a local record once it is sealed. @param bytes including the seal */
-  seal(slot: number, bytes: Uint8Array): void {
-    const young = this.#young.get(slot);
+  seal(serial: number, bytes: Uint8Array): void {
+    const young = this.#young.get(serial);
     if (young === undefined) return;
-    this.#young.set(slot, { id: young.id, bytes });
+    this.#young.set(serial, { id: young.id, bytes });
     this.#youngBytes += bytes.length - young.bytes.length;
   }
 
-  remove(slot: number): void {
-    this.#lost.delete(slot);
-    const young = this.#young.get(slot);
+  remove(serial: number): void {
+    this.#lost.delete(serial);
+    const young = this.#young.get(serial);
     if (young === undefined) return;
-    this.#young.delete(slot);
+    this.#young.delete(serial);
     this.#youngBytes -= young.bytes.length;
   }
 
   /** The canonical bytes of a record; null: they are lost. */
-  read(slot: number, id: RecordId): Uint8Array | null {
-    const young = this.#young.get(slot);
+  read(serial: number, id: RecordId): Uint8Array | null {
+    const young = this.#young.get(serial);
     if (young !== undefined) return young.bytes;
-    const bytes = this.#copied(slot, id);
-    if (bytes === null) this.#lose(slot, id);
+    const bytes = this.#copied(serial, id);
+    if (bytes === null) this.#lose(serial, id);
     return bytes;
   }
 
@@ -133,17 +133,17 @@ export class Bodies {
    * Checks the store's copy of a record. The store may not have a new record yet, so one whose bytes are still here is
    * lost only if a later pass misses it too.
    */
-  check(slot: number, id: RecordId, pass: number): void {
+  check(serial: number, id: RecordId, pass: number): void {
     try {
-      if (this.#stored(slot, id) !== null) return void this.#lost.delete(slot);
+      if (this.#stored(serial, id) !== null) return void this.#lost.delete(serial);
     } catch {
-      // The store cannot write this slot either, so a repair would make all later flushes fail. Only a start mends it.
+      // The store cannot write this serial either, so a repair would fail all later flushes. Only a start mends it.
       this.#found += 1;
       return;
     }
-    const young = this.#young.get(slot);
+    const young = this.#young.get(serial);
     if (young !== undefined) young.missedIn ??= pass;
-    if (young?.missedIn !== pass) this.#lose(slot, id);
+    if (young?.missedIn !== pass) this.#lose(serial, id);
   }
 
   /** How many records were found damaged since the last call. */
@@ -157,9 +157,9 @@ export class Bodies {
    * Like `read`, for a record that may be removed here first. It works until the store removes the record too, and a
    * miss is no loss. Bytes that are in memory now are kept, because the store may not return them yet.
    */
-  readerOf(slot: number, id: RecordId): () => Uint8Array | null {
-    const young = this.#young.get(slot)?.bytes;
-    return () => young ?? this.#copied(slot, id);
+  readerOf(serial: number, id: RecordId): () => Uint8Array | null {
+    const young = this.#young.get(serial)?.bytes;
+    return () => young ?? this.#copied(serial, id);
   }
 
   get lostCount(): number {
@@ -179,27 +179,27 @@ export class Bodies {
   }
 
   /** Restores the bytes of a lost record. @returns whether it was lost; then it must be stored again */
-  heal(slot: number, record: Pick<SignedRecord, 'id' | 'bytes'>): boolean {
-    if (this.#lost.get(slot) !== record.id) return false;
-    this.remove(slot);
-    this.add(slot, record);
+  heal(serial: number, record: Pick<SignedRecord, 'id' | 'bytes'>): boolean {
+    if (this.#lost.get(serial) !== record.id) return false;
+    this.remove(serial);
+    this.add(serial, record);
     return true;
   }
 
-  #lose(slot: number, id: RecordId): void {
-    if (this.#lost.has(slot) || this.#lost.size >= LOST_MAX) return;
-    this.#lost.set(slot, id);
+  #lose(serial: number, id: RecordId): void {
+    if (this.#lost.has(serial) || this.#lost.size >= LOST_MAX) return;
+    this.#lost.set(serial, id);
     this.#found += 1;
   }
 
-  #copied(slot: number, id: RecordId): Uint8Array | null {
-    const kept = this.#stored(slot, id);
+  #copied(serial: number, id: RecordId): Uint8Array | null {
+    const kept = this.#stored(serial, id);
     return kept === null ? null : new Uint8Array(canonicalOf(kept));
   }
 
-  /** @returns null unless the store has this very record under the slot */
-  #stored(slot: number, id: RecordId): Uint8Array | null {
-    const kept = this.#reader?.read(slot) ?? null;
+  /** @returns null unless the store has this very record under the serial */
+  #stored(serial: number, id: RecordId): Uint8Array | null {
+    const kept = this.#reader?.read(serial) ?? null;
     return kept !== null && new KeptRecord(kept).id === id ? kept : null;
   }
 }

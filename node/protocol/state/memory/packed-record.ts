@@ -1,10 +1,10 @@
 /**
- * The in-memory layout of a live record and its slot: the canonical bytes without redundant fields, and with short
+ * The in-memory layout of a live record and its serial: the canonical bytes without redundant fields, and with short
  * numbers for authors and sequences. That saves about 60 bytes against the canonical form, and 40 per context entry.
  * Unpacking gives the same record, byte for byte.
  *
  *     length, key           UTF-8
- *     slot
+ *     serial
  *     8 × entries of the context + the flags of the record + 4 when its body is elsewhere
  *     dot
  *     wallMs                its difference d to sequence / 1000: 2d when d ≥ 0, else -2d - 1
@@ -54,7 +54,7 @@ const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
 const WALL_BYTES = 6;
 const VALUE_LENGTH_BYTES = 4;
 /** a varint below 2^53 */
-const SLOT_BYTES_MAX = 8;
+const SERIAL_BYTES_MAX = 8;
 const LINK_BYTES = 4;
 /** After the value: index and link. */
 const SEAL_BYTES = 2 + LINK_BYTES;
@@ -69,14 +69,14 @@ export interface Packable {
   readonly id: Buffer | null;
 }
 
-export interface Elsewhere {
+export interface BodyOnDisk {
   readonly id: RecordId;
   /** without the seal */
   readonly bytes: number;
 }
 
 /** The canonical bytes of a record whose head is here; null: they are lost. */
-type BodyOf = (slot: number, id: RecordId) => Uint8Array | null;
+type BodyOf = (serial: number, id: RecordId) => Uint8Array | null;
 
 /** What packed records share. */
 export interface Shared {
@@ -86,12 +86,12 @@ export interface Shared {
 }
 
 /**
- * The most bytes that `pack` writes: it adds slot and seal link, and at most one byte to an entry of the context.
+ * The most bytes that `pack` writes: it adds serial and seal link, and at most one byte to an entry of the context.
  *
  * @param canonicalBytes of a legal record
  */
 export function packedBytesMax(canonicalBytes: number): number {
-  return canonicalBytes + Math.ceil(canonicalBytes / DOT_BYTES) + SLOT_BYTES_MAX + SEAL_BYTES;
+  return canonicalBytes + Math.ceil(canonicalBytes / DOT_BYTES) + SERIAL_BYTES_MAX + SEAL_BYTES;
 }
 
 /**
@@ -101,7 +101,7 @@ export function packedBytesMax(canonicalBytes: number): number {
  * @returns the number of bytes written
  */
 export function pack(
-  slot: number,
+  serial: number,
   { bytes, from, id }: Packable,
   { origins, seals }: Shared,
   target: Buffer,
@@ -111,7 +111,7 @@ export function pack(
   const count = bytes.readUInt16BE(keyEnd);
   let to = writeVarint(target, 0, keyEnd - keyAt);
   to += bytes.copy(target, to, keyAt, keyEnd);
-  to = writeVarint(target, to, slot);
+  to = writeVarint(target, to, serial);
   const kind = bytes.readUInt8(from + FLAGS_AT) + (id === null ? 0 : ELSEWHERE);
   to = writeVarint(target, to, 8 * count + kind);
   to = packDot(bytes, from + 2, origins, target, to);
@@ -169,7 +169,7 @@ export function unpack(
   const reader = new Reader(packed, start);
   const keyBytes = reader.varint();
   const keyAt = reader.skip(keyBytes);
-  const slot = reader.varint();
+  const serial = reader.varint();
   const flags = reader.varint();
   const packedDot = reader.dot();
   const late = reader.varint();
@@ -182,11 +182,11 @@ export function unpack(
   if ((flags & ELSEWHERE) !== 0) {
     const dot = dotOf(packedDot, origins);
     const id = packedId(packed, end);
-    const bytes = bodyOf(slot, id) ?? NO_BYTES;
+    const bytes = bodyOf(serial, id) ?? NO_BYTES;
     const context = entries.map((entry) => rangeOf(entry, origins));
     const stamp = { wallMs: wallMsOf(dot, late), counter };
     return {
-      slot,
+      serial,
       record: { key, value: valueIn(bytes, lengthTo), expiresAt, dot, context, stamp, id, bytes },
     };
   }
@@ -226,7 +226,7 @@ export function unpack(
     id: idOf(canonical, bodyBytes),
     bytes,
   };
-  return { slot, record };
+  return { serial, record };
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -310,7 +310,7 @@ function areSame(packed: Buffer, at: number, bytes: Uint8Array, from: number, co
 
 /** What can be read of a record without making its object. */
 export interface PackedHead {
-  readonly slot: number;
+  readonly serial: number;
   readonly dot: Dot;
   readonly stamp: Stamp;
 }
@@ -318,10 +318,10 @@ export interface PackedHead {
 export function unpackHead(packed: Buffer, start: number, origins: OriginTable): PackedHead {
   const reader = new Reader(packed, start);
   reader.skip(reader.varint());
-  const slot = reader.varint();
+  const serial = reader.varint();
   reader.varint();
   const dot = dotOf(reader.dot(), origins);
-  return { slot, dot, stamp: { wallMs: wallMsOf(dot, reader.varint()), counter: reader.varint() } };
+  return { serial, dot, stamp: { wallMs: wallMsOf(dot, reader.varint()), counter: reader.varint() } };
 }
 
 export function unpackDot(packed: Buffer, start: number, origins: OriginTable): Dot {
@@ -333,7 +333,7 @@ export function unpackDot(packed: Buffer, start: number, origins: OriginTable): 
 }
 
 /** The id of a record that has only its head here, and how long it is; null: all of it is here. */
-export function packedElsewhere(packed: Buffer, start: number, end: number): Elsewhere | null {
+export function packedElsewhere(packed: Buffer, start: number, end: number): BodyOnDisk | null {
   const reader = new Reader(packed, start);
   reader.skip(reader.varint());
   reader.varint();
@@ -348,8 +348,8 @@ export function isPackedTombstone(packed: Buffer, start: number): boolean {
   return (reader.varint() & TOMBSTONE) !== 0;
 }
 
-/** The slot of a record packed at `start`. */
-export function packedSlot(packed: Buffer, start: number): number {
+/** The serial of a record packed at `start`. */
+export function packedSerial(packed: Buffer, start: number): number {
   const reader = new Reader(packed, start);
   reader.skip(reader.varint());
   return reader.varint();

@@ -11,12 +11,12 @@ import {
   packedKeyBytes,
   packedKeyStart,
   packedSealLink,
-  packedSlot,
+  packedSerial,
   packSeal,
   unpack,
   unpackDot,
   unpackHead,
-  type Elsewhere,
+  type BodyOnDisk,
   type Packable,
   type PackedHead,
   type Shared,
@@ -41,7 +41,7 @@ export interface KeyBytes {
 /** One step of a walk over all keys. */
 export interface LargeStep {
   /** the records of this step whose bodies are in the store; often none */
-  readonly large: readonly (Elsewhere & { readonly slot: number })[];
+  readonly large: readonly (BodyOnDisk & { readonly serial: number })[];
   /** where the walk goes on */
   readonly next: number;
 }
@@ -72,7 +72,7 @@ export class PackedRecords {
   readonly #shared: Shared = {
     origins: this.#origins,
     seals: this.#seals,
-    bodyOf: (slot, id) => this.#bodies.read(slot, id),
+    bodyOf: (serial, id) => this.#bodies.read(serial, id),
   };
   readonly #sharedByStubs: Shared = { ...this.#shared, bodyOf: () => null };
   readonly #sharedRecords: FindShared | null;
@@ -141,22 +141,22 @@ export class PackedRecords {
   }
 
   /** Adds a record that the store does not have yet. */
-  add(slot: number, record: SignedRecord): Position {
+  add(serial: number, record: SignedRecord): Position {
     const [bytes, from] = record.kept === undefined ? [bufferOf(record.bytes), 0] : [record.kept, RECORD_AT];
-    if (!this.#bodies.takes(bytes, from)) return this.#add(slot, { bytes, from, id: null });
-    this.#bodies.add(slot, record);
-    return this.#add(slot, { bytes, from, id: Buffer.from(record.id, 'hex') });
+    if (!this.#bodies.takes(bytes, from)) return this.#add(serial, { bytes, from, id: null });
+    this.#bodies.add(serial, record);
+    return this.#add(serial, { bytes, from, id: Buffer.from(record.id, 'hex') });
   }
 
   /** Adds a record that the store has. */
-  load(slot: number, { bytes }: KeptRecord): Position {
+  load(serial: number, { bytes }: KeptRecord): Position {
     const id = this.#bodies.takes(bytes, RECORD_AT) ? bytes.subarray(ID_AT, RECORD_AT) : null;
-    return this.#add(slot, { bytes, from: RECORD_AT, id });
+    return this.#add(serial, { bytes, from: RECORD_AT, id });
   }
 
   /** Adds the seal to a record that was a draft. @param bytes of the record, canonical */
   seal(position: Position, bytes: Uint8Array): void {
-    if (this.elsewhere(position) !== null) return this.#bodies.seal(this.slotOf(position), bytes);
+    if (this.elsewhere(position) !== null) return this.#bodies.seal(this.serialOf(position), bytes);
     const canonical = bufferOf(bytes);
     packSeal(
       canonical,
@@ -171,7 +171,7 @@ export class PackedRecords {
   release(position: Position): void {
     const elsewhere = this.elsewhere(position);
     if (elsewhere !== null) {
-      this.#bodies.remove(this.slotOf(position));
+      this.#bodies.remove(this.serialOf(position));
       this.#elsewhereBytes -= elsewhere.bytes - this.#keyBytesOf(position);
     } else {
       const link = packedSealLink(this.#blocks.bytesOf(position), this.#endOf(position));
@@ -187,9 +187,9 @@ export class PackedRecords {
     const end = start + this.#blocks.lengthOf(position);
     const memory = this.#blocks.bytesOf(position);
     if (this.#sharedRecords !== null) {
-      const { slot, dot } = unpackHead(memory, start, this.#origins);
+      const { serial, dot } = unpackHead(memory, start, this.#origins);
       const record = this.#sharedRecords(dot);
-      if (record !== null && isPacked(record, memory, start, end, this.#shared)) return { slot, record };
+      if (record !== null && isPacked(record, memory, start, end, this.#shared)) return { serial, record };
     }
     return unpack(memory, start, end, this.#shared);
   }
@@ -199,12 +199,12 @@ export class PackedRecords {
     const elsewhere = this.hasLarge ? this.elsewhere(position) : null;
     if (elsewhere === null) return null;
     const [memory, start] = [this.#blocks.bytesOf(position), this.#blocks.startOf(position)];
-    const { slot, record } = unpack(memory, start, this.#endOf(position), this.#sharedByStubs);
-    return { ...record, body: this.#bodies.readerOf(slot, record.id), bodyBytes: elsewhere.bytes };
+    const { serial, record } = unpack(memory, start, this.#endOf(position), this.#sharedByStubs);
+    return { ...record, body: this.#bodies.readerOf(serial, record.id), bodyBytes: elsewhere.bytes };
   }
 
   /** Id and length of a record whose body is in the store; null: it is packed, and its id must be hashed. */
-  elsewhere(position: Position): Elsewhere | null {
+  elsewhere(position: Position): BodyOnDisk | null {
     const start = this.#blocks.startOf(position);
     return packedElsewhere(this.#blocks.bytesOf(position), start, start + this.#blocks.lengthOf(position));
   }
@@ -229,8 +229,8 @@ export class PackedRecords {
     return { key: memory.toString('utf8', start, end), dot: this.dotAt(position) };
   }
 
-  slotOf(position: Position): number {
-    return packedSlot(this.#blocks.bytesOf(position), this.#blocks.startOf(position));
+  serialOf(position: Position): number {
+    return packedSerial(this.#blocks.bytesOf(position), this.#blocks.startOf(position));
   }
 
   keyOf(position: Position): KeyBytes {
@@ -246,10 +246,10 @@ export class PackedRecords {
     return this.#scratch;
   }
 
-  #add(slot: number, record: Packable): Position {
-    if (!Number.isSafeInteger(slot) || slot < 0) throw new RangeError(`slot ${slot}`);
+  #add(serial: number, record: Packable): Position {
+    if (!Number.isSafeInteger(serial) || serial < 0) throw new RangeError(`serial ${serial}`);
     const packed = this.scratch(packedBytesMax(record.bytes.length - record.from));
-    const length = pack(slot, record, this.#shared, packed);
+    const length = pack(serial, record, this.#shared, packed);
     const position = this.#blocks.allocate(length);
     if (record.id !== null)
       this.#elsewhereBytes += bodyBytesOf(record.bytes, record.from) - packedKeyBytes(packed, 0);

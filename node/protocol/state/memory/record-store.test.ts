@@ -99,7 +99,7 @@ describe('record store', () => {
             model.put(at, record);
             if (only === undefined) store.put(at, record);
             for (const { id } of removed)
-              expect(only ? store.replace(only, { slot: at, record }) : store.remove(id)).toBe(
+              expect(only ? store.replace(only, { serial: at, record }) : store.remove(id)).toBe(
                 model.remove(id),
               );
           }
@@ -128,25 +128,25 @@ describe('record store', () => {
             stamp: { wallMs: at, counter: 0 },
           }),
         );
-        const stored = records.map((record, slot) => ({ slot, record }));
+        const stored = records.map((record, serial) => ({ serial, record }));
         const isFirst = stored.map(
           ({ record }, at) => records.findIndex(({ key }) => key === record.key) === at,
         );
         const model = new Model();
-        for (const { slot, record } of stored.filter((_, at) => isFirst[at])) model.put(slot, record);
+        for (const { serial, record } of stored.filter((_, at) => isFirst[at])) model.put(serial, record);
 
         const store = new RecordStore(SECRET);
-        for (const { slot, record } of stored) store.load(slot, new KeptRecord(keptForm(record)));
+        for (const { serial, record } of stored) store.load(serial, new KeptRecord(keptForm(record)));
         const left = [...runToEnd(store.loaded())];
-        expect(left.map(({ slot }) => slot)).toEqual(
-          stored.flatMap(({ slot }, at) => (isFirst[at] ? [] : [slot])),
+        expect(left.map(({ serial }) => serial)).toEqual(
+          stored.flatMap(({ serial }, at) => (isFirst[at] ? [] : [serial])),
         );
-        for (const { record, slot } of left) expect(record).toEqual(records[slot]);
+        for (const { record, serial } of left) expect(record).toEqual(records[serial]);
         expect(store.count).toBe([...model.entries()].length);
         expect([...store.keysIn()]).toEqual(model.keysIn());
-        for (const { slot, record } of left) {
-          store.put(slot, record);
-          model.put(slot, record);
+        for (const { serial, record } of left) {
+          store.put(serial, record);
+          model.put(serial, record);
         }
         for (const { record } of model.entries())
           expect(store.live(record.key)).toEqual(model.live(record.key));
@@ -171,11 +171,11 @@ describe('record store', () => {
       testRecord({ author, key: 'k'.repeat(512), value: JSON.stringify('v'.repeat(65_534)), sequence: 4 }),
     ];
     const store = new RecordStore(SECRET);
-    for (const [slot, record] of records.entries()) store.put(Number.MAX_SAFE_INTEGER - slot, record);
-    for (const [slot, record] of records.entries()) {
+    for (const [serial, record] of records.entries()) store.put(Number.MAX_SAFE_INTEGER - serial, record);
+    for (const [serial, record] of records.entries()) {
       expect(store.record(record.id)).toStrictEqual(record);
       expect(store.record(record.id)).toStrictEqual(decodeRecord(record.bytes));
-      expect(store.slotOf(record.id)).toBe(Number.MAX_SAFE_INTEGER - slot);
+      expect(store.serialOf(record.id)).toBe(Number.MAX_SAFE_INTEGER - serial);
     }
   });
 
@@ -186,7 +186,7 @@ describe('record store', () => {
     const twins = ['a', 'a', 'b'].map((key, at) =>
       testRecord({ author, key, value: `${at}`, sequence: 2 ** 40 }),
     );
-    for (const [slot, record] of twins.entries()) store.put(slot, record);
+    for (const [serial, record] of twins.entries()) store.put(serial, record);
     store.put(9, testRecord({ author: other, key: 'a', sequence: 2 ** 40 }));
     const idsOf = (): readonly string[] =>
       store
@@ -194,7 +194,7 @@ describe('record store', () => {
         .map(({ id }) => id)
         .sort();
     expect(idsOf()).toEqual(twins.map(({ id }) => id).sort());
-    for (const [slot, { id }] of twins.slice(0, 2).entries()) expect(store.remove(id)).toBe(slot);
+    for (const [serial, { id }] of twins.slice(0, 2).entries()) expect(store.remove(id)).toBe(serial);
     expect(idsOf()).toEqual(twins.slice(2).map(({ id }) => id));
     expect(store.ofDot({ author: author.id, sequence: 2 ** 40 + 1 })).toEqual([]);
     expect(store.ofDot({ author: author.id, sequence: 2 ** 8 })).toEqual([]);
@@ -264,15 +264,19 @@ describe('record store', () => {
     const model = new Model();
     const values = [10, 100, 3_000, 40_000];
     const random = generator(7);
-    for (let slot = 1; slot <= 3_000; slot++) {
+    for (let serial = 1; serial <= 3_000; serial++) {
       // Waves: the store fills up, then all but a few of it goes.
-      const isEbb = slot % 1_000 > 750;
-      const gone = isEbb ? [...model.ids()].slice(0, 4) : slot % 3 === 0 ? [...model.ids()].slice(0, 1) : [];
+      const isEbb = serial % 1_000 > 750;
+      const gone = isEbb
+        ? [...model.ids()].slice(0, 4)
+        : serial % 3 === 0
+          ? [...model.ids()].slice(0, 1)
+          : [];
       for (const id of gone) expect(store.remove(id)).toBe(model.remove(id));
       const size = values[Math.floor(random() ** 4 * values.length)] ?? 10;
-      const record = nextRecord(slot % 3, `key-${slot}`, [], slot, size);
-      store.put(slot, record);
-      model.put(slot, record);
+      const record = nextRecord(serial % 3, `key-${serial}`, [], serial, size);
+      store.put(serial, record);
+      model.put(serial, record);
       const { heldBytes, liveBytes } = store.memory();
       expect(heldBytes).toBeLessThanOrEqual((12 / 11) * liveBytes + 1.5 * slabBytes);
     }
@@ -293,19 +297,19 @@ describe('record store', () => {
       fc.property(fc.array(step, { minLength: 40, maxLength: 120 }), (steps) => {
         const store = new RecordStore(SECRET);
         const model = new Model();
-        for (const [slot, { key, sequence, size, gone }] of steps.entries()) {
-          const value = JSON.stringify(`${slot}`.padEnd(size));
-          const stamp = { wallMs: 1_000 + slot, counter: 0 };
+        for (const [serial, { key, sequence, size, gone }] of steps.entries()) {
+          const value = JSON.stringify(`${serial}`.padEnd(size));
+          const stamp = { wallMs: 1_000 + serial, counter: 0 };
           const record = testRecord({ author: testIdentity(1), key, value, sequence, stamp });
-          store.put(slot, record);
-          model.put(slot, record);
+          store.put(serial, record);
+          model.put(serial, record);
           const ids = [...model.ids()];
           const id = ids[gone % ids.length];
           if (ids.length > 20 && id !== undefined) expect(store.remove(id)).toBe(model.remove(id));
         }
-        for (const { slot, record } of model.entries()) {
+        for (const { serial, record } of model.entries()) {
           expect(store.record(record.id)).toEqual(record);
-          expect(store.slotOf(record.id)).toBe(slot);
+          expect(store.serialOf(record.id)).toBe(serial);
           expect(store.live(record.key)).toEqual(model.live(record.key));
         }
         for (const id of model.ids()) expect(store.remove(id)).not.toBeNull();
@@ -323,7 +327,7 @@ describe('record store', () => {
       const records = KEYS.flatMap((key, at) =>
         [0, 1].map((author) => nextRecord(author, key, [], at + 1, 1)),
       );
-      for (const [slot, record] of records.entries()) store.put(slot, record);
+      for (const [serial, record] of records.entries()) store.put(serial, record);
       for (const { id } of records) expect(store.record(id)?.id).toBe(id);
       for (const { id } of records) if (id < '8') store.remove(id);
       expect(records.map(({ id }) => store.has(id))).toEqual(records.map(({ id }) => id >= '8'));
@@ -336,12 +340,12 @@ describe('record store', () => {
     const store = new RecordStore(SECRET);
     const model = new Model();
     const random = generator(11);
-    const add = (slot: number): void => {
-      const record = nextRecord(0, `${Math.floor(random() * 36 ** 4).toString(36)}/${slot}`, [], slot, 1);
-      store.put(slot, record);
-      model.put(slot, record);
+    const add = (serial: number): void => {
+      const record = nextRecord(0, `${Math.floor(random() * 36 ** 4).toString(36)}/${serial}`, [], serial, 1);
+      store.put(serial, record);
+      model.put(serial, record);
     };
-    let slot = 0;
+    let serial = 0;
     for (const [more, fewer] of [
       [3000, 0],
       [50, 60],
@@ -350,7 +354,7 @@ describe('record store', () => {
       [10, 2000],
       [0, 0],
     ] as const) {
-      for (let i = 0; i < more; i++) add((slot += 1));
+      for (let i = 0; i < more; i++) add((serial += 1));
       for (const id of [...model.ids()].slice(0, fewer)) expect(store.remove(id)).toBe(model.remove(id));
       expect([...store.keysIn()]).toEqual(model.keysIn());
       expect([...store.keysIn(keysBehind('h'))]).toEqual(model.keysIn(keysBehind('h')));
@@ -361,16 +365,16 @@ describe('record store', () => {
 
 /** What the store does, in the plainest way. */
 class Model {
-  readonly #records = new Map<string, { readonly slot: number; readonly record: SignedRecord }>();
+  readonly #records = new Map<string, { readonly serial: number; readonly record: SignedRecord }>();
 
-  put(slot: number, record: SignedRecord): void {
-    this.#records.set(record.id, { slot, record });
+  put(serial: number, record: SignedRecord): void {
+    this.#records.set(record.id, { serial, record });
   }
 
   remove(id: string): number | null {
-    const slot = this.#records.get(id)?.slot ?? null;
+    const serial = this.#records.get(id)?.serial ?? null;
     this.#records.delete(id);
-    return slot;
+    return serial;
   }
 
   live(key: string): readonly SignedRecord[] {
@@ -391,16 +395,16 @@ class Model {
     for (const { record } of this.#records.values()) yield record.id;
   }
 
-  *entries(): Generator<{ readonly slot: number; readonly record: SignedRecord }> {
+  *entries(): Generator<{ readonly serial: number; readonly record: SignedRecord }> {
     yield* this.#records.values();
   }
 }
 
 function expectSame(store: RecordStore, model: Model): void {
   let count = 0;
-  for (const { slot, record } of model.entries()) {
+  for (const { serial, record } of model.entries()) {
     expect(store.record(record.id)).toEqual(record);
-    expect(store.slotOf(record.id)).toBe(slot);
+    expect(store.serialOf(record.id)).toBe(serial);
     expect(store.ofDot(record.dot)).toEqual([record]);
     expect(store.hasValue(record.key)).toBe(store.live(record.key)[0]?.value !== null);
     count += 1;

@@ -132,22 +132,22 @@ export class RecordStore {
   /**
    * Adds a record alongside the live records of its key.
    *
-   * @param slot its number in the store
+   * @param serial its number in the store
    * @param record not here yet
    */
-  put(slot: number, record: SignedRecord): void {
+  put(serial: number, record: SignedRecord): void {
     const { key } = record;
     const before = this.#cache.ofLast(key);
     const lookup = this.#lookupOf(key);
     const isFirst = before?.length === 0 || this.#cellOfKey(key) === NONE;
-    const position = this.#packed.add(slot, record);
+    const position = this.#packed.add(serial, record);
     if (isFirst) {
       lookup.cell = this.#cells.add(position);
       this.#index.byPath.add(lookup.print, lookup.cell);
       this.#order.add(lookup.cell);
     } else this.#cells.set(lookup.cell, [...this.#cells.all(lookup.cell), position]);
     this.#index.add(record, lookup.cell);
-    this.#latest = { position, slot, record };
+    this.#latest = { position, serial, record };
     this.#cache.changed(key, isFirst ? [record] : before && [record, ...before].sort(greatestFirst));
   }
 
@@ -157,8 +157,8 @@ export class RecordStore {
   }
 
   /** Like `put`, for a record whose key passed `lacks`: nothing is looked up. */
-  putFirst(slot: number, record: ReceivedRecord): void {
-    const cell = this.#cells.add(this.#packed.add(slot, record));
+  putFirst(serial: number, record: ReceivedRecord): void {
+    const cell = this.#cells.add(this.#packed.add(serial, record));
     this.#index.byPath.add(this.#index.ofDigestIn(record.kept, PATH_AT), cell);
     this.#index.byId.add(this.#index.ofDigestIn(record.kept, ID_AT), cell);
     this.#index.addDot(record.dot, cell);
@@ -166,33 +166,33 @@ export class RecordStore {
     this.#cache.keep(record.key, [record]);
   }
 
-  /** Like `put` and `remove`, for the usual overwrite. @param former the key's only record. @returns its slot */
-  replace(former: SignedRecord, { slot, record }: StoredRecord): number {
+  /** Like `put` and `remove`, for the usual overwrite. @param former the key's only record. @returns its serial */
+  replace(former: SignedRecord, { serial, record }: StoredRecord): number {
     const cell = this.#cellOfKey(record.key);
     const formerAt = this.#cells.first(cell);
-    const formerSlot = this.#packed.slotOf(formerAt);
-    const position = this.#packed.add(slot, record);
+    const formerSerial = this.#packed.serialOf(formerAt);
+    const position = this.#packed.add(serial, record);
     this.#cells.replace(cell, formerAt, position);
     this.#index.add(record, cell);
     this.#index.remove(former, cell);
-    this.#unsealed.remove(formerSlot);
-    this.#latest = { position, slot, record };
+    this.#unsealed.remove(formerSerial);
+    this.#latest = { position, serial, record };
     this.#packed.release(formerAt);
     this.#cache.changed(record.key, [record]);
-    return formerSlot;
+    return formerSerial;
   }
 
   /** Says that a record here has no seal yet. `live` and others return this very object until `sealed`. */
-  markDraft({ slot, record }: StoredDraft): void {
-    this.#unsealed.add({ slot, record, cell: this.#cellOfKey(record.key) });
+  markDraft({ serial, record }: StoredDraft): void {
+    this.#unsealed.add({ serial, record, cell: this.#cellOfKey(record.key) });
   }
 
   /**
    * Adds a record from the local store, twice as fast as `put`. Call it before any `put`. Lookups find the record only
    * after `loaded`.
    */
-  load(slot: number, kept: KeptRecord): void {
-    const cell = this.#cells.add(this.#packed.load(slot, kept));
+  load(serial: number, kept: KeptRecord): void {
+    const cell = this.#cells.add(this.#packed.load(serial, kept));
     this.#index.load(kept, cell);
   }
 
@@ -210,8 +210,8 @@ export class RecordStore {
       if (this.#cellOf(this.#index.byPath.first(print), this.#keyOf(cell)) === cell) continue;
       if (left.push(cell) % LOADED_PIECE_RECORDS === 0) yield;
     }
-    const slotOf = (cell: number): number => this.#packed.slotOf(this.#cells.first(cell));
-    return this.#takeOut(left.sort((a, b) => slotOf(a) - slotOf(b)));
+    const serialOf = (cell: number): number => this.#packed.serialOf(this.#cells.first(cell));
+    return this.#takeOut(left.sort((a, b) => serialOf(a) - serialOf(b)));
   }
 
   *#takeOut(cells: readonly number[]): Generator<StoredRecord, void, undefined> {
@@ -225,20 +225,20 @@ export class RecordStore {
 
   /** All drafts have their seals now. */
   sealed(): void {
-    for (const { slot, cell, record } of this.#unsealed.take())
+    for (const { serial, cell, record } of this.#unsealed.take())
       for (const position of this.#cells.all(cell))
-        if (this.#packed.slotOf(position) === slot) this.#packed.seal(position, record.bytes);
+        if (this.#packed.serialOf(position) === serial) this.#packed.seal(position, record.bytes);
   }
 
-  /** @returns the record's slot, or null when it is not here */
+  /** @returns the record's serial, or null when it is not here */
   remove(id: RecordId): number | null {
     const found = this.#find(id);
     if (found === null) return null;
     const { cell, position, record } = found;
-    const slot = this.#packed.slotOf(position);
-    this.#unsealed.remove(slot);
+    const serial = this.#packed.serialOf(position);
+    this.#unsealed.remove(serial);
     this.#drop(cell, position, record ?? { id, ...this.#packed.nameOf(position) });
-    return slot;
+    return serial;
   }
 
   /** The records of a key, greatest first. */
@@ -318,9 +318,9 @@ export class RecordStore {
     return this.#index.dots;
   }
 
-  slotOf(id: RecordId): number | null {
+  serialOf(id: RecordId): number | null {
     const found = this.#find(id);
-    return found === null ? null : this.#packed.slotOf(found.position);
+    return found === null ? null : this.#packed.serialOf(found.position);
   }
 
   /** All records, in no particular order. A change ends a walk under way. */
@@ -348,7 +348,7 @@ export class RecordStore {
     for (let at = byPath.first(print); at >= 0; at = byPath.next(at)) {
       for (const position of this.#cells.all(byPath.at(at))) {
         const elsewhere = this.#packed.elsewhere(position);
-        if (elsewhere !== null) large.push({ ...elsewhere, slot: this.#packed.slotOf(position) });
+        if (elsewhere !== null) large.push({ ...elsewhere, serial: this.#packed.serialOf(position) });
       }
     }
     return { large, next: print + 1 };
@@ -417,9 +417,9 @@ export class RecordStore {
 
   #read(position: Position): StoredRecord {
     if (this.#latest?.position === position) return this.#latest;
-    const draft = this.#unsealed.isEmpty ? undefined : this.#unsealed.find(this.#packed.slotOf(position));
+    const draft = this.#unsealed.isEmpty ? undefined : this.#unsealed.find(this.#packed.serialOf(position));
     const stored = draft ?? this.#packed.read(position);
-    if (isWhole(stored.record)) this.#latest = { position, slot: stored.slot, record: stored.record };
+    if (isWhole(stored.record)) this.#latest = { position, serial: stored.serial, record: stored.record };
     return stored;
   }
 

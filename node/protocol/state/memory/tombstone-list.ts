@@ -1,6 +1,6 @@
 /**
- * The slots, stamps and ids of tombstones, sorted by slot. An entry takes 48 bytes outside V8's heap. The size matters
- * because no quota counts this list, and a full node may delete all its keys at once.
+ * The serials, stamps and ids of tombstones, sorted by serial. An entry takes 48 bytes outside V8's heap. The size
+ * matters because no quota counts this list, and a full node may delete all its keys at once.
  *
  * A removed entry leaves a hole. Holes go when the list grows or is trimmed.
  */
@@ -33,13 +33,13 @@ export class TombstoneList {
     return this.#bytes.length;
   }
 
-  /** Cheap for the greatest slot, and for one whose hole still exists. Any other moves the entries behind it. */
-  add(slot: number, wallMs: number, id: RecordId): void {
-    const at = this.#placeOf(slot);
-    const isNew = at === this.#end || this.slotAt(at) !== slot;
+  /** Cheap for the greatest serial, and for one whose hole still exists. Any other moves the entries behind it. */
+  add(serial: number, wallMs: number, id: RecordId): void {
+    const at = this.#placeOf(serial);
+    const isNew = at === this.#end || this.serialAt(at) !== serial;
     if (isNew && this.#end === this.#bytes.length) {
       this.#rebuild();
-      return this.add(slot, wallMs, id);
+      return this.add(serial, wallMs, id);
     }
     if (isNew) {
       this.#bytes.copyWithin(at + ENTRY_BYTES, at, this.#end);
@@ -47,15 +47,15 @@ export class TombstoneList {
     }
     if (isNew || this.wallMsAt(at) === HOLE) this.#count += 1;
     this.#start = Math.min(this.#start, at);
-    this.#bytes.writeDoubleLE(slot, at);
+    this.#bytes.writeDoubleLE(serial, at);
     this.#bytes.writeDoubleLE(wallMs, at + WALL_MS_AT);
     this.#bytes.write(id, at + ID_AT, 'hex');
   }
 
-  /** Does nothing for a slot that is not here. */
-  remove(slot: number): void {
-    const at = this.#placeOf(slot);
-    if (at === this.#end || this.slotAt(at) !== slot || this.wallMsAt(at) === HOLE) return;
+  /** Does nothing for a serial that is not here. */
+  remove(serial: number): void {
+    const at = this.#placeOf(serial);
+    if (at === this.#end || this.serialAt(at) !== serial || this.wallMsAt(at) === HOLE) return;
     this.#bytes.writeDoubleLE(HOLE, at + WALL_MS_AT);
     this.#count -= 1;
     if (this.#count === 0) this.trim();
@@ -66,7 +66,7 @@ export class TombstoneList {
     if (this.#bytes.length > OVERSIZE * this.#wantedBytes) this.#rebuild();
   }
 
-  /** The places of all entries, lowest slot first. During the walk, entries may be removed but not added. */
+  /** The places of all entries, lowest serial first. During the walk, entries may be removed but not added. */
   *places(): Generator<number, void, undefined> {
     for (let at = this.#start; at < this.#end; at += ENTRY_BYTES) {
       if (this.wallMsAt(at) !== HOLE) yield at;
@@ -75,7 +75,7 @@ export class TombstoneList {
     }
   }
 
-  slotAt(at: number): number {
+  serialAt(at: number): number {
     return this.#bytes.readDoubleLE(at);
   }
 
@@ -91,10 +91,12 @@ export class TombstoneList {
     return (Math.ceil(GROWTH * this.#count) + SPARE_ENTRIES) * ENTRY_BYTES;
   }
 
-  /** The first entry or hole whose slot is not lower. */
-  #placeOf(slot: number): number {
-    if (this.#end === 0 || this.slotAt(this.#end - ENTRY_BYTES) < slot) return this.#end;
-    return ENTRY_BYTES * firstIndex(0, this.#end / ENTRY_BYTES, (i) => this.slotAt(i * ENTRY_BYTES) >= slot);
+  /** The first entry or hole whose serial is not lower. */
+  #placeOf(serial: number): number {
+    if (this.#end === 0 || this.serialAt(this.#end - ENTRY_BYTES) < serial) return this.#end;
+    return (
+      ENTRY_BYTES * firstIndex(0, this.#end / ENTRY_BYTES, (i) => this.serialAt(i * ENTRY_BYTES) >= serial)
+    );
   }
 
   #rebuild(): void {

@@ -12,7 +12,7 @@ export interface UnsealedRecord extends StoredDraft {
 
 /** The drafts of the current step. */
 export class UnsealedRecords {
-  /** in the order of their slots */
+  /** in the order of their serials */
   #drafts: UnsealedRecord[] = [];
 
   get isEmpty(): boolean {
@@ -23,14 +23,15 @@ export class UnsealedRecords {
     this.#drafts.push(draft);
   }
 
-  remove(slot: number): void {
-    if (this.find(slot) !== undefined) this.#drafts = this.#drafts.filter((draft) => draft.slot !== slot);
+  remove(serial: number): void {
+    if (this.find(serial) !== undefined)
+      this.#drafts = this.#drafts.filter((draft) => draft.serial !== serial);
   }
 
-  find(slot: number): UnsealedRecord | undefined {
+  find(serial: number): UnsealedRecord | undefined {
     const drafts = this.#drafts;
-    const draft = drafts[firstIndex(0, drafts.length, (i) => (drafts[i]?.slot ?? 0) >= slot)];
-    return draft?.slot === slot ? draft : undefined;
+    const draft = drafts[firstIndex(0, drafts.length, (i) => (drafts[i]?.serial ?? 0) >= serial)];
+    return draft?.serial === serial ? draft : undefined;
   }
 
   /** Removes all, because they have their seals now. */

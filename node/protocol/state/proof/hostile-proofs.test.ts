@@ -61,7 +61,7 @@ function playAndProve(script: readonly Step[]): Replica {
     if (action === 'merge') replica.merge(record, NOW);
     else if (action === 'concede') replica.evidence.concede(record.id);
     else if (action === 'revive') replica.evidence.revive(record);
-    else if (action === 'collect') replica.collect(replica.lastSlot, Infinity, liars.length);
+    else if (action === 'collect') replica.collect(replica.lastSerial, Infinity, liars.length);
     else replica.write([{ key: KEY, value: '2' }], null, NOW);
     replica.takeChanges();
     const verdict = verifyDocument(proofDocument(replica, KEY, signRoot(replica.root(), NOW, ada)), ada.id);

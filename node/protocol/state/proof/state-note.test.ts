@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { AuthorLog } from '../log/author-log.ts';
-import { doContradict, storyOfNote, storyOfRecord } from '../log/contradiction.ts';
+import { doContradict, claimOfNote, claimOfRecord } from '../log/contradiction.ts';
 import { draftRecord, type VerifiedRecord } from '../record.ts';
 import { signNote, verifierKey } from './signed-note.ts';
 import { readStateNote, writeStateNote } from './state-note.ts';
@@ -16,7 +16,7 @@ interface NoteVectors {
   readonly notes: readonly string[];
   /** in hex */
   readonly records: readonly string[];
-  /** places of notes and then records, of which two prove that the node told two stories */
+  /** places of notes and then records, of which two prove that the node equivocated */
   readonly contradictions: readonly (readonly [number, number])[];
 }
 
@@ -32,11 +32,11 @@ const notes = [
   writeStateNote({ ...said, log: one.end }, ada),
   writeStateNote({ ...said, log: other.end }, ada),
 ];
-const stories = [...notes.map((note) => storyOfNote(readStateNote(note))), one.story, other.story];
+const claims = [...notes.map((note) => claimOfNote(readStateNote(note))), one.claim, other.claim];
 
 it('the vectors of notes are kept to', () => {
-  const pairs = stories.flatMap((first, i) =>
-    stories.flatMap((second, j): [number, number][] =>
+  const pairs = claims.flatMap((first, i) =>
+    claims.flatMap((second, j): [number, number][] =>
       i < j && first !== null && second !== null && doContradict(first, second) ? [[i, j]] : [],
     ),
   );
@@ -78,14 +78,14 @@ describe('a note', () => {
   });
 });
 
-describe('stories of an honest log', () => {
+describe('claims of an honest log', () => {
   it('never contradict each other', () => {
-    const log = testCommits(ada, [1, 3, 16]).flat().map(storyOfRecord);
+    const log = testCommits(ada, [1, 3, 16]).flat().map(claimOfRecord);
     for (const first of log) for (const second of log) expect(doContradict(first, second)).toBe(false);
   });
 
   it('say nothing about another author', () => {
-    expect(doContradict(one.story, { ...other.story, author: testIdentity(2).id })).toBe(false);
+    expect(doContradict(one.claim, { ...other.claim, author: testIdentity(2).id })).toBe(false);
   });
 });
 
@@ -101,5 +101,5 @@ function commit(value: string) {
   });
   log.seal([draft]);
   const record = draft as unknown as VerifiedRecord;
-  return { end: log.end, record, story: storyOfRecord(record) };
+  return { end: log.end, record, claim: claimOfRecord(record) };
 }

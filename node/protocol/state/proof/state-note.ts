@@ -20,6 +20,7 @@ import type { Signer } from '../signature.ts';
 import { openNote, signNote } from './signed-note.ts';
 import { base64, base64Of } from './strict-json.ts';
 
+/** The fields of a signed note, without the signature. A Merkle proof of a key leads to its `root`. */
 export interface StateNote {
   readonly peerId: NodeId;
   /** keys that have a value */

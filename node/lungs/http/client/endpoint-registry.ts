@@ -20,7 +20,7 @@ import { poolFor, type Proxies } from './proxies.ts';
 import type { RunningCalls } from './running-calls.ts';
 import { closeIdleSockets, newEndpoint, normalUrl, type Endpoint } from './endpoint.ts';
 
-export interface DirectoryModules {
+export interface EndpointRegistryModules {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -44,8 +44,8 @@ const ASKER_MOVED_MS = 2_000;
 export const TAG = 'HTTP_SYNC';
 
 /** The HTTP lung's table of URLs, at most `endpointsMax` besides the configured ones. Emits its `link` events. */
-export class Directory {
-  readonly #modules: DirectoryModules;
+export class EndpointRegistry {
+  readonly #modules: EndpointRegistryModules;
   readonly #options: HttpLungTuning;
   readonly #proxies: Proxies;
   readonly #endpoints = new Map<string, Endpoint>();
@@ -60,7 +60,7 @@ export class Directory {
   #state: 'new' | 'started' | 'stopped' = 'new';
   #isWarned = false;
 
-  constructor(modules: DirectoryModules, options: HttpLungTuning, proxies: Proxies) {
+  constructor(modules: EndpointRegistryModules, options: HttpLungTuning, proxies: Proxies) {
     this.#modules = modules;
     this.#options = options;
     this.#proxies = proxies;
@@ -87,7 +87,7 @@ export class Directory {
     return this.#endpointOf.get(peer);
   }
 
-  /** Whether this endpoint is still in the directory. */
+  /** Whether this endpoint is still in the registry. */
   has(endpoint: Endpoint): boolean {
     return this.#endpoints.get(endpoint.url) === endpoint;
   }
@@ -141,7 +141,7 @@ export class Directory {
     const ownSince = this.#own.get(url);
     if (ownSince !== undefined && now - ownSince < this.#options.addressForgetMs) return;
     if (this.#endpoints.has(url)) return;
-    // Members can fill the directory, and that must not keep a configured URL out.
+    // Members can fill the registry, and that must not keep a configured URL out.
     if (origin !== 'configured' && this.#endpoints.size >= this.#options.endpointsMax) {
       if (origin === 'told') return;
       logger.warn('address ignored: too many addresses', { tag: TAG, url });

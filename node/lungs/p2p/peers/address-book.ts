@@ -1,5 +1,5 @@
 /**
- * The peer table: where members may be, who says so, and when to dial each address next. It is pure; its callers
+ * The address book: where members may be, who says so, and when to dial each address next. It is pure; its callers
  * provide time, random numbers and outcomes. All times are monotonic ms.
  *
  * An address does not identify a member. An unknown node, a member with a new identity or this node itself may answer
@@ -9,8 +9,8 @@
  * member answers there. An address that was added without a member's id gets a few such checks each time. Checks that
  * nobody answers become rare, because a true claim on an address behind a firewall is never confirmed.
  *
- * The table keeps an address while it has a claim, and keeps only the latest claims of each member. So a liar can evict
- * its own earlier claims, but not those of others.
+ * The address book keeps an address while it has a claim, and keeps only the latest claims of each member. So a liar
+ * can evict its own earlier claims, but not those of others.
  */
 import type { NodeId } from '../../../protocol/ids.ts';
 import { CALM, headStartMs, pauseMs } from '../../overload.ts';
@@ -27,7 +27,7 @@ export type AddressOrigin = 'configured' | 'found' | 'told';
 /** A member that named an address or answered there; null: this node's settings or DNS. */
 type Source = NodeId | null;
 
-/** What the table knows of one address. */
+/** What the address book knows of one address. */
 export interface Address {
   /** multiaddr as dialled; ends in `/p2p/…` only when it was added that way */
   readonly text: string;
@@ -42,7 +42,7 @@ export interface DueAddress extends Address {
   readonly timeoutMs: number;
 }
 
-export interface PeerTableOptions {
+export interface AddressBookOptions {
   /** see options.ts */
   readonly dialTimeoutsMs: readonly [number, ...number[]];
   readonly redialMinMs: number;
@@ -116,10 +116,10 @@ const CLAIM_TRUSTED_MS = 3_000;
 const CHECK_DELAY_MS_MAX = 30_000;
 
 /** All P2P addresses that this node knows, at most `addressesMax`. */
-export class PeerTable {
+export class AddressBook {
   readonly #own: NodeId;
   readonly #rng: () => number;
-  readonly #options: PeerTableOptions;
+  readonly #options: AddressBookOptions;
   readonly #goesSecond: (endpoint: string) => boolean;
   readonly #isWanted: (peer: NodeId | null) => boolean;
   /** by endpoint */
@@ -133,7 +133,7 @@ export class PeerTable {
   constructor(
     own: NodeId,
     rng: () => number,
-    options: PeerTableOptions,
+    options: AddressBookOptions,
     goesSecond: (endpoint: string) => boolean = () => false,
     isWanted: (peer: NodeId | null) => boolean = () => true,
   ) {
@@ -207,8 +207,9 @@ export class PeerTable {
   }
 
   /**
-   * A peer says where it listens. That replaces what it said before, so it cannot fill the table by reconnecting. A
-   * withdrawn endpoint stays if others have named it too, and goes to the other member that is said to be there.
+   * A peer says where it listens. That replaces what it said before, so it cannot fill the address book by
+   * reconnecting. A withdrawn endpoint stays if others have named it too, and goes to the other member that is said to
+   * be there.
    */
   announced(peer: NodeId, endpoints: readonly string[], now: number): void {
     if (endpoints.length === 0) return;

@@ -1,7 +1,7 @@
 import { identityFrom } from '../../../../test/contract/lung-kit.ts';
 import { CALM } from '../../overload.ts';
-import { PeerTable } from './peer-table.ts';
-import type { PeerTableOptions } from './peer-table.ts';
+import { AddressBook } from './address-book.ts';
+import type { AddressBookOptions } from './address-book.ts';
 import { parseAddress } from './multiaddrs.ts';
 
 const OWN = identityFrom(1).id;
@@ -11,7 +11,7 @@ const A = '/ip4/10.0.0.1/tcp/9000';
 const B = '/ip4/10.0.0.2/tcp/9000';
 const nobody = (): boolean => false;
 
-const OPTIONS: PeerTableOptions = {
+const OPTIONS: AddressBookOptions = {
   dialTimeoutsMs: [500, 1000, 500, 2000],
   redialMinMs: 250,
   redialMaxMs: 1000,
@@ -20,21 +20,21 @@ const OPTIONS: PeerTableOptions = {
   addressesPerSourceMax: 8,
 };
 
-function table(options: Partial<PeerTableOptions> = {}): PeerTable {
-  return new PeerTable(OWN, () => 1, { ...OPTIONS, ...options });
+function book(options: Partial<AddressBookOptions> = {}): AddressBook {
+  return new AddressBook(OWN, () => 1, { ...OPTIONS, ...options });
 }
 
 describe('an endpoint that changes hands while its last member is not wanted', () => {
   it('is dialled without the id of that member', () => {
     const isWanted = (peer: string | null): boolean => peer === OTHER;
-    const addresses = new PeerTable(OWN, () => 1, OPTIONS, nobody, isWanted);
+    const addresses = new AddressBook(OWN, () => 1, OPTIONS, nobody, isWanted);
     addresses.add(`${A}/p2p/${PEER}`, 'found', 0);
     addresses.add(`${A}/p2p/${OTHER}`, 'found', 1);
     expect(addresses.takeDue(1, 1, nobody)).toMatchObject([{ text: A, peer: OTHER }]);
   });
 });
 
-describe('an endpoint that the table gives to a connected member, and that another member names', () => {
+describe('an endpoint that the address book gives to a connected member, and that another member names', () => {
   const onlyPeer = (peer: string): boolean => peer === PEER;
 
   it('is dialled to see who is there', () => {
@@ -65,8 +65,8 @@ describe('an endpoint that the table gives to a connected member, and that anoth
     expect(dials).toEqual([1, 1, 1, 0]);
   });
 
-  function disputed(): PeerTable {
-    const addresses = table();
+  function disputed(): AddressBook {
+    const addresses = book();
     addresses.add(`${A}/p2p/${PEER}`, 'found', 0);
     addresses.add(`${A}/p2p/${OTHER}`, 'found', 1);
     return addresses;
@@ -97,9 +97,9 @@ describe('an address', () => {
   });
 });
 
-describe('the peer table', () => {
+describe('the address book', () => {
   it('drops a told address after three dials unless a member answers there, and evicts nothing for one', () => {
-    const addresses = table({ addressesMax: 3 });
+    const addresses = book({ addressesMax: 3 });
     addresses.add(A, 'told', 0);
     addresses.add(B, 'told', 0, PEER, PEER);
     addresses.proven(B, PEER, 0, 5);
@@ -118,7 +118,7 @@ describe('the peer table', () => {
   });
 
   it('dials at once, then at growing intervals up to the limit', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 4000; now += 10) {
@@ -154,7 +154,7 @@ describe('the peer table', () => {
   });
 
   function dialled() {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'configured', 0);
     let now = 0;
     const nextTimeout = (): number | undefined => {
@@ -166,7 +166,7 @@ describe('the peer table', () => {
   }
 
   it('does not dial connected peers, and dials a lost one at once', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'configured', 0, PEER, PEER);
     expect(addresses.takeDue(0, 8, (peer) => peer === PEER)).toEqual([]);
     expect(addresses.nextDueAt((peer) => peer === PEER)).toBeNull();
@@ -174,7 +174,7 @@ describe('the peer table', () => {
   });
 
   it('never dials two endpoints of one peer at once', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'found', 0, PEER, PEER);
     addresses.add(B, 'found', 0, PEER, PEER);
     expect(addresses.takeDue(0, 8, nobody).length).toBe(1);
@@ -184,14 +184,14 @@ describe('the peer table', () => {
   });
 
   it('respects the limit of concurrent dials', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'found', 0);
     addresses.add(B, 'found', 0);
     expect(addresses.takeDue(0, 1, nobody).length).toBe(1);
   });
 
   it('remembers which member answered, also when that changes', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'found', 0);
     addresses.proven(A, PEER, 1, 5);
     expect(addresses.list()).toEqual([{ text: A, origin: 'found', peer: PEER }]);
@@ -200,7 +200,7 @@ describe('the peer table', () => {
   });
 
   it('never accepts its own address again', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'configured', 0);
     addresses.ownedByUs(A);
     expect(addresses.add(A, 'found', 1)).toBe('own');
@@ -209,7 +209,7 @@ describe('the peer table', () => {
   });
 
   it('forgets a found address that never answers, unless it is added again, and never a configured one', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'configured', 0);
     addresses.add(B, 'found', 0);
     addresses.add(B, 'found', 30_000);
@@ -220,14 +220,14 @@ describe('the peer table', () => {
   });
 
   it('keeps the address of a connected peer', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(B, 'found', 0, PEER, PEER);
     addresses.forget(90_000, (peer) => peer === PEER);
     expect(addresses.list().length).toBe(1);
   });
 
   it('is bounded: the stalest found address makes room, and configured ones never do', () => {
-    const addresses = table({ addressesMax: 2 });
+    const addresses = book({ addressesMax: 2 });
     addresses.add(A, 'found', 0);
     addresses.add(B, 'configured', 1);
     expect(addresses.add('/ip4/10.0.0.3/tcp/1', 'configured', 2)).toBe('new');
@@ -236,7 +236,7 @@ describe('the peer table', () => {
   });
 
   it('dials soon after a heal', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
       addresses.takeDue(i * 1000, 8, nobody);
@@ -247,11 +247,11 @@ describe('the peer table', () => {
   });
 });
 
-describe('the peer table of a strained node', () => {
+describe('the address book of a strained node', () => {
   const strain = { ...CALM, lagMs: 480 };
 
   it('dials an address at growing intervals, up to eight times the usual pause', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 40_000; now += 10) {
@@ -293,7 +293,7 @@ describe('the peer table of a strained node', () => {
   });
 
   it('keeps its longer pauses when another peer connects', () => {
-    const addresses = table();
+    const addresses = book();
     addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
       addresses.takeDue(i * 10_000, 8, nobody, strain);
@@ -306,7 +306,7 @@ describe('the peer table of a strained node', () => {
   it('dials addresses that are due at once in a random order of its own', () => {
     const orders = [0.9, 0.1].map((first) => {
       const dice = [first, 0.5];
-      const addresses = new PeerTable(OWN, () => dice.shift() ?? 0.5, OPTIONS);
+      const addresses = new AddressBook(OWN, () => dice.shift() ?? 0.5, OPTIONS);
       addresses.add(A, 'configured', 0);
       addresses.add(B, 'configured', 0);
       return addresses.takeDue(0, 8, nobody).map(({ text }) => text);
@@ -317,8 +317,8 @@ describe('the peer table of a strained node', () => {
     ]);
   });
 
-  function pairedTable(): PeerTable {
-    return new PeerTable(
+  function pairedTable(): AddressBook {
+    return new AddressBook(
       OWN,
       () => 1,
       OPTIONS,

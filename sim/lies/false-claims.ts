@@ -1,4 +1,7 @@
-/** Lies about what a member has, has seen, and has replaced. Each tells one story to everybody, in every message. */
+/**
+ * Lies about what a member has, has seen, and has replaced.
+ * Each tells everybody the same lie, in every message.
+ */
 import { ByteReader, ByteWriter } from '../../node/protocol/codec.ts';
 import { publicKeyOf, type Digest, type NodeId } from '../../node/protocol/ids.ts';
 import { acknowledgerOf } from '../../node/protocol/state/acknowledgement.ts';

@@ -10,7 +10,7 @@ import type { Clock, ToldMember } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
 /** Whom to ask, and where the addresses go. */
-export interface AcquaintancesModules {
+export interface MemberLookupModules {
   readonly clock: Clock;
   /** in [0, 1) */
   readonly rng: () => number;
@@ -27,7 +27,7 @@ export interface AcquaintancesModules {
 }
 
 /** How often members are asked, and how much of an answer is used. */
-export interface AcquaintancesOptions {
+export interface MemberLookupOptions {
   /** Pause between two questions while a member is new or missing, in ms, ±25 %. Default 5000. */
   readonly askEveryMs: number;
   /** The pause otherwise. Default 60000. */
@@ -39,7 +39,7 @@ export interface AcquaintancesOptions {
   readonly addressesPerMinuteMax: number;
 }
 
-export const ACQUAINTANCES_DEFAULTS: AcquaintancesOptions = {
+export const MEMBER_LOOKUP_DEFAULTS: MemberLookupOptions = {
   askEveryMs: 5_000,
   restEveryMs: 60_000,
   firstMs: 2_000,
@@ -48,9 +48,9 @@ export const ACQUAINTANCES_DEFAULTS: AcquaintancesOptions = {
 };
 
 /** Finds members' addresses by asking other members. */
-export class Acquaintances {
-  readonly #modules: AcquaintancesModules;
-  readonly #options: AcquaintancesOptions;
+export class MemberLookup {
+  readonly #modules: MemberLookupModules;
+  readonly #options: MemberLookupOptions;
   /** members that were not asked since they were met */
   readonly #fresh = new Set<NodeId>();
   #cancel: (() => void) | null = null;
@@ -60,7 +60,7 @@ export class Acquaintances {
   #isStopped = false;
   #taken = { addresses: 0, since: 0 };
 
-  constructor(modules: AcquaintancesModules, options: AcquaintancesOptions) {
+  constructor(modules: MemberLookupModules, options: MemberLookupOptions) {
     this.#modules = modules;
     this.#options = options;
   }

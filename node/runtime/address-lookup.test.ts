@@ -1,14 +1,14 @@
 import type { Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { Introductions } from './introductions.ts';
+import { AddressLookup } from './address-lookup.ts';
 
 const PEER = 'peer' as NodeId;
 const ADDRESS = '/ip4/127.0.0.1/tcp/9000';
 
-describe('introductions', () => {
+describe('address lookup', () => {
   it('pass on where a member listens', async () => {
-    const { introductions, introduced, timers } = make([[ADDRESS, `${ADDRESS}1`]]);
-    introductions.met(PEER);
+    const { lookup, introduced, timers } = make([[ADDRESS, `${ADDRESS}1`]]);
+    lookup.met(PEER);
     await turn();
     expect(introduced).toEqual([ADDRESS, `${ADDRESS}1`]);
     expect(timers).toEqual([]);
@@ -16,24 +16,24 @@ describe('introductions', () => {
 
   it('are repeated during a long cut of the other lung, before it forgets the address', async () => {
     let isKnown = true;
-    const { introductions, introduced, timers } = make([[ADDRESS], [ADDRESS]], {
+    const { lookup, introduced, timers } = make([[ADDRESS], [ADDRESS]], {
       isKnown: () => isKnown,
       reached: [PEER],
     });
-    introductions.met(PEER);
+    lookup.met(PEER);
     await fire(timers, 300_000);
     expect(introduced).toEqual([]);
     isKnown = false;
     await fire(timers, 300_000);
     await fire(timers, 300_000);
     expect(introduced).toEqual([ADDRESS, ADDRESS]);
-    introductions.stop();
+    lookup.stop();
     expect(timers).toEqual([]);
   });
 
   it('ask again at growing intervals while a member is silent or does not listen yet', async () => {
-    const { introductions, introduced, timers } = make([null, [], [ADDRESS]]);
-    introductions.met(PEER);
+    const { lookup, introduced, timers } = make([null, [], [ADDRESS]]);
+    lookup.met(PEER);
     await turn();
     await fire(timers, 500);
     await fire(timers, 1_000);
@@ -42,33 +42,33 @@ describe('introductions', () => {
 
   it('wait for the other lung first, then ask only for members that it has not met', async () => {
     let isKnown = true;
-    const { introductions, introduced, timers } = make([[ADDRESS]], {
+    const { lookup, introduced, timers } = make([[ADDRESS]], {
       firstMs: 1_000,
       isKnown: () => isKnown,
     });
-    introductions.met(PEER);
-    introductions.met(PEER);
+    lookup.met(PEER);
+    lookup.met(PEER);
     await fire(timers, 1_000);
     expect([introduced, timers]).toEqual([[], []]);
     isKnown = false;
-    introductions.met(PEER);
+    lookup.met(PEER);
     await fire(timers, 1_000);
     expect(introduced).toEqual([ADDRESS]);
-    introductions.stop();
-    introductions.met(PEER);
+    lookup.stop();
+    lookup.met(PEER);
     expect(timers).toEqual([]);
   });
 
   it('end after a number of attempts, and at once when stopped', async () => {
-    const { introductions, timers } = make([]);
-    introductions.met(PEER);
+    const { lookup, timers } = make([]);
+    lookup.met(PEER);
     await turn();
     await fire(timers, 500);
     await fire(timers, 1_000);
     expect(timers).toEqual([]);
-    introductions.met(PEER);
+    lookup.met(PEER);
     await turn();
-    introductions.stop();
+    lookup.stop();
     expect(timers).toEqual([]);
   });
 
@@ -76,22 +76,22 @@ describe('introductions', () => {
     const answer = (n: number): string[] => Array.from({ length: 16 }, (_, i) => `/ip4/10.0.${n}.${i}/tcp/1`);
     let now = 0;
     const answers = [0, 1, 2, 0, 3, 4].map(answer);
-    const { introductions, introduced } = make(answers, { monotonicMs: () => now });
-    for (const peer of [PEER, PEER, PEER, PEER, 'other' as NodeId]) introductions.met(peer);
+    const { lookup, introduced } = make(answers, { monotonicMs: () => now });
+    for (const peer of [PEER, PEER, PEER, PEER, 'other' as NodeId]) lookup.met(peer);
     await turn();
     now = 600_000;
-    introductions.met(PEER);
+    lookup.met(PEER);
     await turn();
     expect(introduced).toEqual([0, 1, 0, 3, 4].flatMap(answer));
   });
 
   it('are delayed while this node is strained, and skipped if they are unnecessary by then', async () => {
     let isKnown = false;
-    const { introductions, introduced, timers } = make([['/ip4/10.0.0.2/tcp/9000']], {
+    const { lookup, introduced, timers } = make([['/ip4/10.0.0.2/tcp/9000']], {
       putOffMs: 8_000,
       isKnown: () => isKnown,
     });
-    introductions.met(PEER);
+    lookup.met(PEER);
     isKnown = true;
     await fire(timers, 8_000);
     expect(introduced).toEqual([]);
@@ -128,7 +128,7 @@ function make(
       };
     },
   };
-  const introductions = new Introductions(
+  const lookup = new AddressLookup(
     {
       clock,
       isKnown,
@@ -139,7 +139,7 @@ function make(
     },
     { firstMs, retryMinMs: 500, triesMax: 3 },
   );
-  return { introductions, introduced, timers };
+  return { lookup, introduced, timers };
 }
 
 async function fire(timers: Timer[], ms: number): Promise<void> {

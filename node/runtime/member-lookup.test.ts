@@ -1,11 +1,11 @@
 import type { Clock, ToldMember } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { Acquaintances, ACQUAINTANCES_DEFAULTS } from './acquaintances.ts';
+import { MemberLookup, MEMBER_LOOKUP_DEFAULTS } from './member-lookup.ts';
 
 const [SELF, A, B, C] = ['self', 'a', 'b', 'c'] as unknown as [NodeId, NodeId, NodeId, NodeId];
 const HOUR_MS = 3_600_000;
 
-describe('acquaintances', () => {
+describe('member lookup', () => {
   it('ask a new member which members it knows, and dial those that are not reached', async () => {
     const world = new World([A, B]);
     world.tells = [
@@ -13,7 +13,7 @@ describe('acquaintances', () => {
       { peer: B, addresses: ['/reached'] },
       { peer: C, addresses: ['/ip4/192.0.2.3/tcp/1', 'http://192.0.2.3:8000'] },
     ];
-    world.acquaintances.met(A);
+    world.memberLookup.met(A);
     await world.pass(3_000);
     expect(world.asked).toEqual([A]);
     expect(world.introduced).toEqual(['/ip4/192.0.2.3/tcp/1', 'http://192.0.2.3:8000']);
@@ -21,7 +21,7 @@ describe('acquaintances', () => {
 
   it('send a question every five seconds while a member is new or missing, and one a minute otherwise', async () => {
     const world = new World([A]);
-    world.acquaintances.met(A);
+    world.memberLookup.met(A);
     await world.pass(HOUR_MS);
     expect(world.asked.length).toBeGreaterThan(45);
     expect(world.asked.length).toBeLessThan(90);
@@ -35,7 +35,7 @@ describe('acquaintances', () => {
   it('ask one after the other when twenty members are met at once', async () => {
     const members = Array.from({ length: 20 }, (_, n) => `m${n}` as NodeId);
     const world = new World(members);
-    for (const member of members) world.acquaintances.met(member);
+    for (const member of members) world.memberLookup.met(member);
     await world.pass(10_000);
     expect(world.asked.length).toBeLessThanOrEqual(3);
     await world.pass(200_000);
@@ -49,18 +49,18 @@ describe('acquaintances', () => {
       peer: `lie${n}` as NodeId,
       addresses: [`/ip4/198.51.100.1/tcp/${n + 1}`],
     }));
-    world.acquaintances.met(A);
+    world.memberLookup.met(A);
     await world.pass(3_000);
-    expect(world.introduced).toHaveLength(ACQUAINTANCES_DEFAULTS.addressesPerAnswerMax);
+    expect(world.introduced).toHaveLength(MEMBER_LOOKUP_DEFAULTS.addressesPerAnswerMax);
     await world.pass(59_000);
-    expect(world.introduced.length).toBeLessThanOrEqual(2 * ACQUAINTANCES_DEFAULTS.addressesPerMinuteMax);
+    expect(world.introduced.length).toBeLessThanOrEqual(2 * MEMBER_LOOKUP_DEFAULTS.addressesPerMinuteMax);
   });
 
   it('end when stopped, even while a question is under way', async () => {
     const world = new World([A]);
-    world.acquaintances.met(A);
+    world.memberLookup.met(A);
     await world.pass(2_600);
-    world.acquaintances.stop();
+    world.memberLookup.stop();
     await world.pass(HOUR_MS);
     expect(world.asked.length).toBeLessThanOrEqual(1);
   });
@@ -72,7 +72,7 @@ class World {
   readonly introduced: string[] = [];
   tells: readonly ToldMember[] = [];
   isMissing = false;
-  readonly acquaintances: Acquaintances;
+  readonly memberLookup: MemberLookup;
   #now = 0;
   #timers: { readonly at: number; readonly run: () => void }[] = [];
 
@@ -88,7 +88,7 @@ class World {
         };
       },
     };
-    this.acquaintances = new Acquaintances(
+    this.memberLookup = new MemberLookup(
       {
         clock,
         rng: () => 0.5,
@@ -101,7 +101,7 @@ class World {
         },
         introduce: (address) => this.introduced.push(address),
       },
-      ACQUAINTANCES_DEFAULTS,
+      MEMBER_LOOKUP_DEFAULTS,
     );
   }
 

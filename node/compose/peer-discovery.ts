@@ -9,34 +9,34 @@ import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type Logger, type ToldMember } fr
 import type { Core } from '../protocol/core.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { Acquaintances, ACQUAINTANCES_DEFAULTS } from '../runtime/acquaintances.ts';
+import { MemberLookup, MEMBER_LOOKUP_DEFAULTS } from '../runtime/member-lookup.ts';
 import { Discovery } from '../runtime/discovery.ts';
-import { Introductions, INTRODUCTIONS_DEFAULTS, INTRODUCTIONS_TO_HTTP } from '../runtime/introductions.ts';
+import { AddressLookup, ADDRESS_LOOKUP_DEFAULTS, ADDRESS_LOOKUP_TO_HTTP } from '../runtime/address-lookup.ts';
 import type { Lungs } from './lungs.ts';
 import { addressesOf, ownAddresses, systemClock as clock } from './machine.ts';
 
-export interface Meetings {
+export interface PeerDiscovery {
   /** called when a link to a member has come up over this lung */
   readonly met: (peer: NodeId, lung: LungName) => void;
   /** called when a member enters the active view */
   readonly wanted: (peer: NodeId) => void;
-  readonly introductions: readonly { readonly stop: () => void }[];
+  readonly lookups: readonly { readonly stop: () => void }[];
   /** null: no DNS name is configured */
   readonly discovery: Discovery | null;
   /** how many other nodes the known addresses may lead to */
   readonly seeds: () => number;
 }
 
-export function makeMeetings(
+export function makePeerDiscovery(
   config: Config,
   core: Core,
   self: NodeId,
   lungs: Lungs,
   logger: Logger,
-): Meetings {
+): PeerDiscovery {
   const { http, p2p } = lungs;
   const putOffMs = (): number => headStartMs({ ...CALM, lagMs: clock.lagMs() });
-  const toP2p = new Introductions(
+  const toP2p = new AddressLookup(
     {
       clock,
       isKnown: (peer) =>
@@ -47,9 +47,9 @@ export function makeMeetings(
       reached: () => reachedOf(core),
       putOffMs,
     },
-    INTRODUCTIONS_DEFAULTS,
+    ADDRESS_LOOKUP_DEFAULTS,
   );
-  const toHttp = new Introductions(
+  const toHttp = new AddressLookup(
     {
       clock,
       isKnown: (peer) => http.isAnswering(peer),
@@ -57,9 +57,9 @@ export function makeMeetings(
       introduce: (url) => http.addAddress(url),
       putOffMs,
     },
-    INTRODUCTIONS_TO_HTTP,
+    ADDRESS_LOOKUP_TO_HTTP,
   );
-  const acquaintances = new Acquaintances(
+  const memberLookup = new MemberLookup(
     {
       clock,
       rng: Math.random,
@@ -73,18 +73,18 @@ export function makeMeetings(
         else http.addAddress(address, true);
       },
     },
-    ACQUAINTANCES_DEFAULTS,
+    MEMBER_LOOKUP_DEFAULTS,
   );
   const discovery = newDiscovery(config, lungs, logger);
   return {
     met: (peer, lung) => {
       if (p2p !== null) (lung === 'http' ? toP2p : toHttp).met(peer);
-      acquaintances.met(peer);
+      memberLookup.met(peer);
     },
     wanted: (peer) => {
       if (http.urlOf(peer) !== null) toP2p.met(peer);
     },
-    introductions: [toP2p, toHttp, acquaintances],
+    lookups: [toP2p, toHttp, memberLookup],
     discovery,
     seeds: () => {
       const own = p2p?.current.listenMultiaddrs() ?? [];

@@ -6,15 +6,15 @@ import type { Clock, Lung, LungEffect, LungSink } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LungName } from '../protocol/events.ts';
 
-export interface RevivingModules<L extends Lung> {
+export interface RestartingLungModules<L extends Lung> {
   /** returns a new lung for each attempt */
   readonly make: () => L;
   readonly clock: Clock;
   /** called after each attempt except the first, whose outcome `start` returns */
-  readonly revived: (error: Error | null) => void;
+  readonly restarted: (error: Error | null) => void;
 }
 
-export interface RevivingOptions {
+export interface RestartingLungOptions {
   readonly name: LungName;
   /** Pause between two attempts, in ms. Default 5000. An attempt costs little: a listen, and the import once. */
   readonly retryMs: number;
@@ -23,10 +23,10 @@ export interface RevivingOptions {
 const ADDRESSES_KEPT_MAX = 1_024;
 
 /** A lung that is made and started anew until a start succeeds. */
-export class RevivingLung<L extends Lung> implements Lung {
+export class RestartingLung<L extends Lung> implements Lung {
   readonly name: LungName;
-  readonly #modules: RevivingModules<L>;
-  readonly #options: RevivingOptions;
+  readonly #modules: RestartingLungModules<L>;
+  readonly #options: RestartingLungOptions;
   readonly #addresses = new Map<string, NodeId | undefined>();
   /** the core sends the view only when it changes, so it is replayed to each new lung */
   #view: LungEffect | null = null;
@@ -36,7 +36,7 @@ export class RevivingLung<L extends Lung> implements Lung {
   #isStopped = false;
   #cancelRetry: (() => void) | null = null;
 
-  constructor(modules: RevivingModules<L>, options: RevivingOptions) {
+  constructor(modules: RestartingLungModules<L>, options: RestartingLungOptions) {
     this.name = options.name;
     this.#modules = modules;
     this.#options = options;
@@ -88,7 +88,7 @@ export class RevivingLung<L extends Lung> implements Lung {
   }
 
   async #retry(): Promise<void> {
-    const { make, revived } = this.#modules;
+    const { make, restarted } = this.#modules;
     await this.#lung.stop();
     if (this.#isStopped || this.#sink === null) return;
     this.#lung = make();
@@ -97,9 +97,9 @@ export class RevivingLung<L extends Lung> implements Lung {
     try {
       await this.#lung.start(this.#sink);
       this.#isStarted = true;
-      revived(null);
+      restarted(null);
     } catch (error) {
-      revived(error instanceof Error ? error : new Error(String(error)));
+      restarted(error instanceof Error ? error : new Error(String(error)));
       this.#retryLater();
     }
   }

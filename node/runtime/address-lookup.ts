@@ -9,7 +9,7 @@ import { ADDRESS_FORGET_MS, type Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
 /** How a member is asked, and where its addresses go. */
-export interface IntroductionsModules {
+export interface AddressLookupModules {
   readonly clock: Clock;
   /** whether the other lung already knows an address of the member */
   readonly isKnown: (peer: NodeId) => boolean;
@@ -23,7 +23,7 @@ export interface IntroductionsModules {
 }
 
 /** When a member is asked, and how often. */
-export interface IntroductionsOptions {
+export interface AddressLookupOptions {
   /** Pause before the first question, in ms, in which the other lung may meet the member by itself. Default 0. */
   readonly firstMs: number;
   /**
@@ -35,13 +35,17 @@ export interface IntroductionsOptions {
   readonly triesMax: number;
 }
 
-export const INTRODUCTIONS_DEFAULTS: IntroductionsOptions = { firstMs: 0, retryMinMs: 500, triesMax: 8 };
+export const ADDRESS_LOOKUP_DEFAULTS: AddressLookupOptions = { firstMs: 0, retryMinMs: 500, triesMax: 8 };
 
 /**
  * For members met over P2P. HTTP usually meets them first: it reaches configured URLs within a second, and listens
  * before P2P.
  */
-export const INTRODUCTIONS_TO_HTTP: IntroductionsOptions = { firstMs: 1_000, retryMinMs: 1_000, triesMax: 3 };
+export const ADDRESS_LOOKUP_TO_HTTP: AddressLookupOptions = {
+  firstMs: 1_000,
+  retryMinMs: 1_000,
+  triesMax: 3,
+};
 
 /**
  * Different addresses taken from one member within `ADDRESS_FORGET_MS`: two full answers. A guess; a liar with many
@@ -52,9 +56,9 @@ const ADDRESSES_PER_MEMBER_MAX = 32;
 const REFRESH_MS = ADDRESS_FORGET_MS / 2;
 
 /** Asks a member that was met over one lung for its addresses on the other. */
-export class Introductions {
-  readonly #modules: IntroductionsModules;
-  readonly #options: IntroductionsOptions;
+export class AddressLookup {
+  readonly #modules: AddressLookupModules;
+  readonly #options: AddressLookupOptions;
   readonly #waiting = new Map<NodeId, () => void>();
   /** the addresses that each member has introduced since `#takenSince`, monotonic ms */
   readonly #taken = new Map<NodeId, Set<string>>();
@@ -62,7 +66,7 @@ export class Introductions {
   #cancelRefresh: (() => void) | null = null;
   #isStopped = false;
 
-  constructor(modules: IntroductionsModules, options: IntroductionsOptions) {
+  constructor(modules: AddressLookupModules, options: AddressLookupOptions) {
     this.#modules = modules;
     this.#options = options;
   }

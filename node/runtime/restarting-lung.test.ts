@@ -1,5 +1,5 @@
 import type { Clock, Lung, LungEffect, LungSink } from '../ports.ts';
-import { RevivingLung } from './reviving-lung.ts';
+import { RestartingLung } from './restarting-lung.ts';
 
 class FailingLung implements Lung {
   readonly name = 'p2p';
@@ -29,30 +29,30 @@ class FailingLung implements Lung {
   }
 }
 
-describe('a reviving lung', () => {
+describe('a restarting lung', () => {
   it('reports the first failure, then tries new lungs until one works, and gives it all known addresses', async () => {
     const { clock, fire } = manualClock();
     const taken = new Error('EADDRINUSE');
     const lungs = [new FailingLung(taken), new FailingLung(taken), new FailingLung(null)];
     const tries: (Error | null)[] = [];
     let made = 0;
-    const reviving = new RevivingLung(
-      { make: () => lungs[made++] ?? new FailingLung(null), clock, revived: (error) => tries.push(error) },
+    const restarting = new RestartingLung(
+      { make: () => lungs[made++] ?? new FailingLung(null), clock, restarted: (error) => tries.push(error) },
       { name: 'p2p', retryMs: 5_000 },
     );
-    reviving.addAddress('/ip4/127.0.0.1/tcp/1');
-    await expect(reviving.start(() => {})).rejects.toBe(taken);
-    expect(reviving.isStarted).toBe(false);
+    restarting.addAddress('/ip4/127.0.0.1/tcp/1');
+    await expect(restarting.start(() => {})).rejects.toBe(taken);
+    expect(restarting.isStarted).toBe(false);
 
     expect(await fire()).toEqual([5_000]);
     expect(tries).toEqual([taken]);
     expect(await fire()).toEqual([5_000]);
     expect(tries).toEqual([taken, null]);
-    expect(reviving.isStarted).toBe(true);
-    expect(reviving.current).toBe(lungs[2]);
+    expect(restarting.isStarted).toBe(true);
+    expect(restarting.current).toBe(lungs[2]);
     expect(lungs.map(({ isStopped }) => isStopped)).toEqual([true, true, false]);
     expect(lungs.map(({ addresses }) => addresses)).toEqual(lungs.map(() => ['/ip4/127.0.0.1/tcp/1']));
-    reviving.perform({ type: 'publish', bytes: new Uint8Array(1) });
+    restarting.perform({ type: 'publish', bytes: new Uint8Array(1) });
     expect(lungs[2]?.performed).toHaveLength(1);
     expect(await fire()).toEqual([]);
   });
@@ -64,9 +64,9 @@ describe('a reviving lung', () => {
       made += 1;
       return new FailingLung(new Error('no'));
     };
-    const reviving = new RevivingLung({ make, clock, revived: () => {} }, { name: 'p2p', retryMs: 10 });
-    await expect(reviving.start(() => {})).rejects.toThrow('no');
-    await reviving.stop();
+    const restarting = new RestartingLung({ make, clock, restarted: () => {} }, { name: 'p2p', retryMs: 10 });
+    await expect(restarting.start(() => {})).rejects.toThrow('no');
+    await restarting.stop();
     expect(await fire()).toEqual([]);
     expect(made).toBe(1);
   });

@@ -4,67 +4,67 @@ import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
-import { Healing, type HealingModules } from './healing.ts';
+import { StoreRepair, type StoreRepairModules } from './store-repair.ts';
 
 const LOST = testRecord({ author: testIdentity(1) });
 const ids = [2, 3, 4, 5].map((n) => testIdentity(n).id);
 
 describe('a node whose store lost a record', () => {
   it('does not serve because one member repeats its root', async () => {
-    const { pass, says, healing } = damaged();
+    const { pass, says, repair } = damaged();
     says(0, 'ours');
     await pass(29_000);
-    expect(healing.reason).not.toBeNull();
+    expect(repair.reason).not.toBeNull();
   });
 
   it('serves once most members had its root, one after the other', async () => {
-    const { pass, says, healing } = damaged();
+    const { pass, says, repair } = damaged();
     for (const member of [0, 1, 2]) {
-      expect(healing.reason).not.toBeNull();
+      expect(repair.reason).not.toBeNull();
       says(member, 'ours');
       await pass(200);
       says(member, 'another');
     }
-    expect(healing.reason).toBeNull();
+    expect(repair.reason).toBeNull();
   });
 
   it('serves as soon as the record is back', async () => {
-    const { pass, replica, healing } = damaged();
+    const { pass, replica, repair } = damaged();
     replica.merge(LOST, LOST.stamp.wallMs);
     await pass(200);
-    expect(healing.reason).toBeNull();
+    expect(repair.reason).toBeNull();
   });
 
   it('does not wait for ever for members that are gone', async () => {
-    const { pass, says, healing } = damaged();
+    const { pass, says, repair } = damaged();
     for (const member of [2, 3]) says(member, 'gone');
     for (const member of [0, 1]) says(member, 'ours');
     await pass(29_000);
-    expect(healing.reason).not.toBeNull();
+    expect(repair.reason).not.toBeNull();
     await pass(2_000);
-    expect(healing.reason).toBeNull();
+    expect(repair.reason).toBeNull();
   });
 
   it('does not believe the only member that is there, however long the others are away', async () => {
-    const { pass, says, healing, members } = damaged();
+    const { pass, says, repair, members } = damaged();
     for (const member of [1, 2, 3]) says(member, 'gone');
     says(0, 'ours');
     await pass(600_000);
-    expect(healing.reason).not.toBeNull();
+    expect(repair.reason).not.toBeNull();
     // An operator has said that the others will not come back.
     members.others = 1;
     await pass(200);
-    expect(healing.reason).toBeNull();
+    expect(repair.reason).toBeNull();
   });
 });
 
 describe('a damaged node whose root never equals that of a member', () => {
   it('serves once most members have caught up with it twice', async () => {
-    const { catchUp, healing } = damaged();
+    const { catchUp, repair } = damaged();
     await catchUp(3);
-    expect(healing.reason).not.toBeNull();
+    expect(repair.reason).not.toBeNull();
     await catchUp(3);
-    expect(healing.reason).toBeNull();
+    expect(repair.reason).toBeNull();
   });
 
   it.each([
@@ -72,10 +72,10 @@ describe('a damaged node whose root never equals that of a member', () => {
     ['are healing too', 4, { isHealing: true }],
     ['have not seen the lost record', 4, { seen: new VersionVector() }],
   ])('does not believe members that %s', async (_what, count, report) => {
-    const { catchUp, healing, peers } = damaged();
+    const { catchUp, repair, peers } = damaged();
     for (const peer of peers) Object.assign(peer, report);
     for (let round = 0; round < 5; round += 1) await catchUp(count);
-    expect(healing.reason).not.toBeNull();
+    expect(repair.reason).not.toBeNull();
   });
 });
 
@@ -85,13 +85,13 @@ describe('a damaged node whose members each missed an overwritten record', () =>
     { missed: [2, 3, 4, 2], serves: false },
   ])('needs a majority for each record: $missed', async ({ missed, serves }) => {
     const all = [1, 2, 3, 4, 5];
-    const { pass, says, healing, peers } = damaged(vectorOf(all));
+    const { pass, says, repair, peers } = damaged(vectorOf(all));
     for (const [member, peer] of peers.entries()) {
       peer.seen = vectorOf(all.filter((sequence) => sequence !== missed[member]));
       says(member, 'ours');
     }
     await pass(200);
-    expect(healing.reason === null).toBe(serves);
+    expect(repair.reason === null).toBe(serves);
   });
 });
 
@@ -114,14 +114,14 @@ function damaged(seen = vectorOf([LOST.dot.sequence])) {
     root: 'ff'.repeat(32) as Digest,
     isHealing: false,
     seen,
-    stableSlot: 0,
+    stableSerial: 0,
     p2p: { ...link, state: 'alive' as 'alive' | 'dead' },
     http: { ...link, state: 'dead' as const },
   }));
   const clock = new HandClock();
   const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
   const members = { others: ids.length };
-  const modules: HealingModules = {
+  const modules: StoreRepairModules = {
     state: replica,
     peers: () => peers,
     others: () => members.others,
@@ -131,8 +131,8 @@ function damaged(seen = vectorOf([LOST.dot.sequence])) {
     clock,
     logger,
   };
-  const healing = new Healing(modules, { loss, faults: [] });
-  healing.start();
+  const repair = new StoreRepair(modules, { loss, faults: [] });
+  repair.start();
   const says = (member: number, root: 'ours' | 'another' | 'gone'): void => {
     const peer = peers[member];
     if (peer === undefined) throw new RangeError(`no member ${member}`);
@@ -146,12 +146,15 @@ function damaged(seen = vectorOf([LOST.dot.sequence])) {
   /** A record arrives, and this many members catch up. */
   const catchUp = async (count: number): Promise<void> => {
     await pass(200);
-    const record = testRecord({ author: testIdentity(20 + replica.lastSlot), key: `k${replica.lastSlot}` });
+    const record = testRecord({
+      author: testIdentity(20 + replica.lastSerial),
+      key: `k${replica.lastSerial}`,
+    });
     replica.merge(record, record.stamp.wallMs);
-    for (const peer of peers.slice(0, count)) peer.stableSlot = replica.lastSlot;
+    for (const peer of peers.slice(0, count)) peer.stableSerial = replica.lastSerial;
     await pass(200);
   };
-  return { replica, healing, says, pass, members, peers, catchUp };
+  return { replica, repair, says, pass, members, peers, catchUp };
 }
 
 function ignore(): void {

@@ -3,7 +3,7 @@
  * transactions as the records. So a missing record is noticed even when nothing of it is left, and an old copy of the
  * store is not mistaken for the newest.
  */
-export interface Tally {
+export interface ControlTotal {
   readonly records: number;
   /** of 32-bit checksums, modulo 2^48 */
   readonly sum: number;
@@ -11,21 +11,21 @@ export interface Tally {
 
 const MODULUS = 2 ** 48;
 
-export const TALLY_ZERO: Tally = { records: 0, sum: 0 };
+export const TOTAL_ZERO: ControlTotal = { records: 0, sum: 0 };
 
-/** The tally itself is lost: it differs from whatever is found, however much is written. */
-export const TALLY_LOST: Tally = { records: -(2 ** 40), sum: 0 };
+/** The control total itself is lost: it differs from whatever is found, however much is written. */
+export const TOTAL_LOST: ControlTotal = { records: -(2 ** 40), sum: 0 };
 
-export function withRecord({ records, sum }: Tally, checksum: number): Tally {
+export function withRecord({ records, sum }: ControlTotal, checksum: number): ControlTotal {
   return { records: records + 1, sum: (sum + checksum) % MODULUS };
 }
 
-export function withoutRecord({ records, sum }: Tally, checksum: number): Tally {
+export function withoutRecord({ records, sum }: ControlTotal, checksum: number): ControlTotal {
   return { records: records - 1, sum: (sum - checksum + MODULUS) % MODULUS };
 }
 
 /** As `withRecord`, without an object for each of a million records. */
-export class RunningTally implements Tally {
+export class RunningTotal implements ControlTotal {
   records = 0;
   sum = 0;
 
@@ -36,15 +36,15 @@ export class RunningTally implements Tally {
 }
 
 /** `from` minus `to`. */
-export function difference(from: Tally, to: Tally): Tally {
+export function difference(from: ControlTotal, to: ControlTotal): ControlTotal {
   return { records: from.records - to.records, sum: (from.sum - to.sum + MODULUS) % MODULUS };
 }
 
-/** A loss of unknown extent: more records than any store holds. It stays in the tally until it is mended. */
+/** A loss of unknown extent: more records than any store holds. It stays in the control total until it is mended. */
 export const MISSING_UNKNOWN = 2 ** 40;
 
 /** How many records are missing, damaged ones not counted; null when that is unknown. */
-export function missingBy(claimed: Tally, found: Tally, damaged: number): number | null {
+export function missingBy(claimed: ControlTotal, found: ControlTotal, damaged: number): number | null {
   const missing = claimed.records - found.records - damaged;
   return claimed.records < 0 || missing <= 0 || missing >= MISSING_UNKNOWN / 2 ? null : missing;
 }
@@ -54,7 +54,7 @@ export function missingBy(claimed: Tally, found: Tally, damaged: number): number
  *
  * @param damaged records that were found damaged: their checksums prove nothing
  */
-export function faultOfTally(claimed: Tally, found: Tally, damaged: number): string | null {
+export function faultOfTotal(claimed: ControlTotal, found: ControlTotal, damaged: number): string | null {
   if (claimed.records < 0) return 'the expected number of records is lost';
   const missing = claimed.records - found.records - damaged;
   if (missing >= MISSING_UNKNOWN / 2)

@@ -35,21 +35,21 @@ const VOUCHING_MIN = 2;
 /** If the store lost its list of members, the node waits this long for them. A guess: links are up after 2 s. */
 const STRANGERS_MS = 3_000;
 
-interface Member extends Pick<PeerReport, 'id' | 'root' | 'isHealing' | 'seen' | 'stableSlot'> {
+interface Member extends Pick<PeerReport, 'id' | 'root' | 'isHealing' | 'seen' | 'stableSerial'> {
   readonly p2p: { readonly state: LinkState };
   readonly http: { readonly state: LinkState };
 }
 
 /** One round of catching up with a member. */
 interface Round {
-  /** our last slot when it began */
-  readonly slot: number;
+  /** our last serial when it began */
+  readonly serial: number;
   /** the missing dots that the member had not seen then; null in the first round */
   readonly unseen: VersionVector | null;
 }
 
 /** What healing compares, and what it calls when it ends. */
-export interface HealingModules {
+export interface StoreRepairModules {
   readonly state: StateView;
   readonly peers: () => readonly Member[];
   /** members that count, this one excluded */
@@ -64,8 +64,8 @@ export interface HealingModules {
 }
 
 /** Refuses clients while the store lacks records, and decides when it has them again. */
-export class Healing {
-  readonly #modules: HealingModules;
+export class StoreRepair {
+  readonly #modules: StoreRepairModules;
   readonly #loss: Loss | null;
   #reason: string | null;
   #cancel: () => void = () => {};
@@ -77,7 +77,7 @@ export class Healing {
 
   /** @param lost what the store lost; null: there is nothing to heal */
   constructor(
-    modules: HealingModules,
+    modules: StoreRepairModules,
     lost: { readonly loss: Loss; readonly faults: readonly StoreFault[] } | null,
   ) {
     this.#modules = modules;
@@ -162,12 +162,12 @@ export class Healing {
    *
    * @returns `Round.unseen` if a round has just ended, else null
    */
-  #catchUp({ id, isHealing, seen, stableSlot }: Member, loss: Loss): VersionVector | null {
+  #catchUp({ id, isHealing, seen, stableSerial }: Member, loss: Loss): VersionVector | null {
     const { state } = this.#modules;
     const round = isHealing === false ? this.#rounds.get(id) : undefined;
-    if (round !== undefined && stableSlot <= round.slot) return null;
+    if (round !== undefined && stableSerial <= round.serial) return null;
     const unseen = round === undefined ? null : loss.unseenBy(state, seen);
-    this.#rounds.set(id, { slot: state.lastSlot, unseen });
+    this.#rounds.set(id, { serial: state.lastSerial, unseen });
     return round?.unseen ?? null;
   }
 
@@ -215,11 +215,11 @@ const NAME_CHARS_MAX = 80;
 
 function told(faults: readonly StoreFault[]): string {
   const named = faults.slice(0, NAMED_MAX).map((fault) => {
-    const { slot, record_key: key, detail } = describeFault(fault);
+    const { serial, record_key: key, detail } = describeFault(fault);
     return key === null
-      ? slot === null
+      ? serial === null
         ? detail
-        : `slot ${slot}`
+        : `serial ${serial}`
       : `key ${JSON.stringify(key.slice(0, NAME_CHARS_MAX))}`;
   });
   const more = faults.length - named.length;
