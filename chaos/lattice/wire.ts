@@ -92,7 +92,8 @@ async function tcpdump({ nodes }: ContainerSite, name: string): Promise<() => Pr
   const peers = nodes.filter((other) => other.name !== name && other.state !== 'stopped');
   const filter = `tcp and src host ${address} and (${peers.map((peer) => `dst host ${peer.address}`).join(' or ')})`;
   const file = await sidecar.shell(
-    `f=$(mktemp); tcpdump -Z root -i eth0 -p --immediate-mode -U -B 32768 -w $f "$1" </dev/null >$f.log 2>&1 &
+    `f=$(mktemp); touch $f.log
+tcpdump -Z root -i eth0 -p --immediate-mode -U -B 32768 -w $f "$1" </dev/null >$f.log 2>&1 &
 echo $! >$f.pid
 for i in $(seq 1000); do grep -q listening $f.log && echo $f && exit; kill -0 $! || break; sleep 0.02; done
 cat $f.log; exit 1`,
