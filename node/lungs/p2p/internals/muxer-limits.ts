@@ -6,6 +6,7 @@
 import { FrameError } from '../../../errors.ts';
 import type { Clock } from '../../../ports.ts';
 import { guardNegotiation, type MuxedStream } from './negotiation.ts';
+import { withFewerWindowUpdates } from './packet-cost.ts';
 import type { MakeMuxers, Muxer, SecuredConnection } from '../libp2p/types.ts';
 
 /** The receive window of a stream: yamux's initial one. yamux would grow it only after a ping, and we send none. */
@@ -108,8 +109,8 @@ function limitRates(muxer: Yamux, throttle: ReadThrottle): void {
 function guardStreams(muxer: Yamux, protocols: () => readonly string[]): void {
   const create = muxer.onCreateStream.bind(muxer);
   const accept = muxer.onRemoteStream.bind(muxer);
-  muxer.onCreateStream = (options) => guardNegotiation(create(options), []);
-  muxer.onRemoteStream = (stream) => accept(guardNegotiation(stream, protocols()));
+  muxer.onCreateStream = (options) => guardNegotiation(withFewerWindowUpdates(create(options)), []);
+  muxer.onRemoteStream = (stream) => accept(guardNegotiation(withFewerWindowUpdates(stream), protocols()));
 }
 
 /**

@@ -11,6 +11,7 @@
  */
 import { FrameError } from '../../../errors.ts';
 import type { MakeEncrypter, Stream } from '../libp2p/types.ts';
+import { readLengthsWithoutThrowing } from './packet-cost.ts';
 
 /** A member sends two to choose a protocol, and identify reads ten more at most. */
 const MESSAGES_MAX = 12;
@@ -32,6 +33,7 @@ export function withEarlyMuxer(make: MakeEncrypter): MakeEncrypter {
       encrypter[method] = async (connection, options) => {
         const secured = await secure(connection, options);
         if (secured.streamMuxer === undefined) throw new FrameError('the handshake names no muxer');
+        readLengthsWithoutThrowing(secured.connection);
         return secured;
       };
     }
