@@ -16,7 +16,7 @@ import { endProcess } from './system/end-process.ts';
 import type { Config } from './config/config.ts';
 import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
 import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './compose/reload.ts';
-import { setV8Flags } from './compose/v8-flags.ts';
+import { setCompilerFlags, setV8Flags } from './compose/v8-flags.ts';
 
 enableCompileCache();
 
@@ -106,6 +106,7 @@ async function runNode(): Promise<void> {
   } catch (error) {
     return failLater(exitCodeOf(error), messageOf(error));
   }
+  setCompilerFlags();
 
   let isStopping = false;
   const stop = async (code: number, why: string): Promise<void> => {

@@ -1,4 +1,5 @@
-/** The two flags of V8 with which a node runs. They override the same flags on the command line. */
+/** How a node sets up V8. The flags override the same flags on the command line. */
+import { executionAsyncResource } from 'node:async_hooks';
 import { setFlagsFromString } from 'node:v8';
 
 /**
@@ -20,3 +21,21 @@ export function setV8Flags(): void {
   setFlagsFromString('--no-allocation-site-pretenuring');
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
 }
+
+/**
+ * Makes TurboFan wait ten times as long as usual, and Maglev a tenth as long after a function has seen a new type.
+ * Where nodes share few cores, the compilers otherwise take the time that writes need (ADR 54).
+ *
+ * Call it after the records are loaded: loading runs few functions, and gains from compiling them early.
+ */
+export function setCompilerFlags(): void {
+  setFlagsFromString('--minimum-invocations-after-ic-update=50');
+  setFlagsFromString('--invocation-count-for-turbofan=30000');
+}
+
+/**
+ * Keeps one object of `process.nextTick` alive. If none survives a full collection, V8 drops its hidden class, and
+ * every later call takes five times as long. That happened in every second start, and cost an eighth of the requests.
+ */
+const ticks: object[] = [];
+process.nextTick(() => ticks.push(executionAsyncResource()));

@@ -28,8 +28,8 @@ it(
     const probe = join(newDirectory(), 'probe.cjs');
     writeFileSync(probe, PROBE);
     const { node } = await startedNode(nodes, { NODE_OPTIONS: `--require ${probe}` });
-    await node.says('--heap-growing-percent=70 before', BUDGET_MS);
-    expect(node.output.match(/ before \[.*\]/g)).toEqual(Array.from({ length: 2 }, () => ' before []'));
+    await node.says('--invocation-count-for-turbofan=30000 before', BUDGET_MS);
+    expect(node.output.match(/ before \[.*\]/g)).toEqual(Array.from({ length: 4 }, () => ' before []'));
   },
   2 * BUDGET_MS,
 );
