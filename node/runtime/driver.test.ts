@@ -116,7 +116,8 @@ describe('the driver', () => {
     await fc.assert(
       fc.asyncProperty(bursts, async (counts) => {
         const disk = new LoggingStore();
-        const { driver } = make({ batchWriter: disk });
+        const clock = new HandClock();
+        const { driver } = make({ batchWriter: disk, clock });
         const keys: string[] = [];
         const early: string[] = [];
         const writes: Promise<unknown>[] = [];
@@ -127,6 +128,10 @@ describe('the driver', () => {
             const answered = (): unknown => disk.keys.includes(key) || early.push(key);
             writes.push(driver.write([{ key, value: '1' }], null).then(answered));
           }
+          await turn();
+        }
+        for (let turns = 0; turns < 20; turns += 1) {
+          clock.pass(GROUP_COMMIT_DEFAULTS.lingerMs);
           await turn();
         }
         await Promise.all(writes);
@@ -153,6 +158,32 @@ describe('the driver', () => {
     store.finish();
     await second;
     expect(store.batches.flatMap(keysOf)).toEqual(['a', 'b']);
+  });
+
+  it('waits for as many writes as were in flight, but no longer than lingerMs', async () => {
+    const clock = new HandClock();
+    const { driver, store } = make({ clock });
+    const write = (...keys: string[]) =>
+      Promise.all(keys.map((key) => driver.write([{ key, value: '1' }], null)));
+    const flush = async (number: number, writes: Promise<unknown>) => {
+      await store.asked(number);
+      store.finish();
+      await writes;
+    };
+    const expectNoFlush = async (number: number) => {
+      for (let n = 0; n < 3; n += 1) await turn();
+      expect(store.batches).toHaveLength(number - 1);
+    };
+    await flush(1, write('a', 'b', 'c', 'd'));
+    const early = write('e', 'f');
+    await expectNoFlush(2);
+    await flush(2, Promise.all([early, write('g', 'h')]));
+    const alone = write('i');
+    await expectNoFlush(3);
+    clock.pass(GROUP_COMMIT_DEFAULTS.lingerMs);
+    await flush(3, alone);
+    await flush(4, write('j'));
+    expect(store.batches.map((batch) => keysOf(batch).join(''))).toEqual(['abcd', 'efgh', 'i', 'j']);
   });
 
   it('takes few steps, and one commit, for writes that come one by one during a commit', async () => {

@@ -5,9 +5,12 @@
  * One group is flushed at a time, and everything that arrives meanwhile joins the next. A group begins its flush by
  * stepping the core with all waiting writes, so they share one signature (ADR 30). One rule says when:
  *
- *     somebody waits for the group, or it is large    at the end of this turn of the event loop
- *     it has only gossiped records                    `lazyMs` after the last flush began
+ *     fewer writes wait than were in flight at the last flush      `lingerMs` later, or when the others have come
+ *     otherwise, if somebody waits for the group or it is large    at the end of this turn of the event loop
+ *     it has only gossiped records                                 `lazyMs` after the last flush began
  *
+ * Clients that wait for an answer write again soon after it, and a commit of one record costs the cluster as much as
+ * one of sixteen (ADR 44; PostgreSQL's `commit_delay` and `commit_siblings`).
  * Gossiped records are on their author's disk already. A flush for each message would take up to a fifth of a cluster's
  * processor time (ADR 80).
  *
@@ -33,6 +36,12 @@ export interface GroupCommitOptions {
    * it saves signatures, and blocks the event loop for longer.
    */
   readonly stepEntriesMax: number;
+  /** Longest wait for further writes. Default 5 ms: a flush takes about as long where five nodes share a disk. */
+  readonly lingerMs: number;
+  /** With fewer writes in flight, none waits for others. Default 4, a guess. */
+  readonly lingerWritesMin: number;
+  /** This many writes never wait for more. Default 16: a larger group saves little, and leaves the node idle. */
+  readonly lingerWritesMax: number;
   /**
    * Time between two flushes that nobody waits for. Default 100 ms, a guess: two batches of a busy author. It must stay
    * below `journalQuietMs`. A node that crashes has to fetch the gossip of this time again.
@@ -51,6 +60,9 @@ export interface GroupCommitOptions {
 
 export const GROUP_COMMIT_DEFAULTS: GroupCommitOptions = {
   stepEntriesMax: 64,
+  lingerMs: 5,
+  lingerWritesMin: 4,
+  lingerWritesMax: 16,
   lazyMs: 100,
   lazyBytesMax: 196_608,
   retryMs: 500,
@@ -105,7 +117,12 @@ export class GroupCommit {
   #isBusy = false;
   /** when the last flush began, ms monotonic */
   #lastFlushAt = -Infinity;
-  #cancelLazyTimer: (() => void) | null = null;
+  /** writes that were stepped since the last flush began */
+  #stepped = 0;
+  /** writes that were in flight when the last flush of writes ended */
+  #inFlight = 0;
+  /** starts the next flush */
+  #timer: { readonly reason: 'linger' | 'lazy'; readonly cancel: () => void } | null = null;
   #isStopping = false;
   #failure: Error | null = null;
   #durableState: RootAndSize;
@@ -225,20 +242,32 @@ export class GroupCommit {
     this.#isStopping = true;
     this.#watchdog.stop();
     this.#stepWrites();
+    this.hurry();
   }
 
   /** Arranges the next flush, by the rule at the top of this file. */
   #schedule(): void {
     if (this.#isBusy || (this.#open === null && this.#writes.length === 0)) return;
     const { clock } = this.#modules;
-    const isUrgent = this.#writes.length > 0 || this.#open?.isUrgent === true;
-    const waitMs = isUrgent ? 0 : this.#lastFlushAt + this.#options.lazyMs - clock.monotonicMs();
-    if (waitMs > 0) {
-      this.#cancelLazyTimer ??= clock.after(waitMs, () => this.hurry());
-      return;
+    const reason = this.#writes.length > 0 ? 'linger' : 'lazy';
+    const waitMs = this.#waitMs();
+    if (waitMs > 0 && this.#timer?.reason === reason) return;
+    this.#timer?.cancel();
+    if (waitMs > 0) this.#timer = { reason, cancel: clock.after(waitMs, () => this.#begin()) };
+    else this.#begin();
+  }
+
+  #waitMs(): number {
+    const { lingerMs, lingerWritesMin, lingerWritesMax, lazyMs } = this.#options;
+    if (this.#writes.length > 0) {
+      const expected = this.#inFlight < lingerWritesMin ? 1 : Math.min(this.#inFlight, lingerWritesMax);
+      return this.#stepped + this.#writes.length < expected ? lingerMs : 0;
     }
-    this.#cancelLazyTimer?.();
-    this.#cancelLazyTimer = null;
+    return this.#open?.isUrgent === true ? 0 : this.#lastFlushAt + lazyMs - this.#modules.clock.monotonicMs();
+  }
+
+  #begin(): void {
+    this.#timer = null;
     this.#isBusy = true;
     setImmediate(() => void this.#flush());
   }
@@ -246,6 +275,8 @@ export class GroupCommit {
   /** Steps the waiting writes, makes the open group durable and releases its effects. */
   async #flush(): Promise<void> {
     this.#stepWrites();
+    const stepped = this.#stepped;
+    this.#stepped = 0;
     const group = this.#open;
     if (group !== null) {
       this.#open = null;
@@ -261,6 +292,7 @@ export class GroupCommit {
       this.#durableState = state ?? (this.#open === null ? this.#state() : this.#durableState);
       this.#flushing = null;
       this.#modules.onDurable?.(group);
+      if (stepped > 0) this.#inFlight = stepped + this.#stepped + this.#writes.length;
       await this.#tell(group.held);
       for (const resolve of group.waiting) resolve(true);
     }
@@ -277,6 +309,7 @@ export class GroupCommit {
       for (const { request } of writes) this.#modules.refuse(request, this.#failure);
       return;
     }
+    this.#stepped += writes.length;
     this.#modules.step(writes);
     for (const { request, acks } of writes) if (acks !== null) this.#open?.requests.add(request);
   }
