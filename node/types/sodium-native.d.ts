@@ -14,6 +14,10 @@ declare module 'sodium-native' {
     readonly crypto_stream_xor_STATEBYTES: number;
     crypto_stream_xor_init(state: Uint8Array, nonce: Uint8Array, key: Uint8Array): void;
     crypto_stream_xor_update(state: Uint8Array, output: Uint8Array, input: Uint8Array): void;
+    /** Fills the X25519 public key of a secret key. */
+    crypto_scalarmult_base(publicKey: Uint8Array, secretKey: Uint8Array): void;
+    /** Fills 32 bytes of X25519. Throws when the public key is of small order. */
+    crypto_scalarmult(shared: Uint8Array, secretKey: Uint8Array, publicKey: Uint8Array): void;
     /** ChaCha20-Poly1305 of RFC 8439: `encrypted` is 16 bytes longer than `plain`, the nonce has 12 bytes. */
     crypto_aead_chacha20poly1305_ietf_encrypt(
       encrypted: Uint8Array,

@@ -18,6 +18,7 @@ import { greeting } from '../private-network/greeting.ts';
 import { INBOUND_STREAMS_MAX, WINDOW_BYTES, withLimits } from '../internals/muxer-limits.ts';
 import { withEarlyMuxer } from '../internals/negotiation.ts';
 import type { P2pOptions } from '../options.ts';
+import { noiseCrypto } from './noise-crypto.ts';
 import { forgetPastPeers } from './peer-store-limit.ts';
 import type { protect as Protect } from '../private-network/pnet.ts';
 import { PrivateNetwork } from '../private-network/private-network.ts';
@@ -101,7 +102,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     throw new P2pStartError('p2p_bad_key', `the identity's seed makes ${peerId}, not ${modules.identity.id}`);
   }
   // mutation point: noise-cipher
-  const encrypter = noise();
+  const encrypter = noise({ crypto: noiseCrypto });
   const stack = (await createLibp2p({
     start: false,
     privateKey,
