@@ -88,7 +88,11 @@ export class Driver {
   readonly #options: DriverOptions;
   readonly #groupCommit: GroupCommit;
   readonly #timers = new Map<TimerName, () => void>();
-  readonly #writes = new Map<number, Write>();
+  /**
+   * Each entry is emptied when it is answered. V8 keeps the outgrown tables of a busy map until a full collection, and
+   * they would keep every request alive that they name (ADR 10).
+   */
+  readonly #writes = new Map<number, { write: Write | null }>();
   readonly #answers = new Map<number, Told>();
   /** questions that brought records: their answer says that these are durable */
   readonly #offers = new Set<number>();
@@ -264,7 +268,8 @@ export class Driver {
     cancel();
     for (const stop of this.#timers.values()) stop();
     this.#timers.clear();
-    for (const write of this.#writes.values()) write.reject(new NodeStoppingError({ mayBeWritten: true }));
+    for (const { write } of this.#writes.values())
+      write?.reject(new NodeStoppingError({ mayBeWritten: true }));
     this.#writes.clear();
     for (const told of this.#answers.values()) told(null);
     this.#answers.clear();
@@ -276,13 +281,16 @@ export class Driver {
       if (!this.#takesWrites) throw new NodeStoppingError({ mayBeWritten: false });
       if (this.failure !== null) throw this.failure;
       const request = this.#nextRequest++;
-      this.#writes.set(request, { resolve, reject });
+      this.#writes.set(request, { write: { resolve, reject } });
       this.#groupCommit.write({ request, ...write });
     });
   }
 
   #takeWrite(request: number): Write | null {
-    const write = this.#writes.get(request) ?? null;
+    const entry = this.#writes.get(request);
+    if (entry === undefined) return null;
+    const { write } = entry;
+    entry.write = null;
     this.#writes.delete(request);
     if (this.#writes.size === 0) this.#onWritesAnswered();
     return write;

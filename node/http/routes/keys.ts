@@ -31,6 +31,7 @@ import { ackDemandOf, acksText, LOCAL, write } from './writes.ts';
 
 /** Two keys fit, even if each of their bytes is escaped. */
 const PREFIX_BODY_BYTES_MAX = 8_192;
+const JSON_TYPE = 'application/json; charset=utf-8';
 
 /** `/api/lattice/state`, `/api/lattice/state/:key`, `/api/lattice/entry` and `/api/lattice/delete-prefix` */
 export function keyRoutes(context: RouteContext): Router {
@@ -176,7 +177,8 @@ export function keyRoutes(context: RouteContext): Router {
       () => JSON.stringify(content),
       () => Promise.resolve(whenConsistent(api, response, act)),
     );
-    response.status(reply.status).set(reply.headers).type('json').send(reply.text);
+    // `send` would parse the content type again for each answer.
+    response.status(reply.status).set(reply.headers).setHeader('Content-Type', JSON_TYPE).end(reply.text);
   }
 
   async function writeBatch(
