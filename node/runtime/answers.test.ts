@@ -115,7 +115,13 @@ function make(core: Core, answersMax = Infinity, leavesAfter = Infinity) {
       },
     };
     const handle = (cost: { weight: number }) => answers.answer(question, cost);
-    scheduler.submit(peer, { bytes: 1, waitMsMax: Infinity, handle, drop: () => undefined });
+    scheduler.submit(peer, {
+      lane: 'questions',
+      bytes: 1,
+      waitMsMax: Infinity,
+      handle,
+      drop: () => undefined,
+    });
     expect(told).toHaveLength(1);
     return told[0] ?? null;
   };

@@ -73,6 +73,7 @@ export class Answers {
     this.#ask(question, (reply) => {
       if (reply === null || recordsOf(reply).length === 0) return runToEnd(this.#send(question, reply));
       this.#modules.scheduler.submit(question.peer, {
+        lane: 'questions',
         bytes: listBytes(recordsOf(reply)),
         waitMsMax: Infinity,
         handle: () => this.#send(question, reply),

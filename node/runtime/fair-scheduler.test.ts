@@ -92,6 +92,7 @@ it('keeps the order of an inbox while a task waits, and lets other inboxes run',
   const { scheduler, send, begun } = make();
   let tell = (_value: string): void => undefined;
   scheduler.submit('slow', {
+    lane: 'gossip',
     bytes: 1,
     waitMsMax: Infinity,
     *handle() {
@@ -105,6 +106,29 @@ it('keeps the order of an inbox while a task waits, and lets other inboxes run',
   tell('verdict');
   await Promise.resolve();
   expect(begun).toEqual(['other', 'verdict', 'slow']);
+});
+
+it('handles gossip while any number of questions wait for the disk, also of the same sender', () => {
+  const { scheduler, send, handled } = make();
+  for (let n = 0; n < 2 * tasksMax; n += 1)
+    scheduler.submit(`member ${n}`, {
+      lane: 'questions',
+      bytes: 1,
+      waitMsMax: Infinity,
+      handle: () => future(() => undefined),
+      drop: () => undefined,
+    });
+  send('member 0', {});
+  send('other', {});
+  expect([handled('member 0'), handled('other')]).toEqual([1, 1]);
+});
+
+it('gives the heartbeats of many flooding members one slice together, and still hears each once', () => {
+  const { scheduler, cpu } = make();
+  const beat = (sender: string): boolean => scheduler.tryNow(sender, () => (cpu.ms += 1));
+  for (let n = 0; n < 1_000; n += 1) beat(`liar ${Math.floor(n / 100)}`);
+  expect(cpu.ms).toBe(sliceMs + 9);
+  expect(beat('honest')).toBe(true);
 });
 
 interface Work extends Partial<Pick<Message, 'bytes' | 'waitMsMax'>> {
@@ -125,6 +149,7 @@ function make(options: Partial<FairSchedulerOptions> = {}) {
   const send = (sender: string, work: Work): void => {
     const { pieces = 1, pieceMs = 0, weight = 1, bytes = 1, waitMsMax = Infinity } = work;
     scheduler.submit(sender, {
+      lane: 'gossip',
       bytes,
       waitMsMax,
       *handle(cost) {

@@ -7,6 +7,9 @@
  * sender. All inboxes together get one time slice in each turn of the event loop. Heartbeats, timers and clients run
  * between two slices.
  *
+ * A question waits for the disk and a page takes long, so neither may hold up fresh records. An inbox therefore has
+ * three lanes, which are scheduled separately.
+ *
  * @see Goyal, Vin, Cheng, "Start-time Fair Queueing", SIGCOMM 1996; RFC 8290 drops from the longest queue too
  */
 import type { Clock } from '../ports.ts';
@@ -23,8 +26,8 @@ export interface FairSchedulerOptions {
   /** Bytes that may wait in all inboxes. Default 32 MiB: eight of the largest messages. */
   readonly waitingBytesMax: number;
   /**
-   * Messages that are being handled at a time; each may hold 4 MiB of records. Default 16, a guess: a node with eight
-   * neighbours has as many inboxes.
+   * Messages of one lane that are being handled at a time; each may hold 4 MiB of records. Default 16, a guess: as
+   * many as the members of a full mesh.
    */
   readonly tasksMax: number;
 }
@@ -53,8 +56,12 @@ export interface Cost {
   weight: number;
 }
 
+/** `gossip`: batches and acknowledgements. `questions`: what the sender asks. `replies`: what this node asked for. */
+export type Lane = 'gossip' | 'questions' | 'replies';
+
 /** An entry of an inbox. The scheduler calls either `handle` or `drop`, once. */
 export interface Message {
+  readonly lane: Lane;
   readonly bytes: number;
   /** it is dropped if it has waited longer, ms */
   readonly waitMsMax: number;
@@ -62,8 +69,10 @@ export interface Message {
   readonly drop: () => void;
 }
 
+/** One lane of one sender. */
 interface Inbox {
-  readonly sender: string;
+  readonly key: string;
+  readonly lane: Lane;
   readonly waiting: { readonly message: Message; readonly expiresAt: number }[];
   waitingBytes: number;
   current: { readonly task: Task; readonly cost: Cost } | null;
@@ -71,6 +80,14 @@ interface Inbox {
   isPaused: boolean;
   /** processor time used, ms. It starts at `#virtualMs`, so a sender saves up nothing while it is idle */
   usedMs: number;
+}
+
+/** What one turn of the event loop has used, in ms of processor time. */
+interface Turn {
+  sliceMs: number;
+  /** in `tryNow`, and by which senders */
+  urgentMs: number;
+  readonly urgent: Set<string>;
 }
 
 /** The inboxes of all peers, and the order in which they run. */
@@ -82,11 +99,11 @@ export class FairScheduler {
   /** only those that have work */
   readonly #inboxes = new Map<string, Inbox>();
   #waitingBytes = 0;
-  #tasks = 0;
+  readonly #tasks: Record<Lane, number> = { gossip: 0, questions: 0, replies: 0 };
   /** `usedMs` of the inbox that ran last, before it ran */
   #virtualMs = 0;
-  /** what this turn has used: of the slice, and in `tryNow` for each sender. null: nothing */
-  #turn: { sliceMs: number; readonly bySender: Map<string, number> } | null = null;
+  /** null: nothing has run in this turn */
+  #turn: Turn | null = null;
   #isRunning = false;
 
   constructor(modules: FairSchedulerModules, options: FairSchedulerOptions) {
@@ -98,7 +115,7 @@ export class FairScheduler {
 
   /** Adds a message to the sender's inbox. If the slice has time left, it may be handled before this returns. */
   submit(sender: string, message: Message): void {
-    const inbox = this.#inboxOf(sender);
+    const inbox = this.#inboxOf(sender, message.lane);
     if (inbox.waiting.length >= this.#options.inboxMessagesMax) return message.drop();
     inbox.waiting.push({ message, expiresAt: this.#clock.monotonicMs() + message.waitMsMax });
     this.#count(inbox, message.bytes);
@@ -109,28 +126,30 @@ export class FairScheduler {
   /**
    * Runs short work ahead of the sender's inbox, for a message that is useless when late.
    *
-   * @returns false, without running it, when such work of this sender has taken `sliceMs` in this turn
+   * @returns false, without running it, when all such work has taken `sliceMs` in this turn and the sender has had some
    */
   tryNow(sender: string, work: () => void): boolean {
-    const { bySender } = this.#thisTurn();
-    const usedMs = bySender.get(sender) ?? 0;
-    if (usedMs >= this.#options.sliceMs) return false;
+    const turn = this.#thisTurn();
+    if (turn.urgentMs >= this.#options.sliceMs && turn.urgent.has(sender)) return false;
+    turn.urgent.add(sender);
     const before = this.#cpuMs();
     work();
-    bySender.set(sender, usedMs + this.#cpuMs() - before);
+    turn.urgentMs += this.#cpuMs() - before;
     return true;
   }
 
-  #inboxOf(sender: string): Inbox {
-    const inbox = this.#inboxes.get(sender) ?? {
-      sender,
+  #inboxOf(sender: string, lane: Lane): Inbox {
+    const key = `${sender} ${lane}`;
+    const inbox = this.#inboxes.get(key) ?? {
+      key,
+      lane,
       waiting: [],
       waitingBytes: 0,
       current: null,
       isPaused: false,
       usedMs: this.#virtualMs,
     };
-    this.#inboxes.set(sender, inbox);
+    this.#inboxes.set(key, inbox);
     return inbox;
   }
 
@@ -161,9 +180,9 @@ export class FairScheduler {
 
   #next(): Inbox | null {
     if ((this.#turn?.sliceMs ?? 0) >= this.#options.sliceMs) return null;
-    const mayBegin = this.#tasks < this.#options.tasksMax;
     let next: Inbox | null = null;
     for (const inbox of this.#inboxes.values()) {
+      const mayBegin = this.#tasks[inbox.lane] < this.#options.tasksMax;
       const isReady = inbox.current === null ? mayBegin : !inbox.isPaused;
       if (isReady && inbox.usedMs < (next?.usedMs ?? Infinity)) next = inbox;
     }
@@ -182,7 +201,7 @@ export class FairScheduler {
     turn.sliceMs += usedMs * current.cost.weight;
     if (piece.done === true) {
       inbox.current = null;
-      this.#tasks -= 1;
+      this.#tasks[inbox.lane] -= 1;
       this.#forgetIfIdle(inbox);
     } else if (piece.value !== undefined) void this.#pause(inbox, piece.value);
   }
@@ -197,7 +216,7 @@ export class FairScheduler {
       message.drop();
       return null;
     }
-    this.#tasks += 1;
+    this.#tasks[inbox.lane] += 1;
     const cost = { weight: 1 };
     return { task: message.handle(cost), cost };
   }
@@ -210,18 +229,18 @@ export class FairScheduler {
     this.#run();
   }
 
-  #forgetIfIdle({ sender, current, waiting }: Inbox): void {
-    if (current === null && waiting.length === 0) this.#inboxes.delete(sender);
+  #forgetIfIdle({ key, current, waiting }: Inbox): void {
+    if (current === null && waiting.length === 0) this.#inboxes.delete(key);
   }
 
   /** The account of this turn. Opening it arranges the next slice. */
-  #thisTurn(): { sliceMs: number; readonly bySender: Map<string, number> } {
+  #thisTurn(): Turn {
     if (this.#turn !== null) return this.#turn;
     this.#nextTurn(() => {
       this.#turn = null;
       this.#run();
     });
-    this.#turn = { sliceMs: 0, bySender: new Map() };
+    this.#turn = { sliceMs: 0, urgentMs: 0, urgent: new Set() };
     return this.#turn;
   }
 }

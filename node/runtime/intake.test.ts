@@ -175,8 +175,8 @@ describe('the intake', () => {
     const gossip = { type: 'gossip', peer, bytes: encodeBatch(recordsOf(1)) } as const;
     for (let n = 0; n < 3; n += 1) made.sink(gossip);
     const answers: unknown[] = [];
-    for (const sink of [made.sink, made.overHttp])
-      sink({ type: 'asked', peer, bytes: question([]), answer: (bytes) => answers.push(bytes) });
+    for (const sink of [made.sink, made.overHttp, made.sink, made.overHttp])
+      sink({ type: 'asked', peer, bytes: question(recordsOf(1)), answer: (bytes) => answers.push(bytes) });
     made.sink({ ...gossip, peer: testIdentity(3).id });
     expect(answers).toEqual([null, null]);
     expect(made.events.map((event) => event.type === 'refused' && event.reason)).toEqual([

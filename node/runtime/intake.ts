@@ -1,7 +1,6 @@
 /**
  * Turns what a lung delivers into inputs of the core: decodes it, has every signature verified, and refuses the rest.
- * Messages with records wait in their sender's inbox (fair-scheduler.ts). A peer's replies to our own questions have a
- * second inbox, so that a long page does not delay its fresh records.
+ * Messages with records wait in their sender's inbox (fair-scheduler.ts).
  */
 import type { LungEvent, LungSink } from '../ports.ts';
 import type { Input } from '../protocol/inputs-effects.ts';
@@ -70,6 +69,7 @@ export class Intake {
         return driver.dispatch({ type: 'silent', peer: event.peer, lung, reason: event.reason });
       case 'gossip':
         return scheduler.submit(event.peer, {
+          lane: 'gossip',
           bytes: event.bytes.length,
           waitMsMax: WAIT_MS_MAX,
           handle: () => this.#gossip(lung, event),
@@ -80,6 +80,7 @@ export class Intake {
         // A client waits for it, so it goes ahead of the inbox if it can.
         if (scheduler.tryNow(event.peer, () => runToEnd(this.#acknowledged(lung, event)))) return;
         return scheduler.submit(event.peer, {
+          lane: 'gossip',
           bytes: event.bytes.length,
           waitMsMax: WAIT_MS_MAX,
           handle: () => this.#acknowledged(lung, event),
@@ -88,13 +89,15 @@ export class Intake {
         });
       case 'asked':
         return scheduler.submit(event.peer, {
+          lane: 'questions',
           bytes: event.bytes.length,
           waitMsMax: WAIT_MS_MAX,
           handle: (cost) => this.#asked(lung, event, cost),
           drop: () => this.#refuseQuestion(lung, event),
         });
       case 'answered':
-        return scheduler.submit(`${event.peer} replies`, {
+        return scheduler.submit(event.peer, {
+          lane: 'replies',
           bytes: event.bytes.length,
           waitMsMax: Infinity,
           handle: () => this.#answered(lung, event),
