@@ -31,8 +31,8 @@ export class Reactions {
     const play = this.#play;
     const probes = await beginProbes(play, this.#claims, injection);
     this.#probes.push(...probes);
-    for (const member of injection.spec.kind === 'wipe' ? play.members : [])
-      if (injection.nodes.includes(member.node.name)) await writeToMajority(play, member);
+    for (const member of play.members)
+      if (injection.nodes.includes(member.node.name)) await writeLast(play, member, injection);
     this.#hasDepartures ||= ['wipe', 'liar', 'scale'].includes(injection.spec.kind);
     return {
       inForce: async () => {
@@ -63,11 +63,15 @@ export class Reactions {
   }
 }
 
-/** The model demands that an acknowledged write survives the loss of this node's disk. */
-async function writeToMajority(play: Play, member: Play['members'][number]): Promise<void> {
-  const written = play.facts.writeOne(member, { w: 'majority' });
+/**
+ * Writes a key that nobody replaces, just before a fault that could lose it: with `w=majority` before a wipe, and
+ * before the kill of a node that is cut off. Otherwise its newest records may be overwritten before anybody reads them.
+ */
+async function writeLast(play: Play, member: Play['members'][number], { spec }: Injection): Promise<void> {
   const isIsolated = play.reachability.at(play.history.now()).isIsolated(member.node.name);
-  // A sound node that is cut off refuses, and its client keeps trying.
+  if (spec.kind !== 'wipe' && !(spec.kind === 'kill' && isIsolated)) return;
+  const written = play.facts.writeOne(member, spec.kind === 'wipe' ? { w: 'majority' } : {});
+  // A sound node that is cut off refuses `w=majority`, and its client keeps trying.
   await (isIsolated ? Promise.race([written, play.time.wait(REFUSED_MS)]) : written);
 }
 

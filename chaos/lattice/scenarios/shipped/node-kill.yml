@@ -4,7 +4,7 @@ name: node-kill
 status-every: 40ms
 steps:
   - { kill: first, after: 500ms, for: 1500ms }
-  # This node has writes that no other node has.
+  # This node has writes that no other node has. The driver writes once more just before the kill.
   - { isolate: second, after: 0ms, for: 2500ms }
   - { kill: second, at: 2s, for: 100ms }
 claims: { budgets: true }
