@@ -31,7 +31,7 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
   [
     'a file that is cut short',
     (file) => truncateSync(file, PAGE * 3),
-    /page \d+ \(unknown serials\) lies beyond the end of the file/g,
+    /page \d+ (and \d+ more pages )?\(unknown serials\) lies beyond the end of the file/g,
   ],
 ];
 
