@@ -1,6 +1,6 @@
 /** P1: an acknowledged write survives SIGKILL at any instant. Longer: `npm run test:kill -- --rounds 200`. */
 import { dirname } from 'node:path';
-import { canonicalOf, keptForm } from '../../node/protocol/state/kept-record.ts';
+import { canonicalOf, keptForm, KeptRecord } from '../../node/protocol/state/kept-record.ts';
 import { decodeRecord, signRecord } from '../../node/protocol/state/record.ts';
 import { loadOrCreateIdentity } from '../../node/storage/identity.ts';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
@@ -32,7 +32,7 @@ describe('a node that is killed', () => {
       const storage = await LmdbStorage.open(storeDir);
       const { meta, records } = storage.load();
       const serials = new Map(
-        Array.from(records, ({ serial, bytes }) => [decodeRecord(canonicalOf(bytes)).key, serial]),
+        Array.from(records, ({ serial, bytes }) => [new KeptRecord(bytes).key, serial]),
       );
       const lost = serials.get(certain[0] ?? '');
       if (meta === null || lost === undefined) throw new Error('no acknowledged write after a round');
