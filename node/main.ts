@@ -16,9 +16,10 @@ import { endProcess } from './system/end-process.ts';
 import type { Config } from './config/config.ts';
 import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
 import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './compose/reload.ts';
-import { setCompilerFlags, setV8Flags } from './compose/v8-flags.ts';
+import { retainTickObject, setCompilerFlags, setV8Flags } from './compose/v8-flags.ts';
 
 enableCompileCache();
+retainTickObject();
 
 async function runNode(): Promise<void> {
   const short = shortOfDescriptors();

@@ -9,6 +9,8 @@ import { setFlagsFromString } from 'node:v8';
  */
 const HEAP_GROWING_PERCENT = 70;
 
+const ticks: object[] = [];
+
 /**
  * Call it after Node's own modules are loaded. Node ships those compiled for the default flags, and compiles them again
  * from source once a flag has changed (ADR 18).
@@ -36,6 +38,9 @@ export function setCompilerFlags(): void {
 /**
  * Keeps one object of `process.nextTick` alive. If none survives a full collection, V8 drops its hidden class, and
  * every later call takes five times as long. That happened in every second start, and cost an eighth of the requests.
+ *
+ * Call it before the first full collection.
  */
-const ticks: object[] = [];
-process.nextTick(() => ticks.push(executionAsyncResource()));
+export function retainTickObject(): void {
+  process.nextTick(() => ticks.push(executionAsyncResource()));
+}

@@ -19,7 +19,7 @@ const BLOCK_BYTES = 2_048;
 export class CoalescingRequest extends IncomingMessage {
   chunks = 0;
   block: { readonly bytes: Buffer; length: number } | null = null;
-  /** A field and not a method, because Express replaces the prototype of each request. */
+  /** A field and not a method, so that it works whichever prototype Express gives the request. */
   override push = pushJoined;
 }
 

@@ -9,13 +9,13 @@ import { decodeMark, encodeMark, Journal, readJournal } from './journal.ts';
 import { JOURNAL_KEY, type Database } from './lmdb-environment.ts';
 import type { LmdbWriter } from './lmdb-writer.ts';
 import type { TransactionSize } from './preallocation.ts';
+import { CHECKSUM_BYTES } from './checksum.ts';
 import { MISSING_UNKNOWN } from './control-total.ts';
 import { decodeBatch, encodeBatch } from './batch-codec.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
 /** Maximum size of the store's header, without the caller's metadata. */
 const META_BYTES_MAX = 512;
-const CHECKSUM_BYTES = 4;
 
 /** The one writer of a running node's store. Its owner calls `drain` when that is due. */
 export class JournaledWriter {

@@ -4,14 +4,13 @@
  * refused before it gets them. It reads varints in three places:
  *
  *   the choice of encryption   greeting.ts allows only one text
- *   the choice of a muxer      `withEarlyMuxer` makes it unnecessary
+ *   the choice of a muxer      `requireEarlyMuxer` makes it unnecessary
  *   the start of a stream      `guardNegotiation` checks the choice of its protocol, and the answer to identify
  *
  * @see @libp2p/utils, `stream-utils.ts`; https://github.com/multiformats/multistream-select
  */
 import { FrameError } from '../../../errors.ts';
-import type { MakeEncrypter, Stream } from '../libp2p/types.ts';
-import { readLengthsWithoutThrowing } from './packet-cost.ts';
+import type { Stream } from '../libp2p/types.ts';
 
 /** A member sends two to choose a protocol, and identify reads ten more at most. */
 const MESSAGES_MAX = 12;
@@ -24,21 +23,9 @@ export interface MuxedStream extends Stream {
   onData(data: { subarray(): Uint8Array }): void;
 }
 
-/** Refuses peers that name no muxer in the Noise handshake. */
-export function withEarlyMuxer(make: MakeEncrypter): MakeEncrypter {
-  return (components) => {
-    const encrypter = make(components);
-    for (const method of ['secureInbound', 'secureOutbound'] as const) {
-      const secure = encrypter[method].bind(encrypter);
-      encrypter[method] = async (connection, options) => {
-        const secured = await secure(connection, options);
-        if (secured.streamMuxer === undefined) throw new FrameError('the handshake names no muxer');
-        readLengthsWithoutThrowing(secured.connection);
-        return secured;
-      };
-    }
-    return encrypter;
-  };
+/** Refuses a peer that named no muxer in the Noise handshake. @throws FrameError */
+export function requireEarlyMuxer({ streamMuxer }: { readonly streamMuxer?: unknown }): void {
+  if (streamMuxer === undefined) throw new FrameError('the handshake names no muxer');
 }
 
 /**

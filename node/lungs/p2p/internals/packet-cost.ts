@@ -1,6 +1,6 @@
 /**
- * Two changes to yamux and Noise that guard nothing, but save a tenth of a busy node's processor time. Both need
- * private fields; packet-cost.test.ts fails when the libraries change them.
+ * Two changes to yamux and Noise that guard nothing, but save processor time for each packet. Both need private
+ * fields; packet-cost.test.ts fails when the libraries change them.
  */
 
 /** The private members of a yamux stream that its window updates depend on. */

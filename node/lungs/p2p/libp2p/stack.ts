@@ -16,14 +16,15 @@ import { isUnsupportedListenAddress, reasonOf } from './errors.ts';
 import { clearCachesWhenClockGoesBack, skipSlowPeers } from '../internals/gossipsub.ts';
 import { greeting } from '../private-network/greeting.ts';
 import { INBOUND_STREAMS_MAX, WINDOW_BYTES, withLimits } from '../internals/muxer-limits.ts';
-import { withEarlyMuxer } from '../internals/negotiation.ts';
+import { requireEarlyMuxer } from '../internals/negotiation.ts';
+import { readLengthsWithoutThrowing } from '../internals/packet-cost.ts';
 import type { P2pOptions } from '../options.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 import { forgetPastPeers } from './peer-store-limit.ts';
 import type { protect as Protect } from '../private-network/pnet.ts';
 import { PrivateNetwork } from '../private-network/private-network.ts';
 import { messageOf } from '../streams/recipients.ts';
-import type { Gater, MakeProtector, Stack } from './types.ts';
+import type { Gater, MakeEncrypter, MakeProtector, Stack } from './types.ts';
 
 /** Room for the protobuf around one message. Our RPCs never carry two. */
 const RPC_BYTES_MAX = MESSAGE_BYTES_MAX + 65_536;
@@ -111,7 +112,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
       tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: BACKLOG }),
     ],
     connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.handshakes),
-    connectionEncrypters: [withEarlyMuxer(encrypter)],
+    connectionEncrypters: [withHandshakeHooks(encrypter)],
     streamMuxers: [
       withLimits(
         yamux({
@@ -259,4 +260,20 @@ function causeOf(error: unknown): string {
     .map((line) => line.trim())
     .join('; ')
     .slice(0, 400);
+}
+
+function withHandshakeHooks(make: MakeEncrypter): MakeEncrypter {
+  return (components) => {
+    const encrypter = make(components);
+    for (const method of ['secureInbound', 'secureOutbound'] as const) {
+      const secure = encrypter[method].bind(encrypter);
+      encrypter[method] = async (connection, options) => {
+        const secured = await secure(connection, options);
+        requireEarlyMuxer(secured);
+        readLengthsWithoutThrowing(secured.connection);
+        return secured;
+      };
+    }
+    return encrypter;
+  };
 }
