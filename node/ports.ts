@@ -479,8 +479,8 @@ export interface LatticeApi {
   isCutOff(): boolean;
   /** A proof of inclusion or non-inclusion in the state at the time of the call. */
   proof(key: string): Promise<ProofDocument>;
-  /** The node's own commits that a checkpoint may cover, valid in the turn in which it resolves; null: none. */
-  commitLog(): Promise<CommitLog | null>;
+  /** The node's own commits that a checkpoint may cover, valid in this turn of the event loop; null: none. */
+  commitLog(): CommitLog | null;
   state(): Promise<StateSummary>;
   /** As `state`, but waits up to `waitMs` while the root is still `root`. */
   stateUnlike(root: string, waitMs: number, signal: AbortSignal): Promise<StateSummary>;

@@ -61,7 +61,7 @@ export const compare: Suite<Options> = {
       max: 10,
       byDefault: 2,
     }),
-    integerOption('--rounds <n>', 'failovers in one turn', { min: 1, max: 100, byDefault: 4 }),
+    integerOption('--rounds <n>', 'failovers in one turn', { min: 1, max: 100, byDefault: 10 }),
     onlyOption(MEASURES),
   ],
   run,

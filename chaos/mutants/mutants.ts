@@ -69,10 +69,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'never flushes its disk',
     promise: 'P1',
-    edits: [
-      { point: 'flush-journal', code: (it) => it.replace(' | constants.O_DSYNC', '') },
-      { point: 'flush-store', code: (it) => `${it} noSync: true,` },
-    ],
+    edits: [{ point: 'flush-store', code: (it) => `${it} noSync: true,` }],
     scenario: 'power-loss',
     caughtBy: 'lost-writes',
     backend: 'containers',

@@ -187,16 +187,16 @@ tests:
   - name: AethelWarnings
     interval: 1m
     input_series:
-      - series: 'aethel_degraded{condition="journal",instance="a",job="aethel"}'
+      - series: 'aethel_degraded{condition="threads",instance="a",job="aethel"}'
         values: '0 1x20'
     alert_rule_test:
       - { eval_time: 10m, alertname: AethelWarnings }
       - eval_time: 12m
         alertname: AethelWarnings
         exp_alerts:
-          - exp_labels: { severity: warning, instance: a, job: aethel, condition: journal }
+          - exp_labels: { severity: warning, instance: a, job: aethel, condition: threads }
             exp_annotations:
-              summary: 'a is degraded: journal'
+              summary: 'a is degraded: threads'
               description: 'GET /ready at this node says what to do.'
 
   - name: AethelCertificateExpires

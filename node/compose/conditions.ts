@@ -99,7 +99,7 @@ function reasonsOf({
 
 /** What has stopped working, or soon will. A full node is ready: all fill up together, and deletes must reach them. */
 function warningsOf(parts: CheckedParts): readonly Check[] {
-  const { core, reserve, storage, lungs, settings, verifier, logger, audit, traces, discovery } = parts;
+  const { core, reserve, lungs, settings, verifier, logger, audit, traces, discovery } = parts;
   const quota = (of: 'memory' | 'store', setting: string): Check => ({
     name: `${of}_quota`,
     find: () => {
@@ -129,11 +129,6 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
       name: 'damaged_values',
       find: () => core.damagedValues > 0 && `${core.damagedValues} values are damaged in the store`,
       remedy: 'Check the disk. If no member returns them, write these keys again or restore a backup.',
-    },
-    {
-      name: 'journal',
-      find: () => prefixed('writes are slower, because the journal did not open', storage.journalFailure),
-      remedy: 'Check free space and the permissions of the state directory, then restart the node.',
     },
     {
       name: 'threads',

@@ -26,7 +26,6 @@ import {
 import { logSlot } from '../storage/slot-report.ts';
 import { takeSlot } from '../storage/slots.ts';
 import { StateWatch } from '../storage/state-watch.ts';
-import { assertFormat } from '../storage/store-format.ts';
 import { yieldToRequests } from '../system/event-loop.ts';
 import { coreOptionsOf } from './core-options.ts';
 import { namesOf, ownAddresses, systemClock } from './machine.ts';
@@ -37,7 +36,7 @@ export interface OpenState {
   /** the slot of a shared volume; null: the node has a directory of its own */
   readonly slot: number | null;
   readonly identity: Identity;
-  readonly storage: Storage & BatchWriter & Pick<LmdbStorage, 'commitLog' | 'awaitLog' | 'journalFailure'>;
+  readonly storage: Storage & BatchWriter & Pick<LmdbStorage, 'commitLog'>;
   readonly reserve: DiskReserve;
   readonly stateWatch: StateWatch;
   readonly core: Core;
@@ -51,15 +50,13 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
   assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
   const { config, slot } = await takeDirectory(given, logger);
   const { stateDir } = config;
-  assertFormat(stateDir);
   const { hadStore, hadIdentity, acceptsLoss } = inspectStateDirectory(stateDir);
   // The members may return the lost records, or the operator has given them up.
-  const maySalvage = !isAlone(config) || acceptsLoss;
+  const maySetAside = !isAlone(config) || acceptsLoss;
   const identity = await loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
   const storage = await LmdbStorage.open(join(stateDir, STORE_DIR), {
-    salvage: maySalvage,
+    maySetAside,
     isExpected: hadStore,
-    hasJournal: true,
     logger,
   });
   for (const repair of storage.repairs)
@@ -78,7 +75,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       clock: systemClock,
       turn: yieldToRequests,
     };
-    const restored = await restore(modules, { stateDir, isAlone: !maySalvage });
+    const restored = await restore(modules, { stateDir, isAlone: !maySetAside });
     storage.endLogAfterLoss();
     if (acceptsLoss) await giveUp(restored, { stateDir, storage, logger });
     const { faults, loss } = acceptsLoss ? NOTHING_LOST : restored;

@@ -68,7 +68,7 @@ export interface ApiModules {
   readonly storeRepair: StoreRepair;
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
-  readonly storage: { awaitLog(): Promise<void>; commitLog(): CommitLog | null };
+  readonly storage: { commitLog(): CommitLog | null };
   readonly clock: Pick<Clock, 'after'>;
 }
 
@@ -189,10 +189,8 @@ export class Api implements LatticeApi {
     return document;
   }
 
-  async commitLog(): Promise<CommitLog | null> {
-    const { storage } = this.#modules;
-    await storage.awaitLog();
-    return storage.commitLog();
+  commitLog(): CommitLog | null {
+    return this.#modules.storage.commitLog();
   }
 
   async state(): Promise<StateSummary> {

@@ -31,8 +31,8 @@ type Flushes = Pick<Driver, 'eventuallySettled' | 'settled'>;
 /** From this share of a quota or of the disk on, the node warns. A guess. */
 export const NEARLY_FULL = 0.85;
 const MIB = 1_048_576;
-/** Writes in the journal are not measured yet. This part of the reserve does not shrink. */
-const JOURNAL_BYTES = 2 * MIB;
+/** This part of the reserve does not shrink. A guess. */
+const FIXED_BYTES = 2 * MIB;
 /** Collecting 500 tombstones may need this much. */
 const COLLECTION_BYTES = 4 * MIB;
 /**
@@ -164,7 +164,7 @@ export class DiskReserve implements DiskQuota {
       return wantedBytes <= spareBytesOf(space, entries.every(fitsInPage)) ? bytes : null;
     // A transaction also copies the branches above the leaves; they are at most a sixteenth of the file.
     const branchBytes = Math.min(2 * wantedBytes, space.usedBytes / 16);
-    // Earlier deletes that are still in the journal may take half of the room.
+    // Half of the room stays free for the next transaction, since this one frees its pages only afterwards.
     return wantedBytes + branchBytes + TRANSACTION_BYTES <= usableBytesOf(space) / 2 ? bytes : null;
   }
 
@@ -187,7 +187,7 @@ function spareBytesOf(space: DiskSpace, isSmall = false): number {
   const reserveBytes = COLLECTION_BYTES + Math.min(leafBytes, LEAF_BYTES_MAX) + growthBytes;
   const keptBytes = (reserveBytes * liveBytes) / usedBytes;
   const uncoveredBytes = Math.max(0, reserveBytes - (usedBytes - liveBytes));
-  return usableBytesOf(space) - JOURNAL_BYTES - (isSmall ? Math.min(keptBytes, uncoveredBytes) : keptBytes);
+  return usableBytesOf(space) - FIXED_BYTES - (isSmall ? Math.min(keptBytes, uncoveredBytes) : keptBytes);
 }
 
 function usableBytesOf({ roomBytes, usedBytes }: DiskSpace): number {

@@ -43,13 +43,13 @@ export interface GroupCommitOptions {
   /** This many writes never wait for more. Default 16: a larger group saves little, and leaves the node idle. */
   readonly lingerWritesMax: number;
   /**
-   * Time between two flushes that nobody waits for. Default 100 ms, a guess: two batches of a busy author. It must stay
-   * below `journalQuietMs`. A node that crashes has to fetch the gossip of this time again.
+   * Time between two flushes that nobody waits for. Default 100 ms, a guess: two batches of a busy author. A node that
+   * crashes has to fetch the gossip of this time again.
    */
   readonly lazyMs: number;
   /**
-   * A group of this size does not wait for `lazyMs`. Default 192 KiB, some 200 small records. Such a group still fits
-   * into the journal. Raising it delays the write or the read that ends the wait.
+   * A group of this size does not wait for `lazyMs`. Default 192 KiB, some 200 small records. Raising it delays
+   * the write or the read that ends the wait.
    */
   readonly lazyBytesMax: number;
   /** Pause before a failed flush is tried again. Default 500 ms. */

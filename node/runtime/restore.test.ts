@@ -46,7 +46,7 @@ describe('a restore', () => {
 
   it.each([
     ['trusts its version vector if all addenda are there', [0, 1, 2], 3],
-    ['does not trust its version vector if the journal lost an addendum', [0, 2], undefined],
+    ['does not trust its version vector if the store lost an addendum', [0, 2], undefined],
   ])('of a damaged store %s', async (_, kept, seen) => {
     const log = new MetadataLog();
     const vector = new VersionVector();

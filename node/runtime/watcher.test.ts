@@ -96,7 +96,7 @@ describe('a watcher', () => {
   });
 
   it.each([
-    ['only in the journal', false],
+    ['only in memory', false],
     ['only in the database', true],
   ])('sees a large value that is %s until its delete is on disk', async (_, isStored) => {
     const world = new World();

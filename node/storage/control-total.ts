@@ -40,13 +40,10 @@ export function difference(from: ControlTotal, to: ControlTotal): ControlTotal {
   return { records: from.records - to.records, sum: (from.sum - to.sum + MODULUS) % MODULUS };
 }
 
-/** A loss of unknown extent: more records than any store holds. It stays in the control total until it is mended. */
-export const MISSING_UNKNOWN = 2 ** 40;
-
 /** How many records are missing, damaged ones not counted; null when that is unknown. */
 export function missingBy(claimed: ControlTotal, found: ControlTotal, damaged: number): number | null {
   const missing = claimed.records - found.records - damaged;
-  return claimed.records < 0 || missing <= 0 || missing >= MISSING_UNKNOWN / 2 ? null : missing;
+  return claimed.records < 0 || missing <= 0 ? null : missing;
 }
 
 /**
@@ -57,8 +54,6 @@ export function missingBy(claimed: ControlTotal, found: ControlTotal, damaged: n
 export function faultOfTotal(claimed: ControlTotal, found: ControlTotal, damaged: number): string | null {
   if (claimed.records < 0) return 'the expected number of records is lost';
   const missing = claimed.records - found.records - damaged;
-  if (missing >= MISSING_UNKNOWN / 2)
-    return 'the expected number of records is unknown, because part of the journal is lost';
   if (missing !== 0) return `expected ${claimed.records} records, found ${found.records + damaged}`;
   if (damaged === 0 && claimed.sum !== found.sum)
     return 'the records differ from those that were written last';

@@ -7,9 +7,11 @@ import { open, type RootDatabase } from 'lmdb';
 import { StorageCorruptError } from '../errors.ts';
 import { flushDirectory } from '../system/files.ts';
 import { failureOfSync } from './lmdb-failure.ts';
-import { STORAGE_OPTIONS } from './options.ts';
 import { withChecksum, checkedContent } from './checksum.ts';
 import { decodeHeader, encodeHeader, type StoreHeader } from './store-meta.ts';
+
+/** In a store's directory; LMDB gives the name. */
+export const FILE_NAME = 'data.mdb';
 
 /** An open LMDB environment: checksummed values under numbers. */
 export type Database = RootDatabase<Buffer, number>;
@@ -19,15 +21,11 @@ export type Database = RootDatabase<Buffer, number>;
  */
 export const META_KEY = -1;
 export const FORMAT_KEY = -2;
-/** the mark of the journal's frames that LMDB lacks; absent when it lacks none */
+/** present if an older version, which had a journal beside LMDB, ended with writes in that journal */
 export const JOURNAL_KEY = -4;
 /** the newest page of the log of own commits, and the first key of the ring of older ones (stored-log.ts) */
 export const LOG_KEY = -5;
 export const LOG_RING_KEY = -(2 ** 30);
-
-export function isLogRingKey(key: number): boolean {
-  return key >= LOG_RING_KEY && key < LOG_RING_KEY + STORAGE_OPTIONS.logPages;
-}
 
 /**
  * Returns each value without copying it, valid until the next one is read. By default lmdb copies every value: a

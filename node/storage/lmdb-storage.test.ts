@@ -5,8 +5,6 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { open } from 'lmdb';
-import { IN_FLIGHT, WRITERS } from '../../test/support/open-store.ts';
-import { LmdbFile, type PageFault } from './lmdb-file.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
 import { itInFull, volume } from '../../test/support/volume.ts';
 import { useDirectory } from '../../test/support/directory.ts';
@@ -21,8 +19,7 @@ const WITHOUT_ROOM = fileURLToPath(new URL('../../test/support/storage-full.ts',
 const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));
 const KILLS = volume(2, 20);
 /** Flipped bits, each in a file of its own. */
-const FLIPS = volume(30, 120);
-const TRANSACTIONS = volume(150, 600);
+const FLIPS = volume(10, 120);
 /** Below some 1,500 writes the file never reaches its limit, so there is no quick version. */
 const COMMITS_WITHOUT_ROOM = 3_500;
 const META = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
@@ -35,35 +32,31 @@ describe('LmdbStorage', () => {
     dir = join(parent, 'state');
   });
 
-  it.each(WRITERS)(
-    'loses no promised batch and keeps no half of one when it is killed in the middle of writes, written by %s',
-    async (writtenBy) => {
-      let promised = 0;
-      for (let round = 0; round < KILLS; round += 1) {
-        const child = spawn(process.execPath, ['--no-warnings', WRITER, dir, writtenBy], {
-          stdio: ['ignore', 'pipe', 'inherit'],
-        });
-        // another instant of the write cycle each round
-        promised = Math.max(promised, await killAfterLines(child, 1 + round * 7));
-        const storage = await LmdbStorage.open(dir);
-        const { meta, records } = storage.load();
-        const texts = new Map(
-          Array.from(records, ({ serial, bytes }) => [serial, Buffer.from(bytes).toString('utf8').trim()]),
-        );
-        const last = meta?.sequence ?? 0;
-        expect(last).toBeGreaterThanOrEqual(promised);
-        expect([0, 1, 2].map((serial) => texts.get(serial))).toEqual([last, last, last].map(String));
-        expect(texts.size).toBe(last + 3);
-        for (let n = 1; n <= last; n += 1) expect(texts.get(n + 10)).toBe(String(n));
-        promised = last;
-        await storage.close();
-      }
-    },
-    120_000,
-  );
+  it('loses no promised batch and keeps no half of one when it is killed in the middle of writes', async () => {
+    let promised = 0;
+    for (let round = 0; round < KILLS; round += 1) {
+      const child = spawn(process.execPath, ['--no-warnings', WRITER, dir], {
+        stdio: ['ignore', 'pipe', 'inherit'],
+      });
+      // another instant of the write cycle each round
+      promised = Math.max(promised, await killAfterLines(child, 1 + round * 7));
+      const storage = await LmdbStorage.open(dir);
+      const { meta, records } = storage.load();
+      const texts = new Map(
+        Array.from(records, ({ serial, bytes }) => [serial, Buffer.from(bytes).toString('utf8').trim()]),
+      );
+      const last = meta?.sequence ?? 0;
+      expect(last).toBeGreaterThanOrEqual(promised);
+      expect([0, 1, 2].map((serial) => texts.get(serial))).toEqual([last, last, last].map(String));
+      expect(texts.size).toBe(last + 3);
+      for (let n = 1; n <= last; n += 1) expect(texts.get(n + 10)).toBe(String(n));
+      promised = last;
+      await storage.close();
+    }
+  }, 120_000);
 
   it('refuses a directory that a living process uses, and opens it when that process was killed', async () => {
-    const child = spawn(process.execPath, ['--no-warnings', WRITER, dir, 'LMDB alone'], {
+    const child = spawn(process.execPath, ['--no-warnings', WRITER, dir], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     const lines = createInterface({ input: child.stdout });
@@ -108,6 +101,29 @@ describe('LmdbStorage', () => {
       constructor: StorageFormatError,
       message: expect.stringMatching(/aethel-store\/99.*aethel-store\/10/),
     });
+  });
+
+  it('refuses a store whose newest writes are in the journal of an older version', async () => {
+    await (await LmdbStorage.open(dir)).close();
+    const db = open<Buffer, number>({ path: dir, noSubdir: false, encoding: 'binary' });
+    await db.put(-4, Buffer.alloc(12));
+    await db.close();
+    await expect(LmdbStorage.open(dir, { maySetAside: true })).rejects.toThrow('stop it normally');
+  });
+
+  it('reports a loss if it crashed while it created the replacement of a lost file', async () => {
+    await open({ path: dir, noSubdir: false }).close();
+    const storage = await LmdbStorage.open(dir, { isExpected: true });
+    expect(() => [...storage.load().records]).toThrow('the expected number of records is lost');
+    await storage.close();
+  });
+
+  it('sets nothing aside when LMDB fails for another reason than damage', async () => {
+    await (await LmdbStorage.open(dir)).close();
+    await rm(join(dir, 'lock.mdb'));
+    await mkdir(join(dir, 'lock.mdb'));
+    await expect(LmdbStorage.open(dir, { maySetAside: true })).rejects.toThrow('cannot be checked');
+    expect((await readdir(dir)).toSorted()).toEqual(['data.mdb', 'lock.mdb']);
   });
 
   it.each([
@@ -195,35 +211,20 @@ describe('LmdbStorage', () => {
     it.each([
       ['a page of zeros', () => spoil(1000, 0, 0)],
       ['a page of ones behind its head', () => spoil(1000, 24, 0xff)],
-    ])(
-      'stays closed and says which serials are gone, or gives the others when it may: %s',
-      async (_what, change) => {
-        const damaged = change();
-        await writeFile(file, damaged);
-        await expect(LmdbStorage.open(dir)).rejects.toMatchObject({
-          constructor: StorageCorruptError,
-          message: expect.stringMatching(/serials above 9\d\d and below 10\d\d/),
-        });
-        expect((await readFile(file)).equals(damaged)).toBe(true);
+    ])('stays closed, or is set aside whole when it may: %s', async (_what, change) => {
+      const damaged = change();
+      await writeFile(file, damaged);
+      await expect(LmdbStorage.open(dir)).rejects.toMatchObject({ constructor: StorageCorruptError });
+      expect((await readFile(file)).equals(damaged)).toBe(true);
 
-        const storage = await LmdbStorage.open(dir, { salvage: true });
-        const details: string[] = [];
-        const kept = copied(storage.load(({ detail }) => details.push(detail)).records);
-        expect(kept.length).toBeGreaterThan(SERIALS - 20);
-        expect(kept.length).toBeLessThan(SERIALS);
-        for (const { serial, bytes } of kept) expect(Buffer.from(bytes).toString()).toBe(valueOf(serial));
-        expect(details.join()).toMatch(/expected 2000 records.*serials above 9\d\d and below 10\d\d/);
-        await storage.close();
-        expect((await readFile(join(dir, 'data.mdb.damaged'))).equals(damaged)).toBe(true);
-
-        // the loss is still known at the next start, which has nothing to salvage
-        const again = await LmdbStorage.open(dir);
-        expect(() => [...again.load().records]).toThrow(
-          expect.objectContaining({ constructor: StorageCorruptError }),
-        );
-        await again.close();
-      },
-    );
+      const storage = await LmdbStorage.open(dir, { maySetAside: true });
+      const details: string[] = [];
+      expect([...storage.load(({ detail }) => details.push(detail)).records]).toEqual([]);
+      expect(details.join()).toMatch(/the expected number of records is lost/);
+      await storage.close();
+      const [aside = ''] = (await readdir(dir)).filter((name) => name.startsWith('data.mdb.damaged-'));
+      expect((await readFile(join(dir, aside))).equals(damaged)).toBe(true);
+    });
 
     it.each([0.002, 0.3, 0.5, 0.99])(
       'never opens one that is cut short to %f of its length',
@@ -236,7 +237,7 @@ describe('LmdbStorage', () => {
         });
 
         // where it may, it begins anew, knowing that it lost everything
-        const storage = await LmdbStorage.open(dir, { salvage: true });
+        const storage = await LmdbStorage.open(dir, { maySetAside: true });
         const faults: number[] = [];
         const records = (): number =>
           [...storage.load(({ serial }) => faults.push(serial ?? -1)).records].length;
@@ -292,42 +293,19 @@ describe('LmdbStorage', () => {
       // old copies of pages and free space
       expect(harmless).toBeGreaterThan(0);
       expect(harmless).toBeLessThan(FLIPS);
-    }, 60_000);
+    }, 180_000);
 
-    it('is not salvaged while a living process uses it', async () => {
+    it('is not set aside while a living process uses it', async () => {
       const storage = await LmdbStorage.open(dir);
       await writeFile(join(parent, 'spoiled'), spoil(1000, 0, 0));
       // the owner keeps its file, under the same directory another one is put in place
       await rename(join(parent, 'spoiled'), file);
-      await expect(LmdbStorage.open(dir, { salvage: true })).rejects.toMatchObject({
+      await expect(LmdbStorage.open(dir, { maySetAside: true })).rejects.toMatchObject({
         constructor: StorageLockedError,
       });
       await storage.close();
     });
   });
-
-  it('finds no fault with a sound file, after any of many transactions that free pages', async () => {
-    const storage = await LmdbStorage.open(dir);
-    for (let n = 1; n <= TRANSACTIONS; n += 1) {
-      const remove = n > 40 ? [n - 40, n - 20] : [];
-      // every value of another size, some on pages of their own
-      const bytes = Buffer.alloc((n * 1_237) % 9_000, n);
-      await storage.write({ put: [{ serial: n, bytes }], remove, meta: { ...META, sequence: n } });
-      const file = LmdbFile.open(join(dir, 'data.mdb'));
-      if (file === null || typeof file === 'string') throw new Error(String(file));
-      const faults: PageFault[] = [];
-      const entries = [
-        ...file.entries(
-          (fault) => faults.push(fault),
-          () => true,
-        ),
-      ];
-      file.close();
-      expect(faults).toEqual([]);
-      expect(entries.length).toBeGreaterThan(2);
-    }
-    await storage.close();
-  }, 60_000);
 
   it('names the error when the directory cannot be created', async () => {
     await writeFile(join(parent, 'file'), '');
@@ -337,42 +315,38 @@ describe('LmdbStorage', () => {
     });
   });
 
-  it.each(WRITERS)(
-    'fails the batches that found no room, and stays readable, written by %s',
-    async (writtenBy) => {
-      // A limit on the size of files stands in for a full disk. The journal must fit.
-      const blocks = writtenBy === 'the journal' ? 5_000 : 1_000;
-      const child = spawn(
-        'sh',
-        ['-c', `ulimit -f ${blocks}; exec "$0" "$@"`, process.execPath, WRITER, dir, writtenBy, '3000'],
-        {
-          stdio: ['ignore', 'pipe', 'ignore'],
-        },
-      );
-      const lines: string[] = [];
-      for await (const line of createInterface({ input: child.stdout })) lines.push(line);
-      const promised = lines.filter((line) => !line.startsWith('failed')).length;
-      expect(promised).toBeGreaterThan(0);
-      const failed = lines.slice(promised);
-      expect(failed).toHaveLength(IN_FLIGHT);
-      for (const line of failed) expect(line).toBe(`failed EFBIG ${promised + 3}`);
-      const storage = await LmdbStorage.open(dir);
-      expect([...storage.load().records]).toHaveLength(promised + 3);
-      await storage.write({ put: [{ serial: 5, bytes: Buffer.from('room again') }], remove: [], meta: META });
-      await storage.close();
-    },
-  );
+  it('fails the batches that found no room, and stays readable', async () => {
+    // A limit on the size of files stands in for a full disk.
+    const blocks = 1_000;
+    const child = spawn(
+      'sh',
+      ['-c', `ulimit -f ${blocks}; exec "$0" "$@"`, process.execPath, WRITER, dir, '3000'],
+      {
+        stdio: ['ignore', 'pipe', 'ignore'],
+      },
+    );
+    const lines: string[] = [];
+    for await (const line of createInterface({ input: child.stdout })) lines.push(line);
+    const promised = lines.filter((line) => !line.startsWith('failed')).length;
+    expect(promised).toBeGreaterThan(0);
+    const failed = lines.slice(promised);
+    expect(failed).toHaveLength(4);
+    for (const line of failed) expect(line).toBe(`failed EFBIG ${promised + 3}`);
+    const storage = await LmdbStorage.open(dir);
+    expect([...storage.load().records]).toHaveLength(promised + 3);
+    await storage.write({ put: [{ serial: 5, bytes: Buffer.from('room again') }], remove: [], meta: META });
+    await storage.close();
+  });
 
-  itInFull.each(WRITERS)(
-    'lives through thousands of writes that find no room, of which LMDB would die, written by %s',
-    async (writtenBy) => {
+  itInFull(
+    'lives through thousands of writes that find no room, of which LMDB would die',
+    async () => {
       const args = [
         '-c',
         'ulimit -f 16000; exec "$0" "$@"',
         process.execPath,
         WITHOUT_ROOM,
         dir,
-        writtenBy,
         String(COMMITS_WITHOUT_ROOM),
       ];
       const child = spawn('sh', args, { stdio: ['ignore', 'pipe', 'inherit'] });

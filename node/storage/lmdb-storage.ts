@@ -10,12 +10,11 @@
  * which ends the process. For the same reason the asynchronous `transaction()` is not used: after a failed transaction
  * it never settles.
  *
- * No write blocks the event loop: the journal waits for the disk in libuv's threads, and LMDB in its own. So a node
- * with a stalled disk still answers.
+ * No write blocks the event loop: LMDB waits for the disk in its own thread. So a node with a stalled disk still
+ * answers.
  */
 import { existsSync } from 'node:fs';
 import { join, resolve as resolvePath } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type {
   DiskSpace,
   RecordBatch,
@@ -27,24 +26,24 @@ import type {
 } from '../ports.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
-import { messageOf, StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
+import { StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
 import type { Unlock } from '../system/file-lock.ts';
 import { lockDirectory } from './directory-lock.ts';
 import {
+  FILE_NAME,
   FORMAT_KEY,
+  JOURNAL_KEY,
   META_KEY,
   openDatabase,
   readHeader,
   storedHeader,
   type Database,
 } from './lmdb-environment.ts';
-import { JournaledWriter, recover } from './journaled-writer.ts';
 import { failureOf } from './lmdb-failure.ts';
-import { examine, FILE_NAME } from './lmdb-salvage.ts';
 import { spaceOf } from './lmdb-space.ts';
 import { LmdbWriter } from './lmdb-writer.ts';
 import { contentOf, storedChecksumOf, checkedContent } from './checksum.ts';
-import { FORMAT } from './store-format.ts';
+import { checkStore, hasSetAside } from './store-check.ts';
 import { StoredLog } from './stored-log.ts';
 import {
   difference,
@@ -56,32 +55,21 @@ import {
 } from './control-total.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
-/**
- * The first entries of a store that has lost everything. Sequence and clock are those of a new node, which must not
- * rely on them.
- */
-const VITAL: ReadonlyMap<number, Buffer> = new Map([
-  [FORMAT_KEY, Buffer.from(FORMAT)],
-  [
-    META_KEY,
-    storedHeader({ meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null }, total: TOTAL_LOST }),
-  ],
-]);
+/** The version of the store. Any other is refused. */
+const FORMAT = 'aethel-store/10';
+
+/** The header of a store that has lost everything. The node must not rely on its sequence and clock. */
+const HEADER_AFTER_LOSS = storedHeader({
+  meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null },
+  total: TOTAL_LOST,
+});
 
 export interface LmdbStorageOptions {
-  /**
-   * Whether a file that may have lost records may be replaced by what can be saved. Default false: the file stays, and
-   * opening it fails.
-   */
-  readonly salvage: boolean;
+  /** Whether a damaged file may be set aside. Default false: the file stays, and opening it fails. */
+  readonly maySetAside?: boolean;
   /** Whether a store was created here once, so that a missing one is a loss. Default false. */
   readonly isExpected?: boolean;
-  /**
-   * Whether writes go to the journal first, which suits a running node. Default false: each batch is a transaction of
-   * LMDB, which suits a bulk load.
-   */
-  readonly hasJournal?: boolean;
-  /** Gets warnings about the journal and the log of commits. Default: nobody. */
+  /** Gets warnings about the log of commits. Default: nobody. */
   readonly logger?: Logger;
 }
 
@@ -90,21 +78,13 @@ export class LmdbStorage implements Storage, BatchWriter {
   readonly #db: Database;
   readonly #dir: string;
   readonly #unlock: Unlock;
-  readonly #options: LmdbStorageOptions;
   readonly #writer: LmdbWriter;
-  /** null until the first write, and in a store without a journal */
-  #journaled: JournaledWriter | null = null;
   readonly #log: StoredLog;
   /** resolves when the last batch that was requested has ended */
   #tail: Promise<unknown> = Promise.resolve();
   #lastFailure: StorageFailedError | null = null;
-  /** writes the journal to LMDB after a pause in the writes */
-  #quiet: NodeJS.Timeout | null = null;
-  /** a salvage ended the log, the journal was damaged, or a load found other records than were written last */
-  #mayLackCommits: boolean;
-  /** the writer was asked to drain the journal, and is not asked again before this resolves */
-  #hurrying: Promise<void> | null = null;
-  #journalFailure: string | null = null;
+  /** a load found other records than were written last */
+  #mayLackCommits = false;
   #closing: Promise<void> | null = null;
   /** What was wrong with the file and what was done about it before it was opened, as sentences. */
   readonly repairs: readonly string[];
@@ -117,15 +97,12 @@ export class LmdbStorage implements Storage, BatchWriter {
       readonly log: StoredLog;
       readonly unlock: Unlock;
     },
-    { repairs, mayLackCommits }: { readonly repairs: readonly string[]; readonly mayLackCommits: boolean },
-    options: LmdbStorageOptions,
+    repairs: readonly string[],
   ) {
     this.#dir = opened.dir;
     this.#db = opened.db;
     this.#unlock = opened.unlock;
     this.repairs = repairs;
-    this.#mayLackCommits = mayLackCommits;
-    this.#options = options;
     this.#writer = opened.writer;
     this.#log = opened.log;
   }
@@ -136,27 +113,20 @@ export class LmdbStorage implements Storage, BatchWriter {
    * @throws StorageLockedError when another process uses it; StorageFormatError when another version wrote it;
    *   StorageCorruptError when it is damaged; StorageFailedError when the disk refuses
    */
-  static async open(dir: string, options: LmdbStorageOptions = { salvage: false }): Promise<LmdbStorage> {
+  static async open(dir: string, options: LmdbStorageOptions = {}): Promise<LmdbStorage> {
     const path = resolvePath(dir);
-    const { salvage: maySalvage, isExpected = false, logger = null } = options;
-    const check = () => examine(path, { maySalvage, isExpected, vital: VITAL });
+    const { maySetAside = false, isExpected = false, logger = null } = options;
+    const check = () => checkStore(path, { maySetAside, isExpected });
     // A start that is refused must not leave a new directory in the place of the lost one.
-    if (!maySalvage && !existsSync(path)) await check();
+    if (!maySetAside && !existsSync(path)) await check();
     const unlock = lockDirectory(path);
     let db: Database | undefined;
     try {
-      const { repairs, hasLogEnded } = await check();
+      const repairs = await check();
       db = openDatabase(path);
-      checkFormat(db, path);
-      // Before the journal is recovered, because that replaces a damaged newest page.
+      checkFormat(db, path, isExpected || hasSetAside(path));
       const log = new StoredLog(db, logger);
-      const writer = new LmdbWriter(db, path);
-      const lost = await recover(db, path, { writer, maySalvage, logger }).catch(async (error: unknown) => {
-        await writer.close();
-        throw error instanceof StorageCorruptError ? error : await failureOf(error, path);
-      });
-      const damage = { repairs: [...repairs, ...lost], mayLackCommits: hasLogEnded || lost.length > 0 };
-      return new LmdbStorage({ dir: path, db, writer, log, unlock }, damage, options);
+      return new LmdbStorage({ dir: path, db, writer: new LmdbWriter(db, path), log, unlock }, repairs);
     } catch (error) {
       await db?.close();
       unlock();
@@ -185,17 +155,6 @@ export class LmdbStorage implements Storage, BatchWriter {
     }
   }
 
-  /**
-   * Waits until `commitLog` has every commit that is durable now, but no longer than `logWaitMsMax`. Writes
-   * do not wait for it.
-   */
-  async awaitLog(): Promise<void> {
-    const { durable } = this.#log;
-    const until = performance.now() + STORAGE_OPTIONS.logWaitMsMax;
-    while (this.#closing === null && !this.#log.has(durable) && performance.now() < until)
-      await (this.#hurrying ??= this.#hurry());
-  }
-
   /** The log of this node's own commits in LMDB, valid in this turn of the event loop; null: it has none. */
   commitLog(): CommitLog | null {
     this.#assertOpen();
@@ -210,14 +169,9 @@ export class LmdbStorage implements Storage, BatchWriter {
     if (this.#mayLackCommits) this.#log.end();
   }
 
-  /** See `spaceOf`. What is only in the journal is not counted. */
+  /** See `spaceOf`. */
   space(): DiskSpace | null {
     return this.#closing === null ? spaceOf(this.#db, this.file) : null;
-  }
-
-  /** Why the store works without its journal; null: it has one, or needs none. */
-  get journalFailure(): string | null {
-    return this.#journalFailure;
   }
 
   write(batch: StoreBatch): Promise<void> {
@@ -267,12 +221,6 @@ export class LmdbStorage implements Storage, BatchWriter {
     damaged({ serial: null, records, detail: [fault, ...this.repairs].join('; '), bytes: null });
   }
 
-  async #hurry(): Promise<void> {
-    this.#drainSoon();
-    await sleep(STORAGE_OPTIONS.logPollMs);
-    this.#hurrying = null;
-  }
-
   /**
    * When a batch fails, all that were requested before the failure was known fail too, so that no batch is stored whose
    * predecessor was lost. Later requests try the disk again: a failed write leaves nothing behind.
@@ -285,10 +233,8 @@ export class LmdbStorage implements Storage, BatchWriter {
     const written = this.#tail.then(async () => {
       if (this.#lastFailure !== knownFailure) throw this.#lastFailure;
       try {
-        await this.#writeNow(batch);
+        await this.#writer.write(batch);
       } catch (error) {
-        // Readers of LMDB must find everything that was acknowledged.
-        await this.#drain();
         this.#lastFailure = await failureOf(error, this.#dir);
         throw this.#lastFailure;
       }
@@ -298,35 +244,8 @@ export class LmdbStorage implements Storage, BatchWriter {
     return written;
   }
 
-  async #writeNow(batch: StoreBatch | null): Promise<void> {
-    if (this.#options.hasJournal !== true) return this.#writer.write([batch]);
-    this.#journaled ??= new JournaledWriter(this.#writer, this.#dir, (error) => {
-      this.#journalFailure = messageOf(error);
-      this.#options.logger?.error('the journal cannot be opened; writes stay durable, but are slower', {
-        reason: this.#journalFailure,
-      });
-    });
-    await this.#journaled.write(batch);
-    if (this.#journaled.isDue) void this.#drain();
-    this.#quiet ??= setTimeout(() => this.#drainSoon(), STORAGE_OPTIONS.journalQuietMs).unref();
-    this.#quiet.refresh();
-  }
-
-  /** Begins to write the journal to LMDB between two batches. Later batches do not wait for it. */
-  #drainSoon(): void {
-    if (this.#closing === null) this.#tail = this.#tail.then(() => void this.#drain());
-  }
-
-  /** Writes the journal to LMDB. If that fails, the next write that needs it reports the error. */
-  async #drain(): Promise<void> {
-    await this.#journaled?.drain().catch(() => undefined);
-  }
-
   async #close(): Promise<void> {
     await this.#tail;
-    if (this.#quiet !== null) clearTimeout(this.#quiet);
-    // What does not reach LMDB stays in the journal, and is recovered when the store is next opened.
-    await this.#journaled?.close().catch(() => undefined);
     await this.#writer.close();
     await this.#db.close();
     this.#unlock();
@@ -337,13 +256,21 @@ export class LmdbStorage implements Storage, BatchWriter {
   }
 }
 
-function checkFormat(db: Database, dir: string): void {
+/** Gives a new store its format. @param isLoss whether a new store replaces one that had records */
+function checkFormat(db: Database, dir: string, isLoss: boolean): void {
   const found = db.get(FORMAT_KEY)?.toString('utf8');
+  if (found === FORMAT && db.doesExist(JOURNAL_KEY)) {
+    const detail = `${dir} has writes in the journal of an older version. Start that version, and stop it normally`;
+    throw new StorageFailedError({ code: 'OLD_JOURNAL', detail });
+  }
   if (found === FORMAT) return;
   const isNew =
     found === undefined && db.get(META_KEY) === undefined && db.getKeysCount({ start: 0, limit: 1 }) === 0;
   if (!isNew) throw new StorageFormatError({ dir, found: found?.slice(0, 80) ?? 'none', known: FORMAT });
-  db.transactionSync(() => db.putSync(FORMAT_KEY, Buffer.from(FORMAT)));
+  db.transactionSync(() => {
+    db.putSync(FORMAT_KEY, Buffer.from(FORMAT));
+    if (isLoss) db.putSync(META_KEY, HEADER_AFTER_LOSS);
+  });
 }
 
 function raise({ serial, detail }: StoreFault): never {

@@ -1,14 +1,13 @@
 /**
- * Writes batches to LMDB, one transaction for a group of them, together with the store's header: the caller's
- * meta and the control total of all records.
+ * Writes each batch to LMDB as one transaction, together with the store's header: the caller's meta and the control
+ * total of all records.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { StoreBatch } from '../ports.ts';
 import { StorageFailedError } from '../errors.ts';
-import { STORAGE_OPTIONS } from './options.ts';
 import {
-  JOURNAL_KEY,
+  FILE_NAME,
   META_KEY,
   readHeader,
   storedHeader,
@@ -16,7 +15,6 @@ import {
   statsOf,
   type Database,
 } from './lmdb-environment.ts';
-import { FILE_NAME } from './lmdb-salvage.ts';
 import { OpenFile } from './open-file.ts';
 import {
   Preallocation,
@@ -39,17 +37,7 @@ interface Loss {
 
 const NO_LOSS: Loss = { damaged: new Set(), total: TOTAL_ZERO };
 
-/** What a write does beside storing the batches. */
-interface WriteOptions {
-  /** The mark of the journal's frames that LMDB lacks; null: it lacks none. Default unchanged. */
-  readonly journal?: Buffer | null;
-  /** Further records that are lost. Default 0. */
-  readonly missing?: number;
-  /** Whether the file should also get room for the next write, so that `reserve` need not extend it. Default false. */
-  readonly growsAhead?: boolean;
-}
-
-/** The result of a group: each serial's last value (null: none), and the store's header after it. */
+/** The result of a batch: each serial's last value (null: none), and the store's header after it. */
 interface Plan {
   readonly serials: ReadonlyMap<number, Buffer | null>;
   readonly header: StoreHeader | null;
@@ -78,39 +66,31 @@ export class LmdbWriter {
     this.#preallocation = new Preallocation(this.#file.path);
   }
 
-  get hasLoss(): boolean {
-    const { damaged, total } = this.loss;
-    return damaged.size > 0 || total.records !== 0 || total.sum !== 0;
-  }
-
   /**
    * All or nothing; one call at a time. Resolves when it is durable.
    *
-   * @param batches null: drop what the last load found damaged
+   * @param batch null: drop what the last load found damaged
    * @throws what `failureOf` names
    */
-  async write(batches: readonly (StoreBatch | null)[], options: WriteOptions = {}): Promise<void> {
-    const { journal, missing = 0, growsAhead = false } = options;
+  async write(batch: StoreBatch | null): Promise<void> {
     const header = this.#begin();
     const serialMax = this.#serialMax;
-    const plan = this.#plan(batches, header, missing);
+    const plan = this.#plan(batch, header);
     const meta = plan.header === null ? null : storedHeader(plan.header);
-    const commits = batches.flatMap((batch) => batch?.commits ?? []);
+    const commits = batch?.commits ?? [];
     const others = new Map<number, Buffer | null>(logChanges(this.#db, commits));
     if (meta !== null) others.set(META_KEY, meta);
-    if (journal !== undefined) others.set(JOURNAL_KEY, journal);
     const size = {
       ...sizesOf(plan.serials, serialMax),
       metaBytes: meta?.length ?? 0,
       logEntries: commits.length,
     };
     try {
-      const room = this.#roomFor(size, growsAhead);
-      // Before the first await, so that `hasRoomFor` counts this write from its start.
+      const room = this.#roomFor(size);
       this.#usedBytesMax += room.needBytes;
       await this.#preallocation.extend(room);
       await this.#transact(plan.serials, others);
-      this.assertLinked();
+      this.#file.assertLinked();
     } catch (error) {
       this.#mustProbe = true;
       throw error;
@@ -119,34 +99,9 @@ export class LmdbWriter {
     this.loss = plan.loss;
   }
 
-  /** Whether a write of this size fits into the file as it is, after the write under way. */
-  hasRoomFor(size: TransactionSize): boolean {
-    return this.#preallocation.has(this.#estimate(size, false));
-  }
-
-  /**
-   * Extends the file so that a write of this size fits. No write may be under way.
-   *
-   * @throws what `failureOf` names
-   */
-  async reserve(size: TransactionSize): Promise<void> {
-    this.#begin();
-    await this.#preallocation.extend(this.#roomFor(size, false));
-  }
-
-  /** The greatest serial in use, a write under way included; -1 before the first. */
-  get serialMax(): number {
-    return this.#serialMax;
-  }
-
-  /** @throws StorageFailedError when LMDB's file was removed: what is written to it is lost */
-  assertLinked(): void {
-    this.#file.assertLinked();
-  }
-
   /** @returns the store's header */
   #begin(): StoreHeader | null {
-    this.assertLinked();
+    this.#file.assertLinked();
     if (this.#mustProbe) {
       probe(this.#db);
       // a transaction that failed may still have reached the disk
@@ -167,20 +122,19 @@ export class LmdbWriter {
   }
 
   /** What the next transaction needs of the file. LMDB is asked for its size only if the estimate does not fit. */
-  #roomFor(size: TransactionSize, growsAhead: boolean): SpaceNeeded {
-    const estimate = this.#estimate(size, growsAhead);
+  #roomFor(size: TransactionSize): SpaceNeeded {
+    const estimate = this.#estimate(size);
     if (this.#preallocation.has(estimate)) return estimate;
     const { lastPageNumber, pageSize } = statsOf(this.#db);
     this.#pageBytes = pageSize;
     this.#usedBytesMax = (lastPageNumber + 1) * pageSize;
-    return this.#estimate(size, growsAhead);
+    return this.#estimate(size);
   }
 
-  #estimate(size: TransactionSize, growsAhead: boolean): SpaceNeeded {
+  #estimate(size: TransactionSize): SpaceNeeded {
     const usedBytes = this.#usedBytesMax;
     const needBytes = transactionBytesMax(size, { usedBytes, pageBytes: this.#pageBytes });
-    const spareBytes = growsAhead ? Math.min(2 * needBytes, STORAGE_OPTIONS.spareBytesMax) : 0;
-    return { usedBytes, needBytes, spareBytes };
+    return { usedBytes, needBytes };
   }
 
   /** Resolves when all of it is durable. */
@@ -198,7 +152,7 @@ export class LmdbWriter {
     });
   }
 
-  #plan(batches: readonly (StoreBatch | null)[], before: StoreHeader | null, missing: number): Plan {
+  #plan(batch: StoreBatch | null, before: StoreHeader | null): Plan {
     const serials = new Map<number, Buffer | null>();
     let { damaged, total: lost } = this.loss;
     let meta = before?.meta ?? null;
@@ -212,19 +166,15 @@ export class LmdbWriter {
       serials.set(serial, stored);
       this.#serialMax = Math.max(this.#serialMax, serial);
     };
-    for (const batch of batches) {
-      if (batch === null) {
-        for (const serial of damaged) set(serial, null);
-        total = difference(total, lost);
-        lost = TOTAL_ZERO;
-        continue;
-      }
+    if (batch === null) {
+      for (const serial of damaged) set(serial, null);
+      total = difference(total, lost);
+      lost = TOTAL_ZERO;
+    } else {
       for (const { serial, bytes } of batch.put) set(serial, withChecksum(serial, bytes));
       for (const serial of batch.remove) set(serial, null);
       meta = metaAfter(meta, batch.meta);
     }
-    total = { ...total, records: total.records + missing };
-    if (missing > 0) meta ??= { sequence: 0, wallMs: 0, counter: 0, metadata: null };
     return { serials, header: meta === null ? null : { meta, total }, loss: { damaged, total: lost } };
   }
 

@@ -6,11 +6,6 @@
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import { StorageFailedError } from '../errors.ts';
 
-/** @throws StorageFailedError when the file was removed */
-export function assertLinked(descriptor: number, file: string): void {
-  if (fstatSync(descriptor).nlink === 0) throw goneError(`${file} was removed while the node was running`);
-}
-
 export function goneError(detail: string, options?: ErrorOptions): StorageFailedError {
   return new StorageFailedError({ code: 'GONE', detail }, options);
 }
@@ -26,9 +21,10 @@ export class OpenFile {
     this.#descriptor = openSync(path, 'r');
   }
 
-  /** @throws StorageFailedError */
+  /** @throws StorageFailedError when the file was removed */
   assertLinked(): void {
-    if (this.#descriptor !== null) assertLinked(this.#descriptor, this.path);
+    if (this.#descriptor !== null && fstatSync(this.#descriptor).nlink === 0)
+      throw goneError(`${this.path} was removed while the node was running`);
   }
 
   /** Whether this is the file that was opened. */

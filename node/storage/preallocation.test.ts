@@ -25,7 +25,7 @@ describe('preallocated space', () => {
           const content = Buffer.alloc(length, 7);
           await writeFile(file, content);
           const space = new Preallocation(file);
-          for (const used of uses) await space.extend({ usedBytes: used, needBytes: 0, spareBytes: 0 });
+          for (const used of uses) await space.extend({ usedBytes: used, needBytes: 0 });
           await space.close();
           const after = await readFile(file);
           expect(after.subarray(0, length).equals(content)).toBe(true);
@@ -39,12 +39,12 @@ describe('preallocated space', () => {
   it('extends the file only when too little is left', async () => {
     await writeFile(file, Buffer.alloc(8_192, 7));
     const space = new Preallocation(file);
-    await space.extend({ usedBytes: 8_192, needBytes: 0, spareBytes: 0 });
+    await space.extend({ usedBytes: 8_192, needBytes: 0 });
     const { length } = await readFile(file);
     expect(length).toBeGreaterThan(8_192);
-    await space.extend({ usedBytes: 100_000, needBytes: 0, spareBytes: 0 });
+    await space.extend({ usedBytes: 100_000, needBytes: 0 });
     expect((await readFile(file)).length).toBe(length);
-    await space.extend({ usedBytes: length, needBytes: 0, spareBytes: 0 });
+    await space.extend({ usedBytes: length, needBytes: 0 });
     expect((await readFile(file)).length).toBeGreaterThan(length);
     await space.close();
   });
@@ -52,14 +52,14 @@ describe('preallocated space', () => {
   it('extends the file for a transaction larger than the usual reserve', async () => {
     await writeFile(file, Buffer.alloc(8_192, 7));
     const space = new Preallocation(file);
-    await space.extend({ usedBytes: 8_192, needBytes: 5_000_000, spareBytes: 0 });
+    await space.extend({ usedBytes: 8_192, needBytes: 5_000_000 });
     expect((await readFile(file)).length).toBeGreaterThanOrEqual(5_008_192);
     await space.close();
   });
 
   it('fails when the file does not exist', async () => {
     const space = new Preallocation(join(dir, 'missing', 'data.mdb'));
-    await expect(space.extend({ usedBytes: 0, needBytes: 4_096, spareBytes: 0 })).rejects.toMatchObject({
+    await expect(space.extend({ usedBytes: 0, needBytes: 4_096 })).rejects.toMatchObject({
       code: 'ENOENT',
     });
     await space.close();

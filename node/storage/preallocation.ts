@@ -25,8 +25,6 @@ export interface SpaceNeeded {
   readonly usedBytes: number;
   /** what the transaction may write behind them */
   readonly needBytes: number;
-  /** room for later transactions, which is taken only if the disk has it */
-  readonly spareBytes: number;
 }
 
 /** Keeps LMDB's file long enough for the next transaction. */
@@ -70,8 +68,8 @@ export class Preallocation {
   }
 }
 
-function wantedEnd({ usedBytes, needBytes, spareBytes }: SpaceNeeded): number {
-  return usedBytes + Math.max(needBytes + spareBytes, LEFT_BYTES_MIN);
+function wantedEnd({ usedBytes, needBytes }: SpaceNeeded): number {
+  return usedBytes + Math.max(needBytes, LEFT_BYTES_MIN);
 }
 
 /** What a transaction will change. */

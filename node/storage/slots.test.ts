@@ -81,19 +81,16 @@ describe('slots', () => {
     expect(await take(6)).toMatchObject({ number: 0, isNew: false });
   });
 
-  it.each(['journal', 'data.mdb'])(
-    'go to a replica without a number by their last write to %s',
-    async (name) => {
-      leave(0, 1, 2);
-      for (const [number, seconds] of [100, 300, 200].entries()) {
-        const file = join(dir, `slot-${number}`, 'store', name);
-        mkdirSync(dirname(file));
-        writeFileSync(file, 'x');
-        utimesSync(file, seconds, seconds);
-      }
-      expect([await take(), await take(), await take()].map(({ number }) => number)).toEqual([1, 2, 0]);
-    },
-  );
+  it('go to a replica without a number by their last write', async () => {
+    leave(0, 1, 2);
+    for (const [number, seconds] of [100, 300, 200].entries()) {
+      const file = join(dir, `slot-${number}`, 'store', 'data.mdb');
+      mkdirSync(dirname(file));
+      writeFileSync(file, 'x');
+      utimesSync(file, seconds, seconds);
+    }
+    expect([await take(), await take(), await take()].map(({ number }) => number)).toEqual([1, 2, 0]);
+  });
 
   it('with state are left to their previous owners by a replica that starts earlier', async () => {
     leave(0, 1);

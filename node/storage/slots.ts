@@ -17,7 +17,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { StorageFailedError } from '../errors.ts';
 import { tryLock, type Unlock } from '../system/file-lock.ts';
 import { STORAGE_OPTIONS } from './options.ts';
-import { assertFormat } from './store-format.ts';
 
 /** A state directory on a shared volume, locked for this process. */
 export interface Slot {
@@ -54,11 +53,9 @@ const {
   slotTurnMsMax: TURN_MAX_MS,
 } = STORAGE_OPTIONS;
 
-/** @throws StorageFailedError, StorageFormatError */
+/** @throws StorageFailedError */
 export async function takeSlot({ dir, place, patienceMs = PATIENCE_MS }: SlotOptions): Promise<Slot> {
   makeDirectory(dir);
-  // All slots, or this replica could start an empty cluster beside the data of another version.
-  for (const slot of slotsWithState(dir)) assertFormat(slotDirectory(dir, slot));
   const locks = new SlotLocks(dir);
   try {
     const patientUntil = performance.now() + patienceMs;
@@ -122,10 +119,7 @@ function choose(locks: SlotLocks, dir: string, place: number | null, isPatient: 
 }
 
 function lastWrittenFirst(dir: string, slots: readonly number[]): readonly number[] {
-  const writtenAt = (slot: number): number =>
-    Math.max(
-      ...['journal', 'data.mdb'].map((name) => modifiedAt(join(slotDirectory(dir, slot), 'store', name))),
-    );
+  const writtenAt = (slot: number): number => modifiedAt(join(slotDirectory(dir, slot), 'store', 'data.mdb'));
   return slots
     .map((slot) => ({ slot, at: writtenAt(slot) }))
     .toSorted((a, b) => b.at - a.at)

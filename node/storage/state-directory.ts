@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
 import { flushDirectory } from '../system/files.ts';
-import { FILE_NAME } from './lmdb-salvage.ts';
+import { FILE_NAME } from './lmdb-environment.ts';
 
 /** In the state directory. */
 export const STORE_DIR = 'store';

@@ -28,14 +28,10 @@ export function logChanges(db: Database, entries: readonly LogEntry[]): Readonly
   );
 }
 
-/**
- * The log as LMDB has it. Entries that are only in the journal are left out: a start takes damaged last frames for a
- * torn write and drops them, so a checkpoint must not cover them. Reports each damaged page once.
- */
+/** Reads the log, and reports each damaged page once. */
 export class StoredLog {
   readonly #db: Database;
   readonly #logger: Logger | null;
-  #durable = 0;
   /** entries since `add` last checked the newest page */
   #unchecked = 0;
   /** the name of the newest page in LMDB when it was last read; null: there was none */
@@ -58,7 +54,6 @@ export class StoredLog {
 
   /** To be called when these entries have become durable. */
   add(entries: readonly LogEntry[]): void {
-    this.#durable = Math.max(this.#durable, entries.at(-1)?.first ?? 0);
     this.#unchecked += entries.length;
     if (this.#unchecked < logCheckEntries) return;
     this.#unchecked = 0;
@@ -67,16 +62,6 @@ export class StoredLog {
     } catch {
       // The entries are durable, so their write must not fail. The next write reports a broken LMDB.
     }
-  }
-
-  /** The first sequence of the last commit that became durable in this run; 0: there is none. */
-  get durable(): number {
-    return this.#durable;
-  }
-
-  /** Whether LMDB has the commit with this first sequence. */
-  has(first: number): boolean {
-    return first <= (this.#newest()?.entries.at(-1)?.first ?? 0);
   }
 
   /** The log as LMDB has it now, valid in this turn of the event loop; null: it has no commit. */

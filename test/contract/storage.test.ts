@@ -4,9 +4,8 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
-import type { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
+import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { MemoryStorage, newMemoryDisk } from '../support/memory-storage.ts';
-import { openStore, WRITERS } from '../support/open-store.ts';
 import { describeStorage, type StorageWorld } from './storage.ts';
 import { newDirectory } from '../support/directory.ts';
 
@@ -20,16 +19,13 @@ describeStorage('MemoryStorage', async () => {
   };
 });
 
-for (const writtenBy of WRITERS)
-  describeStorage(`LmdbStorage, written by ${writtenBy}`, () =>
-    lmdbWorld((dir) => openStore(dir, writtenBy)),
-  );
+describeStorage('LmdbStorage', lmdbWorld);
 
-async function lmdbWorld(opening: (dir: string) => Promise<LmdbStorage>): Promise<StorageWorld> {
+async function lmdbWorld(): Promise<StorageWorld> {
   const parent = newDirectory();
   const dir = join(parent, 'state');
   return {
-    open: () => opening(dir),
+    open: () => LmdbStorage.open(dir),
     damage: async (_serial, bytes) => {
       const file = join(dir, 'data.mdb');
       const content = await readFile(file);

@@ -26,13 +26,9 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
     'a page of zeros',
     (file) =>
       damageValue(file, VALUE, (bytes, at) => void bytes.fill(0, at - (at % PAGE), at - (at % PAGE) + PAGE)),
-    /page \d+ \(serials above \d+ and below \d+\) is damaged/g,
+    /LMDB cannot read it/g,
   ],
-  [
-    'a file that is cut short',
-    (file) => truncateSync(file, PAGE * 3),
-    /page \d+ (and \d+ more pages )?\(unknown serials\) lies beyond the end of the file/g,
-  ],
+  ['a file that is cut short', (file) => truncateSync(file, PAGE * 3), /LMDB cannot read it/g],
 ];
 
 describe.each(volume(DAMAGES.slice(0, 1), DAMAGES))('a store: %s', (_what, damage, named) => {

@@ -50,23 +50,6 @@ const onLinux = process.platform === 'linux' ? it : it.skip;
 );
 
 onLinux(
-  'reports a journal that does not open, with the cause, and still takes writes',
-  async () => {
-    const started = await startedNode(nodes);
-    started.node.kill('SIGTERM');
-    await started.node.ended(BUDGET_MS);
-    const journal = join(started.stateDir, 'store', 'journal');
-    rmSync(journal, { force: true });
-    mkdirSync(journal);
-    const again = await startedNode(nodes, { AETHEL_STATE_DIR: started.stateDir });
-    expect((await talk(keyUrl(again.url, 'key'), 'PUT', { value: 1 })).status).toBe(201);
-    await again.node.says(/error .*journal.*EISDIR/, 10_000);
-    await expectDegraded(again, 'journal', /journal did not open: EISDIR/);
-  },
-  BUDGET_MS,
-);
-
-onLinux(
   'reports a log, an audit log and traces that cannot be written',
   async () => {
     const started = await startedNode(nodes, {

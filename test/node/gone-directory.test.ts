@@ -124,7 +124,7 @@ it('a symbolic link to another directory is another directory', async () => {
   expect(existsSync(join(node.directory, 'other', 'identity.key'))).toBe(false);
 });
 
-/** A node that serves, and has a journal. */
+/** A node that serves, and has records. */
 async function started(kind: 'directory' | 'link' = 'directory') {
   const port = await freePort();
   const node = new NodeProcess();
@@ -138,9 +138,9 @@ async function started(kind: 'directory' | 'link' = 'directory') {
   const url = `http://127.0.0.1:${port}`;
   node.start(env);
   const entries = Array.from({ length: 10 }, (_, n) => ({ key: `first-${n}`, value: n }));
-  await until(async () => {
-    await talk(`${url}/api/lattice/state`, 'POST', { entries });
-    return existsSync(join(stateDir, 'store', 'journal')) ? true : null;
-  }, nodes);
+  await until(
+    async () => (await talk(`${url}/api/lattice/state`, 'POST', { entries })).status === 200 || null,
+    nodes,
+  );
   return { node, env, stateDir, url };
 }

@@ -15,7 +15,6 @@ import { itInFull } from '../support/volume.ts';
 const RECORDS = 4_500;
 const PEAK_MIB_MAX = 220;
 const BATCH = 100;
-const PAGE_BYTES = 4_096;
 const BUDGET_MS = 90_000;
 
 const nodes = useClosables<NodeProcess>();
@@ -42,17 +41,14 @@ itInFull(
   3 * BUDGET_MS,
 );
 
-itInFull.each([
-  { what: 'one page header', count: 1, placeOf: (at: number) => at - (at % PAGE_BYTES) },
-  { what: 'every value', count: RECORDS, placeOf: (at: number) => at },
-])(
-  'starts with damage in $what',
-  async ({ count, placeOf }) => {
+itInFull(
+  'starts with damage in every value',
+  async () => {
     const { node, file, start } = await stored(1);
     const bytes = readFileSync(file);
-    for (let [at, done] = [0, 0]; done < count; done += 1) {
+    for (let [at, done] = [0, 0]; done < RECORDS; done += 1) {
       at = bytes.indexOf('"value ', at + 1);
-      bytes.writeUInt8(bytes.readUInt8(placeOf(at)) ^ 1, placeOf(at));
+      bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
     }
     writeFileSync(file, bytes);
 

@@ -1,5 +1,5 @@
 /** A real node's log of commits after damage: an honest node does not contradict itself, and says what happened. */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LogResponse } from '../../node/http/schemas.ts';
 import { readCheckpoint } from '../../node/protocol/state/log/checkpoint.ts';
@@ -16,16 +16,12 @@ const ENDED = /the log of commits ends here/g;
 describe('the log of commits of a lone node', () => {
   const nodes = useClosables<NodeProcess>();
 
-  it('gets a new name when the journal is lost, and keeps that name', async () => {
+  it('gets a new name when the store is lost, and keeps that name', async () => {
     const { node, stateDir, file, write, log, restart } = await loneNode(nodes);
     await write('a');
-    let withoutLastCommit = Buffer.alloc(0);
-    await restart('SIGKILL', () => void (withoutLastCommit = readFileSync(file)));
-    await write('b');
     const old = await log();
     await restart('SIGKILL', () => {
-      writeFileSync(file, withoutLastCommit);
-      rmSync(join(stateDir, 'store', 'journal'));
+      rmSync(file);
       writeFileSync(join(stateDir, 'accept-loss'), '');
     });
     await write('c');
@@ -39,26 +35,17 @@ describe('the log of commits of a lone node', () => {
     expect(node.output.match(ENDED)).toHaveLength(1);
   }, 120_000);
 
-  it.each([
-    ['has a flipped bit', (bytes: Buffer, at: number) => void bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at)],
-    ['is zeroed with those before it', (bytes: Buffer) => void bytes.fill(0)],
-  ])(
-    'continues its last checkpoint when the last frame of the journal %s',
-    async (_how, damage) => {
-      const { node, stateDir, write, log, restart } = await loneNode(nodes);
-      for (const key of ['a', 'b', 'c']) await write(key);
-      const old = await log();
-      await restart('SIGKILL', () => damageValue(join(stateDir, 'store', 'journal'), 'value of c', damage));
-      for (const key of ['d', 'e', 'f']) await write(key);
-      const same = judgeCheckpoints([old, await log(`?size=${old.size}`)], [], null);
-      expect(same).toMatchObject({ ok: true, hasContradiction: false });
-      const next = await log(`?from=${old.size}`);
-      expect(judgeCheckpoints([old, next], [], null)).toMatchObject({ ok: true, hasContradiction: false });
-      expect(next.size).toBe(old.size + 3);
-      expect(node.output).not.toMatch(ENDED);
-    },
-    120_000,
-  );
+  it('continues its last checkpoint after a kill', async () => {
+    const { node, write, log, restart } = await loneNode(nodes);
+    for (const key of ['a', 'b', 'c']) await write(key);
+    const old = await log();
+    await restart('SIGKILL');
+    for (const key of ['d', 'e', 'f']) await write(key);
+    const next = await log(`?from=${old.size}`);
+    expect(judgeCheckpoints([old, next], [], null)).toMatchObject({ ok: true, hasContradiction: false });
+    expect(next.size).toBe(old.size + 3);
+    expect(node.output).not.toMatch(ENDED);
+  }, 120_000);
 
   it('goes on when only the bytes of a record are damaged', async () => {
     const { node, stateDir, file, write, log, restart } = await loneNode(nodes);
@@ -75,22 +62,18 @@ describe('the log of commits of a lone node', () => {
     expect(node.output).not.toMatch(ENDED);
   }, 120_000);
 
-  it.each(['content', 'header'] as const)(
-    'goes on when the %s of an older page is damaged, which the node reports',
-    async (part) => {
-      const { node, url, file, write, log, restart } = await loneNode(nodes);
-      for (let n = 0; n < 70; n += 1) await write(`key-${n}`);
-      const old = await log();
-      const { name } = readCheckpoint(old.checkpoint);
-      await restart('SIGTERM', () => damageLogPage(file, { name, number: 0 }, part));
-      expect(await log()).toEqual(old);
-      expect((await talk(`${url}/api/lattice/log?from=3`)).status).toBe(404);
-      await until(async () => /a page of the log of commits is damaged/.exec(node.output), nodes);
-      for (let n = 0; n < 70; n += 1) expect((await talk(keyUrl(url, `key-${n}`))).status).toBe(200);
-      expect(node.output).not.toMatch(ENDED);
-    },
-    120_000,
-  );
+  it('goes on when an older page is damaged, which the node reports', async () => {
+    const { node, url, file, write, log, restart } = await loneNode(nodes);
+    for (let n = 0; n < 70; n += 1) await write(`key-${n}`);
+    const old = await log();
+    const { name } = readCheckpoint(old.checkpoint);
+    await restart('SIGTERM', () => damageLogPage(file, { name, number: 0 }));
+    expect(await log()).toEqual(old);
+    expect((await talk(`${url}/api/lattice/log?from=3`)).status).toBe(404);
+    await until(async () => /a page of the log of commits is damaged/.exec(node.output), nodes);
+    for (let n = 0; n < 70; n += 1) expect((await talk(keyUrl(url, `key-${n}`))).status).toBe(200);
+    expect(node.output).not.toMatch(ENDED);
+  }, 120_000);
 });
 
 async function loneNode(nodes: NodeProcess[]) {

@@ -27,25 +27,17 @@ const LOSSES: readonly (readonly [string, (stateDir: string) => void, RegExp])[]
   [
     'data.mdb is cut to nothing',
     (stateDir) => truncateSync(join(stateDir, 'store', 'data.mdb')),
-    /data\.mdb: the file is empty, though its journal is there/,
+    /data\.mdb: the file is empty: this directory had a store/,
   ],
   [
     'data.mdb is gone',
     (stateDir) => rmSync(join(stateDir, 'store', 'data.mdb')),
-    /data\.mdb: the file is missing, though its journal is there/,
+    /data\.mdb: the file is missing: this directory had a store/,
   ],
   [
     'the store is gone as a whole',
     (stateDir) => rmSync(join(stateDir, 'store'), { recursive: true }),
     /data\.mdb: the file is missing: this directory had a store/,
-  ],
-  [
-    'data.mdb is gone where the mark is gone too',
-    (stateDir) => {
-      rmSync(join(stateDir, 'store.made'));
-      rmSync(join(stateDir, 'store', 'data.mdb'));
-    },
-    /data\.mdb: the file is missing, though its journal is there/,
   ],
   [
     'the key of the node is gone',
@@ -151,14 +143,11 @@ it('a restored backup starts without complaint', async () => {
   await until(async () => ((await talk(keyUrl(url, 'key-1'))).status === 200 ? true : null), nodes);
 });
 
-/** A node that was given keys, in one batch so that there is a journal, and was killed. */
+/** A node that was given keys, and was killed. */
 async function filled(more: Readonly<Record<string, string>> = {}) {
   const { node, env, stateDir, url } = await startedNode(nodes, more);
   const entries = Array.from({ length: KEYS }, (_, n) => ({ key: `key-${n}`, value: n }));
-  await until(async () => {
-    await talk(`${url}/api/lattice/state`, 'POST', { entries });
-    return existsSync(join(stateDir, 'store', 'journal')) ? true : null;
-  }, nodes);
+  expect((await talk(`${url}/api/lattice/state`, 'POST', { entries })).status).toBe(200);
   node.kill('SIGKILL');
   await node.ended(BUDGET_MS);
   return { node, env, stateDir, url };

@@ -16,17 +16,15 @@ const nodes = useClosables<NodeProcess>();
 it.each([
   ['its state directory', 'AETHEL_STATE_DIR', '.'],
   ['the slot that it would take', 'AETHEL_STATE_SLOTS', 'slot-0'],
-  ['another slot', 'AETHEL_STATE_SLOTS', 'slot-1'],
+  ['a slot other than the first', 'AETHEL_STATE_SLOTS', 'slot-1'],
 ])(
   'a node changes nothing and does not start if an old store is in %s',
   async (_where, setting, place) => {
     const volume = newDirectory();
+    await (await startedNode(nodes, { AETHEL_STATE_DIR: join(volume, place) })).node.halt();
     const db = openDatabase(join(volume, place, 'store'));
     await db.put(FORMAT_KEY, Buffer.from('aethel-store/9'));
     await db.close();
-    // It is written last, so the node would take this slot.
-    if (place === 'slot-1')
-      await (await startedNode(nodes, { AETHEL_STATE_DIR: join(volume, 'slot-0') })).node.halt();
     // With this file, a node may replace whatever it finds damaged or missing.
     writeFileSync(join(volume, place, 'accept-loss'), '');
     const before = filesIn(volume);
@@ -116,10 +114,12 @@ function aethel(args: readonly string[], input: string | Buffer = '', cwd = newD
   return { status, text: stdout + stderr };
 }
 
-/** Every name below a directory, with the hashes of the files. */
+/** Every name below a directory except locks, with the hashes of the files. */
 function filesIn(directory: string): readonly string[] {
-  return readdirSync(directory, { recursive: true, withFileTypes: true }).map((entry) => {
-    const path = join(entry.parentPath, entry.name);
-    return entry.isFile() ? `${path} ${hash('sha256', readFileSync(path))}` : path;
-  });
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter(({ name }) => !name.includes('lock'))
+    .map((entry) => {
+      const path = join(entry.parentPath, entry.name);
+      return entry.isFile() ? `${path} ${hash('sha256', readFileSync(path))}` : path;
+    });
 }

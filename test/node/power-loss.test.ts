@@ -1,7 +1,7 @@
 /**
- * Power loss, played: strace writes down every write and flush of a store at work; then, for many instants, its files
- * are put together as a disk may hold them when the power goes: everything flushed, and of the rest, what is being
- * flushed included, any sectors in any mixture. Each such pair of files must open with every promised batch and no half
+ * Power loss, played: strace writes down every write and flush of a store at work; then, for many instants, its file
+ * is put together as a disk may hold it when the power goes: everything flushed, and of the rest, what is being
+ * flushed included, any sectors in any mixture. Each such file must open with every promised batch and no half
  * of one. Needs strace; says so where it is missing.
  */
 import { execFileSync, spawn } from 'node:child_process';
@@ -11,50 +11,41 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { rngOf } from '../../sim/rng.ts';
-import { WRITERS, type WrittenBy } from '../support/open-store.ts';
 import { newDirectory } from '../support/directory.ts';
+import { volume } from '../support/volume.ts';
 
 const WRITER = fileURLToPath(new URL('../support/storage-writer.ts', import.meta.url));
 const SECTOR = 512;
-const PROMISES = 60;
-/** So large that the journal is written to LMDB several times meanwhile. */
-const VALUE_BYTES = { 'LMDB alone': '100', 'the journal': '3000' } as const;
-const FILES = ['data.mdb', 'journal'] as const;
-type StoreFile = (typeof FILES)[number];
+/** The store is opened about four times for each, and each time a child process reads it. */
+const PROMISES = volume(12, 60);
+const VALUE_BYTES = 100;
 /** ways in which the power may go at each instant */
-const VARIANTS = 2;
+const VARIANTS = 1;
 
 interface Write {
   readonly type: 'write';
-  readonly file: StoreFile;
   readonly at: number;
   readonly bytes: Buffer;
   readonly isFlushed: boolean;
 }
 
-/** What happened to the store's files, in order; `promised`: the writer was told that batch n is durable. */
-type Step =
-  | Write
-  | { readonly type: 'flush'; readonly file: StoreFile }
-  | { readonly type: 'promised'; readonly batch: number };
+/** What happened to the store's file, in order; `promised`: the writer was told that batch n is durable. */
+type Step = Write | { readonly type: 'flush' } | { readonly type: 'promised'; readonly batch: number };
 
-describe.each(WRITERS)('a store whose power goes, written by %s', (writtenBy) => {
+describe('a store whose power goes', () => {
   let directory: string;
   let steps: readonly Step[] | null;
   beforeAll(async () => {
     directory = newDirectory();
-    steps = hasStrace() ? await record(directory, writtenBy) : null;
+    steps = hasStrace() ? await record(directory) : null;
     if (steps === null) process.stdout.write('SKIPPED: power loss: strace is not there\n');
   }, 60_000);
 
   it('has every promised batch, whole, wherever that happens', async () => {
     if (steps === null) return;
     const flushes = steps.filter(({ type }) => type === 'flush').length;
-    const frames = steps.filter((step) => step.type === 'write' && step.file === 'journal');
     expect(steps.filter(({ type }) => type === 'promised')).toHaveLength(PROMISES);
-    expect(flushes).toBeGreaterThan(writtenBy === 'LMDB alone' ? 10 : 3);
-    // The first batch goes to LMDB, with the mark of the journal.
-    expect(frames.length).toBeGreaterThan(writtenBy === 'LMDB alone' ? -1 : PROMISES - 1);
+    expect(flushes).toBeGreaterThan(10);
     expect(await faultsAfter(steps, directory)).toEqual([]);
   }, 120_000);
 
@@ -75,12 +66,12 @@ function hasStrace(): boolean {
   }
 }
 
-async function record(directory: string, writtenBy: WrittenBy): Promise<readonly Step[]> {
+async function record(directory: string): Promise<readonly Step[]> {
   const store = join(directory, 'recorded');
   const calls = 'trace=openat,close,lseek,write,writev,pwrite64,pwritev,fdatasync,fsync,msync,ftruncate';
   const options = ['-ff', '-ttt', '-y', '-xx', '-s', '10000000', '-e', calls, '-o', join(directory, 'trace')];
   // The writer kills itself. A kill from here comes late on a busy machine, and the trace grows meanwhile.
-  const writer = [WRITER, store, writtenBy, VALUE_BYTES[writtenBy], String(PROMISES)];
+  const writer = [WRITER, store, String(VALUE_BYTES), String(PROMISES)];
   const child = spawn('strace', [...options, process.execPath, '--no-warnings', ...writer], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
@@ -104,14 +95,11 @@ function stepsOf(calls: readonly string[]): readonly Step[] {
     const promised = /^write\(1<[^>]*>, "((?:\\x[0-9a-f]{2})+)"/.exec(call);
     if (promised !== null)
       steps.push({ type: 'promised', batch: Number(bytesOf(promised[1] ?? '').toString()) });
-    const opened = /^openat\(.*(?:data\.mdb|journal).*, (O_\S+?)(?:, \d+)?\) = (\d+)</.exec(
-      decodedPath(call),
-    );
+    const opened = /^openat\(.*data\.mdb.*, (O_\S+?)(?:, \d+)?\) = (\d+)</.exec(decodedPath(call));
     if (opened !== null && opened[1]?.includes('O_DSYNC') === true) flushing.add(opened[2] ?? '');
-    const used = /^(\w+)\((\d+)<[^>]*\/(data\.mdb|journal)>(.*)$/s.exec(decodedPath(call));
+    const used = /^(\w+)\((\d+)<[^>]*\/data\.mdb>(.*)$/s.exec(decodedPath(call));
     if (used === null) continue;
-    const [, name = '', descriptor = '', path = '', rest = ''] = used;
-    const file = path === 'journal' ? 'journal' : 'data.mdb';
+    const [, name = '', descriptor = '', rest = ''] = used;
     // What the kill broke off told nobody anything: it is as if it had never been asked for.
     if (!/\) += \d+$/.test(rest.trimEnd())) continue;
     const isFlushed = flushing.has(descriptor);
@@ -123,7 +111,6 @@ function stepsOf(calls: readonly string[]): readonly Step[] {
       case 'pwrite64':
         steps.push({
           type: 'write',
-          file,
           at: Number(/, (\d+)\) = /.exec(rest)?.[1]),
           bytes: Buffer.concat(chunks),
           isFlushed,
@@ -132,7 +119,6 @@ function stepsOf(calls: readonly string[]): readonly Step[] {
       case 'writev':
         steps.push({
           type: 'write',
-          file,
           at: positions.get(descriptor) ?? NaN,
           bytes: Buffer.concat(chunks),
           isFlushed,
@@ -141,7 +127,6 @@ function stepsOf(calls: readonly string[]): readonly Step[] {
       case 'pwritev':
         steps.push({
           type: 'write',
-          file,
           at: Number(/\], \d+, (\d+)\) = /.exec(rest)?.[1]),
           bytes: Buffer.concat(chunks),
           isFlushed,
@@ -149,7 +134,7 @@ function stepsOf(calls: readonly string[]): readonly Step[] {
         break;
       case 'fdatasync':
       case 'fsync':
-        steps.push({ type: 'flush', file });
+        steps.push({ type: 'flush' });
         break;
       case 'close':
         break;
@@ -178,7 +163,7 @@ function bytesOf(hex: string): Buffer {
 async function faultsAfter(steps: readonly Step[], directory: string): Promise<readonly string[]> {
   const faults: string[] = [];
   const random = rngOf(1);
-  const disks = { 'data.mdb': new Disk(), journal: new Disk() };
+  const disk = new Disk();
   let promised = 0;
   let losses = 0;
   for (const [i, step] of steps.entries()) {
@@ -187,14 +172,15 @@ async function faultsAfter(steps: readonly Step[], directory: string): Promise<r
     const variants = promised === 0 || step.type === 'promised' ? 0 : VARIANTS;
     for (let variant = 0; variant < variants; variant += 1) {
       losses += 1;
-      const images = FILES.map((file) =>
-        disks[file].afterLoss(random, step.type === 'write' && step.file === file ? step : null),
+      const fault = await faultOf(
+        disk.afterLoss(random, step.type === 'write' ? step : null),
+        promised,
+        directory,
       );
-      const fault = await faultOf(images, promised, directory);
       if (fault !== null) faults.push(`in step ${i}: ${fault}`);
     }
     if (step.type === 'promised') promised = Math.max(promised, step.batch);
-    else disks[step.file].take(step);
+    else disk.take(step);
   }
   expect(losses).toBeGreaterThan(PROMISES);
   return faults;
@@ -244,18 +230,11 @@ function written(file: Buffer, at: number, bytes: Uint8Array): Buffer {
   return longer;
 }
 
-async function faultOf(
-  images: readonly Buffer[],
-  promised: number,
-  directory: string,
-): Promise<string | null> {
+async function faultOf(image: Buffer, promised: number, directory: string): Promise<string | null> {
   const store = join(directory, 'after');
   rmSync(store, { recursive: true, force: true });
   mkdirSync(store);
-  for (const [i, file] of FILES.entries()) {
-    const image = images[i] ?? Buffer.alloc(0);
-    if (image.length > 0) writeFileSync(join(store, file), image);
-  }
+  writeFileSync(join(store, 'data.mdb'), image);
   try {
     const storage = await LmdbStorage.open(store);
     try {

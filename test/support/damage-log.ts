@@ -9,11 +9,7 @@ const CONTENT_AT = 24 + 4;
  * @param file `data.mdb`
  * @param page needs some 50 entries, so that LMDB gives it a page of its own
  */
-export function damageLogPage(
-  file: string,
-  page: { readonly name: number; readonly number: number },
-  part: 'header' | 'content',
-): void {
+export function damageLogPage(file: string, page: { readonly name: number; readonly number: number }): void {
   const start = Buffer.alloc(16);
   start.writeBigUInt64BE(BigInt(page.number), start.writeBigUInt64BE(BigInt(page.name)));
   const bytes = readFileSync(file);
@@ -21,7 +17,6 @@ export function damageLogPage(
     bytes.subarray(at + CONTENT_AT, at + CONTENT_AT + start.length).equals(start),
   );
   expect(copies).not.toEqual([]);
-  const from = part === 'header' ? 0 : 100;
-  for (const at of copies) bytes.fill(0xff, at + from, at + from + 24);
+  for (const at of copies) bytes.fill(0xff, at + 100, at + 124);
   writeFileSync(file, bytes);
 }

@@ -132,7 +132,7 @@ export class FakeLattice implements LatticeApi {
   }
 
   /** One commit for each write, whose hash says nothing about the write. */
-  async commitLog(): ReturnType<LatticeApi['commitLog']> {
+  commitLog(): ReturnType<LatticeApi['commitLog']> {
     this.#assertWhole();
     return this.#sequence === 0 ? null : logOf(testEntries(this.#sequence));
   }

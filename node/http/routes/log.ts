@@ -16,9 +16,9 @@ export function logRoutes({ api }: RouteContext): Router {
 
   router
     .route('/api/lattice/log')
-    .get(async (request, response: Response<LogResponse>) => {
+    .get((request, response: Response<LogResponse>) => {
       const query = parseQuery(request, LogQuery);
-      const log = await api.commitLog();
+      const log = api.commitLog();
       if (log === null) throw new HttpProblem('not-in-log', 'This node has not logged a commit yet.');
       const size = Number(query.size ?? log.size);
       const root = log.root(size);

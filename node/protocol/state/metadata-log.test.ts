@@ -70,7 +70,7 @@ describe('the pieces of the metadata', () => {
   it.each<[string, Partial<CurrentMetadata>]>([
     ['an addendum', {}],
     ['a whole', { membersEdition: 1 }],
-  ])('show that a damaged journal lost %s', (_, change) => {
+  ])('show that the store lost %s', (_, change) => {
     const { commit } = lattice(40);
     const [first, , third] = [commit(1), commit(2, change), commit(3, change)];
     expect(third.follows).toBeDefined();

@@ -68,7 +68,7 @@ export function encodeMetadata({ head, forgottenMs, vector, members }: ReplicaMe
 
 export interface StoredMetadata extends ReplicaMetadata {
   readonly vector: VersionVector;
-  /** A damaged journal lost an addendum, so the vector does not show all that the store had. */
+  /** An addendum is missing, so the vector does not show all that the store had. */
   readonly hasGap: boolean;
 }
 

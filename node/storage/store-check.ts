@@ -1,0 +1,117 @@
+/**
+ * Checks a store before the node opens it. LMDB trusts its file and may crash on a damaged one, so a child process
+ * reads it first. A damaged file is set aside under a new name, and never deleted. The node then starts with an empty
+ * store that reports its loss, and fetches the records from the members.
+ */
+import { execFile } from 'node:child_process';
+import { closeSync, existsSync, openSync, readdirSync, readSync, renameSync, statSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { StorageCorruptError, StorageFailedError } from '../errors.ts';
+import { ACCEPT_LOSS_FILE } from '../ports.ts';
+import { flushDirectory } from '../system/files.ts';
+import { FILE_NAME } from './lmdb-environment.ts';
+
+const DAMAGED_PREFIX = `${FILE_NAME}.damaged-`;
+
+/** The child's exit code when LMDB reports damage. */
+const EXIT_DAMAGED = 65;
+/** How LMDB ends on a damaged page. Any other end, such as a kill for lack of memory, says nothing about the file. */
+const CRASHES = new Set(['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE']);
+/** The child prints `opened` first, because LMDB can also crash when it lacks a permission or disk space. */
+const READ_ALL = `
+  const [, lmdb, path] = process.argv;
+  const db = require(lmdb).open({ path, noSubdir: false, readOnly: true, encoding: 'binary' });
+  require('node:fs').writeSync(1, 'opened');
+  try {
+    let entries = 0;
+    for (const key of db.getKeys()) if (Number.isSafeInteger(key) && db.getBinary(key) !== undefined) entries += 1;
+    process.exit(entries === db.getStats().entryCount ? 0 : ${EXIT_DAMAGED});
+  } catch (error) {
+    console.error(error.message);
+    process.exit(error.code > 0 ? 1 : ${EXIT_DAMAGED});
+  }`;
+
+/** Where the fields of a meta page are, little-endian. @see mdb.c, MDB_meta */
+const META = { magicAt: 24, pageBytesAt: 48, transactionAt: 152, bytes: 160, magic: 0xbeef_c0de } as const;
+
+/** What may be done about a store. */
+export interface CheckOptions {
+  /** Whether a damaged file may be set aside. */
+  readonly maySetAside: boolean;
+  /** Whether a store was created here once: then a missing or empty file is damage. */
+  readonly isExpected: boolean;
+}
+
+/**
+ * The caller must hold the directory's lock, unless the directory is missing and nothing may be set aside.
+ *
+ * @returns what was wrong and what was done, as sentences; none when the store is whole or new
+ * @throws StorageCorruptError when it is damaged and may not be set aside; StorageFailedError when the check fails
+ */
+export async function checkStore(dir: string, options: CheckOptions): Promise<readonly string[]> {
+  const file = join(dir, FILE_NAME);
+  const hasContent = existsSync(file) && statSync(file).size > 0;
+  const absence = `the file is ${existsSync(file) ? 'empty' : 'missing'}: this directory had a store`;
+  const isLost = options.isExpected || hasSetAside(dir);
+  const fault = hasContent ? (faultOfMetaPages(file) ?? (await faultOfPages(dir))) : isLost ? absence : null;
+  if (fault === null) return [];
+  if (!options.maySetAside) {
+    const advice =
+      'Restore a backup of the state directory; or configure members, and the node heals from them; ' +
+      `or create an empty file ${ACCEPT_LOSS_FILE} in the state directory to start without its records.`;
+    throw new StorageCorruptError({ serial: null, detail: `${file}: ${fault}. ${advice}` });
+  }
+  if (!hasContent) return [fault];
+  const aside = join(dir, DAMAGED_PREFIX + new Date().toISOString().replaceAll(':', '-'));
+  renameSync(file, aside);
+  flushDirectory(dir);
+  return [fault, `the damaged file is now ${aside}`];
+}
+
+/** Whether a file was ever set aside here. Then a new store is a loss, also after a crash in between. */
+export function hasSetAside(dir: string): boolean {
+  return existsSync(dir) && readdirSync(dir).some((name) => name.startsWith(DAMAGED_PREFIX));
+}
+
+/**
+ * LMDB uses the meta page with the greater transaction number. After a flipped bit in that number, it would silently go
+ * back by one acknowledged write. Even transactions write the first page, and odd ones the second.
+ */
+function faultOfMetaPages(file: string): string | null {
+  const first = readMetaPage(file, 0);
+  const second = first === null ? null : readMetaPage(file, first.pageBytes);
+  if (first === null || second?.pageBytes !== first.pageBytes) return 'it does not begin with two meta pages';
+  const [even, odd] = [first.transaction, second.transaction];
+  const isConsecutive = even % 2 === 0 && (Math.abs(even - odd) === 1 || even + odd === 0);
+  return isConsecutive ? null : `its two meta pages (transactions ${even} and ${odd}) are not consecutive`;
+}
+
+function readMetaPage(file: string, at: number): { pageBytes: number; transaction: number } | null {
+  const page = Buffer.alloc(META.bytes);
+  const descriptor = openSync(file, 'r');
+  try {
+    if (readSync(descriptor, page, 0, META.bytes, at) < META.bytes) return null;
+  } finally {
+    closeSync(descriptor);
+  }
+  const pageBytes = page.readUInt32LE(META.pageBytesAt);
+  if (page.readUInt32LE(META.magicAt) !== META.magic || pageBytes === 0) return null;
+  return { pageBytes, transaction: Number(page.readBigUInt64LE(META.transactionAt)) };
+}
+
+/** @returns null if the child has read every entry */
+function faultOfPages(dir: string): Promise<string | null> {
+  const lmdb = createRequire(import.meta.url).resolve('lmdb');
+  return new Promise((resolve, reject) => {
+    execFile(process.execPath, ['-e', READ_ALL, lmdb, dir], { env: {} }, (error, stdout, stderr) => {
+      if (error === null) return resolve(null);
+      const said =
+        /^\w*Error.*/m.exec(stderr)?.[0] ?? (stderr.trim() || error.signal) ?? 'entries are missing';
+      if (stdout === 'opened' && (error.code === EXIT_DAMAGED || CRASHES.has(error.signal ?? '')))
+        return resolve(`LMDB cannot read it (${said.slice(0, 200)})`);
+      const detail = `${join(dir, FILE_NAME)} cannot be checked: ${said.slice(0, 200)}`;
+      reject(new StorageFailedError({ code: 'UNKNOWN', detail }));
+    });
+  });
+}
