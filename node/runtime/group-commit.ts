@@ -36,7 +36,10 @@ export interface GroupCommitOptions {
    * it saves signatures, and blocks the event loop for longer.
    */
   readonly stepEntriesMax: number;
-  /** Longest wait for further writes. Default 5 ms: a flush takes about as long where five nodes share a disk. */
+  /**
+   * Longest wait for further writes. Default 20 ms: with 5 ms, five nodes on two cores flushed smaller groups, and took
+   * a sixth fewer writes. Raising it delays the first writes after a load has ended.
+   */
   readonly lingerMs: number;
   /** With fewer writes in flight, none waits for others. Default 4, a guess. */
   readonly lingerWritesMin: number;
@@ -60,7 +63,7 @@ export interface GroupCommitOptions {
 
 export const GROUP_COMMIT_DEFAULTS: GroupCommitOptions = {
   stepEntriesMax: 64,
-  lingerMs: 5,
+  lingerMs: 20,
   lingerWritesMin: 4,
   lingerWritesMax: 16,
   lazyMs: 100,
