@@ -136,9 +136,28 @@ module.exports = {
       to: { pathNot: '^client/' },
     },
     {
+      name: 'the-ledger-uses-the-public-client',
+      severity: 'error',
+      from: { path: '^ledger/', pathNot: TESTS },
+      to: { path: '^(node|client|sim|chaos|dashboard|scripts)/', pathNot: '^client/index\\.ts$' },
+    },
+    {
+      name: 'ledger-core-is-pure',
+      severity: 'error',
+      from: { path: '^ledger/core/', pathNot: TESTS },
+      to: { pathNot: ['^ledger/core/', 'node_modules/zod/', '^(node:)?assert'] },
+    },
+    {
+      name: 'nothing-imports-the-ledger',
+      comment: 'its checker must not share its bugs',
+      severity: 'error',
+      from: { path: '^(node|client|sim|chaos|dashboard|scripts)/' },
+      to: { path: '^ledger/' },
+    },
+    {
       name: 'nothing-imports-bench-or-test',
       severity: 'error',
-      from: { path: '^(node|client|sim|chaos|dashboard|scripts)/', pathNot: TESTS },
+      from: { path: '^(node|client|ledger|sim|chaos|dashboard|scripts)/', pathNot: TESTS },
       to: { path: '^(bench|test)/' },
     },
     {

@@ -25,7 +25,7 @@ const config: Config = {
       },
     ],
   },
-  testMatch: ['<rootDir>/{node,client,sim,chaos,dashboard,bench,scripts,test}/**/*.test.ts'],
+  testMatch: ['<rootDir>/{node,client,ledger,sim,chaos,dashboard,bench,scripts,test}/**/*.test.ts'],
   testPathIgnorePatterns: ['/node_modules/', ...(isPatternGiven ? [] : PATIENT)],
   maxWorkers: 2,
   // A worker keeps the modules of every file that it ran. Its heap grows to 1 GB, and collections then stall tests.

@@ -15,6 +15,7 @@ const ENTRY = '/api/lattice/entry';
 const DELETE_PREFIX = '/api/lattice/delete-prefix';
 
 type BatchOptions = Pick<WriteOptions, 'signatures' | 'timeoutMs' | 'w'>;
+type WithSiblings<T> = Entry<T> & { readonly siblings: readonly Sibling<T>[] };
 
 interface Page {
   readonly entries?: readonly Entry[];
@@ -39,7 +40,7 @@ export class LatticeClient {
   async get<T = Json>(
     key: string,
     options: { readonly signal?: AbortSignal } = {},
-  ): Promise<(Entry<T> & { readonly siblings: readonly Sibling<T>[] }) | null> {
+  ): Promise<WithSiblings<T> | null> {
     try {
       return await this.#read(ENTRY + queryOf({ key }), this.#session.ofKeys([key]), options.signal);
     } catch (error) {
@@ -104,9 +105,9 @@ export class LatticeClient {
   }
 
   /** Reads page by page. A key that exists throughout the listing appears exactly once. */
-  async *list<T = Json>(range: Range = {}): AsyncGenerator<Entry<T>, void, undefined> {
+  async *list<T = Json>(range: Range = {}): AsyncGenerator<WithSiblings<T>, void, undefined> {
     for await (const { entries = [], stale } of this.#pages(range, {}))
-      for (const entry of entries) yield { ...(entry as Entry<T>), ...(stale && { stale }) };
+      for (const entry of entries) yield { ...(entry as WithSiblings<T>), ...(stale && { stale }) };
   }
 
   /** As `list`, without reading values. */

@@ -1,0 +1,150 @@
+/** Runs the core of one site: feeds it transfers and the chains, performs its effects, and wakes waiting payers. */
+import type { KeyObject } from 'node:crypto';
+import { EventEmitter } from 'node:events';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Logger } from 'winston';
+import { LatticeError } from '../client/index.ts';
+import { SEQUENCE_MAX, type Chains } from './chains.ts';
+import { Books, type Decision } from './core/books.ts';
+import type { EntryBody, Genesis, Transfer } from './core/schema.ts';
+import { Site, type Input } from './core/site.ts';
+import type { Keys, Signed } from './keys.ts';
+
+export interface ServiceModules {
+  readonly keys: Keys;
+  readonly chains: Chains;
+  readonly privateKey: KeyObject;
+  readonly logger: Logger;
+}
+
+/**
+ *     starting   it reads the chains
+ *     paused     a witness is down, or lacks the last entry
+ *     forked     its next slot holds rival entries; an operator must choose
+ *     faulty     its own chain breaks the rules
+ */
+export type Status = 'starting' | 'serving' | 'paused' | 'forked' | 'faulty';
+
+/** With `SILENT_READS_MAX`, a silent peer is unreachable after 3 to 4 s. */
+const READ_EVERY_MS = 100;
+const HEARTBEAT_EVERY_MS = 1_000;
+/** An append usually takes 20 to 100 ms. */
+const PAUSED_AFTER_MS = 2_000;
+/** A round of reads that applies more entries than this is followed by the next one at once. */
+const BEHIND_ENTRIES = 20;
+
+export class Service {
+  readonly site: Site;
+  readonly books: Books;
+  readonly #modules: ServiceModules;
+  /** emits each decision under its id */
+  readonly #decisions = new EventEmitter().setMaxListeners(0);
+  #hasStarted = false;
+  #appendingSince = Infinity;
+  /** the last error of the lattice since the last append */
+  #trouble: string | null = null;
+  #logged = '';
+
+  constructor(modules: ServiceModules, genesis: Genesis, site: string) {
+    this.#modules = modules;
+    this.books = new Books(genesis, modules.keys.genesisHash);
+    this.site = new Site(site, this.books);
+  }
+
+  get status(): Status {
+    if (this.site.replica.violations.has(this.site.name)) return 'faulty';
+    if (this.site.isForked) return 'forked';
+    if (!this.#hasStarted) return 'starting';
+    const isLate = performance.now() - this.#appendingSince > PAUSED_AFTER_MS;
+    return isLate || this.site.replica.waiting.has(this.site.name) ? 'paused' : 'serving';
+  }
+
+  /** Never ends. The process has no state of its own, so it may be killed at any moment. */
+  async run(): Promise<void> {
+    await Promise.all([this.#follow(), this.#beat()]);
+  }
+
+  /** @returns the decision about its id, which may be about other content; null: none within `waitMs` */
+  submit(transfer: Transfer, waitMs: number): Promise<Decision | null> {
+    const known = this.books.decisionOf(transfer.id);
+    if (known !== undefined) return Promise.resolve(known);
+    return new Promise((resolve) => {
+      const end = (decision: Decision | null): void => {
+        clearTimeout(timer);
+        this.#decisions.off(transfer.id, end);
+        resolve(decision);
+      };
+      const timer = setTimeout(end, waitMs, null);
+      this.#decisions.on(transfer.id, end);
+      this.#step({ type: 'submit', transfer });
+    });
+  }
+
+  receiptOf({ id, from, to, amount, sequence, hash }: Decision): Signed {
+    const body = { signer: this.site.name, transfer: { id, from, to, amount }, sequence, entry: hash };
+    return this.#modules.keys.sign('receipt', body, this.#modules.privateKey);
+  }
+
+  #step(input: Input): void {
+    for (const effect of this.site.step(input)) {
+      // An unexpected error of the append ends the process.
+      if (effect.type === 'append') void this.#append(effect.body);
+      else this.#decisions.emit(effect.decision.id, effect.decision);
+    }
+  }
+
+  async #append(body: EntryBody): Promise<void> {
+    const { chains, keys, privateKey } = this.#modules;
+    this.#appendingSince = performance.now();
+    const final = await chains.append(body, keys.sign('entry', body, privateKey), this.#failed);
+    [this.#appendingSince, this.#trouble] = [Infinity, null];
+    this.#step({ type: 'appended', sequence: body.sequence, final });
+  }
+
+  async #follow(): Promise<never> {
+    const { books, site } = this;
+    const applied = (): number => books.sites.reduce((count, name) => count + books.headOf(name).sequence, 0);
+    for (;;) {
+      const before = applied();
+      try {
+        for (const name of books.sites) {
+          // A chain that waits for another one needs only its heartbeat, which lies behind all entries.
+          const from = site.replica.waiting.has(name) ? SEQUENCE_MAX : books.headOf(name).sequence + 1;
+          if (!site.replica.violations.has(name)) this.#step(await this.#modules.chains.read(name, from));
+        }
+        if (applied() - before > BEHIND_ENTRIES) continue;
+        this.#hasStarted = true;
+      } catch (error) {
+        this.#failed(error);
+      }
+      this.#logChanges();
+      await pause(READ_EVERY_MS);
+    }
+  }
+
+  async #beat(): Promise<never> {
+    for (;;) {
+      if (this.status === 'serving') await this.#modules.chains.beat(this.site.name).catch(this.#failed);
+      await pause(HEARTBEAT_EVERY_MS);
+    }
+  }
+
+  readonly #failed = (error: unknown): void => {
+    if (!(error instanceof LatticeError)) throw error;
+    this.#trouble = error.message;
+  };
+
+  #logChanges(): void {
+    const { status, site, books } = this;
+    const frozen = books.sites.filter((name) => !site.isReachable(name));
+    const violations = [...site.replica.violations.values()];
+    const state = JSON.stringify([status, frozen, violations]);
+    if (state === this.#logged) return;
+    this.#logged = state;
+    const level =
+      status === 'forked' || violations.length > 0 ? 'error' : status === 'serving' ? 'info' : 'warn';
+    const trouble = status === 'serving' ? null : this.#trouble;
+    const sequence = books.headOf(site.name).sequence;
+    this.#modules.logger.log(level, 'status changed', { status, sequence, frozen, violations, trouble });
+  }
+}
