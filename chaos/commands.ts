@@ -120,8 +120,10 @@ async function performRun(command: RunCommand, signal: AbortSignal): Promise<num
   const entry =
     target === null ? { scenario: scenarioOf(command) } : targets.entryOf(target, command.scenario);
   const { name } = entry.scenario;
-  if (command.durationMs !== null && name !== 'random')
-    throw new UsageError(`only random takes --duration; use --rounds to make ${name} longer`);
+  if (command.durationMs !== null && name !== 'random' && name !== 'ledger-random')
+    throw new UsageError(
+      `only random and ledger-random take --duration; use --rounds to make ${name} longer`,
+    );
   const planned = runOf(entry, gateOptionsOf(command, target ?? LATTICE, signal));
   const options = {
     ...planned,

@@ -38,8 +38,11 @@ jobs:
         cluster: [containers, processes, simulated]
         # Only containers can run every scenario: disks of processes need root. The simulator asserts the exact times.
         include:
-          - { cluster: processes, skips: --allow-skip power-loss disk-full }
-          - { cluster: simulated, skips: --allow-skip p2p-start disk-full intruder new-key }
+          - { cluster: processes, skips: --allow-skip power-loss disk-full ledger-power }
+          - {
+              cluster: simulated,
+              skips: --allow-skip p2p-start disk-full intruder new-key ledger ledger-power,
+            }
     steps:
       - &checkout
         uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0

@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { FaultSpec } from '../faults/registry.ts';
 import { Localized } from '../kernel/messages/message.ts';
 import { AdapterInvoke, AdapterOk, Readback } from './adapter-lines.ts';
+import { LEDGER_LINES } from './ledger-lines.ts';
 import { Claims, Exceptions } from './properties.ts';
 
 /** Entries of one batch, or of one page of a final read. */
@@ -151,6 +152,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
   Invoke,
   Ok,
   Readback,
+  ...LEDGER_LINES,
   /** summed over all running nodes; CPU time counts from each node's start */
   z.strictObject({ type: z.literal('usage'), at, cpuMs: z.number(), memoryBytes: z.number() }).readonly(),
   /** certainly not done */

@@ -14,6 +14,7 @@ interface Action {
   readonly fields: z.ZodRawShape;
   /** simulated nodes have none */
   readonly needsPorts?: true;
+  readonly needsLedger?: true;
   /** Called for all nodes of the step at once. */
   perform(play: Play, member: Member, fields: ActionStep['fields'], hold: Hold): Promise<void>;
 }
@@ -52,7 +53,20 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
       return intrude(play, member);
     },
   },
+  /** the ledger's process at the node's site is killed, and started again afterwards */
+  'kill-ledger': onLedger('kill'),
+  /** a second process of the node's site serves clients too */
+  'clone-ledger': onLedger('clone'),
 };
+
+function onLedger(kind: 'kill' | 'clone'): Action {
+  return {
+    fields: {},
+    needsPorts: true,
+    needsLedger: true,
+    perform: async ({ payers }, { node }, _fields, hold) => payers?.disturb(kind, node.name, hold),
+  };
+}
 
 /** Rejects a `force` that is cut short: another `force` or a restart of the node ends it. */
 export function problemOfActions(steps: readonly Step[]): string | null {

@@ -14,6 +14,7 @@ import { noFailedWrites } from './checkers/no-failed-writes.ts';
 import { PROBED } from './checkers/probed.ts';
 import { proofs } from './checkers/proofs.ts';
 import { modeTraffic, privateTraffic } from './checkers/traffic.ts';
+import { LEDGER_CHECKERS } from './ledger/checkers.ts';
 import { MODEL_CHECKERS } from './model/checkers.ts';
 import { Settings } from './settings.ts';
 
@@ -42,11 +43,13 @@ export const DIALECT: Dialect = {
   },
   claims: {
     ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
+    ledger: Claim,
     recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
   },
   checkersOf: (claims) => [
     ...ALWAYS,
     ...CHOICES.filter((checker) => checker.name in claims || (checker === budgets && 'recovery' in claims)),
+    ...('ledger' in claims ? LEDGER_CHECKERS : []),
   ],
   settings: Settings.shape,
   actions: ACTIONS,

@@ -11,6 +11,8 @@ import type { Schedule } from '../nemesis/schedule.ts';
 import type { Lab } from '../nemesis/lab.ts';
 import { ACTIONS } from './actions.ts';
 import { Clients } from './workloads/clients.ts';
+import { Payers } from './ledger/payers.ts';
+import { TWO_SITES } from './ledger/sites.ts';
 import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
 import type { Struck } from './measures.ts';
 import { Reactions } from './reactions.ts';
@@ -37,19 +39,30 @@ export class LatticeDriver implements Driver {
   readonly #clients: Clients;
   readonly #reactions: Reactions;
   readonly #recoveryBudgetMs: number | null;
+  readonly #hasLedger: boolean;
+  readonly #ledgerProgram: string | undefined;
 
-  constructor(lab: Lab, cluster: LabCluster, { settings, claims }: Pick<Schedule, 'settings' | 'claims'>) {
+  /** @param ledgerProgram default: this checkout's */
+  constructor(
+    lab: Lab,
+    cluster: LabCluster,
+    { settings, claims }: Pick<Schedule, 'settings' | 'claims'>,
+    ledgerProgram?: string,
+  ) {
     const { clients, 'status-every': statusEveryMs } = Settings.parse(settings);
     const stage = openStage(lab, cluster, statusEveryMs);
     this.#play = { ...stage, facts: new UniqueFacts(stage, clients.facts) };
     this.#clients = new Clients(stage, this.#play.facts, clients);
     this.#reactions = new Reactions(this.#play, claims);
     this.#recoveryBudgetMs = budgetOf(claims, 'recovery');
+    this.#hasLedger = 'ledger' in claims;
+    this.#ledgerProgram = ledgerProgram;
   }
 
   async start(): Promise<void> {
     await reachSteadyState(this.#play);
     await this.#clients.start();
+    if (this.#hasLedger) this.#play.payers = await Payers.start(this.#play, this.#ledgerProgram);
     await keepWriting(this.#play, this.#play.members);
   }
 
@@ -83,6 +96,9 @@ export class LatticeDriver implements Driver {
       const missing = nodes.filter((node) => !names.includes(node)).join(', ');
       if (missing !== '') return say('unsupported.no-node', { missing, nodes: names.join(', ') });
       if (!Object.hasOwn(ACTIONS, action)) return `there is no step ${action}`;
+      const witnesses: readonly string[] = this.#hasLedger ? Object.values(TWO_SITES).flat() : [];
+      if (ACTIONS[action]?.needsLedger && !nodes.every((node) => witnesses.includes(node)))
+        return say('ledger.no-site', { action });
       return ACTIONS[action]?.needsPorts && cluster.clientOf !== undefined ? say('scenario.no-ports') : null;
     },
     perform: async ({ action, nodes, fields }, hold) => {
@@ -119,6 +135,7 @@ export class LatticeDriver implements Driver {
     });
     play.progress('P2P and new writes everywhere');
     await this.#untilServing();
+    await play.payers?.recover(healedAt);
   }
 
   /** Every node has P2P links to all others, takes writes, and shows theirs. */
@@ -137,15 +154,21 @@ export class LatticeDriver implements Driver {
     await this.#play.time.wait(STABLE_MS, this.#play.signal);
     await this.#untilServing();
     await this.#clients.stop();
+    await this.#play.payers?.finish();
+    // Its heartbeats would keep the roots from settling.
+    await this.#play.payers?.close();
     await readFinals(this.#play);
   }
 
   async salvage(): Promise<void> {
     await this.#clients.stop();
+    await this.#play.payers?.readLast();
+    await this.#play.payers?.close();
     await readLast(this.#play);
   }
 
   async close(): Promise<void> {
+    await this.#play.payers?.close();
     await this.#clients.stop();
     await this.#play.facts.stop();
     await closeStage(this.#play);

@@ -6,6 +6,8 @@ import type { Json } from '../../client/index.ts';
 export const FACT_PREFIX = 'fact/';
 /** all values with a time-to-live */
 export const EXPIRY_PREFIX = 'expiry/';
+/** The ledger writes these. Its own checkers judge them. */
+export const LEDGER_PREFIX = 'ledger/';
 /** Entries on a page of a client's listing: so few that short listings have several pages. */
 export const PAGE_SIZE = 3;
 /** A label with this ending stands for a large value. */

@@ -7,6 +7,7 @@ import { poll } from '../kernel/poll.ts';
 import { say } from '../kernel/messages/message.ts';
 import type { Message, Localized } from '../kernel/messages/message.ts';
 import { readFinal, untilExpired } from './final-reads.ts';
+import type { Payers } from './ledger/payers.ts';
 import type { Fact, UniqueFacts } from './workloads/unique-facts.ts';
 import type { Member } from './workloads/member.ts';
 import { LimitExceededError } from '../nemesis/lab.ts';
@@ -24,6 +25,8 @@ const LOOK_EVERY_MS = 5;
 /** A stage with the unique facts, which every run writes: they show when the cluster has recovered. */
 export interface Play extends Stage {
   readonly facts: UniqueFacts;
+  /** the ledger's clients, once they run; only in a scenario that claims `ledger` */
+  payers?: Payers;
 }
 
 /**

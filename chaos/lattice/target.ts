@@ -10,8 +10,10 @@ import { DIALECT } from './dialect.ts';
 import { LatticeDriver } from './driver.ts';
 import { GATE } from './scenarios/index.ts';
 
-/** @param build options of every cluster, such as another program than the node */
-export function lattice(build: Partial<OpenOptions> = {}): Target {
+/** Options of every cluster, such as another program than the node. `ledger`: another program than the ledger. */
+export type Build = Partial<OpenOptions> & { readonly ledger?: string };
+
+export function lattice({ ledger, ...build }: Build = {}): Target {
   return {
     ...DIALECT,
     properties: PromiseId.options,
@@ -24,7 +26,7 @@ export function lattice(build: Partial<OpenOptions> = {}): Target {
       return {
         cluster,
         images: [nodeImageOf(build.checkout), prepare.firstImage].filter((image) => image !== undefined),
-        driver: (lab, final) => new LatticeDriver(lab, cluster, final),
+        driver: (lab, final) => new LatticeDriver(lab, cluster, final, ledger),
       };
     },
   };

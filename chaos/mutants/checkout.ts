@@ -1,15 +1,24 @@
 /**
- * A changed copy of the node's sources, from which a cluster is built. The lab itself keeps running on the unchanged
+ * A changed copy of the sources of node and ledger, from which a cluster is built. The lab itself keeps running on the unchanged
  * code, so no checker shares the bug.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../backends/containers/image.ts';
-import type { OpenOptions } from '../backends/open.ts';
 import type { Backend } from '../kernel/cluster.ts';
+import type { Build } from '../lattice/target.ts';
 import { edited, pointsIn } from './edits.ts';
 import type { Edit } from './edits.ts';
 
@@ -25,22 +34,23 @@ export interface Changes {
 }
 
 const COMPOSE_FILE = 'docker-compose.yml';
-const COPIED = [...INGREDIENTS, COMPOSE_FILE];
+const COPIED = [...INGREDIENTS, COMPOSE_FILE, 'client', 'ledger'];
 const execute = promisify(execFile);
 
 /** The copy, and what was built from it, exist until `use` has ended. Throws if a change does not apply. */
 export async function withCheckout<T>(
   changes: Changes,
   backend: Backend,
-  use: (build: Partial<OpenOptions>) => Promise<T>,
+  use: (build: Build) => Promise<T>,
 ): Promise<T> {
   const checkout = mkdtempSync(path.join(os.tmpdir(), 'aethel-mutant-'));
   try {
     await copyTo(checkout, changes);
-    if (backend === 'containers') return await use({ checkout });
     symlinkSync(path.join(CHECKOUT, 'node_modules'), path.join(checkout, 'node_modules'), 'junction');
+    const ledger = path.join(checkout, 'ledger/main.ts');
+    if (backend === 'containers') return await use({ checkout, ledger });
     await execute(process.execPath, ['scripts/build.ts'], { cwd: checkout });
-    return await use({ main: path.join(checkout, 'dist/aethel-node.mjs') });
+    return await use({ main: path.join(checkout, 'dist/aethel-node.mjs'), ledger });
   } finally {
     rmSync(checkout, { recursive: true, force: true });
     const images = [guestImageOf(checkout), nodeImageOf(checkout)];
@@ -53,9 +63,15 @@ export async function copyTo(
   { edits = [], compose, patch, from = CHECKOUT }: Changes,
 ): Promise<void> {
   const filter = (file: string): boolean => !file.endsWith('.test.ts');
-  for (const name of COPIED) cpSync(path.join(from, name), path.join(cwd, name), { recursive: true, filter });
+  // An older checkout has no ledger.
+  for (const name of COPIED)
+    cpSync(
+      path.join(name === 'ledger' && !existsSync(path.join(from, name)) ? CHECKOUT : from, name),
+      path.join(cwd, name),
+      { recursive: true, filter },
+    );
   if (compose !== undefined) change(path.join(cwd, COMPOSE_FILE), compose);
-  const modules = globSync('node/**/*.ts', { cwd }).map((file) => path.join(cwd, file));
+  const modules = globSync('{node,ledger}/**/*.ts', { cwd }).map((file) => path.join(cwd, file));
   for (const edit of edits) {
     const module = modules.find((file) => pointsIn(readFileSync(file, 'utf8')).includes(edit.point));
     if (module === undefined) throw new RangeError(`there is no mutation point ${edit.point}`);

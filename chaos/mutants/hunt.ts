@@ -2,12 +2,11 @@
  * Measures the lab's mutation score: builds each mutant, and plays the scenario that must catch it. The same scenarios
  * run first on the sound node, because otherwise a lab that fails everything would score best.
  */
-import type { OpenOptions } from '../backends/open.ts';
 import type { Backend } from '../kernel/cluster.ts';
 import { errorMessage } from '../kernel/error-message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
 import { GATE } from '../lattice/scenarios/index.ts';
-import { lattice } from '../lattice/target.ts';
+import { lattice, type Build } from '../lattice/target.ts';
 import { makeRunDirectory, newRunId, writeJson, FILES } from '../runner/run-directory.ts';
 import { run } from '../runner/run.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
@@ -113,7 +112,7 @@ async function play(
   { backend, nodes, seed, resultsIn, signal, progress }: HuntOptions,
   scenario: Scenario,
   mutant: Hunted | null,
-  build: Partial<OpenOptions>,
+  build: Build,
 ): Promise<Outcome> {
   const { results } = await run({
     target: lattice(build),

@@ -381,4 +381,37 @@ export const MUTANTS: readonly Mutant[] = [
     scenario: 'p2p-cut',
     caughtBy: 'bad-input',
   },
+  {
+    name: 'the ledger checks no funds',
+    promise: null,
+    edits: [{ point: 'ledger-funds-check', code: () => 'return true;' }],
+    scenario: 'ledger',
+    caughtBy: 'no-overdraft',
+  },
+  {
+    name: 'the ledger checks no ids',
+    promise: null,
+    edits: [{ point: 'ledger-id-check', code: () => 'return undefined;' }],
+    scenario: 'ledger',
+    caughtBy: 'one-outcome',
+  },
+  {
+    name: 'the ledger reads nothing back from its other witness',
+    promise: null,
+    edits: [
+      {
+        point: 'ledger-read-back',
+        code: (it) => it.replace('this.#witnesses', 'this.#witnesses.slice(0, 1)'),
+      },
+    ],
+    scenario: 'ledger',
+    caughtBy: 'money-kept',
+  },
+  {
+    name: 'the ledger applies a credit twice',
+    promise: null,
+    edits: [{ point: 'ledger-credit', code: (it) => `${it} ${it}` }],
+    scenario: 'ledger',
+    caughtBy: 'money-kept',
+  },
 ];

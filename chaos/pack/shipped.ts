@@ -7,8 +7,8 @@ import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
 import { readOrder } from '../runner/run-directory.ts';
 
-/** Their steps depend on what the machine supports, or on an image that the user names. Neither is in the gate. */
-const UNPREDICTABLE = ['random', 'rolling-upgrade'];
+/** Their steps depend on what the machine supports, or on an image that the user names. None is in the gate. */
+const UNPREDICTABLE = ['random', 'ledger-random', 'rolling-upgrade'];
 /** The times of a history are rounded. */
 const ROUNDING_MS = 1;
 

@@ -19,8 +19,10 @@ const HUNTED = volume(
 );
 
 describe('a mutation point', () => {
-  const node = fileURLToPath(new URL('../../node', import.meta.url));
-  const modules = globSync('**/*.ts', { cwd: node }).map((file) => readFileSync(`${node}/${file}`, 'utf8'));
+  const root = fileURLToPath(new URL('../..', import.meta.url));
+  const modules = globSync('{node,ledger}/**/*.ts', { cwd: root }).map((file) =>
+    readFileSync(`${root}/${file}`, 'utf8'),
+  );
   const edits = [
     ...MUTANTS,
     { name: 'a lying member', ...untrueCore },
@@ -28,7 +30,7 @@ describe('a mutation point', () => {
     ...ADVERSARIES.flatMap(({ name, weakness }) => weakness.map((edit) => ({ ...edit, name }))),
   ];
 
-  it('has one place in the node, and an edit that uses it', () => {
+  it('has one place in the node or the ledger, and an edit that uses it', () => {
     expect(modules.flatMap(pointsIn).toSorted()).toEqual(
       [...new Set(edits.map(({ point }) => point))].toSorted(),
     );

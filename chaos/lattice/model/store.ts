@@ -12,7 +12,7 @@ import { say } from '../../kernel/messages/message.ts';
 import type { Message } from '../../kernel/messages/message.ts';
 import { isEnd, Writes } from '../checkers/operations.ts';
 import type { End, Write } from '../checkers/operations.ts';
-import { PAGE_SIZE } from '../keys.ts';
+import { LEDGER_PREFIX, PAGE_SIZE } from '../keys.ts';
 import { Faults } from './faults.ts';
 import { CLOCK_AFTERMATH_MS, hasTtl, isOneRecord, KeyModel } from './key.ts';
 import type { Anomaly, Read } from './key.ts';
@@ -239,7 +239,7 @@ export class StoreModel {
   }
 
   #takeFinal({ key, records, listed }: FinalEntry, place: LineOf<'entries'>): void {
-    if (isReserved(key) || key.startsWith(TRIAL_KEYS)) return;
+    if (isReserved(key) || key.startsWith(TRIAL_KEYS) || key.startsWith(LEDGER_PREFIX)) return;
     this.judge();
     const isDeleted = records.some(({ value, expiry }) => value === null && expiry !== true);
     if (

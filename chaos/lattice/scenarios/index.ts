@@ -5,6 +5,7 @@ import { busyMachine } from './busy-machine.ts';
 import { NODES_MAX } from '../../faults/schema.ts';
 import { readScenarioFile, scenarioOf } from '../../scenarios/file.ts';
 import { DIALECT } from '../dialect.ts';
+import { ledgerRandom } from './ledger-random.ts';
 import { liar } from './liar.ts';
 import { random } from './random.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
@@ -28,12 +29,15 @@ export const GATE: readonly { readonly scenario: Scenario; readonly quick: boole
   'disk-full',
   'intruder',
   'new-key',
+  'ledger',
+  'ledger-power',
 ].map((name) => ({ scenario: shipped(name), quick: QUICK.has(name) }));
 
-/** The last four compute their steps, so they are written in TypeScript. */
+/** The last five compute their steps, so they are written in TypeScript. */
 const MORE = [
   ...['clock-jump', 'crowd', 'dns-gone', 'far-sites', 'loss', 'rolling-restart'].map(shipped),
   busyMachine,
+  ledgerRandom,
   liar,
   random,
   rollingUpgrade(null),

@@ -1,0 +1,283 @@
+/**
+ * Judges the ledger by what its clients were told, and by the balances that its sites report. It shares no code with
+ * the ledger, and reads none of its entries.
+ */
+import { judged, sometimes } from '../../checkers/checker.ts';
+import type { Checker, Finding, Violation } from '../../checkers/checker.ts';
+import { cutsLink, FaultWindows } from '../../checkers/windows.ts';
+import type { FaultWindow } from '../../checkers/windows.ts';
+import type { Payment } from '../../history/ledger-lines.ts';
+import type { HistoryLine, LineOf } from '../../history/line.ts';
+import { say } from '../../kernel/messages/message.ts';
+import type { Localized } from '../../kernel/messages/message.ts';
+import { Reachability } from '../reachability.ts';
+
+/** A client pays five times a second, so this is generous. */
+const GAP_LIMIT_MS = 4_000;
+/** A fault may slow the sites down for this long after its end. */
+const AFTERMATH_MS = 1_000;
+const VIOLATIONS_KEPT = 1_000;
+
+/** All that is known about one id. */
+interface Told {
+  /** when it was first sent, with any content */
+  readonly sentAt: number;
+  readonly contents: Set<string>;
+  /** the first answer with an outcome */
+  decided?: Payment;
+  /** the contents that were refused, because the id had another one */
+  readonly refused: Map<string, Payment>;
+  /** by site: whether its last answers had an outcome */
+  readonly finals: Map<string, Payment[]>;
+}
+
+class Payments {
+  genesis: LineOf<'genesis'> | null = null;
+  readonly ids = new Map<string, Told>();
+  readonly faults = new FaultWindows();
+  readonly ledgerFaults: LineOf<'ledger-fault'>[] = [];
+  readonly finalBalances = new Map<string, LineOf<'balances'>>();
+  /** first answers that settled a transfer */
+  readonly settled: Payment[] = [];
+  readonly wholeBalances: Payment[] = [];
+  readonly negative: Violation[] = [];
+  readonly wrongSums: Violation[] = [];
+  readonly contradictions: Violation[] = [];
+  readonly counts = { reports: 0, rejected: 0, repeatedElsewhere: 0, reused: 0 };
+
+  take(line: HistoryLine): void {
+    this.faults.take(line);
+    if (line.type === 'genesis') this.genesis = line;
+    if (line.type === 'ledger-fault') this.ledgerFaults.push(line);
+    if (line.type === 'payment') this.#takePayment(line);
+    if (line.type === 'balances') this.#takeBalances(line);
+  }
+
+  /** A site may stop at a fork only if one of its nodes has lost its disk. */
+  isExcused(site: string): boolean {
+    const witnesses = new Map(this.genesis?.witnesses).get(site) ?? [];
+    const hasLost = ({ spec, nodes }: FaultWindow): boolean =>
+      ['restore', 'wipe'].includes(spec.kind) && nodes.some((node) => witnesses.includes(node));
+    return this.finalBalances.get(site)?.status === 'forked' && this.faults.all.some(hasLost);
+  }
+
+  #takePayment(payment: Payment): void {
+    const { id, sentAt, site, outcome, purpose } = payment;
+    const told: Told = this.ids.get(id) ?? {
+      sentAt,
+      contents: new Set(),
+      refused: new Map(),
+      finals: new Map(),
+    };
+    this.ids.set(id, { ...told, sentAt: Math.min(sentAt, told.sentAt) });
+    told.contents.add(contentOf(payment));
+    if (purpose === 'whole-balance') this.wholeBalances.push(payment);
+    if (purpose === 'final') told.finals.set(site, [...(told.finals.get(site) ?? []), payment]);
+    if (outcome === 'id-reused') {
+      this.counts.reused += 1;
+      told.refused.set(contentOf(payment), payment);
+    }
+    if (!hasOutcome(payment)) return;
+    const { decided } = told;
+    if (decided === undefined) {
+      this.ids.set(id, { ...told, sentAt: Math.min(sentAt, told.sentAt), decided: payment });
+      if (outcome === 'settled') this.settled.push(payment);
+      else this.counts.rejected += 1;
+    } else if (summaryOf(decided) !== summaryOf(payment))
+      keep(
+        this.contradictions,
+        say('ledger.two-outcomes', { id, first: summaryOf(decided), later: summaryOf(payment) }),
+        payment,
+      );
+    else if (site !== decided.site && purpose === undefined) this.counts.repeatedElsewhere += 1;
+  }
+
+  #takeBalances(line: LineOf<'balances'>): void {
+    this.counts.reports += 1;
+    if (line.isFinal === true) this.finalBalances.set(line.site, line);
+    for (const [account, balance, share] of line.accounts)
+      if (Math.min(balance, share) < 0)
+        keep(this.negative, say('ledger.negative', { account, amount: Math.min(balance, share) }), line);
+    const [found = 0, issued = 0] = [line.accounts, this.genesis?.issued ?? []].map((accounts) =>
+      accounts.reduce((sum, [, amount]) => sum + amount, 0),
+    );
+    if (found !== issued) keep(this.wrongSums, say('ledger.wrong-sum', { found, issued }), line);
+  }
+}
+
+export const LEDGER_CHECKERS: readonly Checker[] = [
+  checker('no-overdraft', noOverdraft),
+  checker('one-outcome', oneOutcome),
+  checker('money-kept', moneyKept),
+  checker('payments-go-on', paymentsGoOn),
+];
+
+function checker(
+  name: 'no-overdraft' | 'one-outcome' | 'money-kept' | 'payments-go-on',
+  judge: (payments: Payments, reachability: Reachability) => Finding,
+): Checker {
+  return {
+    name,
+    claim: say(`claim.${name}`),
+    begin: (_nodes, share) => {
+      const [payments, reachability] = [share(Payments), share(Reachability)];
+      return { take: () => undefined, verdict: () => judge(payments, reachability) };
+    },
+  };
+}
+
+/** Also without the reports: a debit counts from its answer, and a credit already from its request. */
+function noOverdraft({ genesis, ids, settled, negative, counts }: Payments): Finding {
+  const violations = [...negative];
+  const balances = new Map(genesis?.issued);
+  const changes = settled.flatMap((payment) => [
+    { at: ids.get(payment.id)?.sentAt ?? 0, account: payment.to, by: payment.amount, payment },
+    { at: payment.at, account: payment.from, by: -payment.amount, payment },
+  ]);
+  for (const { account, by, payment } of changes.toSorted((a, b) => a.at - b.at || b.by - a.by)) {
+    const amount = (balances.get(account) ?? 0) + by;
+    balances.set(account, amount);
+    if (amount < 0 && by < 0)
+      keep(violations, say('ledger.overspent', { id: payment.id, account, amount }), payment);
+  }
+  const numbers = { settled: settled.length, rejected: counts.rejected, reports: counts.reports };
+  return sometimes(
+    judged(violations, say('ledger.counts', numbers), numbers),
+    [settled.length > 0 && counts.reports > 0, say('ledger.none-settled')],
+    [counts.rejected > 0, say('ledger.none-rejected')],
+  );
+}
+
+function oneOutcome({ ids, contradictions, counts }: Payments): Finding {
+  const violations = [...contradictions];
+  for (const [id, { contents, decided, refused }] of ids)
+    for (const [content, answer] of refused)
+      if (refused.size === contents.size || (decided !== undefined && contentOf(decided) === content))
+        keep(violations, say('ledger.refused-own', { id }), answer);
+  const numbers = { ids: ids.size, repeated: counts.repeatedElsewhere, reused: counts.reused };
+  return sometimes(
+    judged(violations, say('ledger.ids', numbers), numbers),
+    [counts.repeatedElsewhere > 0, say('ledger.none-repeated')],
+    [counts.reused > 0, say('ledger.none-reused')],
+  );
+}
+
+/** A site that stopped at a fork may leave the transfers of its last entry unconfirmed, but no earlier ones. */
+function moneyKept(payments: Payments): Finding {
+  const { genesis, ids, settled, finalBalances, wrongSums } = payments;
+  const violations = [...wrongSums];
+  const lastEntries = new Map<string, number>();
+  for (const { id, entry = 0 } of settled)
+    lastEntries.set(homeOf(id), Math.max(entry, lastEntries.get(homeOf(id)) ?? 0));
+  for (const [site, report] of finalBalances) {
+    const expected = new Map(genesis?.issued);
+    for (const payment of settled) {
+      const { id, from, to, amount, entry } = payment;
+      if (
+        ids
+          .get(id)
+          ?.finals.get(site)
+          ?.some((last) => summaryOf(last) === summaryOf(payment)) === true
+      )
+        expected.set(from, (expected.get(from) ?? 0) - amount).set(to, (expected.get(to) ?? 0) + amount);
+      else if (!payments.isExcused(homeOf(id)) || entry !== lastEntries.get(homeOf(id)))
+        keep(violations, say('ledger.lost', { id }), report);
+    }
+    const reported = new Map(report.accounts.map(([account, balance]) => [account, balance]));
+    for (const [account, wanted] of expected)
+      if (reported.get(account) !== wanted)
+        keep(
+          violations,
+          say('ledger.wrong-balance', { account, found: reported.get(account) ?? '–', wanted }),
+          report,
+        );
+  }
+  const unread = (genesis?.witnesses ?? []).map(([site]) => site).filter((site) => !finalBalances.has(site));
+  return sometimes(
+    judged(violations, say('ledger.kept', { settled: settled.length, sites: finalBalances.size })),
+    [settled.length > 0, say('ledger.none-settled')],
+    [unread.length === 0, say('checked.unread', { nodes: unread.join(', ') })],
+  );
+}
+
+function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
+  const { genesis, ids, settled, wholeBalances, finalBalances } = payments;
+  const violations: Violation[] = [];
+  const sites = genesis?.witnesses ?? [];
+  const hasFork = sites.some(([site]) => payments.isExcused(site));
+  for (const [id, { finals }] of ids)
+    for (const last of [...finals.values()].flat())
+      if (!hasOutcome(last) && last.outcome !== 'id-reused' && !payments.isExcused(homeOf(id)))
+        keep(violations, say('ledger.pending', { id }), last);
+  for (const payment of wholeBalances)
+    if (payment.outcome !== 'settled')
+      keep(violations, say('ledger.whole-refused', { id: payment.id, outcome: payment.outcome }), payment);
+  for (const [site, last] of finalBalances)
+    if (last.status !== 'serving' && !payments.isExcused(site))
+      keep(violations, say('ledger.stopped', { status: last.status }), last);
+
+  let [cuts, gapMs] = [0, 0];
+  for (const cut of lonePartitions(payments)) {
+    const { readersOf } = reachability.at((cut.completeAt + cut.liftingAt) / 2);
+    const [[, [first = ''] = []] = [], [, [other = ''] = []] = []] = sites;
+    if (!readersOf(first).includes(other)) cuts += 1;
+    for (const [site, witnesses] of sites) {
+      const isSplit = witnesses.some((a) =>
+        witnesses.some((b) => cutsLink(cut, a, b, 'p2p') || cutsLink(cut, a, b, 'http')),
+      );
+      if (isSplit || payments.isExcused(site)) continue;
+      const own = settled.filter(
+        (one) => one.site === site && one.sentAt >= cut.completeAt && one.at <= cut.liftingAt,
+      );
+      const times = [cut.completeAt, ...own.map(({ at }) => at), cut.liftingAt];
+      const ms = Math.round(times.reduce((most, at, i) => Math.max(most, at - (times[i - 1] ?? at)), 0));
+      gapMs = Math.max(gapMs, ms);
+      if (ms > GAP_LIMIT_MS) keep(violations, say('ledger.gap', { ms }), { at: cut.completeAt, site });
+    }
+  }
+  return sometimes(
+    judged(violations, say(hasFork ? 'ledger.went-on-forked' : 'ledger.went-on', { cuts, gapMs }), {
+      cuts,
+      gapMs,
+    }),
+    [cuts > 0, say('ledger.no-cut')],
+    [finalBalances.size === sites.length && (hasFork || wholeBalances.length > 0), say('ledger.unfinished')],
+  );
+}
+
+/** The proven partitions that are long enough to judge, and have no other fault near them. */
+function lonePartitions({ faults: { all }, ledgerFaults }: Payments): readonly FaultWindow[] {
+  const spans = [...all, ...ledgerFaults.map(({ from, at }) => ({ begunAt: from, liftedAt: at }))];
+  return all.filter(
+    (cut) =>
+      cut.spec.kind === 'partition' &&
+      cut.isProven &&
+      Number.isFinite(cut.liftingAt) &&
+      cut.liftingAt - cut.completeAt > GAP_LIMIT_MS &&
+      spans.every(
+        (span) =>
+          span === cut || span.begunAt > cut.liftingAt || span.liftedAt + AFTERMATH_MS < cut.completeAt,
+      ),
+  );
+}
+
+function hasOutcome({ outcome }: Payment): boolean {
+  return outcome === 'settled' || outcome === 'no-funds' || outcome === 'funds-unreachable';
+}
+
+function contentOf({ from, to, amount }: Payment): string {
+  return `${from} → ${to} ${amount}`;
+}
+
+/** With the entry, so that a second settlement differs from the first. */
+function summaryOf(payment: Payment): string {
+  return `${contentOf(payment)} ${payment.outcome}${payment.entry === undefined ? '' : ` #${payment.entry}`}`;
+}
+
+function homeOf(id: string): string {
+  return id.split('.')[0] ?? '';
+}
+
+function keep(violations: Violation[], what: Localized, { at, site }: { at: number; site: string }): void {
+  if (violations.length < VIOLATIONS_KEPT) violations.push({ what, at, node: `ledger-${site}` });
+}
